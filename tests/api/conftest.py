@@ -14,8 +14,8 @@ import pytest
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from node import Node, until  # noqa: E402
 from noise import Noise  # noqa: E402
+from tests.support.node import Node, describe_process, launched, until  # noqa: E402
 
 numbers = itertools.count(1)
 
@@ -157,13 +157,19 @@ def raw(node):
 class Fake:
     """fake_node.c: the edge in front of a node that does as it is told."""
 
-    def __init__(self, threads=1, connections=4096, bytes_max=0):
-        self.process = subprocess.Popen([os.environ["TEST_FAKE_NODE"], str(threads), str(connections), str(bytes_max)],
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    def __init__(self, log, threads=1, connections=4096, bytes_max=0):
+        self.log = log
+        with open(log, "wb") as errors:
+            self.process = subprocess.Popen([os.environ["TEST_FAKE_NODE"], str(threads), str(connections), str(bytes_max)],
+                                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
+        launched.append(self)
         self.lines = []
         self.reader = threading.Thread(target=self.read, daemon=True)
         self.reader.start()
         self.port = int(self.line("port ").split()[1])
+
+    def failure_report(self):
+        return "fake node", "\n".join([describe_process(self.process, self.log), "end of its output:", *self.lines[-20:]])
 
     def read(self):
         for line in self.process.stdout:
@@ -183,17 +189,18 @@ class Fake:
     def stop(self):
         self.tell("stop")
         self.reader.join(60)
-        errors = self.process.communicate(timeout=300)[1].decode()
+        self.process.communicate(timeout=300)
+        errors = self.log.read_text(errors="replace")
         assert self.process.returncode == 0, errors
         assert "runtime error" not in errors and "Sanitizer" not in errors, errors
 
 
 @pytest.fixture
-def fake():
+def fake(tmp_path):
     made = []
 
     def make(*settings):
-        made.append(Fake(*settings))
+        made.append(Fake(tmp_path / f"fake{len(made)}.log", *settings))
         return made[-1]
 
     yield make

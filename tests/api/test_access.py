@@ -3,9 +3,9 @@
 import signal
 
 import pytest
-from stream import Stream
+from tests.support.stream import Stream
 
-from node import read_answer, until
+from tests.support.node import read_answer, until
 
 ADMIN = "an-admin-token-for-tests"
 

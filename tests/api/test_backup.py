@@ -9,7 +9,7 @@ import time
 import pytest
 
 from conftest import Raw
-from node import until
+from tests.support.node import until
 
 LARGE = 24  # MB: more than sockets hold
 

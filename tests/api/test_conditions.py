@@ -7,7 +7,7 @@ from urllib.parse import quote
 import pytest
 
 from conftest import Raw
-from node import until
+from tests.support.node import until
 from test_statuses import acquire, problem
 
 MIB = 1 << 20

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from conftest import Raw
-from node import readable, until
+from tests.support.node import readable, until
 
 
 def code(reply):

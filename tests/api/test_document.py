@@ -8,7 +8,7 @@ from urllib.parse import quote, urlencode
 
 import pytest
 
-from node import read_response
+from tests.support.node import read_response
 
 
 @pytest.fixture(scope="module")

@@ -5,7 +5,7 @@ import threading
 import time
 
 from conftest import Raw
-from node import read_answer, until
+from tests.support.node import read_answer, until
 from test_statuses import TIME, lease, problem
 
 LEADER = {"candidate", "value", "token", "since", "lease", "expires_in_ms", "by"}

@@ -1,7 +1,7 @@
 """Elections are as good as locks: held by a connection, asked to yield, preempted, and what a term fences."""
 
-from node import until
-from stream import Stream
+from tests.support.node import until
+from tests.support.stream import Stream
 from test_statuses import problem
 
 

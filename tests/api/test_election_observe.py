@@ -3,8 +3,8 @@
 import pytest
 
 from conftest import Raw
-from node import read_answer, until
-from stream import Stream
+from tests.support.node import read_answer, until
+from tests.support.stream import Stream
 from test_election import act, campaign, look, wait_for
 from test_statuses import lease, problem
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from node import until
-from stream import BROWSER, Stream
+from tests.support.node import until
+from tests.support.stream import BROWSER, Stream
 
 SINCE = 1 << 40  # of a cluster that is no more
 

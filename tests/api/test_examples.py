@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from node import binary
+from tests.support.node import binary
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "deploy" / "examples"
 

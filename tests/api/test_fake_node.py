@@ -9,7 +9,7 @@ import time
 import pytest
 
 from conftest import Raw
-from node import until
+from tests.support.node import until
 
 
 def test_504_when_the_node_hangs(fake):

@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from node import until
+from tests.support.node import until
 
 numbers = itertools.count(1)
 

@@ -4,8 +4,8 @@ import itertools
 
 import pytest
 
-from node import until
-from stream import Stream
+from tests.support.node import until
+from tests.support.stream import Stream
 
 numbers = itertools.count(1)
 SETTINGS = "eject=50&eject_requests=10&eject_reporters=2&eject_for=1s&eject_for_max=1s&eject_max=50&guard=0"

@@ -2,8 +2,8 @@
 
 import re
 
-from node import until
-from stream import Stream
+from tests.support.node import until
+from tests.support.stream import Stream
 
 GROUPS = 14
 

@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from node import until
+from tests.support.node import until
 
 numbers = itertools.count(1)
 KEYS = [f"user-{i}" for i in range(400)]

@@ -4,7 +4,7 @@ import itertools
 import threading
 
 import pytest
-from node import until
+from tests.support.node import until
 
 numbers = itertools.count(1)
 

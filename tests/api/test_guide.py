@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from node import binary
+from tests.support.node import binary
 
 GUIDE = Path(__file__).resolve().parents[2] / "api" / "guide"
 HEAD = f"""set -e -o pipefail

@@ -8,7 +8,7 @@ from urllib.parse import quote
 import pytest
 
 from conftest import Raw
-from node import until
+from tests.support.node import until
 from test_statuses import lease, problem
 
 ENVELOPE = {"key", "value", "size", "revision", "create_revision", "version", "lease", "expires_in_ms"}

@@ -13,7 +13,7 @@ from urllib.parse import quote
 
 import pytest
 
-from node import BROKEN, until
+from tests.support.node import BROKEN, until
 
 pytestmark = pytest.mark.skipif(shutil.which("etcd") is None, reason="no etcd here")
 

@@ -11,7 +11,7 @@ import time
 import pytest
 
 from conftest import Raw
-from node import until
+from tests.support.node import until
 
 TAKE = "/v1/things/now/take"
 

@@ -3,7 +3,7 @@
 import socket
 
 from conftest import Raw
-from node import until
+from tests.support.node import until
 from test_statuses import acquire, lease, problem
 
 

@@ -3,8 +3,8 @@
 import pytest
 
 from conftest import Raw
-from node import until
-from stream import Stream
+from tests.support.node import until
+from tests.support.stream import Stream
 from test_statuses import acquire, problem
 
 

@@ -3,8 +3,8 @@
 import re
 import threading
 
-from node import until
-from stream import Stream
+from tests.support.node import until
+from tests.support.stream import Stream
 from test_statuses import acquire, lease, problem
 
 

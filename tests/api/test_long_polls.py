@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from node import read_answer, until
+from tests.support.node import read_answer, until
 
 numbers = itertools.count(1)
 

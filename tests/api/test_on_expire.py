@@ -1,6 +1,6 @@
 """What is done when leases expire: those that end together share an entry where nothing speaks against it."""
 
-from node import until
+from tests.support.node import until
 
 
 def lease(*operations):

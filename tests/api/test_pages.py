@@ -2,7 +2,7 @@
 
 import re
 
-from node import until
+from tests.support.node import until
 
 
 def test_health(client):

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from node import until
+from tests.support.node import until
 
 numbers = itertools.count(1)
 

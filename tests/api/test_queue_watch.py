@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from stream import Stream
+from tests.support.stream import Stream
 
 numbers = itertools.count(1)
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from node import until
+from tests.support.node import until
 
 
 def acquire(client, name, query=""):

@@ -7,7 +7,7 @@ import uuid
 import pytest
 
 from conftest import Raw
-from node import read_answer, until
+from tests.support.node import read_answer, until
 from test_statuses import acquire, lease, problem
 
 MIB = 1 << 20

@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from node import until
+from tests.support.node import until
 from test_statuses import TIME, problem
 
 VIEW = {"schedule", "queue", "cron", "every_ms", "time_zone", "time_zone_rule", "payload", "priority", "key", "group",

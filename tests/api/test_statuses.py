@@ -75,13 +75,13 @@ def test_410_a_waiter_whose_lease_ends(client, node, name):
 
 
 def answer_of(client):
-    from node import read_answer
+    from tests.support.node import read_answer
 
     return read_answer(client.connection)
 
 
 def waits(client, name, count):
-    from node import until
+    from tests.support.node import until
 
     def as_many():
         view = client.request("GET", f"/v1/locks/{name}")[2]

@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo, available_timezones
 
 import pytest
 
-from node import until
+from tests.support.node import until
 from test_document import Api, resolve
 from test_document import document  # noqa: F401 (a fixture)
 from test_statuses import problem

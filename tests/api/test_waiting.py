@@ -8,7 +8,7 @@ import time
 import pytest
 
 from conftest import Raw
-from node import read_answer, until
+from tests.support.node import read_answer, until
 
 
 def acquire(client, name, query="ttl=10m"):

@@ -8,8 +8,8 @@ import time
 
 import pytest
 
-from node import until
-from stream import Stream
+from tests.support.node import until
+from tests.support.stream import Stream
 
 numbers = itertools.count(1)
 SLOW = bool(os.environ.get("TEST_SANITIZE"))

@@ -13,6 +13,7 @@ import json
 import os
 import re
 import select
+import shlex
 import signal
 import subprocess
 import time
@@ -23,6 +24,31 @@ TOP = Path(__file__).resolve().parents[2]
 READY = re.compile(r'(?:fact=ready\b.*\blisten=|"fact":"ready".*"listen":")[^" ]*:(\d+)')
 COMPLAINTS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "WARNING: ThreadSanitizer", "runtime error:")
 BROKEN = (OSError, http.client.HTTPException, json.JSONDecodeError)  # what a client sees of a node that dies or hangs
+REPORT_LINES = 60  # how much of the end of a log a failure report shows
+
+# The processes that the current test has started. If the test fails, tests/conftest.py prints the failure_report() of each.
+launched = []
+
+
+def describe_process(process, log, environment=None, killed=False):
+    """Returns the command line, the exit status and the end of the log of a process, for the report of a failed test."""
+    code = process.poll()
+    if code is None:
+        status = f"running (pid {process.pid})"
+    elif killed and code == -signal.SIGKILL:
+        status = "killed by the test or its cleanup"
+    else:
+        status = f"ended by {signal.Signals(-code).name}" if code < 0 else f"exited with {code}"
+    try:
+        lines = Path(log).read_text(errors="replace").splitlines()
+    except OSError as error:
+        lines = [f"(the log cannot be read: {error})"]
+    first = max(len(lines) - REPORT_LINES, 0)
+    # A sanitizer names the error at the start of a long report, so that part is shown as well.
+    complaint = next((at for at, line in enumerate(lines[:first]) if any(text in line for text in COMPLAINTS)), first)
+    earlier = lines[complaint:first][:REPORT_LINES] + ["..."] if first else []
+    command = shlex.join([f"{name}={value}" for name, value in (environment or {}).items()] + list(map(str, process.args)))
+    return "\n".join([f"command: {command}", f"status: {status}", f"log: {log}", *earlier, *lines[first:]])
 
 
 def binary():
@@ -132,6 +158,7 @@ class Node:
         self.process = None
         self.port = 0
         self.log_start = 0
+        self.killed = False
 
     @property
     def pid(self):
@@ -151,7 +178,14 @@ class Node:
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen([binary(), "serve"] + flags, env=environment, cwd=self.directory,
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        self.killed = False
+        launched.append(self)
         return self
+
+    def failure_report(self):
+        """Returns a title and a text. The log includes the earlier runs of a node that was restarted."""
+        environment = self.environment | ({"LD_PRELOAD": self.preload} if self.preload else {})
+        return f"node {self.directory}", describe_process(self.process, self.log, environment, self.killed)
 
     def start(self, limit_s=120.0):
         """Starts it and waits for the log line `ready`."""
@@ -205,6 +239,7 @@ class Node:
 
     def kill9(self):
         if self.process is not None and self.process.poll() is None:
+            self.killed = True
             self.process.kill()
             self.process.wait()
 

@@ -1,0 +1,36 @@
+"""Adds the command line, the exit status and the end of the log of each node to the report of a failed test.
+
+A report covers the nodes that the test started, directly or through its fixtures, and the nodes of the module and session
+fixtures that exist at the time. A process takes part by adding itself to `tests.support.node.launched`.
+"""
+
+import pytest
+
+from tests.support.node import launched
+
+fixture_nodes = {}  # the nodes that each module or session fixture started, until that fixture is torn down
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_fixture_setup(fixturedef):
+    before = len(launched)
+    yield
+    if fixturedef.scope != "function":
+        fixture_nodes[fixturedef] = launched[before:]
+
+
+def pytest_fixture_post_finalizer(fixturedef):
+    # The teardown of the fixture may have failed, so its nodes stay in the reports of the current test.
+    launched.extend(fixture_nodes.pop(fixturedef, []))
+
+
+def pytest_runtest_logstart():
+    launched.clear()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport():
+    report = (yield).get_result()
+    if report.failed:
+        shared = [node for nodes in fixture_nodes.values() for node in nodes]
+        report.sections.extend(node.failure_report() for node in dict.fromkeys(shared + launched))
