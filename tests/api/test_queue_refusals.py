@@ -224,7 +224,7 @@ def test_a_queue_with_live_tasks_is_not_deleted(client, q):
 
 
 def test_claims_that_wait_end_with_the_queue(node, client, q):
-    from node import until
+    from tests.support.node import until
     client.request("PUT", q)
     with node.client() as other:
         other.send("POST", f"{q}/claim?wait=10m")

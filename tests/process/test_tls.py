@@ -33,6 +33,7 @@ class Secure(Node):
 
     def connect(self, identity=None, version=None):
         context = ssl.create_default_context(cafile=self.ours.ca)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
         if version:
             context.minimum_version = context.maximum_version = version
         if identity:
@@ -131,7 +132,7 @@ def test_certificates_of_clients(tmp_path):
         assert ask(node.connect(theirs.certificate("alice")), path="/v1/auth/me")[2]["identity"] == "cert:alice"
         good = figure(node, "http_tls_handshakes_total")
         for identity in (other.certificate("alice"), theirs.certificate("nobody", subject="/O=x", names="email:a@b.example"),
-                         theirs.certificate("server", usage="serverAuth"), theirs.certificate("old", days=-1)):
+                         theirs.certificate("server", usage="serverAuth"), theirs.expired_certificate("old")):
             with pytest.raises((ssl.SSLError, OSError)) as refusal:
                 ask(node.connect(identity))
             assert "alert" in str(refusal.value).lower(), refusal.value  # the reason, and no broken connection

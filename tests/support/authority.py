@@ -3,6 +3,17 @@
 import subprocess
 
 CURVE = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
+CA_CONFIG = """[ca]
+default_ca = tests
+[tests]
+database = index
+new_certs_dir = .
+serial = serial
+default_md = sha256
+policy = any_name
+[any_name]
+commonName = supplied
+"""
 
 
 class Authority:
@@ -10,10 +21,13 @@ class Authority:
         self.directory = directory / name
         self.directory.mkdir()
         self.ca = self.directory / "ca.pem"
-        self.run("req", "-x509", *CURVE, "-days", "60", "-subj", f"/CN={name}", "-keyout", "ca.key", "-out", "ca.pem")
+        # Python 3.13 verifies certificates strictly and rejects a CA that has no key usage extension.
+        self.run("req", "-x509", *CURVE, "-days", "60", "-subj", f"/CN={name}", "-keyout", "ca.key", "-out", "ca.pem",
+                 "-addext", "keyUsage=critical,keyCertSign,cRLSign")
 
     def run(self, *arguments):
-        subprocess.run(["openssl", *arguments], cwd=self.directory, check=True, capture_output=True)
+        done = subprocess.run(["openssl", *arguments], cwd=self.directory, check=False, capture_output=True, text=True)
+        assert done.returncode == 0, f"openssl {' '.join(arguments)}\n{done.stderr}"
 
     def certificate(self, name, subject=None, names=None, usage="serverAuth,clientAuth", days=60, file=None):
         """(certificate, key) of the node or client, in FILE.pem and FILE.key."""
@@ -23,3 +37,16 @@ class Authority:
         self.run("x509", "-req", "-in", f"{file}.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial", "-days", str(days),
                  "-extfile", f"{file}.ext", "-out", f"{file}.pem")
         return self.directory / f"{file}.pem", self.directory / f"{file}.key"
+
+    def expired_certificate(self, name):
+        """Returns (certificate, key) of a certificate that would be valid if it had not expired in 2021.
+
+        `openssl ca` is the only command that accepts dates in the past in both OpenSSL 3.0 and 3.5.
+        """
+        files = self.certificate(name)
+        (self.directory / "ca.cnf").write_text(CA_CONFIG)
+        (self.directory / "index").write_text("")
+        self.run("ca", "-batch", "-notext", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "ca.key", "-rand_serial",
+                 "-startdate", "200101000000Z", "-enddate", "210101000000Z", "-extfile", f"{name}.ext",
+                 "-in", f"{name}.csr", "-out", f"{name}.pem")
+        return files
