@@ -23,7 +23,7 @@ static void add_health(struct json *json, const struct node_view *view, uint64_t
     if (view->leader[0])
         json_text(json, slice_text(view->leader));
     else
-        json_null(json);
+        json_write_null(json);
     json_key(json, "ready");
     json_bool(json, view->ready);
     json_key(json, "storage_full");
@@ -95,7 +95,7 @@ static struct reply write_version(const struct pages *pages, const struct node_v
     if (view->cluster)
         json_text(&json, slice_text(cluster));
     else
-        json_null(&json);
+        json_write_null(&json);
     json_close(&json, '}');
     buffer_add_byte(body, '\n');
     return (struct reply){.status = 200, .type = "application/json"};

@@ -118,7 +118,7 @@ void stream_event(const struct event *event, const char *type, bool more, enum s
     if (event->shape)
         record_json(event->shape, event->data, &json);
     else
-        json_null(&json);
+        json_write_null(&json);
     json_close(&json, '}');
     close_message(form, out);
 }

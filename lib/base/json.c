@@ -86,7 +86,7 @@ void json_bool(struct json *json, bool value)
     buffer_add_text(json->out, value ? "true" : "false");
 }
 
-void json_null(struct json *json)
+void json_write_null(struct json *json)
 {
     element(json);
     buffer_add_text(json->out, "null");

@@ -17,7 +17,7 @@ void json_text(struct json *json, struct slice utf8);
 void json_uint(struct json *json, uint64_t value);
 void json_int(struct json *json, int64_t value);
 void json_bool(struct json *json, bool value);
-void json_null(struct json *json);
+void json_write_null(struct json *json);
 void json_raw(struct json *json, struct slice text); /* a value that is JSON already */
 void json_time(struct json *json, uint64_t ms);      /* ms since 1970 -> "2026-11-21T01:02:03.004Z" */
 

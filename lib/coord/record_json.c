@@ -21,7 +21,7 @@ static void json_number(const struct field *field, uint64_t number, struct json 
     bool null = number == 0 && ((field->flags & FIELD_NULL) || field->type == FIELD_TIME ||
                                 field->type == FIELD_LEASE || field->type == FIELD_CHOICE);
     if (null || (field->type == FIELD_REMAINING && number == RECORD_UNKNOWN))
-        json_null(json);
+        json_write_null(json);
     else if (field->type == FIELD_TIME)
         json_time(json, number);
     else if (field->type == FIELD_LEASE)
@@ -46,7 +46,7 @@ static void json_result(const struct operation_result *result, struct json *json
     if (result->shape)
         record_json(result->shape, result->data, json);
     else
-        json_null(json);
+        json_write_null(json);
     if (result->detail.size) {
         json_key(json, "detail");
         json_text(json, result->detail);
@@ -98,7 +98,7 @@ static void json_bytes(const struct field *field, struct slice bytes, struct jso
     else if (field->type == FIELD_BYTES && !utf8_valid(bytes))
         json_base64(bytes, json);
     else if (bytes.size == 0 && (field->type == FIELD_JSON || (field->flags & FIELD_NULL)))
-        json_null(json);
+        json_write_null(json);
     else
         json_text(json, bytes);
 }
@@ -114,7 +114,7 @@ void record_json_members(const struct record *record, const void *data, struct j
         else if (field->type == FIELD_BOOL)
             json_bool(json, bool_at(field, data));
         else if (field->type == FIELD_RECORD && !pointer_at(field, data))
-            json_null(json);
+            json_write_null(json);
         else if (field->type == FIELD_RECORD)
             record_json(field->record, pointer_at(field, data), json);
         else if (field->type >= FIELD_TEXTS)

@@ -170,7 +170,7 @@ static void json_escapes_and_separates(void **state)
     json_open(&json, '[');
     json_uint(&json, UINT64_MAX);
     json_bool(&json, true);
-    json_null(&json);
+    json_write_null(&json);
     json_open(&json, '{');
     json_close(&json, '}');
     json_close(&json, ']');

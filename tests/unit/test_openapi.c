@@ -7,9 +7,7 @@
 
 #include <stdlib.h>
 
-#define json_null jansson_null /* base/json.h has its own */
 #include <jansson.h>
-#undef json_null
 
 static json_t *document;
 

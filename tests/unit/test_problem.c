@@ -5,9 +5,7 @@
 #include "tests/unit/api_tables.h"
 #include "tests/unit/cmocka_all.h"
 
-#define json_null jansson_null /* base/json.h has its own */
 #include <jansson.h>
-#undef json_null
 
 static void expect_text(const struct buffer *out, const char *text)
 {
