@@ -282,7 +282,7 @@ static bool is_below(const struct operation *get, struct slice name, struct slic
 
 static bool is_shown(const struct initial *initial, struct slice path)
 {
-    struct list_of_objects list;
+    struct list_of_objects list = {0};
     size_t position;
     if (!list_of(&initial->scope, path, &list, &position)) return true;
     if (list.owner.size) return true; /* what is still to come is shown as it is then */

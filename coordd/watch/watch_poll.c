@@ -127,9 +127,10 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     const struct record *shape = answer->shape, *args = call->operation->args;
     if (answer->outcome != OUTCOME_OK || !shape || shape != call->operation->result) return false;
     const struct field *items = shape->fields, *revision = record_field(shape, SLICE("revision"));
+    const struct field *from = record_field(args, SLICE("cursor"));
     struct list list;
-    char *cursor, *from;
-    if (items->type != FIELD_LIST || !record_field(args, SLICE("cursor"))) return false;
+    char *cursor;
+    if (items->type != FIELD_LIST || !from) return false;
     memcpy(&list, (const char *)answer->data + items->offset, sizeof list);
     size_t more = list.count ? 0 : cursor_size(shape, answer->data, &cursor);
     if (!more || call->last_look || watches->stopped || call->looks == LOOKS_MAX) {
@@ -140,8 +141,7 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     struct waiter *waiter = map_get(&watches->waiter, call->number);
     if (waiter) let_go(watches, waiter);
     if (!call->looks++) call->looked_at = watches->view.applied;
-    cursor_size(args, call->args, &from);
-    memcpy(from, cursor, more);
+    memcpy((char *)call->args + from->offset, cursor, more);
     call->args = record_copy(args, call->args, &call->arena, NULL, NULL);
     again(watches, call);
     return true;

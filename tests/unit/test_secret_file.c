@@ -70,7 +70,7 @@ static void test_forms(void **state)
         struct slice file = forms[i].file;
         if (file.data[0] == 0xfe) file.size--; /* big end first: the last 0 of W is too much */
         if (!reads((const char *)file.data, file.size)) fail_msg("%zu: %s", i, error);
-        assert_string_equal(secret.bytes, meant);
+        assert_string_equal((const char *)secret.bytes, meant);
         assert_int_equal(secret.size, sizeof meant - 1);
         assert_int_equal(former.size, forms[i].former);
         assert_memory_equal(former.bytes, file.data, former.size);
@@ -148,7 +148,7 @@ static void test_tokens(void **state)
     };
     for (size_t i = 0; i < sizeof same / sizeof *same; i++) {
         if (!reads_token((const char *)same[i].data, same[i].size)) fail_msg("%zu: %s", i, error);
-        assert_string_equal(secret.bytes, "aZ9-._~+/==");
+        assert_string_equal((const char *)secret.bytes, "aZ9-._~+/==");
         assert_int_equal(secret.size, 11);
     }
     const struct {

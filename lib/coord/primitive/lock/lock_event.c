@@ -68,12 +68,12 @@ const struct event_kind lock_events[LOCK_EVENTS] = {
     {LOCK_COUNTED, "counted", &changed_record, NULL},
     {LOCK_DELAY_OVER, "delay_over", &nothing_record, NULL},
     {LOCK_YIELD, "yield", &yield_record, NULL},
-    {LOCK_ENDED + END_RELEASED, "released", &ended_record, NULL},
-    {LOCK_ENDED + END_EXPIRED, "expired", &ended_record, NULL},
-    {LOCK_ENDED + END_REVOKED, "revoked", &ended_record, NULL},
-    {LOCK_ENDED + END_BROKEN, "broken", &ended_record, NULL},
-    {LOCK_ENDED + END_TRANSFERRED, "transferred", &ended_record, NULL},
-    {LOCK_ENDED + END_CLIENT_GONE, "client_gone", &ended_record, NULL},
+    {(int)LOCK_ENDED + END_RELEASED, "released", &ended_record, NULL},
+    {(int)LOCK_ENDED + END_EXPIRED, "expired", &ended_record, NULL},
+    {(int)LOCK_ENDED + END_REVOKED, "revoked", &ended_record, NULL},
+    {(int)LOCK_ENDED + END_BROKEN, "broken", &ended_record, NULL},
+    {(int)LOCK_ENDED + END_TRANSFERRED, "transferred", &ended_record, NULL},
+    {(int)LOCK_ENDED + END_CLIENT_GONE, "client_gone", &ended_record, NULL},
 };
 
 static void tell(struct lock *lock, unsigned kind, const void *data)
