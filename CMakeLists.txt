@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(coordd VERSION 0.1.0 LANGUAGES C)
+project(coordd VERSION 0.5.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
@@ -8,14 +8,18 @@ set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE RelWithDebInfo)
 endif()
-set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g") # assertions stay on in production: no NDEBUG
+foreach(type RELEASE RELWITHDEBINFO MINSIZEREL) # Assertions stay on in production.
+  string(REPLACE "-DNDEBUG" "" CMAKE_C_FLAGS_${type} "${CMAKE_C_FLAGS_${type}}")
+endforeach()
 
 option(COORDD_TESTS "build the tests" ON)
+option(COORDD_WERROR "treat warnings as errors, as tests/run.sh does" OFF)
+option(COORDD_STATIC "link h2o, LMDB and jansson into the program, as a release does" OFF)
 set(COORDD_MUTANT 0 CACHE STRING "a known bug to build in, by its number: lib/base/mutant.h")
 set(COORDD_SANITIZE "" CACHE STRING "sanitizers for everything, e.g. address,undefined or thread")
 
-add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Wvla -Wmissing-prototypes -Werror
-  -fstack-protector-strong -fno-omit-frame-pointer)
+add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Wvla -Wmissing-prototypes
+  $<$<BOOL:${COORDD_WERROR}>:-Werror> -fstack-protector-strong -fno-omit-frame-pointer)
 add_compile_definitions(_GNU_SOURCE COORDD_VERSION="${PROJECT_VERSION}" COORDD_MUTANT=${COORDD_MUTANT})
 add_link_options(-Wl,-z,relro,-z,now)
 if(COORDD_SANITIZE)
@@ -31,11 +35,18 @@ endif()
 
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
-pkg_check_modules(H2O REQUIRED IMPORTED_TARGET libh2o-evloop)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
+if(COORDD_STATIC)
+  foreach(name LMDB JANSSON)
+    string(TOLOWER lib${name}.a archive)
+    find_library(${name}_ARCHIVE ${archive} HINTS ${${name}_LIBRARY_DIRS} ${${name}_LIBDIR} REQUIRED)
+    set_target_properties(PkgConfig::${name} PROPERTIES INTERFACE_LINK_LIBRARIES ${${name}_ARCHIVE})
+  endforeach()
+endif()
 pkg_check_modules(CURL REQUIRED libcurl) # its headers: coordd/client/curl.h
 find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
+include(deploy/h2o/h2o.cmake)
 
 # Each directory is one library that sees only what it may: the include path is the permission.
 function(layer name)
@@ -50,12 +61,11 @@ endfunction()
 layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/primitive/*.c lib/coord/primitive/*/*.c)
 target_include_directories(lib PUBLIC lib)
 layer(storage GLOBS storage/*.c USES lib PkgConfig::LMDB)
-layer(api GLOBS api/*.c api/metrics/*.c USES lib PkgConfig::H2O PkgConfig::JANSSON OpenSSL::SSL Threads::Threads)
+layer(api GLOBS api/*.c api/metrics/*.c USES lib h2o PkgConfig::JANSSON OpenSSL::SSL Threads::Threads)
 if(TARGET storage)
   target_include_directories(storage PUBLIC ${CMAKE_SOURCE_DIR})
 endif()
 if(TARGET api)
-  target_compile_definitions(api PUBLIC H2O_USE_LIBUV=0) # the headers default to libuv, with other struct layouts
   target_include_directories(api PUBLIC ${CMAKE_SOURCE_DIR})
 endif()
 

@@ -5,11 +5,12 @@ set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 [ $# -gt 0 ] || set -- build
+kinds=$(awk '/^[a-z]/ && !seen[$1]++ {print $1}' "$here/packages.txt")
 for kind in "$@"; do
-    case $kind in
-    run | build | test | deploy | proxy | browser | bench) ;;
-    *) echo "usage: deploy/setup.sh [run] [build] [test] [deploy] [proxy] [browser] [bench]" >&2; exit 2 ;;
-    esac
+    if ! grep -qxF -- "$kind" <<<"$kinds"; then
+        echo "usage: deploy/setup.sh KIND..., where KIND is one of: ${kinds//$'\n'/ }" >&2
+        exit 2
+    fi
 done
 
 wanted=()
@@ -19,18 +20,26 @@ while read -r kind package others; do
 done < <(grep -v '^#' "$here/packages.txt")
 
 if ! command -v apt-get >/dev/null || ! command -v dpkg-query >/dev/null; then
-    echo "setup: this is not Debian or its like (no apt-get). Install by hand what these packages hold: ${wanted[*]}" >&2
+    echo "setup: this is not Debian or its like (no apt-get). Install by hand what these packages hold: ${wanted[*]%\?}" >&2
+    echo "setup: deploy/h2o/README.md describes how to build on other distributions." >&2
     exit 1
 fi
 
-missing=()
-for package in "${wanted[@]}"; do
-    # shellcheck disable=SC2086 # several words
-    states=$(dpkg-query -W -f '${db:Status-Status}\n' "$package" ${instead[$package]} 2>/dev/null) || true # fails when it knows one of them not
-    grep -qx installed <<<"$states" || missing+=("$package")
-done
+# An optional package counts as missing only if apt's current lists offer it.
+find_missing() {
+    local package name states
+    missing=()
+    for package in "${wanted[@]}"; do
+        name=${package%\?}
+        # shellcheck disable=SC2086 # several words
+        states=$(dpkg-query -W -f '${db:Status-Status}\n' "$name" ${instead[$package]} 2>/dev/null) || true # fails when it knows one of them not
+        if grep -qx installed <<<"$states"; then continue; fi
+        if [ "$name" = "$package" ] || [[ $(LC_ALL=C apt-cache policy "$name" 2>/dev/null) =~ Candidate:\ [0-9] ]]; then missing+=("$name"); fi
+    done
+}
+find_missing
 if [ ${#missing[@]} -eq 0 ]; then
-    echo "setup: all ${#wanted[@]} packages are there"
+    echo "setup: all packages are installed"
     exit 0
 fi
 
@@ -43,11 +52,10 @@ if [ "$(id -u)" -ne 0 ]; then
     as_root=(sudo)
 fi
 
-echo "setup: installing ${missing[*]}"
 output=$(mktemp)
 trap 'rm -f "$output"' EXIT
 run() {
-    if ! "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq "$@" </dev/null >"$output" 2>&1; then
+    if ! "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 "$@" </dev/null >"$output" 2>&1; then
         cat "$output" >&2
         echo "setup: apt-get $1 failed" >&2
         exit 1
@@ -61,6 +69,8 @@ if [ -d /run/systemd/system ]; then
     done
 fi
 run update
+find_missing
+echo "setup: installing ${missing[*]}"
 run install -y --no-install-recommends --no-remove "${missing[@]}"
 for service in ${services[@]+"${services[@]}"}; do
     if systemctl cat "$service" >"$output" 2>&1; then "${as_root[@]}" systemctl disable --quiet --now "$service"; fi

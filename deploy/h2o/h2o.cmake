@@ -1,0 +1,105 @@
+# Defines the target h2o: the system's library if it is h2o 2.2, and otherwise a static library built from Debian's
+# source package. In the second case H2O_BUNDLED is true and H2O_SOURCE_DIR is the unpacked tree. See README.md.
+set(COORDD_H2O_FILES "" CACHE PATH "build h2o from the source package in this directory (deploy/h2o/README.md)")
+
+set(H2O_BUNDLED ON)
+if(NOT COORDD_STATIC AND NOT COORDD_H2O_FILES)
+  # The library of h2o 2.2 has the version 0.13. coordd depends on details that later versions have changed.
+  pkg_check_modules(H2O QUIET IMPORTED_TARGET libh2o-evloop>=0.13 libh2o-evloop<0.14)
+  if(H2O_FOUND)
+    set(H2O_BUNDLED OFF)
+    add_library(h2o INTERFACE)
+    target_link_libraries(h2o INTERFACE PkgConfig::H2O OpenSSL::SSL)
+    target_compile_definitions(h2o INTERFACE H2O_USE_LIBUV=0) # The headers default to libuv, which has other struct layouts.
+    message(STATUS "Using the system's h2o")
+    return()
+  endif()
+endif()
+
+set(H2O_SOURCE_DIR ${CMAKE_BINARY_DIR}/h2o/source)
+
+# Sets the variable named by result to the paths of the two archives, after verifying their checksums.
+function(h2o_archives result)
+  set(directory ${COORDD_H2O_FILES})
+  if(NOT directory)
+    set(directory ${CMAKE_BINARY_DIR}/h2o/files)
+    execute_process(COMMAND bash ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/download.sh ${directory} RESULT_VARIABLE failed)
+    if(failed)
+      message(FATAL_ERROR "The source package of h2o could not be downloaded. See deploy/h2o/README.md.")
+    endif()
+  endif()
+  file(STRINGS ${CMAKE_CURRENT_FUNCTION_LIST_DIR}/SHA256SUMS lines)
+  set(archives)
+  foreach(line ${lines})
+    string(REGEX MATCH "^([0-9a-f]+) +(.+)$" line "${line}")
+    set(archive ${directory}/${CMAKE_MATCH_2})
+    if(NOT EXISTS ${archive})
+      message(FATAL_ERROR "${archive} does not exist. COORDD_H2O_FILES must name a directory with both files of deploy/h2o/SHA256SUMS.")
+    endif()
+    file(SHA256 ${archive} actual)
+    if(NOT actual STREQUAL CMAKE_MATCH_1)
+      message(FATAL_ERROR "${archive} has the wrong checksum: expected ${CMAKE_MATCH_1}, found ${actual}.")
+    endif()
+    list(APPEND archives ${archive})
+  endforeach()
+  set(${result} ${archives} PARENT_SCOPE)
+endfunction()
+
+# Unpacks the upstream archive and Debian's archive into H2O_SOURCE_DIR, and applies Debian's patches.
+function(h2o_unpack upstream debian)
+  find_program(PATCH patch REQUIRED)
+  set(staging ${H2O_SOURCE_DIR}.new)
+  file(REMOVE_RECURSE ${staging} ${H2O_SOURCE_DIR})
+  file(ARCHIVE_EXTRACT INPUT ${upstream} DESTINATION ${staging} TOUCH)
+  file(GLOB tree RELATIVE ${staging} ${staging}/*)
+  set(tree ${staging}/${tree})
+  file(ARCHIVE_EXTRACT INPUT ${debian} DESTINATION ${tree})
+  file(STRINGS ${tree}/debian/patches/series patches)
+  foreach(patch ${patches})
+    execute_process(COMMAND ${PATCH} --batch --silent -p1 -i debian/patches/${patch} WORKING_DIRECTORY ${tree} COMMAND_ERROR_IS_FATAL ANY)
+  endforeach()
+  file(RENAME ${tree} ${H2O_SOURCE_DIR})
+  file(REMOVE_RECURSE ${staging})
+endfunction()
+
+h2o_archives(h2o_archives)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_LIST_DIR}/SHA256SUMS)
+file(SHA256 ${CMAKE_CURRENT_LIST_DIR}/SHA256SUMS h2o_identity)
+if(NOT EXISTS ${H2O_SOURCE_DIR}/${h2o_identity})
+  h2o_unpack(${h2o_archives})
+  file(TOUCH ${H2O_SOURCE_DIR}/${h2o_identity})
+endif()
+
+# h2o's own CMakeLists.txt needs a C++ compiler and does not work with CMake 4. These are the files that coordd links.
+set(h2o_sources
+  deps/cloexec/cloexec deps/picohttpparser/picohttpparser
+  deps/libyrmcds/close deps/libyrmcds/connect deps/libyrmcds/recv deps/libyrmcds/send deps/libyrmcds/send_text
+  deps/libyrmcds/socket deps/libyrmcds/strerror deps/libyrmcds/text_mode
+  lib/common/cache lib/common/filecache lib/common/hostinfo lib/common/http1client lib/common/memcached
+  lib/common/memory lib/common/multithread lib/common/socket lib/common/socketpool lib/common/string
+  lib/common/time lib/common/timeout lib/common/url
+  lib/core/config lib/core/configurator lib/core/context lib/core/headers lib/core/proxy lib/core/request lib/core/token lib/core/util
+  lib/handler/chunked lib/handler/headers_util lib/handler/mimemap lib/http1 lib/tunnel
+  lib/http2/cache_digests lib/http2/casper lib/http2/connection lib/http2/frame lib/http2/hpack lib/http2/http2_debug_state
+  lib/http2/scheduler lib/http2/stream)
+list(TRANSFORM h2o_sources PREPEND ${H2O_SOURCE_DIR}/)
+list(TRANSFORM h2o_sources APPEND .c)
+set(h2o_dependencies cloexec golombset klib libyrmcds picohttpparser yoml)
+list(TRANSFORM h2o_dependencies PREPEND ${H2O_SOURCE_DIR}/deps/)
+
+add_library(h2o STATIC ${h2o_sources})
+set_target_properties(h2o PROPERTIES C_EXTENSIONS ON OUTPUT_NAME h2o-evloop ARCHIVE_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/h2o)
+target_include_directories(h2o SYSTEM PUBLIC ${H2O_SOURCE_DIR}/include PRIVATE ${h2o_dependencies})
+target_compile_definitions(h2o PUBLIC H2O_USE_LIBUV=0)
+target_compile_options(h2o PRIVATE -w -fno-sanitize=all) # The system's library has neither our warnings nor sanitizers.
+target_link_libraries(h2o PUBLIC OpenSSL::SSL Threads::Threads m)
+message(STATUS "Building h2o from Debian's source package")
+
+# The upgrade tests build released versions, which look for h2o with pkg-config.
+string(REPLACE " " "\\ " h2o_prefix "${CMAKE_BINARY_DIR}/h2o")
+file(CONFIGURE OUTPUT h2o/libh2o-evloop.pc @ONLY CONTENT "Name: libh2o-evloop
+Description: h2o, as built for coordd
+Version: 0.13.5
+Libs: -L@h2o_prefix@ -lh2o-evloop -lssl -lcrypto -lm
+Cflags: -I@h2o_prefix@/source/include
+")
