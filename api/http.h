@@ -30,6 +30,7 @@
 #include "api/api.h"
 #include "base/heap.h"
 #include "api/body.h"
+#include "api/framing.h"
 #include "api/gate.h"
 #include "api/inbox.h"
 #include "api/metrics/metrics.h"
@@ -148,6 +149,8 @@ struct connection {
     bool begun;                  /* some of the next request is there */
     uint64_t since_ms, until_ms; /* it is silent; by then it must have begun, or be there */
     struct timer silence;        /* rings then or earlier */
+    struct framing framing;      /* It may be several requests ahead of h2o, if the client pipelines them. */
+    uint64_t requests;           /* The number of requests that h2o has passed to us. */
 };
 
 /* Lies in the pool of its h2o_req_t. */
@@ -325,6 +328,8 @@ void flight_send(struct connection *connection, h2o_req_t *req, h2o_iovec_t *par
                  h2o_send_state_t state);
 /* It has a whole request: what it had before is over, answer included. */
 void flight_begin(struct connection *connection);
+/* Returns true if the request that h2o reads next has a malformed chunked body. */
+bool flight_is_malformed(const struct connection *connection);
 /* The answer to its request has so many bytes. */
 void flight_add(struct connection *connection, size_t bytes);
 /* It waits for a request of which nothing has come. */

@@ -32,6 +32,7 @@ static void count(struct connection *connection, size_t bytes)
 void flight_begin(struct connection *connection)
 {
     connection->begun = false;
+    connection->requests++;
     connection->loop->served_others = true;
     count(connection, connection->socket->input->size);
 }
@@ -101,10 +102,20 @@ void flight_linger(struct connection *connection, h2o_socket_cb then)
 
 static void follow(struct connection *connection);
 
+bool flight_is_malformed(const struct connection *connection)
+{
+    return framing_is_malformed(&connection->framing, connection->requests);
+}
+
 /* Of a request that this connection begins now: what it has had so far makes room, too. */
 static void set_body_limit(const struct connection *connection)
 {
     struct loop *loop = connection->loop;
+    if (flight_is_malformed(connection)) {
+        /* A limit of 0 makes h2o reject any chunked body. http_send.c turns its 413 into a 400. */
+        loop->config.max_request_entity_size = 0;
+        return;
+    }
     size_t room = room_left(loop->api->room) + connection->bytes;
     loop->config.max_request_entity_size = room > HTTP_ENTITY_MAX ? HTTP_ENTITY_MAX
                                            : room > HTTP_SMALL    ? room
@@ -132,7 +143,7 @@ static void on_write(h2o_socket_t *socket, const char *error)
 
 /* h2o would read on for as long as there is something, while all others wait, and would copy what it has each
  * time that its buffer is full. */
-static const char *fill(const struct connection *connection)
+static const char *fill(struct connection *connection)
 {
     enum { AT_ONCE = 64 * 1024, LEAST = 4096 };
     h2o_socket_t *socket = connection->socket;
@@ -145,6 +156,7 @@ static const char *fill(const struct connection *connection)
     if (got == 0) return h2o_socket_error_closed;
     if (got < 0 && errno != EAGAIN && errno != EINTR) return h2o_socket_error_io;
     if (got > 0) {
+        framing_scan(&connection->framing, slice_of(space.base, (size_t)got));
         socket->bytes_read += (size_t)got;
         socket->input->size += (size_t)got;
     }
@@ -172,12 +184,12 @@ static void on_read(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;
     struct loop *loop = connection->loop;
-    set_body_limit(connection);
     socket->bytes_read = 0;
     error = fill(connection);
     if (error ? !may_leave(connection) : !socket->bytes_read) return;
     if (socket->input->size && *socket->input->bytes == HTTP_TLS_BYTE)
         metric_add(&loop->metrics->wrong_tls, 1);
+    set_body_limit(connection);
     loop->served = connection;
     loop->read(socket, error);
     if (loop->served) follow(connection);

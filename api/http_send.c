@@ -287,7 +287,10 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
     struct loop *loop = connection->loop;
     struct problem problem = {.outcome = OUTCOME_BAD_REQUEST};
     connection->sends = true;
-    if (req->res.status == 413 && loop->config.max_request_entity_size < HTTP_ENTITY_MAX) {
+    if (flight_is_malformed(connection)) {
+        problem.detail = SLICE("the chunked body is malformed: each chunk needs a hexadecimal size, and each "
+                               "line must end with CRLF");
+    } else if (req->res.status == 413 && loop->config.max_request_entity_size < HTTP_ENTITY_MAX) {
         problem.outcome = OUTCOME_OVERLOADED;
         problem.detail = SLICE("too many bytes of large requests are under way");
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
