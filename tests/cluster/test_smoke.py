@@ -3,8 +3,7 @@
 from tests.cluster.conftest import Load, hold, holds
 
 
-def test_the_cluster_survives_the_death_of_its_leader(quick):
-    cluster = quick
+def test_the_cluster_survives_the_death_of_its_leader(cluster):
     token = hold(cluster, "n1", "kept")
     assert cluster["n2"].request("PUT", "/v1/kv/greeting", "hello")[0] == 201
     status, _, task = cluster["n3"].request("POST", "/v1/queues/jobs/tasks", {"payload": "work"})
@@ -19,7 +18,7 @@ def test_the_cluster_survives_the_death_of_its_leader(quick):
 
     # At the end of this block, the checker verifies that the history of all clients is linearizable.
     with Load(cluster, seed=1) as load:
-        load.goes_on()
+        load.goes_on(10)
         leader = cluster.wait_leader()
         tokens = [token, hold(cluster, leader, "before")]
         cluster.kill9(leader)
@@ -27,11 +26,11 @@ def test_the_cluster_survives_the_death_of_its_leader(quick):
         for survivor in cluster.running():
             check_state(survivor)
             tokens.append(hold(cluster, survivor, f"after-{survivor}"))
-        load.goes_on()
+        load.goes_on(10)
 
         cluster.restart(leader)
         check_state(leader)
         assert cluster[leader].request("POST", f"/v1/locks/kept/release?token={token}")[0] == 200
         tokens.append(hold(cluster, leader, "kept"))
         assert tokens == sorted(set(tokens)), "fencing tokens must increase across the failover"
-        load.goes_on()
+        load.goes_on(10)

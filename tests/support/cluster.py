@@ -9,9 +9,11 @@ Nodes are named n1, n2, ...; each keeps its ports over restarts. With proxied=Tr
 `cluster.proxy` (tests/support/proxy.py).
 """
 
+import collections
 import random
 import signal
 import socket
+import threading
 import time
 from pathlib import Path
 
@@ -19,6 +21,10 @@ from tests.support.node import BROKEN, Client, Node, Patient, until
 
 BLOCK = 32
 _guard = None
+_used_guards = []  # They stay open, because a node that is down still needs its ports when it restarts.
+
+# The latest responses that the test's main thread received. tests/cluster/conftest.py prints them when a test fails.
+recent_responses = collections.deque(maxlen=12)
 
 
 def free_ports(count):
@@ -47,14 +53,31 @@ def free_ports(count):
             if len(found) == count:
                 _guard[2] = port + 1 - base
                 return found
-        _guard = None  # the old guard's block is used up; its socket closes with it
+        _used_guards.append(guard)
+        _guard = None
 
 
 QUICK = ["--heartbeat-ms", "50", "--election-timeout-ms", "500"]
+# The leader keeps its role on a busy machine. Failover after SIGKILL is still fast, because the followers see the connections close.
+STEADY = ["--heartbeat-ms", "50", "--election-timeout-ms", "3000"]
+
+
+def remember(port, method, path, status, body):
+    if threading.current_thread() is threading.main_thread():
+        response = (port, method, path, status, body)
+        if not recent_responses or recent_responses[-1] != response:
+            recent_responses.append(response)
+
+
+class RememberingClient(Patient):
+    def request(self, method, path, body=None, headers=None):
+        response = super().request(method, path, body, headers)
+        remember(self.connection.port, method, path, response[0], response[2])
+        return response
 
 
 class Member(Node):
-    kind_of_client = Patient
+    kind_of_client = RememberingClient
 
 
 class Cluster:
@@ -129,11 +152,15 @@ class Cluster:
     def ask(self, name, method, path, timeout_s=5.0, **options):
         """What it answers now: (status, headers, answer), or (0, {}, None) when it does not. Whoever needs it done asks the node
         itself, which is patient: cluster[name].request(...)."""
+        port = self.nodes[name].port
         try:
-            with Client(self.nodes[name].port, timeout_s=timeout_s) as client:
-                return client.request(method, path, **options)
-        except BROKEN:
+            with Client(port, timeout_s=timeout_s) as client:
+                response = client.request(method, path, **options)
+        except BROKEN as error:
+            remember(port, method, path, 0, repr(error))
             return 0, {}, None
+        remember(port, method, path, response[0], response[2])
+        return response
 
     def standing(self, name):
         """(whom it takes for the leader, or None; the term)."""
@@ -150,6 +177,11 @@ class Cluster:
     def followers(self):
         leader = self.wait_leader()
         return [name for name in self.running() if name != leader]
+
+    def roles(self):
+        """Returns the leader and then the other running nodes. Two separate queries could see two different leaders."""
+        leader = self.wait_leader()
+        return [leader] + [name for name in self.running() if name != leader]
 
     def wait_leader(self, but=None, among=None, limit_s=120.0):
         def found():
@@ -174,6 +206,10 @@ class Cluster:
         name = name or self.running()[0]
         status, _, answer = self.ask(name, "GET", "/v1/cluster")
         return answer if status == 200 else None
+
+    def wait_view(self, name=None):
+        """Like view(), but waits for a response. A node has none while the leader changes."""
+        return until(lambda: self.view(name), "a view of the cluster", pause_s=0.01)
 
     def member(self, name, at=None, limit_s=120.0):
         """None: there is none, or nobody has told for so long. While leaders change, nobody does for a moment."""
@@ -210,9 +246,19 @@ class Cluster:
         self.nodes[name].signal(signal.SIGCONT)
         self.paused.discard(name)
 
+    def make_leader(self, name):
+        """Transfers leadership to the node, and repeats the request until the node leads."""
+        def leads():
+            leader = self.leader()
+            if leader and leader != name:
+                self.ask(leader, "POST", f"/v1/cluster/transfer?to={name}")
+            return leader == name
+
+        until(leads, f"{name} leads", pause_s=0.02)
+
     def rolling_restart(self):
         """One after the other, the leader last; each is caught up before the next one goes."""
-        for name in self.followers() + [self.wait_leader()]:
+        for name in reversed(self.roles()):
             until(lambda: self.can_stop(name), f"{name} may stop", pause_s=0.02)
             self.stop(name)
             self.restart(name)
@@ -249,9 +295,11 @@ class Cluster:
         for name in list(self.paused):
             self.resume(name)
         running = self.running()
-        for name in running:
+        while running:
+            # The leader stops first. If its followers had stopped, it would wait an election timeout for a successor.
+            name = self.leader(running) or running[0]
+            running.remove(name)
             self.nodes[name].signal(signal.SIGTERM)
-        for name in running:
             code = self.nodes[name].wait_exit()
             assert code == 0, (name, code, self.nodes[name].log_text())
         for node in self.nodes.values():

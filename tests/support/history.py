@@ -61,6 +61,8 @@ class Caller:
 
     def call(self, node, method, path, timeout_s=3.0, body=None, headers=None):
         port = self.ports().get(node)
+        if port is None:  # The node has been removed from the cluster.
+            return Reply(sure=True)
         connection = self.connections.get(node)
         if connection is None or connection.port != port:
             connection = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout_s)
