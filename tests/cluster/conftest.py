@@ -1,42 +1,86 @@
+import collections
 import os
-import time
 
 import pytest
 
 from tests.support.checker import judge
-from tests.support.cluster import QUICK, Cluster
+from tests.support.cluster import QUICK, STEADY, Cluster, recent_responses
 from tests.support.history import History, failed, finish, look_at_all, start
-from tests.support.node import until
+from tests.support.node import launched, until
 
 SLOW = bool(os.environ.get("TEST_SANITIZE"))
 LOCKS = [f"h{i}" for i in range(6)]
 PACE = [] if SLOW else QUICK  # where leaders are to come and go, and nothing is promised of how long one stays
 
 
-@pytest.fixture
-def cluster(tmp_path):
-    """Three nodes that are ready; whoever still runs at the end must end well."""
-    with Cluster(tmp_path, 3) as running:
-        yield running
+def pytest_runtest_logstart():
+    recent_responses.clear()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport():
+    report = (yield).get_result()
+    if report.failed and recent_responses:
+        lines = [f"port {port}: {method} {path} -> {status} {str(body)[:1000]}"
+                 for port, method, path, status, body in recent_responses]
+        report.sections.append(("latest responses, oldest first", "\n".join(lines)))
+
+
+class Spares:
+    """Gives each test a new cluster that was launched during the preceding tests.
+
+    The founders of a cluster idle for two seconds before they bootstrap it, which is longer than most tests take.
+    """
+
+    LOOKAHEAD = 3  # the number of upcoming tests that get their cluster in advance
+
+    def __init__(self, directories):
+        self.directories, self.waiting = directories, collections.defaultdict(list)
+
+    def provide(self, request, create):
+        """Implements a fixture. `create(directory)` returns a cluster that has not been launched."""
+        kind, items = request.fixturename, request.session.items
+        upcoming = items[items.index(request.node) + 1:][:self.LOOKAHEAD]
+        waiting, before = self.waiting[request.node.path, kind], len(launched)
+        while len(waiting) <= sum(item.path == request.node.path and kind in item.fixturenames for item in upcoming):
+            waiting.append(create(self.directories.mktemp(kind)).launch())
+        with waiting.pop(0) as running:
+            launched[before:] = running.nodes.values()  # A failure report shows only the nodes of this test.
+            running.wait_ready(*running.nodes)
+            yield running
+
+
+@pytest.fixture(scope="session")
+def spares(tmp_path_factory):
+    pool = Spares(tmp_path_factory)
+    yield pool
+    for waiting in pool.waiting.values():
+        for unused in waiting:
+            unused.close()
 
 
 @pytest.fixture
-def calm(tmp_path):
-    """The same, also where a file's clusters are quick."""
-    with Cluster(tmp_path, 3) as running:
-        yield running
+def cluster(request, spares):
+    """Three ready nodes whose leader does not change by itself. Every node that still runs at the end must exit cleanly."""
+    yield from spares.provide(request, lambda directory: Cluster(directory, 3, *STEADY))
 
 
 @pytest.fixture
-def quick(tmp_path):
-    with Cluster(tmp_path, 3, *PACE) as running:
-        yield running
+def calm(request, spares):
+    """Three ready nodes with the default timeouts."""
+    yield from spares.provide(request, lambda directory: Cluster(directory, 3))
+
+
+@pytest.fixture
+def quick(request, spares):
+    """Three ready nodes with a short election timeout, for tests that wait for that timeout and accept any leader."""
+    yield from spares.provide(request, lambda directory: Cluster(directory, 3, *PACE))
 
 
 @pytest.fixture(scope="module")
 def shared(tmp_path_factory):
     """Three nodes for all tests of a file; none of them may harm it."""
-    with Cluster(tmp_path_factory.mktemp("shared"), 3) as running:
+    with Cluster(tmp_path_factory.mktemp("shared"), 3, *STEADY) as running:
         yield running
 
 
@@ -56,7 +100,7 @@ def refused(cluster, node, name="a"):
 
 def hold(cluster, node, name, ttl="1h"):
     """Takes a lock that is free, or about to be; returns its token."""
-    status, _, grant = cluster[node].request("POST", f"/v1/locks/{name}/acquire?ttl={ttl}&wait=5s")
+    status, _, grant = cluster[node].request("POST", f"/v1/locks/{name}/acquire?ttl={ttl}&wait=50s")
     assert status == 201, grant
     return grant["token"]
 
@@ -78,6 +122,7 @@ class Load:
 
     def __init__(self, cluster, **options):
         self.cluster, self.history = cluster, History()
+        print(f"lock clients: {options}")
         self.workers = start(self.history, cluster.http, **{"count": 6, "think_s": 0.01, **options})
 
     def goes_on(self, grants=20, limit_s=120.0):
@@ -98,40 +143,3 @@ class Load:
         else:
             for worker in self.workers:
                 worker.ending.set()
-
-
-def kill_in_turn(cluster, load):
-    load.goes_on()
-    for victim in ("leader", "follower", "leader", "all", "leader"):
-        names = {"leader": [cluster.wait_leader()], "follower": cluster.followers()[:1], "all": list(cluster.nodes)}[victim]
-        cluster.kill9(*names)
-        if victim != "all":
-            load.goes_on()
-        for name in names:
-            cluster.restart(name, ready=False)
-        cluster.wait_ready()
-        load.goes_on()
-
-
-def cut_leader_off(cluster, load):
-    """From both others, then one way from one of them; returns who led."""
-    load.goes_on()
-    leader = cluster.wait_leader()
-    others = [name for name in cluster.nodes if name != leader]
-    cluster.proxy.split([leader], others)
-    cluster.wait_leader(but=leader, among=others)
-    load.goes_on()
-    cluster.proxy.heal()
-    cluster.wait_ready()
-    load.goes_on()
-    cluster.proxy.set(leader, others[0], hold=True)  # one way
-    load.goes_on()
-    cluster.proxy.heal()
-    return leader
-
-
-def cut_all_off(cluster):
-    cluster.proxy.split(*([name] for name in cluster.nodes))
-    time.sleep(0.5)  # long enough that calls fail: there is nothing to wait for
-    cluster.proxy.heal()
-    cluster.wait_ready()

@@ -4,6 +4,8 @@ import itertools
 import threading
 import time
 
+import pytest
+
 from tests.support.history import Caller
 from tests.support.node import BROKEN, until
 from tests.support.stream import Ended, Stream
@@ -49,16 +51,16 @@ def test_candidates_keep_their_places_when_the_leader_dies(cluster):
 class Candidate(threading.Thread):
     """Campaigns, proclaims in its term and resigns, at whatever node answers; notes when it could know that it led."""
 
-    def __init__(self, cluster, number, terms):
+    def __init__(self, cluster, number, terms, ttl_s=TTL_S, pause_s=0.0):
         super().__init__(daemon=True)
-        self.who, self.terms = f"c{number}", terms
+        self.who, self.terms, self.ttl_s, self.pause_s = f"c{number}", terms, ttl_s, pause_s
         self.caller = Caller(cluster.http)
         self.nodes = itertools.islice(itertools.cycle(cluster.nodes), number, None)
         self.node = next(self.nodes)
         self.ending, self.failure = threading.Event(), None
 
     def call(self, what, query):
-        reply = self.caller.call(self.node, "POST", f"/v1/elections/e/{what}?{query}", timeout_s=TTL_S)
+        reply = self.caller.call(self.node, "POST", f"/v1/elections/e/{what}?{query}", timeout_s=self.ttl_s)
         if reply.status not in (200, 201, 409, 423):
             self.node = next(self.nodes)
             time.sleep(0.02)
@@ -66,7 +68,7 @@ class Candidate(threading.Thread):
 
     def serve(self):
         sent = time.monotonic()
-        reply = self.call("campaign", f"candidate={self.who}&ttl={TTL_S:g}s&wait=2s&value={self.who}")
+        reply = self.call("campaign", f"candidate={self.who}&ttl={self.ttl_s:g}s&wait={int(self.ttl_s * 400)}ms&value={self.who}")
         if reply.status != 201:
             return
         known, token = time.monotonic(), reply.answer["token"]
@@ -78,11 +80,12 @@ class Candidate(threading.Thread):
             else:
                 assert proclaimed.status != 409 or time.monotonic() > over, f"{token} ended early: {proclaimed.answer}"
         self.terms.append((token, known, min(time.monotonic(), over), self.who))
-        self.call("resign", f"token={token}")
+        while self.call("resign", f"token={token}").status in (0, 503, 504) and not self.ending.is_set():
+            pass  # Without a resignation, the other candidates would wait for the TTL.
 
     def run(self):
         try:
-            while not self.ending.is_set():
+            while not self.ending.wait(self.pause_s):
                 self.serve()
         except Exception as failure:
             self.failure = failure
@@ -125,11 +128,13 @@ class Observer(threading.Thread):
             self.failure = failure
 
 
+@pytest.mark.campaign
 def test_nobody_leads_twice_at_once_while_nodes_die(cluster):
     terms = []
     candidates = [Candidate(cluster, number, terms) for number in range(6)]
     observer = Observer(cluster)
     observer.start()
+    until(lambda: observer.since or observer.failure, "the observer has subscribed")
 
     def go_on(count):
         until(lambda: len(terms) >= count or any(c.failure for c in candidates), f"{count} terms", 120, 0.01)
@@ -144,6 +149,11 @@ def test_nobody_leads_twice_at_once_while_nodes_die(cluster):
         go_on(len(terms) + 10)
         cluster.restart(victim)
         go_on(len(terms) + 20)
+    check_terms(cluster, candidates, observer, terms)
+
+
+def check_terms(cluster, candidates, observer, terms):
+    """Stops the candidates and the observer. Terms must not overlap, and the observer must have seen each of them once."""
     for candidate in candidates:
         candidate.ending.set()
     for candidate in candidates:
@@ -156,9 +166,9 @@ def test_nobody_leads_twice_at_once_while_nodes_die(cluster):
         assert from_s >= to_s, f"{who} still led with {token} when {other} did with {later}"
     until(lambda: observer.failure or observer.since >= tokens[-1], "the observer has seen all terms", pause_s=0.01)
     observer.ending.set()
-    assert observer.failure is None and observer.streams > 1
+    assert observer.failure is None and observer.streams > 1, (observer.failure, observer.streams)
     assert observer.elected == sorted(set(observer.elected)), "tokens only rise, and none comes twice"
-    assert set(tokens) <= set(observer.elected)
+    assert set(tokens) <= set(observer.elected), f"the observer missed {sorted(set(tokens) - set(observer.elected))}"
     history = view(cluster, cluster.wait_leader(), "e")["history"]
     ended = [t["token"] for t in history]
     assert ended == sorted(ended, reverse=True)

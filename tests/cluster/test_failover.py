@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from tests.cluster.conftest import PACE, Load, acquire, hold, holds, refused
+from tests.cluster.conftest import Load, acquire, hold, holds, refused
 from tests.support.cluster import Cluster
 from tests.support.node import until
 
@@ -14,38 +14,6 @@ from tests.support.node import until
 @pytest.fixture
 def cluster(quick):
     return quick
-
-
-def test_kill9_under_load(cluster):
-    with Load(cluster, seed=1) as load:
-        load.goes_on()
-        for victim in ("leader", "follower", "leader"):
-            name = cluster.wait_leader() if victim == "leader" else cluster.followers()[0]
-            cluster.kill9(name)
-            load.goes_on()
-            cluster.restart(name)
-            load.goes_on()
-
-
-def test_two_of_five_die(tmp_path):
-    with Cluster(tmp_path, 5, *PACE) as cluster, Load(cluster, seed=2) as load:
-        load.goes_on()
-        for _ in range(2):
-            dead = [cluster.wait_leader(), cluster.followers()[0]]
-            cluster.kill9(*dead)
-            load.goes_on()
-            cluster.launch(*dead)
-            cluster.wait_ready(*dead)
-            load.goes_on()
-
-
-def test_all_die_at_once(cluster):
-    with Load(cluster, seed=3) as load:
-        load.goes_on()
-        cluster.kill9(*cluster.nodes)
-        cluster.launch()
-        cluster.wait_ready()
-        load.goes_on()
 
 
 def test_a_waiting_acquire_survives_the_leaders_death(cluster):
@@ -283,18 +251,6 @@ def test_a_frozen_leader_expires_nobody(cluster):
     assert not errors, errors
 
 
-def test_frozen_nodes_under_load(cluster):
-    """Thawed leaders and followers answer nothing stale: the judge sees every read."""
-    with Load(cluster, seed=6) as load:
-        load.goes_on()
-        for victim in ("leader", "follower", "leader"):
-            name = cluster.wait_leader() if victim == "leader" else cluster.followers()[0]
-            cluster.pause(name)
-            load.goes_on()
-            cluster.resume(name)
-            load.goes_on()
-
-
 def test_loss_of_quorum(cluster):
     """503 that names who is missing; stale reads go on and tell their age; then it recovers by itself."""
     leader = cluster.wait_leader()
@@ -343,10 +299,3 @@ def test_can_stop_tells_the_truth(tmp_path, count):
         for name in left:
             status, _, answer = cluster[left[0]].request("GET", f"/v1/cluster/can-stop?node={name}")
             assert status == 200 and answer["node"] == name and not answer["can_stop"] and answer["reason"], answer
-
-
-def test_rolling_restart_under_load(cluster):
-    with Load(cluster, seed=7) as load:
-        for _ in range(2):
-            cluster.rolling_restart()
-            load.goes_on(10)

@@ -163,9 +163,11 @@ def nobody_was_suspected(cluster, node, tokens):
         assert seen["state"] == "alive" and seen["since"] == seen["joined"], seen
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize("event", ["kill", "pause", "transfer"])
-def test_who_beats_is_never_suspected_whoever_leads(cluster, event):
+def test_who_beats_is_never_suspected_whoever_leads(calm, event):
     """Suspicion after 20 s, ends of leases after 30: longer than any of this lasts without a leader."""
+    cluster = calm
     tokens = {f"m{i}": join(cluster, "n1", f"m{i}") for i in range(5)}
     beater = Beater(cluster, tokens)
     beater.start()

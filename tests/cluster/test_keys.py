@@ -1,26 +1,53 @@
-"""Keys on three nodes while nodes die, stop and hang: one order of all changes, and every answer in its place."""
+"""Keys on three nodes have one order of changes, which every response must match. test_faults.py adds the faults."""
 
 import dataclasses
+import time
 
 import pytest
 
 from tests.support.checker import Wrong
-from tests.support.keys import Call, KeyHistory, changes, judge
+from tests.support.keys import KEYS, PAIR, Call, KeyHistory, changes, judge
 from tests.support.node import until
 from tests.support.stream import Stream
 
 
+class OwnKeys:
+    """A stream without the events of keys that belong to other workloads."""
+
+    PATHS = {f"/kv/{key}" for key in (*KEYS, *PAIR, "end")}
+
+    def __init__(self, stream):
+        self.stream = stream
+
+    def event(self):
+        while (event := self.stream.event())["path"] not in self.PATHS:
+            pass
+        return event
+
+
 def told_by(cluster, name, place):
     with Stream(cluster.ports[name], "/v1/watch?prefix=/kv/&since=0") as stream:
-        return changes(stream, place)
+        return changes(OwnKeys(stream), place)
+
+
+class PacedHistory(KeyHistory):
+    """Makes each client pause after each call, which leaves processor time for other workloads."""
+
+    def __init__(self, ports, pause_s):
+        super().__init__(ports)
+        self.pause_s = pause_s
+
+    def add(self, call):
+        super().add(call)
+        time.sleep(self.pause_s)
 
 
 class Load:
     """Clients of keys on all nodes, and afterwards the judgement, by what each node tells of the past."""
 
-    def __init__(self, cluster, seed=1):
-        self.cluster, self.history = cluster, KeyHistory(cluster.http)
-        self.clients = self.history.start(seed=seed)
+    def __init__(self, cluster, seed=1, count=6, pause_s=0.0):
+        self.cluster, self.history = cluster, PacedHistory(cluster.http, pause_s)
+        self.clients = self.history.start(count, seed)
 
     def goes_on(self, writes=40):
         enough = self.history.count("written") + writes
@@ -51,41 +78,6 @@ def test_on_a_good_day(cluster):
         load.goes_on(300)
     assert load.history.count("unknown") < load.history.count("written") / 5  # none, but where the machine stands still
     assert min(load.history.count(result) for result in ("refused", "unchanged", "seen")) > 0
-
-
-def test_while_leaders_are_killed(cluster):
-    with Load(cluster, seed=2) as load:
-        for _ in range(3):
-            load.goes_on()
-            victim = cluster.wait_leader()
-            cluster.kill9(victim)
-            load.goes_on()
-            cluster.restart(victim)
-        load.goes_on()
-
-
-def test_while_all_are_killed(cluster):
-    with Load(cluster, seed=3) as load:
-        for _ in range(2):
-            load.goes_on()
-            names = cluster.running()
-            cluster.kill9(*names)
-            for name in names:
-                cluster.restart(name, ready=False)
-            load.goes_on()
-
-
-def test_while_leaders_hang_and_hand_over(cluster):
-    with Load(cluster, seed=4) as load:
-        for _ in range(2):
-            load.goes_on()
-            victim = cluster.wait_leader()
-            cluster.pause(victim)
-            cluster.wait_leader(but=victim, among=cluster.running())
-            load.goes_on()
-            cluster.resume(victim)
-            load.goes_on()
-            cluster.ask(victim, "POST", "/v1/cluster/transfer", timeout_s=10)
 
 
 def test_the_keys_of_a_lease_go_together_after_a_failover(cluster):

@@ -15,6 +15,8 @@ from tests.cluster.conftest import PACE, SLOW, Load
 from tests.support.cluster import Cluster
 from tests.support.node import until
 
+pytestmark = pytest.mark.campaign
+
 FAULTS = int(os.environ.get("NEMESIS_FAULTS", "12"))
 SEED = int(os.environ.get("NEMESIS_SEED", "1"))
 ONLY = os.environ.get("NEMESIS_ONLY", "").split(",")
@@ -153,6 +155,7 @@ class Nemesis:
         fault = self.random.choice([fault for fault in self.FAULTS if ONLY == [""] or fault.__name__ in ONLY])
         if not self.cluster.running() and fault not in (Nemesis.split, Nemesis.slow):
             return
+        print(f"{time.monotonic():.4f} {fault.__name__}")
         undo = fault(self)
         self.counts[fault.__name__] = self.counts.get(fault.__name__, 0) + 1
         if undo:

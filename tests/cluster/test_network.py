@@ -87,21 +87,6 @@ def test_a_split_off_node_comes_back_quietly(calm):
     assert calm.standing(follower) == before
 
 
-@pytest.mark.parametrize("heard", [True, False], ids=["the leader hears nobody", "nobody hears the leader"])
-def test_one_way_cuts_under_load(cluster, heard):
-    with Load(cluster, seed=11) as load:
-        load.goes_on()
-        leader = cluster.wait_leader()
-        others = [name for name in cluster.nodes if name != leader]
-        for other in others:
-            cluster.proxy.set(*((other, leader) if heard else (leader, other)), hold=True)
-        cluster.wait_leader(but=leader, among=others)
-        load.goes_on()
-        cluster.proxy.heal()
-        cluster.wait_ready()
-        load.goes_on()
-
-
 def test_cut_between_two_of_three(calm):
     """Both reach the third: there is a leader, and any node that reaches it serves. The term does not climb."""
     leader = calm.wait_leader()
@@ -115,61 +100,6 @@ def test_cut_between_two_of_three(calm):
         assert max(calm.standing(n)[1] for n in calm.nodes) <= term + 1
         calm.proxy.heal()
         calm.wait_ready()
-
-
-def test_partitions_of_five_under_load(tmp_path):
-    with Cluster(tmp_path, 5, *PACE, proxied=True) as cluster, Load(cluster, seed=13) as load:
-        load.goes_on()
-        leader = cluster.wait_leader()
-        rest = [name for name in cluster.nodes if name != leader]
-        cluster.proxy.split([leader, rest[0]], rest[1:])
-        load.goes_on()
-        # A bridge: both halves reach it, and not each other.
-        cluster.proxy.heal()
-        for a in (leader, rest[0]):
-            for b in rest[2:]:
-                cluster.proxy.both(a, b, hold=True)
-        load.goes_on()
-        cluster.proxy.heal()
-        cluster.wait_ready()
-        load.goes_on()
-
-
-def test_slow_and_dripping_links_under_load(cluster):
-    with Load(cluster, seed=14) as load:
-        for a in cluster.nodes:
-            for b in cluster.nodes:
-                if a != b:
-                    cluster.proxy.set(a, b, delay_s=0.02 if a < b else 0.06)
-        load.goes_on()
-        cluster.proxy.heal()
-        leader, follower = cluster.wait_leader(), cluster.followers()[0]
-        cluster.proxy.set(leader, follower, rate=4000)
-        load.goes_on()
-        cluster.proxy.heal()
-        cluster.wait_ready()
-        load.goes_on()
-
-
-def test_connections_that_break_under_load(cluster):
-    """Reset in the middle of a frame, half open, with a flipped bit: noticed, made anew, nothing believed."""
-    names = list(cluster.nodes)
-    with Load(cluster, seed=15) as load:
-        load.goes_on()
-        for round_ in range(4):
-            for i, a in enumerate(names):
-                b = names[(i + 1 + round_ % 2) % 3]
-                cluster.proxy.set(a, b, reset=1)
-                cluster.proxy.set(b, a, flip=2)
-            load.goes_on(8)
-            leader = cluster.wait_leader()
-            for other in cluster.followers():
-                cluster.proxy.half_open(leader, other)
-            load.goes_on(8)
-        cluster.proxy.heal()
-        cluster.wait_ready()
-        stats = cluster.proxy.stats()
-        assert sum(s["cut"] for s in stats.values()) >= 6 and sum(s["flipped"] for s in stats.values()) >= 6, stats
 
 
 ON_ITS_WAY_S = 0.2

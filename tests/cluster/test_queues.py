@@ -4,10 +4,7 @@ import json
 
 import pytest
 
-from tests.cluster.conftest import cut_all_off, cut_leader_off, kill_in_turn
 from tests.support.checker_queues import NEVER, Claim, Enqueue, Told, judge, judge_done
-from tests.support.cluster import Cluster
-from tests.support.history_queues import QueueLoad
 from tests.support.node import until
 
 # --- the judge itself ---
@@ -63,22 +60,7 @@ def test_the_judge_counts_effects():
             judge_done(history, effects)
 
 
-# --- nodes that die, hang and are cut off ---
-
-
-def test_tasks_under_kill9(cluster):
-    with QueueLoad(cluster, seed=1) as load:
-        kill_in_turn(cluster, load)
-
-
-def test_tasks_under_partitions(tmp_path):
-    with Cluster(tmp_path, 3, proxied=True) as cluster, QueueLoad(cluster, seed=2) as load:
-        for _ in range(2):
-            leader = cut_leader_off(cluster, load)
-            cluster.pause(leader)
-            load.goes_on()
-            cluster.resume(leader)
-            cut_all_off(cluster)
+# --- nodes that die ---
 
 
 def test_a_worker_whose_node_dies_keeps_its_task(cluster):

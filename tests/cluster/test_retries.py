@@ -4,15 +4,13 @@ import json
 import socket
 import struct
 import threading
-import time
 
 import pytest
 
-from tests.cluster.conftest import SLOW, acquire, cut_all_off, cut_leader_off, kill_in_turn
+from tests.cluster.conftest import SLOW, acquire
 from tests.cluster.test_members import write_much
 from tests.support.cluster import Cluster
 from tests.support.history import Caller
-from tests.support.history_keys import KeyLoad
 from tests.support.node import BROKEN, Client, readable, until
 
 
@@ -244,35 +242,3 @@ def test_a_fence_holds_at_every_node(cluster):
         until(lambda: caller.call(node, "PUT", f"/v1/kv/{node}", body=b"3", headers={"Coord-Fence": f"l:{token}"}).status == 412, "fenced")
         assert entry(cluster, node, node)["value"] == "1"
     caller.close()
-
-
-# --- histories ---
-
-
-def test_keys_under_kill9(cluster):
-    with KeyLoad(cluster, seed=1) as load:
-        kill_in_turn(cluster, load)
-
-
-def test_keys_under_partitions(tmp_path):
-    with Cluster(tmp_path, 3, proxied=True) as cluster, KeyLoad(cluster, seed=2) as load:
-        for _ in range(3):
-            cut_leader_off(cluster, load)
-            cut_all_off(cluster)
-
-
-def test_keys_under_everything(tmp_path):
-    with Cluster(tmp_path, 5, proxied=True) as cluster, KeyLoad(cluster, seed=3, count=8) as load:
-        for i in range(4):
-            load.goes_on()
-            leader = cluster.wait_leader()
-            others = [name for name in cluster.running() if name != leader]
-            cluster.proxy.split([leader, others[0]], others[1:])
-            cluster.pause(others[1 + i % 3])
-            time.sleep(0.3)
-            cluster.proxy.heal()
-            cluster.resume(others[1 + i % 3])
-            cluster.kill9(leader)
-            load.goes_on()
-            cluster.restart(leader)
-    assert load.replayed()  # otherwise it was too quiet to show anything

@@ -2,25 +2,34 @@
 
 from datetime import datetime
 
+import pytest
+
 from tests.support.node import until
 from tests.support.stream import Stream
 
 
 def look(cluster, node):
-    status, _, view = cluster.ask(node, "GET", "/v1/schedules/s", timeout_s=30)
-    return view if status == 200 else {"counts": {"fired": 0}}
+    status, _, view = cluster[node].request("GET", "/v1/schedules/s")
+    assert status == 200, view
+    return view
 
 
 def seconds(text):
     return datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp()
 
 
-def test_each_second_is_met_once_whoever_leads(quick):
-    cluster = quick
+def create_schedule(cluster):
     leader = cluster.wait_leader()
     query = "queue=q&every=1s&overlap=allow&misfire=all&misfire_max=1000&jitter=300ms"
     status, _, made = cluster[leader].request("PUT", f"/v1/schedules/s?{query}")
     assert status == 201
+    return made
+
+
+@pytest.mark.campaign
+def test_each_second_is_met_once_whoever_leads(quick):
+    cluster = quick
+    made = create_schedule(cluster)
     for _ in range(4):
         leader = cluster.wait_leader()
         other = cluster.followers()[0]
@@ -30,6 +39,11 @@ def test_each_second_is_met_once_whoever_leads(quick):
         cluster.wait_leader(but=leader)
         cluster.restart(leader)
         cluster.wait_ready()
+    check_runs(cluster, made)
+
+
+def check_runs(cluster, made):
+    """Pauses the schedule. Each nominal time must have produced exactly one task."""
     node = cluster.wait_leader()
     until(lambda: cluster.ask(node, "POST", "/v1/schedules/s/pause", timeout_s=30)[0] == 200, "it is paused")
     view = look(cluster, node)

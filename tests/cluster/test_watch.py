@@ -16,19 +16,19 @@ PREFIX = "/kv/w/"
 class Writer:
     """Puts numbered keys through whichever node answers, until it is stopped. What was refused or left open is known."""
 
-    def __init__(self, cluster, names, large=0):
-        self.cluster, self.names, self.large = cluster, names, large
-        self.done, self.open = {}, set()
+    def __init__(self, cluster, names, large=0, pause_s=0.0, timeout_s=5.0):
+        self.cluster, self.names, self.large, self.pause_s = cluster, names, large, pause_s
+        self.done, self.open, self.timeout_s = {}, set(), timeout_s
         self.stop = threading.Event()
         self.thread = threading.Thread(target=self.run)
 
     def run(self):
         for number in itertools.count(1):
-            if self.stop.is_set():
+            if self.stop.wait(self.pause_s):
                 return
             name = self.names[number % len(self.names)]
             value = "v" * self.large or str(number)
-            status, headers, _ = self.cluster.ask(name, "PUT", f"/v1/kv/w/{number:06}", body=value)
+            status, headers, _ = self.cluster.ask(name, "PUT", f"/v1/kv/w/{number:06}", body=value, timeout_s=self.timeout_s)
             if status in (200, 201):
                 self.done[int(headers["Coord-Revision"])] = f"{PREFIX}{number:06}"
             else:
@@ -77,6 +77,7 @@ class Follower:
                 self.read(self.open())
             except (Ended, AssertionError, *BROKEN):
                 self.breaks += 1
+                self.stopping.wait(0.02)
 
     def read(self, stream):
         while not self.stopping.is_set():
@@ -120,24 +121,6 @@ def judge(follower, writer):
     assert {p for r, p in got if r not in writer.done} <= writer.open
 
 
-@pytest.mark.parametrize("form", ["sse", "ndjson"])
-def test_over_failovers(cluster, form):
-    names = list(cluster.nodes)
-    with Follower(cluster, names, form, 0) as follower:
-        with Writer(cluster, names) as writer:
-            writer.more()
-            for _ in range(2):
-                leader = cluster.wait_leader()
-                cluster.kill9(leader)
-                cluster.wait_leader(but=leader)
-                writer.more()
-                cluster.restart(leader)
-                writer.more()
-        follower.reaches(max(writer.done))
-    assert follower.breaks >= 1
-    judge(follower, writer)
-
-
 def test_every_node_tells_the_same(cluster):
     names = list(cluster.nodes)
     followers = [Follower(cluster, [name], "ndjson", 0) for name in names]
@@ -155,17 +138,6 @@ def test_every_node_tells_the_same(cluster):
     first = [e for e in followers[0].got if e[0] <= max(writer.done)]
     for follower in followers[1:]:
         assert [e for e in follower.got if e[0] <= max(writer.done)] == first
-
-
-def test_rolling_restart(cluster):
-    names = list(cluster.nodes)
-    with Follower(cluster, names, "sse", 0) as follower:
-        with Writer(cluster, names) as writer:
-            writer.more()
-            cluster.rolling_restart()
-            writer.more()
-        follower.reaches(max(writer.done))
-    judge(follower, writer)
 
 
 def first_index(cluster, name):

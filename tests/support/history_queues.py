@@ -70,6 +70,7 @@ class Client(threading.Thread):
 
 class Maker(Client):
     def round(self):
+        self.ending.wait(self.load.maker_pause_s)
         many = self.random.choice((1, 1, 3))
         tasks = [Enqueue(f"{self.client}.{self.number}.{i}", self.random.choice(GROUPS)) for i in range(many)]
         body = [{"payload": task.marker, **({"group": task.group} if task.group else {})} for task in tasks]
@@ -139,8 +140,8 @@ class Worker(Client):
 class QueueLoad:
     """Makers and workers at all nodes, and afterwards the judgement of all they were told."""
 
-    def __init__(self, cluster, makers=2, workers=5, seed=0):
-        self.cluster, self.seed = cluster, seed
+    def __init__(self, cluster, makers=2, workers=5, seed=0, maker_pause_s=0.0):
+        self.cluster, self.seed, self.maker_pause_s = cluster, seed, maker_pause_s
         self.told, self.mutex, self.ending = Told(), threading.Lock(), False
         settings = {"backoff": 100, "backoff_max": 1000, "max_attempts": 1000, "max_losses": 1000}
         status, _, answer = cluster[cluster.wait_leader()].request("PUT", f"/v1/queues/{QUEUE}", settings)
@@ -169,7 +170,7 @@ class QueueLoad:
     def effects(self):
         found, cursor = {}, ""
         while True:
-            status, _, answer = self.cluster.ask(self.cluster.running()[0], "GET", f"/v1/kv?prefix=done/&limit=100{cursor}")
+            status, _, answer = self.cluster[self.cluster.running()[0]].request("GET", f"/v1/kv?prefix=done/&limit=100{cursor}")
             assert status == 200, answer
             for entry in answer["keys"]:
                 found[int(entry["key"].removeprefix("done/"))] = (entry["version"], entry["value"])
@@ -184,7 +185,7 @@ class QueueLoad:
         finish(self.workers, limit_s=90)
         judge(self.told)
         judge_done(self.told, self.effects())
-        queue = self.queue()
+        queue = until(self.queue, "the queue can be read")
         assert queue["done"] == len(self.effects()) and not queue["dead"], queue
 
     def summary(self):
