@@ -5,22 +5,29 @@ import os
 import resource
 import socket
 import subprocess
-import sys
 import threading
 from contextlib import nullcontext
-from pathlib import Path
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
-
-from noise import Noise  # noqa: E402
-from tests.support.node import Node, describe_process, launched, until  # noqa: E402
+from noise import Noise
+from tests.support.node import Node, describe_process, launched, until
 
 numbers = itertools.count(1)
 
 # Crowds of clients need descriptors; the nodes inherit the limit.
-resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+FILES_MAX = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+resource.setrlimit(resource.RLIMIT_NOFILE, (min(FILES_MAX, 65536), FILES_MAX))
+
+# The user's own coordd settings and HTTP proxy must not redirect the curl and coordd commands that tests run.
+for variable in list(os.environ):
+    if variable.startswith(("COORDD", "COORD_")) or variable.lower().endswith("_proxy"):
+        del os.environ[variable]
+
+
+def needs_files(count):
+    """Returns a mark that skips a test if a process may not open `count` files."""
+    return pytest.mark.skipif(FILES_MAX < count, reason=f"needs {count} file descriptors, but the hard limit is {FILES_MAX}")
 
 
 @pytest.fixture(scope="session")
@@ -112,10 +119,12 @@ class Raw:
         if reply.status == 100:
             return self.reply(head_only)
         size = 0 if head_only else int(reply.headers.get("content-length", "0"))
-        while len(self.pending) < size:
-            if not self.more():
+        data = bytearray(self.pending)  # appending to bytes would copy a large body again for every piece
+        while len(data) < size:
+            if not (piece := self.socket.recv(65536)):
                 raise EOFError("closed within a body")
-        reply.body, self.pending = self.pending[:size], self.pending[size:]
+            data += piece
+        reply.body, self.pending = bytes(data[:size]), bytes(data[size:])
         return reply
 
     def closed(self):

@@ -61,6 +61,7 @@ def test_streams_show_what_may_be_read_and_end_with_the_token(guarded):
     streams = [Stream(guarded.port, f"/v1/watch?prefix=/kv/{more}", headers=bearer(token)) for more in ("", "&initial=true")]
     refused = Stream(guarded.port, "/v1/watch?path=/kv/secret", headers=bearer(token))
     assert refused.refusal()[0] == 403
+    assert all(stream.head()[0] == 200 for stream in streams)  # both have subscribed before the writes
     for key in ("secret", "app/a"):
         assert ask(guarded, ADMIN, "PUT", f"/v1/kv/{key}", "x")[0] == 201
     for stream in streams:

@@ -77,6 +77,7 @@ def test_others_write_meanwhile(full_node):
         writer.join()
 
 
+@pytest.mark.campaign
 def test_a_client_may_pause(full_node):
     """For longer than the 10 s that a client has for other answers: a pipe may lead to a disk that stands still."""
     client = Raw(full_node.port).request("GET", "/v1/snapshot")
@@ -111,6 +112,7 @@ def test_a_node_that_stops_breaks_it_off(full_node):
         client.reply()
 
 
+@pytest.mark.timing
 def test_a_client_that_closed_its_sending_side_gets_it(full_node):
     for version in ("HTTP/1.1", "HTTP/1.0"):
         with Raw(full_node.port) as client:
@@ -135,7 +137,7 @@ def test_the_document_names_it(node):
     assert list(success["content"]) == ["application/octet-stream"]
 
 
-@pytest.mark.parametrize("delay_s", [0.08, 0.1, 0.18, 0.2])
+@pytest.mark.parametrize("delay_s", [0.1, *(pytest.param(s, marks=pytest.mark.campaign) for s in (0.08, 0.18, 0.2))])
 def test_a_node_ends_well_while_a_backup_begins(own_node, delay_s):
     """It has so much else to read that the backup and the end come in one pass."""
     node = own_node()

@@ -210,7 +210,11 @@ def test_a_late_refusal_shows_nothing_of_others(own_node, tmp_path):
             Raw(node.port).send("GET /nothing HTTP/1.1\r\nHost: localhost\r\n\r\n" * 500)
             before = refused_by(client, "refusals_per_address")
             guesses = [Raw(node.port).request("POST", "/v1/locks/a/break", bearer("guess")) for _ in range(100)]
-            return guesses if refused_by(client, "refusals_per_address") > before + 50 else None
+            if refused_by(client, "refusals_per_address") > before + 50:
+                return guesses
+            for each in guesses:  # otherwise the attempts would use up the file descriptors
+                each.close()
+            return None
 
         guesses = until(late_guesses, "there are too many")
         admin, long = bearer("admin-secret-of-this-test"), "x" * 200

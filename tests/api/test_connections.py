@@ -219,7 +219,8 @@ def test_403_foreign_hosts(raw, host):
 
 def test_a_name_means_all_its_addresses(own_node):
     """Clients take the first that answers, or only one: localhost is ::1 to some."""
-    if not any(line.split()[0] == "0" * 31 + "1" for line in Path("/proc/net/if_inet6").read_text().splitlines()):
+    ipv6 = Path("/proc/net/if_inet6")
+    if not ipv6.exists() or not any(line.split()[0] == "0" * 31 + "1" for line in ipv6.read_text().splitlines()):
         pytest.skip("there is no ::1 here")
     known = {address[4][0] for address in socket.getaddrinfo("localhost", 0, type=socket.SOCK_STREAM)}
     for threads in ("1", "2"):
@@ -281,18 +282,20 @@ def test_slow_and_idle_clients_are_cut_off(raw):
     assert kept.request("GET", "/version").reply().status == 200
 
 
+@pytest.mark.timing
 def test_idle_connections_are_closed_in_time(own_node):
-    node = own_node("--idle-timeout", "3s")
+    node = own_node("--idle-timeout", "2s")
     with Raw(node.port) as kept, Raw(node.port) as silent:
-        for _ in range(8):  # each request begins the time anew
+        for _ in range(5):  # each request begins the time anew
             time.sleep(0.5)
             begin = time.monotonic()
             assert kept.request("GET", "/version").reply().status == 200
         assert silent.request("GET", "/version").reply().status == 200, "the first request has more time"
-        assert kept.closed() and 2.9 < time.monotonic() - begin
+        assert kept.closed() and 1.9 < time.monotonic() - begin
 
 
 @pytest.mark.skipif("thread" in os.environ.get("TEST_SANITIZE", ""), reason="large answers take longer there than clients may")
+@pytest.mark.campaign
 def test_a_client_that_never_reads_is_cut_off(own_node):
     node = own_node()
     silent = Raw(node.port, receive_buffer=4096)

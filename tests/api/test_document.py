@@ -226,32 +226,41 @@ def test_the_document_is_whole(api, document):
             assert headers >= {"Idempotency-Key", "Coord-Fence"}, name
 
 
-SMALL = [("PUT", "/v1/counters/{}?value=1"), ("PUT", "/v1/latches/{}?count=2"), ("POST", "/v1/limits/{}/take?rate=100"),
-         ("PUT", "/v1/breakers/{}"), ("POST", "/v1/commits/{}?participants=a"), ("POST", "/v1/commits/{}/vote?participant=a&vote=yes"),
-         ("PUT", "/v1/auth/policies/{}"), ("POST", "/v1/auth/tokens?name={}")]
+SMALL = [("counter", "PUT", "/v1/counters/{}?value=1"), ("latch", "PUT", "/v1/latches/{}?count=2"),
+         ("limit", "POST", "/v1/limits/{}/take?rate=100"), ("breaker", "PUT", "/v1/breakers/{}"),
+         ("commit", "POST", "/v1/commits/{}?participants=a"), ("commit", "POST", "/v1/commits/{}/vote?participant=a&vote=yes"),
+         ("policy", "PUT", "/v1/auth/policies/{}"), ("token", "POST", "/v1/auth/tokens?name={}")]
 
 
-def situation(client, name):
-    """Something of everything, and the arguments that name it."""
-    lease = client.request("POST", "/v1/leases?ttl=10m")[2]["lease"]
-    lock = client.request("POST", f"/v1/locks/{name}/acquire?lease={lease}")[2]["token"]
-    term = client.request("POST", f"/v1/elections/{name}/campaign?candidate=me&lease={lease}")[2]["token"]
-    revision = client.request("PUT", f"/v1/kv/{name}", b"value")[2]["revision"]
-    guard = client.request("PUT", f"/v1/guards/{name}-guarded/?lock={name}")
-    assert guard[0] in (200, 201), guard
-    client.request("POST", f"/v1/queues/{name}/tasks")
-    task = client.request("POST", f"/v1/queues/{name}/claim?lease={lease}")[2]["tasks"][0]
-    schedule = client.request("PUT", f"/v1/schedules/{name}?queue={name}&every=1h")
-    assert schedule[0] == 201, schedule
-    group = client.request("PUT", f"/v1/groups/{name}")
-    assert group[0] == 201, group
-    member = client.request("PUT", f"/v1/groups/{name}/members/m1?ttl=10m")[2]["token"]
-    sent = client.request("POST", f"/v1/groups/{name}/broadcast?name=news")[2]["number"]
-    begun = client.request("POST", f"/v1/once/{name}/begin?ttl=10m")[2]["token"]
-    inside = client.request("POST", f"/v1/barriers/{name}/enter?id=a&parties=1&ttl=10m")[2]["token"]
-    for method, path in SMALL:
-        status, _, answer = client.request(method, path.format(name))
+def situation(client, name, operation="txn"):
+    """Creates the objects that the operation can act on, and returns the arguments that name them.
+
+    An operation of one primitive gets only the objects of that primitive, because the others would cost 20 more writes.
+    """
+    kind = operation.split(".")[0]
+
+    def create(owners, method, path, body=None):
+        if kind not in owners.split() + ["txn", "wait", "watch", "lease"]:
+            return {"token": 1, "revision": 1, "number": 1, "tasks": [{"id": "1", "token": 1}]}
+        status, _, answer = client.request(method, path, body)
         assert status in (200, 201), (path, answer)
+        return answer
+
+    lease = client.request("POST", "/v1/leases?ttl=10m")[2]["lease"]
+    lock = create("lock kv guard", "POST", f"/v1/locks/{name}/acquire?lease={lease}")["token"]
+    term = create("election guard", "POST", f"/v1/elections/{name}/campaign?candidate=me&lease={lease}")["token"]
+    revision = create("kv guard", "PUT", f"/v1/kv/{name}", b"value")["revision"]
+    create("kv guard", "PUT", f"/v1/guards/{name}-guarded/?lock={name}")
+    create("queue schedule", "POST", f"/v1/queues/{name}/tasks")
+    task = create("queue schedule", "POST", f"/v1/queues/{name}/claim?lease={lease}")["tasks"][0]
+    create("schedule", "PUT", f"/v1/schedules/{name}?queue={name}&every=1h")
+    create("group", "PUT", f"/v1/groups/{name}")
+    member = create("group", "PUT", f"/v1/groups/{name}/members/m1?ttl=10m")["token"]
+    sent = create("group", "POST", f"/v1/groups/{name}/broadcast?name=news")["number"]
+    begun = create("once", "POST", f"/v1/once/{name}/begin?ttl=10m")["token"]
+    inside = create("barrier", "POST", f"/v1/barriers/{name}/enter?id=a&parties=1&ttl=10m")["token"]
+    for owner, method, path in SMALL:
+        create(owner, method, path.format(name))
     return {"lease": lease, "id": lease, "ids": [lease], "name": name, "names": [name + "1", name + "2"], "key": name, "at": revision,
             "prefix": name, "lock": name, "candidate": "me", "value": "x", "to": "nobody", "node": "n1", "until": "revision:1",
             "token": {"lock": lock, "election": term, "queue": task["token"], "group": member,
@@ -303,7 +312,7 @@ def test_every_operation_succeeds_with_what_the_document_says_it_needs(client, a
     rng = random.Random()
     rng.random = (lambda: 0.0) if where == "query" else (lambda: 1.0)
     for operation in sorted(set(api.paths) - NEEDS, key=lambda o: GONE.get(o, 0)):
-        known = situation(client, f"{name}-{operation.replace('.', '-')}-{where}")
+        known = situation(client, f"{name}-{operation.replace('.', '-')}-{where}", operation)
         method, path, described = api.paths[operation]
         wanted = set(described["x-required"]) | set(re.findall(r"{(\w+)}", path))
         if operation == "guard.delete" or operation == "guard.get":
@@ -326,15 +335,15 @@ def test_every_operation_succeeds_with_what_the_document_says_it_needs(client, a
         assert status < 300, (operation, arguments, answer)
 
 
-def test_every_operation_with_any_arguments(own_node, api, name):
+@pytest.mark.parametrize("turns", [3, pytest.param(10, marks=pytest.mark.campaign)])
+def test_every_operation_with_any_arguments(own_node, api, name, turns):
     """Values made from the schemas, some of things that are there. Never a 400, but where a text has a syntax of its own."""
     node = own_node()
     seen = {}
-    turns = 3 if os.environ.get("TEST_SANITIZE") else 10  # sanitizers look at the code, which is the same for most arguments
     with node.client() as client:
         for seed in range(turns):
             for operation in sorted(api.paths):
-                known = situation(client, f"{name}-{seed}-{operation}")
+                known = situation(client, f"{name}-{seed}-{operation}", operation)
                 known = of_operation(known, operation) | {"wait": 20}
                 if operation.startswith("cluster."):
                     known["name"] = "n9"  # not this node itself
@@ -442,7 +451,7 @@ def test_every_operation_of_transactions(client, api, document, name):
             operation = choice["properties"]["op"]["const"]
             if seed > (0 if os.environ.get("TEST_SANITIZE") else 2) and operation in done:
                 continue
-            known = situation(client, f"{name}-{seed}-{operation}")
+            known = situation(client, f"{name}-{seed}-{operation}", operation)
             known = of_operation(known, operation) | {"wait": 0, "if": [], "then": [], "else": []}
             maker = Maker(document, f"{seed}/{operation}", known)
             item = maker.object(choice)

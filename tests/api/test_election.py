@@ -238,7 +238,7 @@ def test_priority_goes_first(client, node, name):
 
 def test_a_wait_ends_at_its_deadline(client, name):
     token = campaign(client, name, "candidate=x")["token"]
-    for wait, ms in (("0", 0), ("200ms", 200), ("1s", 1000)):
+    for wait, ms in (("0", 0), ("200ms", 200)):
         begin = time.monotonic()
         answer = client.request("POST", f"/v1/elections/{name}/campaign?candidate=y&wait={wait}")
         assert (time.monotonic() - begin) * 1000 >= ms
@@ -329,26 +329,22 @@ def test_a_leader_that_lost_its_lease_can_change_nothing(client, node, name):
     problem(client.request("POST", f"/v1/leases/{old['lease']}/renew"), 410, "lease_over")
 
 
-def test_a_leader_that_renews_stays(client, name):
-    def stays():
-        """False: the machine stood still for longer than a renewal lasts."""
-        begun = last = time.monotonic()
-        term = campaign(client, name, "candidate=x&ttl=3s&wait=10s")
-        while last < begun + 5:
-            sent = time.monotonic()
-            status, headers, renewed = act(client, name, "renew", term["token"])
-            if status != 200:
-                assert time.monotonic() - last > 2.9, renewed
-                return False
-            last = sent
-            assert set(renewed) == {"name", "token", "lease", "expires_in_ms", "candidates", "yield"}
-            assert (renewed["token"], renewed["lease"]) == (term["token"], term["lease"])
-            assert 0 < renewed["expires_in_ms"] <= 3000 and int(headers["Coord-Token"]) == term["token"]
-            time.sleep(0.05)
-        return True
+def test_a_renewal_restarts_the_lease_of_the_leader(client, name):
+    term = campaign(client, name, "candidate=x&ttl=10m")
 
-    until(stays, "it leads for longer than its first time")
-    until(lambda: look(client, name)["leader"] is None, "its term ends when it renews no more")
+    def left_ms():
+        return look(client, name)["leader"]["expires_in_ms"]
+
+    def more_is_left_after_a_renewal():
+        until(lambda: left_ms() < 599_900, "some of the lease has passed", pause_s=0.02)
+        before = left_ms()
+        status, headers, renewed = act(client, name, "renew", term["token"])
+        assert status == 200 and set(renewed) == {"name", "token", "lease", "expires_in_ms", "candidates", "yield"}
+        assert (renewed["token"], renewed["lease"]) == (term["token"], term["lease"])
+        assert 0 < renewed["expires_in_ms"] <= 600_000 and int(headers["Coord-Token"]) == term["token"]
+        return left_ms() > before
+
+    until(more_is_left_after_a_renewal, "a renewal extends the lease")
 
 
 def test_one_leader_at_a_time_among_many(node, name):

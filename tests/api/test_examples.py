@@ -6,6 +6,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.support.node import binary
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "deploy" / "examples"
@@ -29,6 +31,7 @@ def test_a_transfer_is_done_by_both_banks_or_by_none(own_node):
     assert re.search(r"of 40 transfers were done, .* all 400 are there", said)
 
 
+@pytest.mark.timing
 def test_a_nightly_job_runs_once_though_a_host_dies(own_node):
     said = run(own_node(), "sh", EXAMPLES / "nightly" / "demo.sh")
     assert said.count("begins") == 2 and said.count("has done it") == 1

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from conftest import Raw
+from conftest import Raw, needs_files
 from tests.support.node import until
 
 
@@ -120,6 +120,8 @@ def test_a_barrier_stands_behind_all_that_came_before(fake):
 
 
 @pytest.mark.skipif("thread" in os.environ.get("TEST_SANITIZE", ""), reason="so many connections take minutes there")
+@pytest.mark.campaign
+@needs_files(19000)
 def test_503_too_many_requests_wait(fake):
     """16,384 requests may wait on one node. It takes a while to send them."""
     edge = fake(1, 18000)

@@ -248,9 +248,10 @@ def test_probation_ends(client, g):
     until(lambda: see(client, g, "n1")["state"] == "alive" and see(client, g, "n1")["eligible"], "its probation is over")
 
 
+@pytest.mark.timing
 def test_those_that_are_heard_live_beside_one_that_is_not(node, client, g):
     put(client, g, "guard=0")
-    tokens = {member: join(client, g, member, "ttl=4s") for member in ("a", "b", "c", "d")}
+    tokens = {member: join(client, g, member, "ttl=2s") for member in ("a", "b", "c", "d")}
     del tokens["d"]
     with Beating(node, g, tokens) as beating:
         becomes(client, g, "d", "failed")
@@ -276,18 +277,15 @@ def alone(own_node):
         yield client
 
 
+def join_together(client, g, count):
+    """The members join in one transaction, so their leases expire together however slow the machine is."""
+    joins = [{"op": "group.join", "group": g.split("/")[-1], "id": f"n{i}", "ttl": "1s"} for i in range(count)]
+    assert client.request("POST", "/v1/txn", {"then": joins})[0] == 200
+
+
 def guarded_group(client, g, count=6):
     put(client, g, "guard_min=1&guard_max=1h")
-    tokens = {f"n{i}": join(client, g, f"n{i}", "ttl=4s") for i in range(count)}
-
-    def heard():
-        """All at the same time; who was slow to come joins again."""
-        items = [{"group": g.split("/")[-1], "id": member, "token": token} for member, token in tokens.items()]
-        gone = [each["id"] for each in client.request("POST", "/v1/heartbeats", {"members": items})[2]["gone"]]
-        tokens.update({member: join(client, g, member, "ttl=4s") for member in gone})
-        return not gone
-
-    until(heard, "one request for all of them")
+    join_together(client, g, count)
     until(lambda: get(client, g)["guarded_since"], "it is guarded")
     return until(lambda: get(client, g)["guarded"] == count - 1 and get(client, g), "one failed, the guard keeps the others")
 
@@ -317,8 +315,7 @@ def test_an_operator_ends_the_guard(alone, g):
 def test_the_guard_ends_by_itself(alone, g):
     client = alone
     put(client, g, "guard_min=1&guard_max=1s")
-    for i in range(4):
-        join(client, g, f"n{i}", "ttl=1s")
+    join_together(client, g, 4)
     until(lambda: get(client, g)["failed"] >= 2 and get(client, g)["guarded"], "the guard lets one fail")
 
 

@@ -22,7 +22,7 @@ def shows(client, **wanted):
     return until(seen, f"/metrics shows {wanted}")
 
 
-def join(client, group, member="a", query="ttl=2s"):
+def join(client, group, member="a", query="ttl=5m"):
     status, _, made = client.request("PUT", f"/v1/groups/{group}/members/{member}?{query}")
     assert status == 201, made
     return made["token"]
@@ -34,19 +34,10 @@ def get(client, group):
     return answer
 
 
-def beat_together(client, groups):
-    """All were heard at the same time; who was slow to come joins again."""
-    tokens = {group: join(client, group) for group in groups}
-
-    def heard():
-        answer = client.request("POST", "/v1/heartbeats", {"members": [
-            {"group": group, "id": "a", "token": token} for group, token in tokens.items()]})[2]
-        for each in answer["gone"]:
-            tokens[each["group"]] = join(client, each["group"])
-        return not answer["gone"]
-
-    until(heard, "one request for all of them")
-    return tokens
+def join_together(client, groups):
+    """One member joins each group in one transaction, so their leases expire together however slow the machine is."""
+    joins = [{"op": "group.join", "group": group, "id": "a", "ttl": "1s"} for group in groups]
+    assert client.request("POST", "/v1/txn", {"then": joins})[0] == 200
 
 
 def test_small_groups_that_fall_silent_together_are_kept(own_node):
@@ -54,9 +45,10 @@ def test_small_groups_that_fall_silent_together_are_kept(own_node):
     node = own_node()
     groups = [f"small{i}" for i in range(GROUPS)]
     with node.client() as client, Stream(node.port, "/v1/watch?prefix=/groups/&types=guarded") as stream:
+        stream.head()
         for group in groups:
             assert client.request("PUT", f"/v1/groups/{group}?guard_max=1h&probation=0s")[0] == 201
-        beat_together(client, groups)
+        join_together(client, groups)
         until(lambda: all(get(client, group)["alive"] == 0 and (get(client, group)["failed"] or get(client, group)["guarded"])
                           for group in groups), "the time of all is over")
         seen = [get(client, group) for group in groups]
@@ -67,7 +59,7 @@ def test_small_groups_that_fall_silent_together_are_kept(own_node):
         values = shows(client, coordd_groups_guarded=len(kept), coordd_members_guarded=len(kept))
         assert values['coordd_members{state="suspect"}'] == str(len(kept))
         assert values['coordd_members{state="failed"}'] == str(GROUPS - len(kept))
-        assert int(values['coordd_member_events_total{event="guarded"}']) >= len(kept)  # some perhaps before they beat together
+        assert int(values['coordd_member_events_total{event="guarded"}']) >= len(kept)
         answer = client.request("POST", f"/v1/groups/{kept[0]['group']}/force")[2]
         assert (answer["failed"], answer["left"]) == (1, 0)
         for each in kept[1:]:
@@ -82,7 +74,7 @@ def test_groups_without_a_guard_are_left_alone(own_node):
     with node.client() as client:
         for group in groups:
             assert client.request("PUT", f"/v1/groups/{group}?guard=0")[0] == 201
-        beat_together(client, groups)
+        join_together(client, groups)
         until(lambda: all(get(client, group)["failed"] == 1 for group in groups), "all are failed")
         assert metrics(client).get('coordd_member_events_total{event="guarded"}') is None
 

@@ -1,28 +1,29 @@
 """Every line of the pages in api/guide does what it says, against a node of its own. What is indented by four is run, in one
-shell for each page; what has no end (`curl -N`) for four seconds."""
+shell for each page; a stream (`curl -N`) is stopped after its first event."""
 
 import os
 import re
-import socket
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from tests.support.cluster import free_ports
 from tests.support.node import binary
 
 GUIDE = Path(__file__).resolve().parents[2] / "api" / "guide"
 HEAD = f"""set -e -o pipefail
 PATH={Path(binary()).resolve().parent}:$PATH
 """ + """
-stream() { timeout 4 curl -sS "$@" || { status=$?; [ $status = 124 ] || return $status; }; }
+stream() {
+    : >stream.out
+    env curl -fsS "$@" >stream.out &
+    local reader=$!
+    until grep -qE '"type":.*}' stream.out || ! kill -0 $reader 2>/dev/null; do sleep 0.02; done
+    kill $reader 2>/dev/null || wait $reader || return
+    cat stream.out
+}
 curl() { if [[ " $* " == *" -N"* ]]; then stream "$@"; else command curl -fsS "$@"; fi; }"""
-
-
-def free_port():
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return one.getsockname()[1]
 
 
 def get(node, path):
@@ -117,7 +118,11 @@ PAGES = {
 }
 
 
-@pytest.mark.parametrize("page", PAGES)
+# These pages must see a circuit breaker in a state that lasts only a few seconds.
+TIMING = {"breakers", "groups"}
+
+
+@pytest.mark.parametrize("page", [pytest.param(page, marks=[pytest.mark.timing] if page in TIMING else []) for page in PAGES])
 def test_every_line_runs(own_node, tmp_path, page):
     least, printed, left = PAGES[page]
     text = re.sub(r"(?ms)^```$.*?^```$", "", (GUIDE / f"{page}.md").read_text())
@@ -125,7 +130,8 @@ def test_every_line_runs(own_node, tmp_path, page):
     assert len(lines) >= least
     node = own_node()
     script = "\n".join([HEAD] + lines).replace("localhost:7400", f"localhost:{node.port}")
-    script = script.replace("localhost:7443", f"localhost:{free_port()}")
+    script = script.replace("localhost:7443", f"localhost:{free_ports(1)[0]}")
+    assert not re.search(r"(127\.0\.0\.1|\[::1\]):7400", script), "the page would reach a coordd that the user is running"
     done = subprocess.run(["bash", "-c", script], cwd=tmp_path, capture_output=True, text=True, timeout=120,
                           env=os.environ | {"COORDD_ENDPOINTS": f"http://localhost:{node.port}"})
     assert done.returncode == 0, done.stdout[-2000:] + done.stderr

@@ -363,10 +363,11 @@ def gone_at(client, prefix, there, gone):
 
 
 @pytest.mark.skipif("thread" in os.environ.get("TEST_SANITIZE", ""), reason="so many keys take one thread long, and no other")
+@pytest.mark.timing
 def test_leases_on_which_much_hangs_do_not_end_in_one_entry(own_node):
     """An entry that ends several leases takes tens of thousands of keys at most: the node answers meanwhile."""
     with own_node().client() as client:
-        leases = [lease(client, "6s") for _ in range(3)]
+        leases = [lease(client, "3s") for _ in range(3)]
         renew = json.dumps({"ids": leases})
         for number, each in enumerate(leases):
             for first in range(0, 10000, 125):

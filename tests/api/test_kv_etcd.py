@@ -7,12 +7,12 @@ import http.client
 import json
 import random
 import shutil
-import socket
 import subprocess
 from urllib.parse import quote
 
 import pytest
 
+from tests.support.cluster import free_ports
 from tests.support.node import BROKEN, until
 
 pytestmark = pytest.mark.skipif(shutil.which("etcd") is None, reason="no etcd here")
@@ -33,11 +33,7 @@ def unb64(text):
 
 class Etcd:
     def __init__(self, directory):
-        ports = []
-        for _ in range(2):
-            with socket.socket() as probe:
-                probe.bind(("127.0.0.1", 0))
-                ports.append(probe.getsockname()[1])
+        ports = free_ports(2)
         self.port = ports[0]
         client, peer = (f"http://127.0.0.1:{port}" for port in ports)
         self.process = subprocess.Popen(

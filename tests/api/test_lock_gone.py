@@ -2,6 +2,8 @@
 
 import socket
 
+import pytest
+
 from conftest import Raw
 from tests.support.node import until
 from test_statuses import acquire, lease, problem
@@ -113,7 +115,9 @@ def test_a_client_that_closed_before_a_late_answer(fake):
     edge.line("undelivered closed")
 
 
+@pytest.mark.timing
 def test_a_client_that_closed_only_its_sending_side_reads_a_quick_answer(node, name):
     half = ask(node, name, "ttl=10m")
     half.socket.shutdown(socket.SHUT_WR)
     assert half.reply().status == 201
+    assert half.closed()

@@ -19,11 +19,11 @@ def waiters(client, name, count):
 
 def test_all_or_none(client, name):
     a, b, c = f"{name}-a", f"{name}-b", f"{name}-c"
-    status, headers, grant = client.request("POST", "/v1/locks/acquire", {"names": [a, b], "owner": "me", "ttl": "5s"})
+    status, headers, grant = client.request("POST", "/v1/locks/acquire", {"names": [a, b], "owner": "me", "ttl": "10m"})
     assert status == 201 and set(grant) == FIELDS
     assert grant["locks"] == [{"name": a, "token": grant["token"]}, {"name": b, "token": grant["token"]}]
     assert int(headers["Coord-Token"]) == grant["token"] and headers["Coord-Lease"] == grant["lease"]
-    assert 0 < grant["expires_in_ms"] <= 5000
+    assert 0 < grant["expires_in_ms"] <= 600000
     held = problem(client.request("POST", f"/v1/locks/acquire?names={c},{b}"), 423, "lock_held")
     assert (held["name"], held["holder"]["owner"]) == (b, "me")
     assert look(client, c)["holders"] == []

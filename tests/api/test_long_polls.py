@@ -140,6 +140,7 @@ def test_a_long_poll_tells_that_a_counter_is_gone(client, node, base):
     assert client.request("GET", f"/v1/counters/{base}?wait=100ms", headers={"If-None-Match": headers["ETag"]})[0] == 304
 
 
+@pytest.mark.timing
 def test_who_queues_wakes_nobody_and_is_seen_at_the_end(client, node, base):
     client.request("POST", f"/v1/locks/{base}/acquire?ttl=10m")
     seen = client.request("GET", f"/v1/locks/{base}")[2]["revision"]

@@ -35,4 +35,5 @@ def test_each_is_done_also_where_an_entry_can_do_it_once(client, name):
     make(client, lease(put(f"{name}/a"), put(f"{name}/same")), lease(put(f"{name}/b"), put(f"{name}/same")),
          lease(taken), lease(put(f"{name}/c")))
     assert len(made(client, f"{name}/", 5)) == 4
-    until(lambda: client.request("GET", f"/v1/locks/{name}")[2]["holders"][0]["owner"] == "heir", "the heir has the lock")
+    holders = until(lambda: client.request("GET", f"/v1/locks/{name}")[2]["holders"], "the lock is taken")
+    assert holders[0]["owner"] == "heir"

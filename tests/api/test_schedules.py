@@ -264,17 +264,18 @@ def test_a_worker_gets_it(client, node, name):
     until(lambda: look(client, name)["counts"]["fired"] >= 2, "it fires again")
 
 
-def test_restarts_lose_and_repeat_nothing(own_node):
+@pytest.mark.parametrize("outages", [1, pytest.param(4, marks=pytest.mark.campaign)])
+def test_restarts_lose_and_repeat_nothing(own_node, outages):
     """Killed again and again: with misfire=all each second is met once, whatever was missed."""
     node = own_node()
     view = put(node, "s", "queue=q&every=1s&overlap=allow&misfire=all&misfire_max=1000")
-    for _ in range(4):
+    for _ in range(outages):
         fired = look(node, "s")["counts"]["fired"]
         until(lambda: look(node, "s")["counts"]["fired"] > fired, "it fires")
         node.kill9()
         time.sleep(1.5)  # an outage: what the clock does meanwhile is the point
         node.start()
-    until(lambda: look(node, "s")["counts"]["fired"] >= 8, "what was missed is made up for")
+    until(lambda: look(node, "s")["counts"]["fired"] >= 2 * outages, "what was missed is made up for")
     node.request("POST", "/v1/schedules/s/pause")
     counts = look(node, "s")["counts"]
     assert counts["skipped_misfire"] == counts["skipped_overlap"] == counts["refused"] == 0

@@ -135,7 +135,8 @@ def next_at(zone, after, hour, minute):
     raise AssertionError((zone, after))
 
 
-def test_all_zones_are_those_of_the_machine(own_node, name, tmp_path):
+@pytest.mark.parametrize("step", [10, pytest.param(1, marks=pytest.mark.campaign)])
+def test_all_zones_are_those_of_the_machine(own_node, name, tmp_path, step):
     """Whose tzdata is newer than what is built in."""
     zones = tmp_path / "zoneinfo"
     zones.mkdir()
@@ -145,7 +146,7 @@ def test_all_zones_are_those_of_the_machine(own_node, name, tmp_path):
     (zones / "tzdata.zi").write_text("# version 2098a\n")
     client = own_node(environment={"TZDIR": str(zones)})
     rng, tried = random.Random(6), 0
-    for zone in sorted(available_timezones() - {"Factory", "localtime"}):
+    for zone in sorted(available_timezones() - {"Factory", "localtime"})[::step]:
         for _ in range(3):
             after, hour, minute = rng.randrange(1798761600, 2050000000), rng.randrange(24), rng.randrange(60)
             expected = next_at(ZoneInfo(zone), after, hour, minute)
@@ -157,7 +158,7 @@ def test_all_zones_are_those_of_the_machine(own_node, name, tmp_path):
                 tried += 1
                 shown = datetime.fromisoformat(view["next"].replace("Z", "+00:00")).timestamp()
                 assert shown == expected, (zone, config, view)
-    assert tried > 1000
+    assert tried > 1000 // step
 
 
 @pytest.mark.parametrize("written, shown, hour", [
@@ -168,6 +169,7 @@ def test_offsets_are_as_people_mean_them(client, name, written, shown, hour):
         assert view["time_zone"] == shown.replace("Etc/GMT+1", view["time_zone"]) and f"T{hour:02}:00" in view["next"], view
 
 
+@pytest.mark.campaign
 def test_an_update_of_tzdata_reaches_schedules_that_stand(own_node, tmp_path):
     zones = tmp_path / "zoneinfo"
     shutil.copytree(TZDATA / "Asia", zones / "Asia")

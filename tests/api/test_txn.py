@@ -49,7 +49,7 @@ def test_nothing_is_done_well(client):
 def test_operations_of_several_primitives_at_one_revision(client, name, key):
     token = acquire(client, name)["token"]
     answer = txn(client, [put(key, "done"), {"op": "lock.release", "name": name, "token": token},
-                          {"op": "election.campaign", "name": key, "candidate": "n1"}, {"op": "lease.create", "ttl": "5s"}])
+                          {"op": "election.campaign", "name": key, "candidate": "n1"}, {"op": "lease.create", "ttl": "10m"}])
     assert [r["op"] for r in answer["results"]] == ["kv.put", "lock.release", "election.campaign", "lease.create"]
     assert [(r["status"], r["code"]) for r in answer["results"]] == [
         (201, "created"), (200, "ok"), (201, "created"), (201, "created")]
@@ -58,7 +58,7 @@ def test_operations_of_several_primitives_at_one_revision(client, name, key):
     assert client.request("GET", f"/v1/locks/{name}")[2]["holders"] == []
     assert client.request("GET", f"/v1/elections/{key}")[2]["leader"]["candidate"] == "n1"
     made = answer["results"][3]["result"]["lease"]
-    assert client.request("GET", f"/v1/leases/{made}")[2]["ttl_ms"] == 5000
+    assert client.request("GET", f"/v1/leases/{made}")[2]["ttl_ms"] == 600000
 
 
 def test_each_operation_sees_those_before_it(client, key):

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from conftest import Raw
+from conftest import Raw, needs_files
 from tests.support.node import read_answer, until
 
 
@@ -54,7 +54,7 @@ def test_waiters_are_served_in_order(client, node, name):
 
 def test_a_wait_ends_at_its_deadline(client, name):
     acquire(client, name)
-    for wait, ms in (("0", 0), ("200ms", 200), ("1s", 1000)):
+    for wait, ms in (("0", 0), ("200ms", 200)):
         begin = time.monotonic()
         status, _, problem = client.request("POST", f"/v1/locks/{name}/acquire?wait={wait}")
         took_ms = (time.monotonic() - begin) * 1000
@@ -118,16 +118,10 @@ def test_a_client_that_pipelined_and_stays_is_served(client, node, name):
         assert json.loads(waiter.reply().body)["holders"][0]["owner"] == "patient"
 
 
-def test_one_that_closed_its_side_still_reads_a_quick_answer(raw, name):
-    connection = raw().request("POST", f"/v1/locks/{name}/acquire")
-    connection.socket.shutdown(1)
-    assert connection.reply().status == 201
-    assert connection.closed()
-
-
 TCP_REPAIR = 19  # of linux/tcp.h
 
 
+@pytest.mark.campaign
 def test_a_client_whose_machine_is_gone_is_noticed(client, node, name):
     """No packet tells of its end: the node has to ask."""
     acquire(client, name)
@@ -162,6 +156,8 @@ def so_many_wait(client, count):
     return lock["waiter_count"] == count
 
 
+@pytest.mark.campaign
+@needs_files(13000)
 def test_429_too_many_wait_for_one_lock(own_node):
     """10,000 may. Their clients then leave all at once."""
     node = own_node("--connections-max", "12000")

@@ -194,9 +194,14 @@ def test_over_a_restart(own_node, watch, base):
 
 
 def test_a_revision_still_to_come(client, watch, base):
-    revision = put(client, base)
-    stream = watch(f"/v1/watch?prefix=/kv/{base}&since={revision + 1}")
-    revisions = [put(client, base) for _ in range(3)]
+    def subscribed():
+        """The node waits only briefly for a future revision and then responds with 503, so a slow attempt is repeated."""
+        revision = put(client, base)
+        stream = watch(f"/v1/watch?prefix=/kv/{base}&since={revision + 1}")
+        revisions = [put(client, base) for _ in range(3)]
+        return stream.head()[0] != 503 and (revision, stream, revisions)
+
+    revision, stream, revisions = until(subscribed, "the revision comes in time")
     expected = [each for each in revisions if each > revision + 1]  # that one may be another test's
     assert [e["revision"] for e in stream.events(len(expected))] == expected
 
@@ -318,20 +323,18 @@ def test_the_present_state_while_it_changes(client, node, watch, base):
 
 # -- signs of life, ends
 
-@pytest.mark.parametrize("form", ["sse", "ndjson"])
-def test_signs_of_life(client, watch, base, form):
-    quiet = watch(f"/v1/watch?path=/kv/{base}", form)
-    first = quiet.any()["revision"]
+def test_signs_of_life(client, watch, base):
+    """Both forms are in one test so that they wait for the same keepalive interval."""
+    sse, ndjson = (watch(f"/v1/watch?path=/kv/{base}", form) for form in ("sse", "ndjson"))
+    first = max(sse.any()["revision"], ndjson.any()["revision"])
     revision = put(client, base + "-other")
     begin = time.monotonic()
-    assert quiet.until_revision(revision) == []
+    assert sse.until_revision(revision) == ndjson.until_revision(revision) == []
     assert time.monotonic() - begin < 30
-    if form == "sse":
-        assert quiet.comments >= 1 and quiet.seen[-1]["event"] == "bookmark"
-        assert int(quiet.seen[-1]["id"]) >= revision > first
-    else:
-        again = quiet.any()  # also when nothing happens
-        assert again["type"] == "bookmark" and again["revision"] >= revision
+    assert sse.comments >= 1 and sse.seen[-1]["event"] == "bookmark"
+    assert int(sse.seen[-1]["id"]) >= revision > first
+    again = ndjson.any()  # also when nothing happens
+    assert again["type"] == "bookmark" and again["revision"] >= revision
 
 
 def test_the_end_of_the_node_is_told(own_node, watch):
@@ -482,6 +485,7 @@ def test_a_reader_that_is_too_slow_gets_a_last_event(own_node, watch):
         assert good.event()["revision"] > problem["oldest"]
 
 
+@pytest.mark.campaign
 def test_readers_that_read_nothing_are_bounded_and_cut_off(own_node, watch):
     node = own_node()
     with node.client() as client:
