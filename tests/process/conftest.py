@@ -3,13 +3,17 @@ import subprocess
 
 import pytest
 
+from tests.support.cluster import free_ports
 from tests.support.node import Node, binary
 
 
 @pytest.fixture
 def node(tmp_path):
-    """A fresh node that is running; killed afterwards if the test leaves it so."""
-    running = Node(tmp_path)
+    """A fresh node that is running; killed afterwards if the test leaves it so.
+
+    Its port is outside the ephemeral range, so no connection of another test can take the port during a restart.
+    """
+    running = Node(tmp_path, "--listen", f"127.0.0.1:{free_ports(1)[0]}")
     try:
         yield running.start()
         if running.process.poll() is None:

@@ -127,6 +127,7 @@ def test_once(node, client, tmp_path):
 
 
 @pytest.mark.parametrize("frozen", ["nobody", "the visible one", "the keeper"])
+@pytest.mark.timing
 def test_a_stalled_renewal(node, client, tmp_path, frozen):
     """The node takes requests and answers none. One of the two processes is enough to stop the command in time."""
     def stopped_in_time():
@@ -149,6 +150,7 @@ def test_a_stalled_renewal(node, client, tmp_path, frozen):
     until(stopped_in_time, "it ends before the lease")
 
 
+@pytest.mark.timing
 def test_broken_by_an_operator(node, client, tmp_path):
     script = "trap 'echo TERM; exit 0' TERM; echo $$ >pids; while :; do sleep 0.1; done"
     process = client("lock", "job", "--ttl", "2s", "--", "sh", "-c", script)
@@ -157,6 +159,7 @@ def test_broken_by_an_operator(node, client, tmp_path):
     assert ended(process)[:2] == (120, "TERM\n")
 
 
+@pytest.mark.timing
 def test_signals(node, client, tmp_path):
     """They go to the command; what it leaves behind when it ends of one is stopped before the lock is free."""
     process = client("lock", "job", "--", "sh", "-c", "trap 'exit 5' USR1; echo $$ >>pids; while :; do sleep 0.1; done")
@@ -177,6 +180,7 @@ def test_signals(node, client, tmp_path):
     assert not node.request("GET", "/v1/leases?prefix=")[2]["leases"][1:]
 
 
+@pytest.mark.timing
 def test_a_terminal(node, client, tmp_path):
     """A job of a shell like any other: it reads, Ctrl-Z stops it while the lock stays, and Ctrl-C ends it and who called it."""
     (tmp_path / "coordd").symlink_to(binary())
@@ -245,7 +249,11 @@ def test_work(node, client, tmp_path):
     assert [task["result"] for task in found][:2] == [f"did text {first}", f'did {{"a":[1,null]}} {first + 1}']
     assert [task["result"] for task in found][3:] == ["x" * 65534, "caf\ufffd"]
     assert found[2]["history"][-1]["error"] == "exit status 3"
-    # Given back when it is told to stop; cancelled when the task is; the end when there is none.
+
+
+@pytest.mark.timing
+def test_work_is_interrupted(node, client, tmp_path):
+    """A worker releases its task on SIGTERM, stops a cancelled task, and exits when no task is left."""
     node.request("POST", "/v1/queues/jobs/tasks", {"payload": {"n": 1}})
     sleeper = ["--", "sh", "-c", "echo $$ >>pids; exec sleep 1000"]
     worker = client("work", "jobs", "--ttl", "1s", "--json", *sleeper)
@@ -271,6 +279,7 @@ def test_work_keeps_numbers(node, client):
         assert f'"result":{odd}' in raw.connection.getresponse().read().decode()
 
 
+@pytest.mark.timing
 def test_member(node, client, tmp_path):
     process = client("member", "web", "n1", "--ttl", "1s", "--address", "10.0.0.1:80", "--", "sh", "-c",
                      "echo $$ >pids; exec sleep 1000")
@@ -298,7 +307,6 @@ def test_watch_goes_on_after_a_restart(node, client, tmp_path):
     for number in range(1, 4):
         put(number)
     node.kill9()
-    node.flags = ["--listen", f"127.0.0.1:{node.port}"]
     node.start()
     put(4)
     until(lambda: len(lines(tmp_path / "seen")) >= 5, "all are there")

@@ -21,6 +21,7 @@ def add_task(node, **fields):
     return int(node.request("POST", "/v1/queues/jobs/tasks", {"payload": "text"} | fields)[2]["id"])
 
 
+@pytest.mark.timing
 def test_no_node_answers_when_a_task_ends(node, client, tmp_path):
     """For longer than the claim lasts."""
     number = add_task(node)
@@ -31,7 +32,6 @@ def test_no_node_answers_when_a_task_ends(node, client, tmp_path):
     until(lambda: not alive(running[0]), "the command has ended")
     end = time.monotonic() + 2.5
     until(lambda: time.monotonic() > end, "the claim would be over")
-    node.flags = ["--listen", f"127.0.0.1:{node.port}"]
     node.start()
     until(lambda: task(node, number)["state"] == "done", "it is told")
     assert task(node, number)["result"] == "result" and ended(worker)[0] == 0
@@ -42,6 +42,7 @@ def test_a_caller_that_ignores_its_children(node, client):
     assert ended(process)[0] == 7
 
 
+@pytest.mark.timing
 def test_stopped_while_it_waits(node, client, tmp_path):
     """It is granted the lock, and has lost it before it goes on."""
     lease = node.request("POST", "/v1/locks/job/acquire?ttl=1h")[2]["lease"]
@@ -57,6 +58,7 @@ def test_stopped_while_it_waits(node, client, tmp_path):
     assert ended(process)[0] == 0 and lines(tmp_path / "ran") == ["ran"]
 
 
+@pytest.mark.timing
 def test_a_task_has_a_timeout(node, client, tmp_path):
     """It counts as lost, and the command has ended by then."""
     number = add_task(node, timeout="2s", max_attempts=1)
@@ -75,6 +77,7 @@ def test_a_command_that_ends_in_good_order(node, client, tmp_path):
     assert not any(alive(pid) for pid in running) and ended(process)[0] == 0
 
 
+@pytest.mark.timing
 def test_a_signal_for_the_whole_group(node, client, tmp_path):
     """Comes once, also when it is sent to each process for itself, and as one for `coordd lock` alone does."""
     script = "trap 'echo TERM >>seen' TERM; trap 'exit 3' USR1; echo $$ >>pids; while :; do sleep 0.01; done"
@@ -110,7 +113,6 @@ def test_the_keeper_is_killed_while_it_tells_a_result(node, client, tmp_path):
     os.kill(keeper, signal.SIGKILL)
     until(lambda: not alive(keeper), "the keeper has ended")
     node.process.wait()
-    node.flags = ["--listen", f"127.0.0.1:{node.port}"]
     node.start()
     ended(worker)
     assert task(node, number)["state"] == "ready"
@@ -179,6 +181,7 @@ def test_a_node_that_hangs_is_not_waited_for(node, client):
     assert code == 124 and "no node answers" in said
 
 
+@pytest.mark.timing
 def test_given_back_at_another_node(node, client, tmp_path):
     """The keeper is killed long after the start, and the node that was asked then is gone."""
 

@@ -44,7 +44,7 @@ def test_over_a_unix_socket(tmp_path):
     with Node(tmp_path, "--listen", f"127.0.0.1:0,unix:{path}"):
         assert coordd("put", "a/b c", "d", "--endpoints", f"unix:{path}").returncode == 0
         assert coordd("get", "a/b c", COORDD_ENDPOINTS=f"http://127.0.0.1:1,unix://{path}").stdout == "d"
-        assert coordd("health", COORDD_LISTEN=f"unix:{path},:7400").returncode == 0
+        assert coordd("health", COORDD_LISTEN=f"unix:{path},:1").returncode == 0
     gone = coordd("get", "a", "--endpoints", f"unix:{path}")
     assert gone.returncode == 3 and str(path) in gone.stderr
 

@@ -28,6 +28,13 @@ def lead(cluster, name):
 pytestmark = pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim goes with the plain build")
 
 
+def set_clock(ahead, seconds):
+    """Replaces the file in one step: the shim would take a file that is being rewritten for an offset of zero."""
+    new = ahead.with_suffix(".new")
+    new.write_text(str(seconds))
+    new.replace(ahead)
+
+
 def with_clocks(directory, names, seconds):
     """Three nodes, not started; the file says how far the clocks of the named ones are ahead."""
     cluster, ahead = Cluster(directory, 3), directory / "ahead"
@@ -70,9 +77,14 @@ def test_a_wrong_clock_is_told_and_does_not_lead(tmp_path):
         until(lambda: 7190 < difference(cluster["n3"]) < 7210 and abs(difference(cluster["n1"])) < 1, "and by how much")
         until(lambda: 7190000 < (cluster.member("n3")["clock_ahead_ms"] or 0) < 7210000, "the cluster shows it")
         assert cluster.member("n1")["clock_ahead_ms"] is None and cluster.member("n3")["clock_behind_ms"] is None
-        lead(cluster, "n3")
-        until(lambda: cluster.leader() in ("n1", "n2"), "another one leads")
-        assert "the clock is wrong: handing leadership" in cluster["n3"].log_text()
+
+        def hands_over():
+            """On a busy machine n3 may lose an election before it acts, and then it gets another turn."""
+            lead(cluster, "n3")
+            until(lambda: cluster.leader() in ("n1", "n2"), "another one leads")
+            return "the clock is wrong: handing leadership" in cluster["n3"].log_text()
+
+        until(hands_over, "n3 transfers its leadership")
         ahead.write_text("0")
         for node in cluster.nodes.values():
             until(lambda: "right again\" node=n3" in node.log_text() and abs(difference(node)) < 1, "all is well")
@@ -108,8 +120,8 @@ def test_clocks_that_are_set_are_followed_at_once_and_spans_are_not(tmp_path):
         assert node.request("PUT", "/v1/schedules/daily", daily)[0] == 201
         assert node.request("PUT", "/v1/schedules/hourly", {"queue": "s", "every": "1h"})[0] == 201
         for seconds in (DAY, -DAY):
-            ahead.write_text(str(seconds))
-            until(lambda: abs(off_s(node) - seconds) < 5, "times of day follow")
+            set_clock(ahead, seconds)
+            until(lambda: abs(off_s(node) - seconds) < 5, "times of day follow", pause_s=0.02)
             until(lambda: state(node, day) == "ready", "what is for that day begins")
             assert state(node, span) == state(node, later) == "scheduled"
             assert node.request("POST", "/v1/queues/pay/tasks", {"payload": "ada 10"}, headers=KEY)[2] == first
@@ -124,9 +136,9 @@ def test_a_clock_that_goes_back_over_a_change_of_summer_time(tmp_path):
     ahead = tmp_path / "ahead"
 
     def show(text):
-        ahead.write_text(str(int(datetime.fromisoformat(text + "+00:00").timestamp() - time.time())))
+        set_clock(ahead, int(datetime.fromisoformat(text + "+00:00").timestamp() - time.time()))
 
-    show("2026-10-25T00:29:50")
+    show("2026-10-25T00:10:00")
     with Node(tmp_path / "data", environment={"SHIM_AHEAD": str(ahead)}, preload=SHIM) as node:
         until(lambda: node.request("GET", "/v1/cluster")[2].get("level", 0) >= 3, "the level has risen")
         schedule = {"queue": "q", "cron": "30 2 * * *", "time_zone": "Europe/Berlin", "overlap": "allow"}
@@ -135,11 +147,12 @@ def test_a_clock_that_goes_back_over_a_change_of_summer_time(tmp_path):
         def look():
             return node.request("GET", "/v1/schedules/s")[2]
 
+        show("2026-10-25T00:29:58")
         until(lambda: look()["counts"]["fired"] == 1, "it fires")
         for again in ("2026-10-25T01:29:58", "2026-10-25T00:29:58"):
             show(again)
             half_past = datetime.fromisoformat(again + "+00:00").timestamp() + 2
-            until(lambda: off_s(node) + time.time() > half_past + 2, "it is past 2:30")
+            until(lambda: 2 < off_s(node) + time.time() - half_past < 600, "the node's clock is just past 2:30", pause_s=0.05)
             assert look()["counts"]["fired"] == 1 and look()["next"] == "2026-10-26T01:30:00.000Z"
         show("2026-10-26T01:29:58")
         until(lambda: look()["counts"]["fired"] == 2, "it fires the next day")

@@ -25,6 +25,9 @@ from tests.support.node import TOP, Node, binary
     (["--election-timeout-ms", "100"], "--election-timeout-ms"),
     (["--api-threads", "0"], "--api-threads"),
     (["--api-threads", "65"], "--api-threads"),
+    (["--api-threads=1x"], "--api-threads"),
+    (["--name", "a", "--name", "b"], "--name"),
+    (["--heartbeat-ms", "500"], "--election-timeout-ms"),
     (["--log-format", "xml"], "--log-format"),
     (["--log-format", ""], "--log-format"),
     (["--log-level", "loud"], "--log-level"),
@@ -114,7 +117,7 @@ def test_comments_and_quotes_are_no_part_of_a_directory(tmp_path, line):
 def test_json_log_lines_are_json(tmp_path):
     with Node(tmp_path, "--log-format", "json") as node:
         lines = [json.loads(line) for line in node.log_text().splitlines()]
-        assert lines[-1]["fact"] == "ready" and {"time", "level"} <= lines[-1].keys()
+        assert "ready" in [line["fact"] for line in lines] and all({"time", "level"} <= line.keys() for line in lines)
 
 
 def test_refusals_are_json_where_the_log_is(run, tmp_path):
@@ -135,11 +138,12 @@ def test_an_unknown_command_is_named(run):
     assert run("dance")[1].startswith("coordd: there is no command dance\n")
 
 
+@pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")
 def test_the_version_names_the_commit():
     said = subprocess.run([binary(), "version"], capture_output=True, text=True, check=True).stdout
     head = subprocess.run(["git", "-c", "safe.directory=*", "-C", TOP, "rev-parse", "HEAD"], capture_output=True, text=True, check=False)
     if head.returncode:
-        pytest.skip("no git here")
+        pytest.skip("this is not a git checkout")
     assert re.fullmatch(r"coordd [\d.]+ \(" + head.stdout[:12] + r"(-dirty)?\)\n", said), said
 
 

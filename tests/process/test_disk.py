@@ -138,11 +138,13 @@ def test_a_full_disk_lets_go_but_does_not_grow(tmp_path, small_disk):
     lets_go(tmp_path, small_disk)
 
 
+@pytest.mark.campaign
 def test_a_full_btrfs_lets_go(tmp_path, btrfs):
     """It writes anew what it changes, and needs room for that, unless it is told not to."""
     lets_go(tmp_path, btrfs)
 
 
+@pytest.mark.campaign
 def test_fuse_overlayfs_serves_with_a_warning(tmp_path, fuse_overlay):
     node = Node(tmp_path, data=fuse_overlay / "data").start()
     token = node.request("POST", "/v1/locks/a/acquire?ttl=1h")[2]["token"]
@@ -313,7 +315,7 @@ def test_a_hanging_disk_is_answered_and_ended_by_the_watchdog(tmp_path):
     trigger.touch()
     asking = threading.Thread(target=ask)
     asking.start()
-    until(lambda: node.request("GET", "/livez")[0] == 503, "/livez tells")
+    until(lambda: node.request("GET", "/livez")[0] == 503, "/livez tells", pause_s=0.05)
     assert node.request("GET", "/version")[0] == 200
     asking.join()
     status, _, answer = answers[0]
@@ -344,7 +346,8 @@ def test_who_left_before_the_answer_holds_nothing_by_a_lease_it_named(tmp_path, 
         until(lambda: is_free(client.request("GET", f"/v1/{what.rpartition('/')[0]}")[2]), "it is given back")
 
 
-def test_on_a_slow_disk_the_dead_go_while_others_write(tmp_path):
+@pytest.mark.parametrize("await_warning", [False, pytest.param(True, marks=pytest.mark.campaign)])
+def test_on_a_slow_disk_the_dead_go_while_others_write(tmp_path, await_warning):
     """Each flush takes longer than a heartbeat interval, and there is always something to flush."""
     slow = tmp_path / "slow"
     slow.write_text("130")
@@ -364,9 +367,10 @@ def test_on_a_slow_disk_the_dead_go_while_others_write(tmp_path):
             assert client.request("POST", "/v1/locks/x/acquire?ttl=1s")[0] == 201
             assert client.request("POST", "/v1/locks/x/acquire?ttl=10m&wait=10m")[0] == 201
             until(lambda: client.request("GET", "/v1/groups/g/members/dead")[2]["state"] == "failed", "it failed")
-            until(lambda: figure(client, "disk_slow") == 1 and "the disk is slow" in node.log_text(), "it says that it is slow")
-            slow.write_text("0")
-            until(lambda: figure(client, "disk_slow") == 0 and "quick again" in node.log_text(), "it is well again")
+            if await_warning:  # the warning takes about 15 s to appear and to clear
+                until(lambda: figure(client, "disk_slow") == 1 and "the disk is slow" in node.log_text(), "it says that it is slow")
+                slow.write_text("0")
+                until(lambda: figure(client, "disk_slow") == 0 and "quick again" in node.log_text(), "it is well again")
         finally:
             over.set()
             for writer in writers:

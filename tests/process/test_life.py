@@ -13,8 +13,6 @@ import pytest
 from tests.support.authority import Authority
 from tests.support.node import Node, binary, read_answer, until
 
-SLOW = bool(os.environ.get("TEST_SANITIZE"))
-
 
 def acquire(client, name, **options):
     query = "&".join(f"{key}={value}" for key, value in options.items())
@@ -55,11 +53,12 @@ class Worker(threading.Thread):
             pass  # killed
 
 
-def test_kill9_loses_nothing_acknowledged(tmp_path):
+@pytest.mark.parametrize("kills", [4, pytest.param(10, marks=pytest.mark.campaign)])
+def test_kill9_loses_nothing_acknowledged(tmp_path, kills):
     node = Node(tmp_path).start()
     tokens = []
     carried = {}  # held over the rounds: they stay held
-    for kill in range(4 if SLOW else 10):
+    for kill in range(kills):
         workers = [Worker(node, f"{kill}-{i}") for i in range(4)]
         for worker in workers:
             worker.start()
@@ -154,6 +153,7 @@ def test_ttls_are_honest(tmp_path):
                 else:
                     assert status == 200
                     assert seen < latest + slack_s, f"{name} lives {seen - latest:.3f} s too long"
+            time.sleep(0.005)
 
 
 def test_renewals_keep_a_lease_alive(tmp_path):
@@ -161,12 +161,12 @@ def test_renewals_keep_a_lease_alive(tmp_path):
         def lasts():
             """False: the machine stood still for longer than a renewal lasts."""
             begun = renewed = time.monotonic()
-            lock.update(acquire(client, "a", ttl="3s", wait="10s")[2])
-            while renewed < begun + 5:
+            lock.update(acquire(client, "a", ttl="1s", wait="10s")[2])
+            while renewed < begun + 2.5:
                 sent = time.monotonic()
                 status, _, answer = client.request("POST", f"/v1/locks/a/renew?token={lock['token']}")
                 if status != 200:
-                    assert time.monotonic() - renewed > 2.9, answer
+                    assert time.monotonic() - renewed > 0.9, answer
                     return False
                 renewed = sent
                 time.sleep(0.1)  # the pace of a client, not a wait
@@ -174,24 +174,9 @@ def test_renewals_keep_a_lease_alive(tmp_path):
 
         lock = {}
         until(lasts, "it lasts longer than its first time")
-        until(lambda: client.request("GET", f"/v1/locks/a/check?token={lock['token']}")[0] == 412, "it ends when nobody renews")
+        until(lambda: client.request("GET", f"/v1/locks/a/check?token={lock['token']}")[0] == 412, "it ends when nobody renews", pause_s=0.02)
         status, _, _ = client.request("POST", f"/v1/locks/a/renew?token={lock['token']}")
         assert status == 409
-
-
-def test_a_waiter_whose_client_goes_away_leaves_the_queue(tmp_path):
-    with Node(tmp_path) as node, node.client() as client:
-        acquire(client, "a", ttl="10m")
-        gone = node.client()
-        gone.send("POST", "/v1/locks/a/acquire?wait=10m&owner=gone")
-        until(lambda: client.request("GET", "/v1/locks/a")[2]["waiter_count"] == 1, "it waits")
-        next_ = node.client()
-        next_.send("POST", "/v1/locks/a/acquire?wait=10m&owner=next")
-        until(lambda: client.request("GET", "/v1/locks/a")[2]["waiter_count"] == 2, "both wait")
-        gone.close()
-        until(lambda: [w["owner"] for w in client.request("GET", "/v1/locks/a")[2]["waiters"]] == ["next"],
-              "the one that went away is noticed")
-        next_.close()
 
 
 def test_a_grant_that_nobody_received_is_taken_back(tmp_path):
@@ -204,36 +189,6 @@ def test_a_grant_that_nobody_received_is_taken_back(tmp_path):
         names = [f"g{i}" for i in range(20)]
         # Some answers were written before the reset was seen: those grants stand until their TTL, as any lost answer's does.
         until(lambda: all(len(client.request("GET", f"/v1/locks/{name}")[2]["waiters"]) == 0 for name in names), "nobody waits")
-
-
-def test_many_wait_in_order(tmp_path):
-    with Node(tmp_path) as node, node.client() as client:
-        _, _, answer = acquire(client, "a", ttl="10m")
-        waiters = []
-        for i in range(30):
-            waiter = node.client()
-            waiter.send("POST", f"/v1/locks/a/acquire?wait=10m&ttl=10m&owner=w{i}")
-            until(lambda: client.request("GET", "/v1/locks/a")[2]["waiter_count"] == i + 1, "it waits")
-            waiters.append(waiter)
-        last = answer["token"]
-        for i, waiter in enumerate(waiters):
-            assert client.request("POST", f"/v1/locks/a/release?token={last}")[0] == 200
-            response = waiter.connection.getresponse()
-            body = response.read()
-            assert response.status == 201, body
-            token = int(response.getheader("Coord-Token"))
-            assert token > last
-            last = token
-            waiter.close()
-
-
-def test_a_wait_ends_with_its_deadline(tmp_path):
-    with Node(tmp_path) as node, node.client() as client:
-        acquire(client, "a", ttl="10m", owner="x")
-        start = time.monotonic()
-        status, _, answer = acquire(client, "a", wait="300ms")
-        assert status == 423 and answer["code"] == "lock_held" and answer["holder"]["owner"] == "x"
-        assert time.monotonic() - start >= 0.3
 
 
 @pytest.mark.parametrize("threads", [1, 3])

@@ -138,6 +138,7 @@ def test_a_file_system_without_locks(saved, serve, run, tmp_path):
     assert target.read_bytes() == saved.read_bytes() and not list(tmp_path.glob("target.*"))
 
 
+@pytest.mark.campaign
 def test_a_node_that_is_silent_is_left_for_the_next(saved, serve, run, tmp_path):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"

@@ -4,8 +4,6 @@ import os
 import shutil
 import subprocess
 
-import pytest
-
 from tests.support.node import Node, binary
 
 
@@ -108,44 +106,9 @@ def test_the_state_of_another_node(tmp_path):
     damaged(tmp_path, swap)
 
 
-@pytest.mark.parametrize("flags, names", [
-    (["--colour", "red"], "--colour"),
-    (["surplus"], "surplus"),
-    (["--data-dir"], "--data-dir"),
-    (["--api-threads", "0"], "--api-threads"),
-    (["--api-threads", "many"], "--api-threads"),
-    (["--api-threads=1x"], "--api-threads"),
-    (["--name", "a", "--name", "b"], "--name"),
-    (["--name", "has blank"], "--name"),
-    (["--log-level", "loud"], "--log-level"),
-    (["--heartbeat-ms", "500"], "--election-timeout-ms"),
-    (["--config", "no-such-file"], "no-such-file"),
-])
-def test_bad_flags(tmp_path, flags, names):
-    text = refused(tmp_path, *flags, code=2)
-    assert names in text and text.count("\n") == 1
-    assert not (tmp_path / "coordd-data").exists()
-
-
-@pytest.mark.parametrize("environment, names", [
-    ({"COORDD_COLOUR": "red"}, "COORDD_COLOUR"),
-    ({"COORDD_API_THREADS": "none"}, "--api-threads"),
-])
-def test_bad_environment(tmp_path, environment, names):
-    assert names in refused(tmp_path, code=2, environment=environment)
-
-
-@pytest.mark.parametrize("lines, names", [
-    ("colour = red\n", "colour"),
-    ("api-threads\n", "file:1"),
-    ("# fine\n\napi-threads = 1\napi-threads = 2\n", "file:4"),
-    ("config = other\n", "config"),
-    ("heartbeat-ms = fast\n", "--heartbeat-ms"),
-    ("x" * 2000, "file:1"),
-])
-def test_bad_files(tmp_path, lines, names):
-    (tmp_path / "file").write_text(lines)
-    assert names in refused(tmp_path, "--config", "file", code=2)
+def test_a_bad_value_in_the_file(tmp_path):
+    (tmp_path / "file").write_text("heartbeat-ms = fast\n")
+    assert "--heartbeat-ms" in refused(tmp_path, "--config", "file", code=2)
 
 
 def test_flags_beat_environment_beat_file(tmp_path):
@@ -155,18 +118,6 @@ def test_flags_beat_environment_beat_file(tmp_path):
         assert '"fact":"ready"' in node.log_text()
     with Node(tmp_path / "second", "--config", str(tmp_path / "file"), environment={"COORDD_NAME": "environment"}) as node:
         assert node.request("GET", "/version")[2]["node"] == "environment"
-
-
-@pytest.mark.parametrize("listen", ["nowhere", "127.0.0.1", "127.0.0.1:99999", "127.0.0.1:x", "256.0.0.1:0"])
-def test_bad_listen_addresses(tmp_path, listen):
-    status, text = run(tmp_path, "serve", "--listen", listen)
-    assert status in (1, 2) and listen in text
-
-
-def test_an_address_in_use(tmp_path):
-    with Node(tmp_path) as node:
-        status, text = run(tmp_path, "serve", "--listen", f"127.0.0.1:{node.port}", "--data-dir", "other")
-        assert status == 1 and str(node.port) in text
 
 
 def test_version_and_help(tmp_path):

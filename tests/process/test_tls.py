@@ -136,10 +136,12 @@ def test_certificates_of_clients(tmp_path):
             with pytest.raises((ssl.SSLError, OSError)) as refusal:
                 ask(node.connect(identity))
             assert "alert" in str(refusal.value).lower(), refusal.value  # the reason, and no broken connection
+        until(lambda: figure(node, "http_tls_handshakes_failed_total") >= 4, "the last failure is counted")
         assert figure(node, "http_tls_handshakes_total") == good and figure(node, "http_tls_handshakes_failed_total") == 4
         until(lambda: "clients failed to connect by TLS" in node.log_text(), "the log says why")
 
 
+@pytest.mark.campaign
 def test_the_rest_of_a_record_never_comes(tmp_path):
     """The connection ends as one does that sends half a request."""
     with Secure(tmp_path, "--idle-timeout", "1s") as node:
@@ -187,7 +189,7 @@ def test_certificates_are_read_anew(tmp_path):
         until(lambda: "cannot be used: the one before stays" in node.log_text(), "half a pair is refused")
         assert serial(node) == before
         shutil.copy(key, node.key)
-        until(lambda: serial(node) != before, "the new pair is used")
+        until(lambda: serial(node) != before, "the new pair is used", pause_s=0.05)
         assert figure(node, "http_certificate_expiry_timestamp_seconds") > ends
         newer = serial(node)
         node.key.write_text("nonsense")
@@ -212,6 +214,7 @@ def test_what_does_not_belong_together(run, flags, why):
     assert code == 1 and why in said
 
 
+@pytest.mark.timing
 def test_a_good_client_among_many_that_fail(tmp_path):
     """The newest of an address where some failed is served first: behind all of them it would come too late."""
     context, hello = ssl.create_default_context(), ssl.MemoryBIO()

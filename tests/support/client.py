@@ -1,6 +1,6 @@
 """What tests of the command line ask of its processes, and of the lock that it holds."""
 
-import subprocess
+from pathlib import Path
 
 from tests.support.node import until
 
@@ -19,20 +19,25 @@ def lines(path):
     return path.read_text().splitlines() if path.exists() else []
 
 
+def state_and_parent(pid):
+    """Returns the state letter and the parent's pid of a process, or (None, None) if it does not exist."""
+    try:
+        state, parent = Path(f"/proc/{pid}/stat").read_bytes().rsplit(b")", 1)[1].split()[:2]
+    except (FileNotFoundError, ProcessLookupError, PermissionError):
+        return None, None
+    return state.decode(), int(parent)
+
+
 def alive(pid):
     """Not even as a zombie that somebody else has to bury."""
-    try:
-        with open(f"/proc/{pid}/stat", encoding="utf-8") as stat:
-            return stat.read().rsplit(")", 1)[1].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
+    return state_and_parent(pid)[0] not in (None, "Z")
 
 
 def keeper_of(process, *others):
     """Its child beside those."""
     def keepers():
-        found = subprocess.run(["pgrep", "-P", str(process.pid)], capture_output=True, text=True, check=False).stdout
-        return [int(pid) for pid in found.split() if int(pid) not in others]
+        everyone = sorted(int(entry.name) for entry in Path("/proc").iterdir() if entry.name.isdigit())
+        return [pid for pid in everyone if pid not in others and state_and_parent(pid)[1] == process.pid]
 
     return until(keepers, "it has a keeper")[0]
 
