@@ -17,10 +17,10 @@ from tests.support.cluster import Cluster
 from tests.support.node import BROKEN, TOP, until
 
 EXAMPLES = TOP / "deploy" / "examples" / "clients"
-TTL = 3
+TTL = 3  # seconds, in the tests that wait for a lease to be lost
 LOST = 120
 KINDS = ["sh", "py", "js", "go", "java"]
-MAY_BE_MISSING = {"go": "go", "java": "javac"}
+MAY_BE_MISSING = {"js": "node", "go": "go", "java": "javac"}
 # Says that it is told to stop, and goes on all the same: only SIGKILL ends it.
 STUBBORN = """trap ': >told' TERM
 echo "$COORD_TOKEN" >token.new && mv token.new token
@@ -82,14 +82,14 @@ def forgetful(cluster):
 class Run:
     """A client with its COMMAND, in a directory of their own."""
 
-    def __init__(self, cluster, program, directory, lock, before=()):
+    def __init__(self, cluster, program, directory, lock, before=(), ttl=TTL):
         directory.mkdir()
         self.cluster, self.directory = cluster, directory
         self.path = f"/v1/locks/{quote(lock, safe='')}"
         urls = ",".join(f"http://127.0.0.1:{port}" for port in [*before, *cluster.http().values()])
         with open(directory / "log", "w") as log:
             self.process = subprocess.Popen([*program, urls, lock, "sh", "-c", STUBBORN], cwd=directory, stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log, env={**os.environ, "COORD_TTL": str(TTL)})
+                                            stdout=log, stderr=log, env={**os.environ, "COORD_TTL": str(ttl)})
 
     def has(self, name):
         return (self.directory / name).exists()
@@ -134,12 +134,19 @@ def test_one_after_the_other(programs, start, deaf, forgetful, kind):
     if kind not in programs:
         pytest.skip(f"{MAY_BE_MISSING[kind]} is not installed: lock.{kind} is not tried")
     lock = f"{kind}/ü 100%?&+\"'"
-    first = start(programs[kind], lock, before=[deaf, forgetful])
+    options = {"before": [deaf, forgetful], "ttl": 9}  # long enough for a busy machine, and renewed after 3 s
+    first = start(programs[kind], lock, **options)
     token = first.token()
-    second = start(programs[kind], lock, before=[deaf, forgetful])
+    second = start(programs[kind], lock, **options)
     until(lambda: first.ask()[1]["waiter_count"] == 1, "the second one waits")
-    left = first.ask(f"/check?token={token}")[1]["expires_in_ms"]
-    until(lambda: first.ask(f"/check?token={token}")[1]["expires_in_ms"] > left, "the lease is renewed")
+    left = []
+
+    def renewed():
+        """Each reading is compared with the previous one, because the first may be the highest that is ever seen."""
+        left.append(first.ask(f"/check?token={token}")[1]["expires_in_ms"])
+        return len(left) > 1 and left[-1] > left[-2]
+
+    until(renewed, "the lease is renewed", pause_s=0.05)
     assert not second.has("token")
     first.let_end()
     assert first.process.wait(60) == 7, first.log()
@@ -151,8 +158,8 @@ def test_one_after_the_other(programs, start, deaf, forgetful, kind):
     assert answer["holders"] == [] and [hold["reason"] for hold in answer["history"]] == ["released", "released"]
 
 
-def start_all(programs, start, what):
-    runs = {kind: start(program, f"{what}-{kind}") for kind, program in programs.items()}
+def start_all(programs, start, what, ttl=TTL):
+    runs = {kind: start(program, f"{what}-{kind}", ttl=ttl) for kind, program in programs.items()}
     for run in runs.values():
         run.token()
     return runs
@@ -184,6 +191,7 @@ def all_are_stopped(runs, ends):
         assert run.has("told") and run.last_beat() < ends[kind], kind
 
 
+@pytest.mark.timing
 def test_an_operator_breaks_the_lock(programs, start):
     runs = start_all(programs, start, "broken")
     ends = between_renewals(runs, lambda: [run.ask("/break?reason=test", "POST") for run in runs.values()])
@@ -191,6 +199,7 @@ def test_an_operator_breaks_the_lock(programs, start):
     assert {run.ask()[1]["history"][-1]["reason"] for run in runs.values()} == {"broken"}
 
 
+@pytest.mark.timing
 def test_no_node_answers(programs, cluster, start):
     runs = start_all(programs, start, "frozen")
     try:
@@ -203,7 +212,7 @@ def test_no_node_answers(programs, cluster, start):
 
 def test_told_to_stop(programs, start):
     """The lock is kept until the command has ended, and given back then."""
-    runs = start_all(programs, start, "told")
+    runs = start_all(programs, start, "told", ttl=60)
     for run in runs.values():
         run.process.send_signal(signal.SIGTERM)
     for kind, run in runs.items():

@@ -8,6 +8,8 @@ from tests.proxies.proxy import Proxy
 from tests.support.cluster import Cluster, free_ports
 from tests.support.node import until
 
+pytestmark = pytest.mark.campaign
+
 SCRIPT = """
     window.told = [];
     const events = new EventSource('/v1/watch?prefix=/kv/app/&initial=true');

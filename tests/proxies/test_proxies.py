@@ -88,9 +88,11 @@ def test_clients_that_close(name, proxy, node):
     node.request("POST", "/v1/locks/a/acquire?ttl=10m")
     lease = ""
     if name == "apache2":  # it does not notice: as the guide says, the client waits on a lease of its own, which it renews
-        lease = "&lease=" + ask(proxy, "POST", "/v1/leases?ttl=2s")[2]["lease"]
+        lease = "&lease=" + ask(proxy, "POST", "/v1/leases?ttl=10m")[2]["lease"]
     client, gone = wait(proxy, node, f"acquire?wait=10m{lease}")
     client.close()
+    if lease:  # ends the lease now, because a short one might expire before the client has queued
+        assert node.request("DELETE", f"/v1/leases/{lease.removeprefix('&lease=')}")[0] < 300
     until(gone, "it has left the queue")
 
 
