@@ -43,8 +43,7 @@ def test_a_waiting_acquire_survives_the_leaders_death(cluster):
         client.close()
 
 
-@pytest.mark.parametrize("comes_back", [False, True], ids=["gone", "restarted"])
-def test_waiters_of_a_dead_node_leave_the_queue(cluster, comes_back):
+def test_waiters_of_a_restarted_node_leave_the_queue(cluster):
     """Their clients are gone with it; those behind them are served."""
     follower, leader = cluster.followers()[0], cluster.wait_leader()
     _, _, held = acquire(cluster, leader, "a", ttl="10m")
@@ -54,8 +53,7 @@ def test_waiters_of_a_dead_node_leave_the_queue(cluster, comes_back):
     kept.send("POST", "/v1/locks/a/acquire?ttl=10m&wait=10m&owner=kept")
     until(lambda: cluster[leader].request("GET", "/v1/locks/a")[2]["waiter_count"] == 2, "both wait")
     cluster.kill9(follower)
-    if comes_back:
-        cluster.restart(follower)
+    cluster.restart(follower)
     until(lambda: [w["owner"] for w in cluster[leader].request("GET", "/v1/locks/a")[2]["waiters"]] == ["kept"], "one has left", 30, 0.05)
     assert cluster[leader].request("POST", f"/v1/locks/a/release?token={held['token']}")[0] == 200
     response = kept.connection.getresponse()

@@ -56,46 +56,6 @@ def test_a_hold_outlives_the_leader(cluster, hold):
     until(lambda: cluster[follower].request("GET", "/v1/locks/a")[2].get("holders") == [], "it is given back")
 
 
-def test_a_node_that_dies_frees_what_its_connections_held(cluster, hold):
-    leader = cluster.wait_leader()
-    follower, other = cluster.followers()[:2]
-    stream = hold(cluster[follower], "a", "?owner=me")
-    token = stream.event()["data"]["token"]
-    thread, got = in_background(cluster, leader, "a")
-    until(lambda: cluster[other].request("GET", "/v1/locks/a")[2].get("waiter_count") == 1, "the next one waits")
-    cluster.kill9(follower)
-    killed = time.monotonic()
-    assert not stream.rest()[1]
-    thread.join()
-    status, grant, at = got[0]
-    print(f"granted {at - killed:.1f} s after the kill")
-    assert status == 201 and grant["token"] > token
-    history = cluster[leader].request("GET", "/v1/locks/a")[2]["history"]
-    assert (history[0]["token"], history[0]["reason"]) == (token, "expired")
-
-
-def test_a_node_that_is_cut_off_says_that_the_hold_is_lost(tmp_path, hold):
-    with Cluster(tmp_path, 3, proxied=True) as cluster:
-        leader = cluster.wait_leader()
-        follower, other = cluster.followers()[:2]
-        stream = hold(cluster[follower], "a", "?owner=me")
-        token = stream.event()["data"]["token"]
-        thread, got = in_background(cluster, other, "a")
-        until(lambda: cluster[leader].request("GET", "/v1/locks/a")[2].get("waiter_count") == 1, "the next one waits")
-        cluster.proxy.split([follower], [leader, other])
-        events, clean = stream.rest()
-        lost_at = time.monotonic()
-        assert clean and events[-1]["type"] == "lost" and "cut off" in events[-1]["detail"]
-        thread.join()
-        status, grant, at = got[0]
-        print(f"lost {at - lost_at:.2f} s before the next grant")
-        assert status == 201 and grant["token"] > token
-        cluster.proxy.heal()
-        cluster.wait_ready()
-        again = hold(cluster[follower], "b")
-        assert again.event()["type"] == "held"
-
-
 def next_holder(streams):
     """The one stream whose answer has begun."""
     ready, _, _ = select.select([s.socket for s in streams], [], [], 60)

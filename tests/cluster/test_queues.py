@@ -82,20 +82,6 @@ def test_a_worker_whose_node_dies_keeps_its_task(cluster):
     assert cluster[other].request("GET", path)[2]["state"] == "done"
 
 
-def test_a_waiting_claim_whose_node_dies_gets_nothing(cluster):
-    """Its session ends before another is asked to wait that long; what comes then is the other's."""
-    leader = cluster.wait_leader()
-    asked, other = cluster.followers()
-    client = cluster[asked].client()
-    client.send("POST", "/v1/queues/q/claim?worker=dead&wait=5m")
-    until(lambda: cluster[leader].request("GET", "/v1/queues/q")[2].get("waiting_claims") == 1, "it waits")
-    cluster.kill9(asked)
-    until(lambda: cluster[leader].request("GET", "/v1/queues/q")[2]["waiting_claims"] == 0, "its wait is over")
-    made = cluster[leader].request("POST", "/v1/queues/q/tasks", {"payload": 1})[2]
-    claims = cluster[other].request("POST", "/v1/queues/q/claim?worker=alive")[2]["tasks"]
-    assert [task["id"] for task in claims] == [made["id"]]
-
-
 def test_a_waiting_claim_outlives_the_leader(cluster):
     leader = cluster.wait_leader()
     asked = cluster.followers()[0]

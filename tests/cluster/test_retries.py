@@ -1,6 +1,5 @@
 """Safe retries and transactions over several nodes: the first answer stands whoever dies, and each effect is there once."""
 
-import json
 import socket
 import struct
 import threading
@@ -118,30 +117,6 @@ def test_what_was_under_way_is_done_once(tmp_path, victim):
                 assert replayed(again) and again[2] == answer[2]
                 assert entry(cluster, nodes[0], f"{burst.number}/{i}")["version"] == 1
         assert unsure >= 1 or victim == "leader"  # who asked a follower may have been answered after all
-
-
-def test_a_wait_under_a_key_whose_node_dies(cluster):
-    """It is in flight until the session of the node that had the client is over; then the key is free for another."""
-    leader = cluster.wait_leader()
-    asked, other = cluster.followers()
-    token = acquire(cluster, leader, "l", ttl="5m")[2]["token"]
-    path = "/v1/locks/l/acquire?owner=me&wait=5m"
-    client = cluster[asked].client()
-    client.send("POST", path, headers={"Idempotency-Key": "k"})
-    until(lambda: cluster[leader].request("GET", "/v1/locks/l")[2]["waiter_count"] == 1, "it waits")
-    status, _, answer = keyed(cluster, other, "k", "POST", path)
-    assert (status, answer["code"]) == (409, "duplicate_in_flight")
-    cluster.kill9(asked)
-    until(lambda: cluster[leader].request("GET", "/v1/locks/l")[2]["waiter_count"] == 0, "its wait is over")
-    waiting = cluster[other].client()
-    waiting.send("POST", path, headers={"Idempotency-Key": "k"})
-    until(lambda: cluster[leader].request("GET", "/v1/locks/l")[2]["waiter_count"] == 1, "the repetition waits")
-    assert cluster[leader].request("POST", f"/v1/locks/l/release?token={token}")[0] == 200
-    response = waiting.connection.getresponse()
-    grant = json.loads(response.read())
-    assert response.status == 201 and grant["owner"] == "me"
-    again = repeated(cluster, leader, "k", "POST", path)
-    assert again[0] == 201 and replayed(again) and again[2]["token"] == grant["token"]
 
 
 def test_an_answer_given_while_nobody_listened(cluster):

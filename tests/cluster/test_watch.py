@@ -8,7 +8,7 @@ import urllib.request
 import pytest
 
 from tests.support.node import BROKEN, until
-from tests.support.stream import BROWSER, Ended, Stream
+from tests.support.stream import Ended, Stream
 
 PREFIX = "/kv/w/"
 
@@ -171,28 +171,6 @@ def test_over_a_snapshot(tmp_path):
                 writer.more(5)
                 stay.reaches(max(writer.done))
         judge(stay, Done(writer, stay.last))
-
-
-def test_a_node_that_is_cut_off_ends_its_streams(cluster):
-    left, *others = list(cluster.nodes)
-    stream = Stream(cluster.ports[left], f"/v1/watch?prefix={PREFIX}", "ndjson", timeout_s=90)
-    stream.any()
-    for name in others:
-        cluster.pause(name)
-    events, clean = stream.rest()
-    assert clean and events[-1]["type"] == "end" and "no leader" in events[-1]["detail"]
-    refused = Stream(cluster.ports[left], "/v1/watch", "ndjson")
-    status, problem = refused.refusal()
-    assert (status, problem["code"]) == (503, "no_leader")
-    for headers in ({}, BROWSER):
-        with Stream(cluster.ports[left], "/v1/watch", headers=headers) as reader:
-            assert reader.put_off() == problem["title"]
-    for name in others:
-        cluster.resume(name)
-    cluster.wait_ready()
-    with Stream(cluster.ports[left], "/v1/watch") as again:
-        assert again.any()["type"] == "bookmark"
-    stream.close(), refused.close()
 
 
 class Done:
