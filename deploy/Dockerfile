@@ -2,7 +2,7 @@
 # It needs no more of a builder than Docker 20.10 has. --build-arg COMMIT=... is what `coordd version` says of the sources.
 FROM debian:bookworm-slim AS run
 COPY deploy/setup.sh deploy/packages.txt /usr/share/coordd/
-RUN bash /usr/share/coordd/setup.sh run && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/log/*
+RUN bash /usr/share/coordd/setup.sh run && apt-get clean && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/log/*
 
 FROM debian:bookworm-slim AS build
 COPY deploy/setup.sh deploy/packages.txt /usr/share/coordd/

@@ -1,14 +1,28 @@
 #!/bin/sh
-# man.sh COORDD VERSION: the manual page, made of what the program says of itself.
+# man.sh COORDD VERSION prints the manual page, which it generates from the program's help texts.
+# It fails if the program cannot be run, for example because it was built for another architecture.
 set -eu
+if [ $# -ne 2 ]; then
+    echo "usage: sh deploy/man.sh COORDD VERSION" >&2
+    exit 2
+fi
 coordd=$1
 
-plain() { # as it stands, in a font of fixed width
+help_text() { # Prints the output of coordd for these arguments.
+    if ! text=$("$coordd" "$@") || [ -z "$text" ]; then
+        echo "man.sh: '$coordd $*' failed or printed nothing. In a cross build, set COORDD_NATIVE to a coordd that runs here." >&2
+        exit 1
+    fi
+    printf '%s\n' "$text"
+}
+
+verbatim() { # Prints its argument as preformatted text.
     echo .nf
-    sed 's/\\/\\e/g; s/-/\\-/g; s/^\([.'"'"']\)/\\\&\1/'
+    printf '%s\n' "$1" | sed 's/\\/\\e/g; s/-/\\-/g; s/^\([.'"'"']\)/\\\&\1/'
     echo .fi
 }
 
+overview=$(help_text help)
 cat <<END
 .TH COORDD 1 "" "coordd $2"
 .SH NAME
@@ -27,14 +41,16 @@ The service of systemd is called
 its settings are in /etc/coordd/coordd.conf, its data in /var/lib/coordd.
 .SH COMMANDS
 END
-"$coordd" help | sed -n '/^  /p' | plain
-for command in $("$coordd" help | sed -n 's/^  \([a-z]\{1,\}\) .*/\1/p'); do
+verbatim "$(printf '%s\n' "$overview" | sed -n '/^  /p')"
+for command in $(printf '%s\n' "$overview" | sed -n 's/^  \([a-z]\{1,\}\) .*/\1/p'); do
     [ "$command" != version ] || continue
     echo ".SS coordd $command"
-    "$coordd" "$command" --help | plain
+    options=$(help_text "$command" --help)
+    verbatim "$options"
 done
 echo ".SH OPERATIONS OF COORDD CALL"
-"$coordd" call | plain
+operations=$(help_text call)
+verbatim "$operations"
 cat <<'END'
 .SH EXAMPLE
 .nf

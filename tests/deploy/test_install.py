@@ -11,7 +11,9 @@ from tests.support.node import TOP, Node
 
 
 def run(*command, **options):
-    return subprocess.run([str(word) for word in command], capture_output=True, text=True, check=True, **options).stdout
+    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, check=False, **options)
+    assert done.returncode == 0, f"{done.args} exited with {done.returncode}:\n{done.stdout}{done.stderr}"
+    return done.stdout
 
 
 @pytest.fixture(scope="module")
@@ -87,16 +89,56 @@ def test_everybody_may_read_what_a_careful_user_installs(tmp_path):
     assert not closed
 
 
-def test_each_package_is_an_upgrade_of_the_one_before(tmp_path):
-    versions = []
-    for name, clock in (("old", {"SOURCE_DATE_EPOCH": "1700000000"}), ("new", {})):
-        run("cpack", "-B", tmp_path / name, cwd=os.environ["TEST_BUILD"], umask=0o077, env={**os.environ, **clock})
-        package = tmp_path / name / "coordd.deb"
-        versions.append(run("dpkg-deb", "-f", package, "Version").strip())
-        files = [line for line in run("dpkg-deb", "-c", package).splitlines() if not line.endswith(" ./usr/")]  # which is there
-        assert len(files) > 10
-        assert all(re.match(r"(drwxr-xr-x|-rw[x-]r-[x-]r-[x-]) root/root ", line) for line in files), files
-    run("dpkg", "--compare-versions", versions[0], "lt", versions[1])
+def test_the_package_is_readable_and_depends_on_what_the_program_loads(tmp_path):
+    run("cpack", "-B", tmp_path, cwd=os.environ["TEST_BUILD"], umask=0o077)
+    package = tmp_path / "coordd.deb"
+    files = [line for line in run("dpkg-deb", "-c", package).splitlines() if not line.endswith(" ./usr/")]  # which is there
+    assert len(files) > 10
+    assert all(re.match(r"(drwxr-xr-x|-rw[x-]r-[x-]r-[x-]) root/root ", line) for line in files), files
+    depends = run("dpkg-deb", "-f", package, "Depends")
+    needed = run("readelf", "--dynamic", f"{os.environ['TEST_BUILD']}/coordd")
+    for library in ("libc", "libssl", "libh2o-evloop", "libjansson", "liblmdb"):
+        assert bool(re.search(rf"\b{library}\d", depends)) == (f"[{library}.so" in needed), (library, depends, needed)
+
+
+def test_package_versions_follow_the_commits_and_not_the_clock(tmp_path):
+    (tmp_path / "coordd").symlink_to(os.path.abspath(f"{os.environ['TEST_BUILD']}/coordd"))
+    script = tmp_path / "version.cmake"
+    script.write_text(f'include("{TOP}/deploy/debian/control.cmake")\nmessage(STATUS ${{CPACK_DEBIAN_PACKAGE_VERSION}})\n')
+    git = ["git", "-C", tmp_path, "-c", "user.name=test", "-c", "user.email=test@example.invalid", "-c", "commit.gpgsign=false"]
+
+    def commit(date):
+        run(*git, "add", "CMakeLists.txt")
+        run(*git, "commit", "-m", "change", env={**os.environ, "GIT_COMMITTER_DATE": date})
+
+    def version(built_at, *options):
+        run("cmake", f"-DSOURCE={tmp_path}", f"-DOUT={tmp_path}/commit.c", "-P", TOP / "deploy" / "commit.cmake")
+        return run("cmake", "-DCPACK_PACKAGE_VERSION=0.5.0", f"-DCPACK_COORDD_SOURCE={tmp_path}",
+                   "-DCPACK_COORDD_READELF=readelf", f"-DCPACK_COORDD_BUILD={tmp_path}", *options, "-P", script,
+                   env={**os.environ, "SOURCE_DATE_EPOCH": str(built_at)}).split()[-1]
+
+    (tmp_path / "CMakeLists.txt").write_text("first")
+    assert re.fullmatch(r"0\.5\.0\+\d{8}\.\d{6}", version(1900000000)), "the version of sources without a repository"
+    run(*git, "init")
+    commit("2026-01-01T12:00:00+0900")
+    versions = ["0.1.0+20261201.120000", version(1900000000, "-DCOORDD_RELEASE=ON"), version(1900000000)]
+    assert versions[1] == "0.5.0" and versions[2] == version(1800000000)
+    (tmp_path / "CMakeLists.txt").write_text("second")
+    versions += [version(1800000000), version(1800000001)]
+    commit("2026-01-01T04:00:00+0000")
+    versions.append(version(1700000000))
+    for older, newer in zip(versions, versions[1:]):
+        assert subprocess.run(["dpkg", "--compare-versions", older, "lt", newer], check=False).returncode == 0, versions
+
+
+@pytest.mark.parametrize("body", [b"\x7fELF for another machine", b"#!/bin/sh\n",
+                                  b'#!/bin/sh\n[ "$1" = help ] && echo "  serve  runs a node"\n'])
+def test_no_manual_is_made_from_a_program_that_does_not_work(tmp_path, body):
+    program = tmp_path / "coordd"
+    program.write_bytes(body)
+    program.chmod(0o755)
+    done = subprocess.run(["sh", TOP / "deploy" / "man.sh", program, "0.5.0"], capture_output=True, check=False)
+    assert done.returncode == 1 and b"failed or printed nothing" in done.stderr, done
 
 
 @pytest.fixture
@@ -125,8 +167,9 @@ def packages(kind):
 
 def test_setup_removes_nothing(setup):
     """Debian's docker.io would take the place of Docker's own packages."""
-    others = [name for name in packages("deploy") if name not in ("docker.io", "iproute2")]
-    install = setup("deploy", "docker-ce", *others).splitlines()[-1].split()
+    kind = re.search(r"^(\w+) +docker\.io ", (TOP / "deploy" / "packages.txt").read_text(encoding="ascii"), re.M)[1]
+    others = [name for name in packages(kind) if name not in ("docker.io", "iproute2")]
+    install = setup(kind, "docker-ce", *others).splitlines()[-1].split()
     assert "--no-remove" in install and "iproute2" in install and "docker.io" not in install
 
 

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# arm64-libraries.sh ROOT unpacks Debian's arm64 builds of the libraries that coordd needs into the new directory ROOT.
+# It uses private package lists, so the machine needs no foreign architecture and none of its packages change.
+# ROOT/packages lists the name and the version of each package.
+set -euo pipefail
+root=${1:?usage: bash deploy/release/arm64-libraries.sh ROOT}
+work=$(mktemp -d "$root.XXXXXX")
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+mkdir -p lists/partial root
+: >status
+apt=(apt-get -qq -o "Dir::State::Lists=$PWD/lists" -o "Dir::State::Status=$PWD/status" -o "Dir::Cache=$PWD"
+    -o APT::Architecture=arm64 -o APT::Architectures=arm64)
+
+# An unrelated source may fail. If Debian's own source fails, the download does too.
+"${apt[@]}" update || true
+"${apt[@]}" download libcurl4-openssl-dev libjansson-dev liblmdb-dev libssl-dev libssl3
+for package in *.deb; do
+    dpkg-deb -x "$package" root
+    # shellcheck disable=SC2016 # dpkg-deb expands the fields
+    dpkg-deb -W --showformat '${Package} ${Version}\n' "$package" >>root/packages
+done
+cd "$OLDPWD"
+mv "$work/root" "$root"
