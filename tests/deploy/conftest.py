@@ -32,10 +32,6 @@ def inspect(what, form):
     return json.loads(docker("inspect", "-f", "{{json %s}}" % form, what))
 
 
-def pytest_configure(config):
-    config.addinivalue_line("markers", "long: not for every change")
-
-
 class Compose:
     """Keeps what a Cluster of tests/support keeps of processes, for containers."""
 

@@ -2,7 +2,7 @@
 # A Docker engine that leaves the machine's own network and mounts alone:
 #   engine.sh up build   in the machine's network, without a bridge: to build images, which need packages
 #   engine.sh up         in a network of its own without a way out: to run containers
-#   engine.sh base       makes debian:bookworm-slim from the package archive that this machine uses; ENGINE_DIR/base is its tree
+#   engine.sh base ROOT  imports a system that bare.sh created as debian:bookworm-slim
 #   engine.sh in CMD...  runs a command there, where the published ports are
 #   engine.sh down       ends it; images and volumes stay in ENGINE_DIR
 # Needs root and the `deploy` packages of deploy/packages.txt.
@@ -65,24 +65,13 @@ end() { # the process of that file, and waits until it is gone
     rm -f "$ENGINE_DIR/$1.pid"
 }
 
-# As the archive's own image, but with this machine's settings of apt.
 base() {
-    local sources=/etc/apt/sources.list.d/debian.sources root=$ENGINE_DIR/base
-    [ -e "$sources" ] || sources=/etc/apt/sources.list
-    rm -rf "$root"
-    if ! mmdebstrap --mode=root --variant=minbase --dpkgopt=force-unsafe-io --include=usr-is-merged \
-        --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr bookworm "$root" "$sources" >"$root.log" 2>&1; then
-        tail -n 5 "$root.log" >&2
-        exit 1
-    fi
-    cp /etc/apt/apt.conf.d/* "$root/etc/apt/apt.conf.d/"
-    rm -rf "$root"/usr/share/{doc,man,locale}/*
-    tar -C "$root" --numeric-owner -c . | inside /usr/bin/docker import -c 'CMD ["bash"]' - debian:bookworm-slim
+    tar -C "$1" --numeric-owner -c . | inside /usr/bin/docker import -c 'CMD ["bash"]' - debian:bookworm-slim
 }
 
 case ${1:-} in
 up) up "${2:-}" ;;
-base) base ;;
+base) base "$2" ;;
 in) shift; inside "$@" ;;
 down) for process in dockerd dnsmasq holder; do end "$process"; done ;;
 *) sed -n '2,8s/^# //p' "$0" >&2; exit 2 ;;

@@ -1,140 +1,153 @@
 #!/usr/bin/env bash
-# Builds the package and the image, and runs this suite on a Docker engine of its own, which ends with it:
-#   run.sh [quick] [ARGUMENTS OF PYTEST]      quick: without the tests that take long
-# A machine that can run no engine is told, and passes. With ENGINE_DIR, images are kept there for the next time.
-# TEST_REPORT names a file for tests/count.py.
+# Builds a release and tests what ships. See README.md.
+#   run.sh full [PYTEST_ARGUMENT]...        the amd64 files on a bare Debian 13, HTTP framing and the alerts
+#   run.sh campaign [PYTEST_ARGUMENT]...    also Debian 12, arm64, systemd, Docker and Kubernetes
+# On a machine that cannot run these tests, it prints SKIPPED and succeeds.
+# ENGINE_DIR names a directory that keeps builds, bare systems and images for the next run.
+# TEST_REPORT names a report file for tests/count.py.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin # Debian's docker, whichever others there are
 export DEBIAN_FRONTEND=noninteractive
 
-quick=()
-if [ "${1:-}" = quick ]; then
-    shift
-    quick=(-m "not long")
+mode=${1:-}
+if [ "$mode" != full ] && [ "$mode" != campaign ]; then
+    echo "usage: bash tests/deploy/run.sh full|campaign [PYTEST_ARGUMENT]..." >&2
+    exit 2
 fi
+shift
+pytest_arguments=("$@")
 engine=tests/deploy/engine.sh
 kept=${ENGINE_DIR:+yes}
-export ENGINE_DIR=${ENGINE_DIR:-$(mktemp -d /var/tmp/coordd-engine.XXXXXX)}
+ENGINE_DIR=$(realpath -m "${ENGINE_DIR:-$(mktemp -d /var/tmp/coordd-deploy.XXXXXX)}")
+export ENGINE_DIR TEST_MACHINES=$ENGINE_DIR TEST_COMMIT=tested
 mkdir -p "$ENGINE_DIR"
-result=$ENGINE_DIR/result # what pytest prints
-: >"$result"
-skipped=
+summaries=$ENGINE_DIR/summaries # the last line of each pytest run
+: >"$summaries"
+skipped='' failed=0
 
 finish() {
-    local how=$?
-    bash $engine down
+    local status=$?
+    [ "$mode" = full ] || bash $engine down
     if [ "${TEST_REPORT:-}" ]; then
-        [ $how -ne 0 ] || how=run
+        [ $status -ne 0 ] || status=run
         cat >"$TEST_REPORT" <<END
-<testsuite><testcase name="deploy" status="$how">$skipped<system-out>$(tail -n 1 "$result")</system-out></testcase></testsuite>
+<testsuite><testcase name="deploy" status="$status">$skipped<system-out>$(cat "$summaries")</system-out></testcase></testsuite>
 END
     fi
-    [ "$kept" ] || rm -rf "$ENGINE_DIR"
+    [ "$kept" ] || rm -rf --one-file-system "$ENGINE_DIR"
 }
 trap finish EXIT
 
-skip() {
-    echo "deploy: SKIPPED, nothing of what ships was tested: $1"
-    skipped='<skipped message="SKIP"/>'
-    exit 0
+skip() { # Ends the run. Tests that have already run still count.
+    echo "deploy: SKIPPED: $1"
+    if [ -s "$summaries" ]; then echo "1 skipped in 0s" >>"$summaries"; else skipped='<skipped message="SKIP"/>'; fi
+    exit $failed
 }
 
-must() { # what it is, then a command whose output matters only when it fails
-    local title=$1 log
+step() { # Takes a title and a command, and shows the command's output only if it fails.
+    local title=$1 log=$ENGINE_DIR/step.log
     shift
-    log=$(mktemp "$ENGINE_DIR/log.XXXXXX")
-    echo "deploy: $title"
-    if "$@" >"$log" 2>&1 </dev/null; then
-        echo "deploy: $title: done after $SECONDS s"
-        return
-    fi
-    tail -n 60 "$log" >&2
+    echo "deploy: $title (at $SECONDS s)"
+    "$@" >"$log" 2>&1 </dev/null && return
+    tail -n 80 "$log" >&2
     echo "deploy: failed: $title" >&2
     exit 1
 }
 
-# tests/run.sh may be building there.
-package() {
-    mkdir -p build
-    flock build/lock bash -ec "cmake -G Ninja -B build . && ninja -C build coordd manual && cd build && cpack"
+pytest=(/usr/bin/python3 -B -m pytest -q)
+run_tests() { # Takes a pytest command. A failure does not stop the later tests.
+    local status=0
+    "$@" "${pytest_arguments[@]}" </dev/null | tee "$ENGINE_DIR/pytest.log" || status=$?
+    tail -n 1 "$ENGINE_DIR/pytest.log" | tr -d '<&' >>"$summaries"
+    # Status 5 means that no test was selected, which the caller's arguments may intend.
+    [ $status -eq 0 ] || { [ $status -eq 5 ] && [ ${#pytest_arguments[@]} -gt 0 ]; } || failed=1
 }
 
-export TEST_COMMIT=tested
+bare() {
+    [ -d "$ENGINE_DIR/$1" ] || step "creating a bare Debian $1" bash tests/deploy/bare.sh "$1" "$ENGINE_DIR/$1"
+}
+
+# Builds the release with the given options, and checks the HTTP framing of its binary, which has its own build of h2o.
+release() {
+    rm -rf "$ENGINE_DIR/release" "$ENGINE_DIR/unpacked"
+    step "building the release" bash deploy/release.sh --werror --build-dir "$ENGINE_DIR/builds" "$@" "$ENGINE_DIR/release"
+    dpkg-deb -x "$ENGINE_DIR"/release/coordd_*_amd64.deb "$ENGINE_DIR/unpacked"
+    run_tests env "TEST_COORDD=$ENGINE_DIR/unpacked/usr/bin/coordd" "${pytest[@]}" tests/api/test_framing.py
+}
+
 image() {
     bash $engine in env DOCKER_BUILDKIT=1 docker build --network=host --build-arg COMMIT=$TEST_COMMIT -f deploy/Dockerfile -t coordd .
 }
 
-# A Debian with nothing but the package.
-bare() {
-    local root=$ENGINE_DIR/bare
-    rm -rf "$root" && cp -a "$ENGINE_DIR/base" "$root" && cp build/coordd.deb "$root" &&
-        chroot "$root" sh -c "apt-get update && apt-get install -y --no-install-recommends /coordd.deb"
-}
-
-# One that boots, and a package to upgrade to.
+# A Debian 12 that boots and has the release installed. /newer.deb is a package from plain cpack to upgrade to.
 machine() {
     local root=$ENGINE_DIR/machine
-    rm -rf "$root" && cp -a "$ENGINE_DIR/bare" "$root" &&
-        chroot "$root" sh -c "apt-get install -y --no-install-recommends systemd-sysv dbus" &&
-        (cd build && cpack -B "$ENGINE_DIR/newer") && cp "$ENGINE_DIR/newer/coordd.deb" "$root/newer.deb"
+    rm -rf "$root" && cp -a "$ENGINE_DIR/bookworm" "$root" && cp "$ENGINE_DIR"/release/coordd_*_amd64.deb "$root/coordd.deb" &&
+        chroot "$root" sh -c "apt-get update && apt-get install -y --no-install-recommends /coordd.deb systemd-sysv dbus" &&
+        cpack --config "$ENGINE_DIR/builds/amd64/CPackConfig.cmake" -B "$ENGINE_DIR/newer" &&
+        cp "$ENGINE_DIR/newer/coordd.deb" "$root/newer.deb"
 }
 
-# A bare Debian where somebody has built and installed the last commit, and thrown the clone away.
+# A Debian 12 on which a user has built and installed the last commit, and then deleted the clone.
 installed() {
     local root=$ENGINE_DIR/installed
-    local origin=$root/coordd.git
-    rm -rf "$root" && cp -a "$ENGINE_DIR/base" "$root" &&
-        git init -q --bare -b main "$origin" && git -C "$origin" config receive.shallowUpdate true &&
-        git -c safe.directory='*' push -q "$origin" HEAD:refs/heads/main &&
+    rm -rf "$root" && cp -a "$ENGINE_DIR/bookworm" "$root" && mkdir "$root/clone" &&
+        git -c safe.directory='*' archive HEAD | tar -x -C "$root/clone" &&
         unshare --mount --pid --fork --root="$root" --mount-proc bash -exc '
-            apt-get update
-            apt-get install -y --no-install-recommends git
-            git clone file:///coordd.git /clone
             cd /clone
             bash deploy/setup.sh build
             cmake -G Ninja -B build .
             ninja -C build
             cmake --install build
             cd /
-            rm -r /clone /coordd.git'
+            rm -r /clone'
 }
 
-# The version whose data are to be taken over, as the cluster tests build it.
-released() {
-    ctest --test-dir build -R '^cluster\.released\.' --output-on-failure
-}
-
-# What Debian does not have: an API server of Kubernetes, and a newer docker-compose.
+# Debian has neither a Kubernetes API server nor version 2 of Docker Compose.
 programs() {
     micromamba create -y -p "$ENGINE_DIR/programs" -c conda-forge kubernetes-server kubernetes-client etcd \
         docker-compose=2 docker-buildx
 }
 
-[ "$(id -u)" -eq 0 ] || skip "a Docker engine needs root"
+[ "$(id -u)" -eq 0 ] || skip "installing into a bare system needs root"
 unshare --mount --net --propagation private mount -t tmpfs tmpfs "$ENGINE_DIR" || skip "namespaces or mounts are refused here"
-bash deploy/setup.sh build test deploy
-bash $engine up build || skip "no Docker engine starts here"
-[ -d "$ENGINE_DIR/base" ] || must "making a bare Debian" bash $engine base
-bash $engine in docker run --rm --network=none debian:bookworm-slim true || skip "the Docker engine can start no container here"
+# shellcheck source=/dev/null
+[ "$(. /etc/os-release && echo "${ID:-} ${VERSION_ID:-} $(uname -m)")" = "debian 12 x86_64" ] ||
+    skip "a release can be built only on Debian 12 (amd64)"
 
-must "building the image" image &
-image=$!
-must "building the package" package
-must "installing it on a bare Debian" bare
-if [ ${#quick[@]} -eq 0 ]; then
-    must "making a Debian that boots" machine
-    must "building and installing a clone" installed
-    must "building the released version" released
-    if [ ! -e "$ENGINE_DIR/programs" ] && command -v micromamba; then
-        must "installing an API server of Kubernetes" programs
-    fi
+if [ "$mode" = full ]; then
+    bash deploy/setup.sh build test full deploy
+    bare trixie
+    release --amd64-only
+    run_tests "${pytest[@]}" -m "not campaign" tests/deploy/test_{release,monitoring}.py
+    exit $failed
 fi
-wait $image
+
+bash deploy/setup.sh build test full campaign deploy release
+bare trixie
+bare bookworm
+release
+# These tests install packages, so they run in the machine's network.
+run_tests "${pytest[@]}" tests/deploy/test_{release,build}.py
+
+bash $engine up build || skip "no Docker engine starts here"
+bash $engine in docker image inspect debian:bookworm-slim >/dev/null 2>&1 ||
+    step "importing the base image" bash $engine base "$ENGINE_DIR/bookworm"
+bash $engine in docker run --rm --network=none debian:bookworm-slim true || skip "the Docker engine cannot start a container here"
+step "building the image" image
 bash $engine down
 
-bash $engine up
+step "creating a Debian that boots" machine
+step "building and installing a clone" installed
 commit=$(head -n 1 tests/released/versions.txt)
-bash $engine in env PYTHONPATH=. TEST_BUILD=build "TEST_MACHINES=$ENGINE_DIR" "TEST_RELEASED=build/tests/cluster/released/$commit/build/coordd" \
-    /usr/bin/python3 -B -m pytest -q -rs -p no:cacheprovider --durations=10 --ignore=tests/deploy/test_install.py "${quick[@]}" tests/deploy "$@" |
-    tee "$result"
+step "building the first released version" bash tests/cluster/released.sh "$PWD" "$commit" "$ENGINE_DIR/released"
+if [ ! -e "$ENGINE_DIR/programs" ] && command -v micromamba >/dev/null; then
+    step "installing a Kubernetes API server" programs
+fi
+
+# These tests use fixed ports, so they run in the engine's own network.
+bash $engine up
+run_tests bash $engine in env "TEST_RELEASED=$ENGINE_DIR/released/$commit/build/coordd" \
+    "${pytest[@]}" --durations=10 tests/deploy/test_{compose,kubernetes,monitoring,package,readme}.py
+[ $failed -eq 0 ]

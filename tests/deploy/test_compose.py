@@ -46,7 +46,7 @@ def test_it_says_what_it_was_built_of(engine):
     assert docker("run", "--rm", IMAGE, "version").endswith(f" ({os.environ['TEST_COMMIT']})")
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_one_node_alone_at_another_port(engine):
     node = docker("run", "-d", "-e", "COORDD_LISTEN=:7500", IMAGE)
     try:
@@ -85,7 +85,7 @@ def test_others_in_its_network_reach_it_by_name(compose):
     docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://n2:7400")
 
 
-@pytest.mark.parametrize("whose", ["leader", pytest.param("follower", marks=pytest.mark.long)])
+@pytest.mark.parametrize("whose", ["leader", pytest.param("follower", marks=pytest.mark.campaign)])
 def test_a_killed_node_comes_back(compose, load, kept, whose):
     leader, before = compose.leader(), restarts(compose)
     victim = leader if whose == "leader" else next(name for name in PORTS if name != leader)
@@ -96,7 +96,7 @@ def test_a_killed_node_comes_back(compose, load, kept, whose):
     compose.wait_healthy()
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_all_are_killed_at_once(compose, load, kept):
     before = restarts(compose)
     kill9(compose, *PORTS)
@@ -104,13 +104,13 @@ def test_all_are_killed_at_once(compose, load, kept):
     compose.wait_healthy()
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_all_are_restarted_at_once(compose, load, kept):
     compose("restart")
     compose.wait_healthy()
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_a_node_is_cut_off(compose, load, kept):
     """The other two go on; it comes back at another address."""
     victim = compose.leader()
@@ -130,7 +130,7 @@ def test_a_node_is_cut_off(compose, load, kept):
         docker("rm", "-f", "-v", taker)
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_a_lost_volume(compose, load, kept):
     compose("rm", "-s", "-f", "n3")
     docker("volume", "rm", f"{PROJECT}_n3")
@@ -142,7 +142,7 @@ def test_a_lost_volume(compose, load, kept):
     compose.up("n1")
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_who_has_no_quorum_is_unhealthy(compose, kept):
     compose("stop", "n1", "n2")
     until(lambda: inspect(compose.container("n3"), ".State.Health.Status") == "unhealthy", "n3 is unhealthy", 120, 0.2)
@@ -150,7 +150,7 @@ def test_who_has_no_quorum_is_unhealthy(compose, kept):
     compose.wait_healthy()
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_another_image_node_by_node(compose, load, kept):
     """What deploy/README.md says of an upgrade."""
     old = docker("image", "inspect", "-f", "{{.Id}}", IMAGE)
@@ -165,7 +165,7 @@ def test_another_image_node_by_node(compose, load, kept):
         docker("tag", old, IMAGE)
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_down_and_up_at_other_addresses(compose, load, kept, tmp_path):
     compose("down")
     other = tmp_path / "network.yml"

@@ -15,7 +15,7 @@ NETWORK = "coordd-test-pods"
 SERVER = ["--server=https://127.0.0.1:6443", "--insecure-skip-tls-verify", "--token=token"]
 NAMES = ["coordd-0", "coordd-1", "coordd-2"]
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(
+pytestmark = [pytest.mark.campaign, pytest.mark.skipif(
     not (PROGRAMS / "kube-apiserver").exists(), reason="no kube-apiserver: tests/deploy/run.sh installs one where micromamba is")]
 
 

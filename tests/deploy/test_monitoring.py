@@ -95,7 +95,7 @@ def queries():
             yield f"{panel['title']}: {target['legendFormat']}", expression, target["legendFormat"]
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_every_graph_shows_something(prometheus):
     empty = []
     for name, expression, legend in queries():
@@ -107,7 +107,7 @@ def test_every_graph_shows_something(prometheus):
     assert not empty
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_the_alerts_know_what_the_nodes_tell(prometheus):
     rules = [rule for group in ask("/api/v1/rules")["groups"] for rule in group["rules"]]
     assert len(rules) == 9 and all(rule["health"] == "ok" and rule["state"] != "firing" for rule in rules), rules

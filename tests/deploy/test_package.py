@@ -1,4 +1,4 @@
-"""The Debian package on a bare Debian, and as a service of a real systemd. run.sh makes the trees that it needs."""
+"""The Debian package as a service of a real systemd, and a build from a clone. run.sh creates the systems for these tests."""
 
 import re
 import shutil
@@ -14,7 +14,7 @@ from tests.support.node import BROKEN, Client, until
 
 SECRET = "/etc/coordd/cluster-secret"
 
-needs_trees = pytest.mark.skipif(not (TREES / "bare").is_dir(), reason="needs what tests/deploy/run.sh prepares")
+needs_trees = pytest.mark.skipif(not (TREES / "installed").is_dir(), reason="needs what tests/deploy/run.sh prepares")
 
 
 def ask(address, method, path, **headers):
@@ -89,10 +89,9 @@ def machines(tmp_path):
 
 
 @needs_trees
-@pytest.mark.parametrize("tree", ["bare", pytest.param("installed", marks=pytest.mark.long)])
-def test_it_runs(tree):
-    """Where only the package is installed; and from a clone that is gone."""
-    root = TREES / tree
+@pytest.mark.campaign
+def test_an_installed_build_runs_without_its_clone():
+    root = TREES / "installed"
     shutil.rmtree(root / "tmp" / "data", ignore_errors=True)
     with subprocess.Popen(["chroot", root, "coordd", "serve", "--data-dir", "/tmp/data"]) as node:
         try:
@@ -104,7 +103,7 @@ def test_it_runs(tree):
             node.kill()
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_the_service(machines):
     machine = machines("one")
     machine.boot()
@@ -124,7 +123,7 @@ def test_the_service(machines):
     machine.boot()
     until(held, "the lock has outlived the restart", 120, 0.1)
 
-    # Another package, built later, is an upgrade: changed settings stay, the new program runs.
+    # A package built with plain cpack upgrades the release: changed settings stay, and the new program runs.
     machine("sh", "-c", "echo log-level = debug >>/etc/coordd/coordd.conf")
     before = machine.show("MainPID"), version(machine)
     machine("apt-get", "install", "-y", "/newer.deb")
@@ -141,7 +140,7 @@ def test_the_service(machines):
     until(held, "whoever installs it again finds them", 120, 0.1)
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 @needs_released
 def test_the_released_program_makes_way(machines):
     """Its binary and unit were copied by hand. The package says that they hide its own; without them its service has the data."""
@@ -167,7 +166,7 @@ def test_the_released_program_makes_way(machines):
     assert after["holders"][0]["token"] == before["holders"][0]["token"]
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_refused_settings_are_told_once(machines):
     machine = machines("one")
     (machine.root / "etc/coordd/coordd.conf").write_text("colour = red\n", encoding="utf-8")
@@ -176,7 +175,7 @@ def test_refused_settings_are_told_once(machines):
     assert "coordd.conf:1: unknown setting 'colour'" in machine("journalctl", "-u", "coordd", "--no-pager")
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 def test_a_cluster_with_its_secret(machines):
     addresses = {f"n{i}": f"127.0.1.{i}" for i in (1, 2, 3)}
     members = ",".join(f"{name}={address}:7401" for name, address in addresses.items())

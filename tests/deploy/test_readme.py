@@ -23,7 +23,7 @@ def plugins(tmp_path, monkeypatch):
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
 
 
-@pytest.mark.long
+@pytest.mark.campaign
 @pytest.mark.skipif("TEST_COMMIT" not in os.environ, reason="needs the engine of tests/deploy/run.sh")
 @pytest.mark.parametrize("command", ["docker compose", "docker-compose"])
 def test_the_first_screen(engine, command, tmp_path, monkeypatch, request):

@@ -1,0 +1,218 @@
+"""The files that deploy/release.sh writes: what they contain, and that they work on bare Debian systems.
+
+run.sh builds the release into TEST_MACHINES/release and creates the systems TEST_MACHINES/bookworm and TEST_MACHINES/trixie.
+"""
+
+import hashlib
+import json
+import re
+import shlex
+import shutil
+import subprocess
+import tarfile
+import tempfile
+from pathlib import Path
+from urllib.parse import unquote
+
+import pytest
+
+from tests.deploy.conftest import TREES, run
+from tests.support.node import TOP, Node, Patient
+
+RELEASE = TREES / "release"
+VERSION = re.search(r"project\(coordd VERSION (\S+)", (TOP / "CMakeLists.txt").read_text(encoding="utf-8"))[1]
+H2O_FILES = (TOP / "deploy" / "h2o" / "SHA256SUMS").read_text(encoding="ascii").splitlines()
+NOTICES = "THIRD-PARTY-NOTICES.txt"
+MACHINES = {"amd64": "X86-64", "arm64": "AArch64"}
+
+needs_release = pytest.mark.skipif(not RELEASE.is_dir(), reason="needs the release that tests/deploy/run.sh builds")
+each_architecture = pytest.mark.parametrize("architecture", ["amd64", pytest.param("arm64", marks=pytest.mark.campaign)])
+
+
+def package(architecture):
+    return f"coordd_{VERSION}_{architecture}.deb"
+
+
+def stem(architecture):
+    return f"coordd-{VERSION}-linux-{architecture}"
+
+
+def unpack_package(architecture, directory):
+    run("dpkg-deb", "-x", str(RELEASE / package(architecture)), str(directory))
+    return directory / "usr"
+
+
+@needs_release
+def test_every_file_has_its_checksum():
+    run("sha256sum", "--strict", "-c", "SHA256SUMS", cwd=RELEASE)
+    lines = (RELEASE / "SHA256SUMS").read_text(encoding="ascii").splitlines()
+    assert set(H2O_FILES) <= set(lines)
+    expected = {NOTICES, *(line.split()[1] for line in H2O_FILES)}
+    for architecture in MACHINES if (RELEASE / package("arm64")).exists() else ["amd64"]:
+        expected |= {package(architecture), f"{stem(architecture)}.tar.gz", f"{stem(architecture)}.cdx.json"}
+    assert {line.split()[1] for line in lines} == expected == {path.name for path in RELEASE.iterdir()} - {"SHA256SUMS"}
+
+
+@needs_release
+@each_architecture
+def test_the_archive_holds_the_binary_of_the_package(architecture, tmp_path):
+    usr, top = unpack_package(architecture, tmp_path), stem(architecture)
+    binary = (usr / "bin" / "coordd").read_bytes()
+    with tarfile.open(RELEASE / f"{top}.tar.gz") as archive:
+        assert {member.name: (member.mode, member.uid) for member in archive} == {
+            top: (0o755, 0), f"{top}/coordd": (0o755, 0), f"{top}/LICENSE": (0o644, 0), f"{top}/{NOTICES}": (0o644, 0)}
+        assert archive.extractfile(f"{top}/coordd").read() == binary, "the two binaries differ"
+        assert archive.extractfile(f"{top}/{NOTICES}").read() == (RELEASE / NOTICES).read_bytes()
+    elf = run("readelf", "--file-header", "--dynamic", "--section-headers", str(usr / "bin" / "coordd"))
+    assert MACHINES[architecture] in elf and ".symtab" not in elf and "RUNPATH" not in elf, elf
+    assert set(re.findall(r"Shared library: \[(lib[^.]+)", elf)) - {"libm"} == {"libc", "libssl", "libcrypto"}, elf
+    assert not [path for path in (TOP, TREES) if binary.count(f"{path}/".encode())], "the binary names a path of this machine"
+
+
+@needs_release
+@each_architecture
+def test_control_fields(architecture):
+    fields = dict(re.findall(r"^(\w+): (.*)$", run("dpkg-deb", "-f", str(RELEASE / package(architecture))), re.M))
+    assert (fields["Package"], fields["Version"], fields["Architecture"]) == ("coordd", VERSION, architecture)
+    depends = set(re.sub(r" \(.*?\)", "", fields["Depends"]).split(", "))
+    assert depends == {"libc6", "libssl3t64 | libssl3", "libcurl4t64 | libcurl4", "ca-certificates", "tzdata"}
+
+
+@needs_release
+@each_architecture
+def test_the_manual_page_is_complete(architecture, tmp_path):
+    page = (unpack_package(architecture, tmp_path / "tested") / "share/man/man1/coordd.1").read_text(encoding="utf-8")
+    native = unpack_package("amd64", tmp_path / "native") / "bin" / "coordd"
+    assert page.strip() == run("sh", str(TOP / "deploy" / "man.sh"), str(native), VERSION)
+    for text in (f"coordd {VERSION}", ".SS coordd serve", ".SS coordd lock", r"\-\-data\-dir", "lock.acquire"):
+        assert text in page
+
+
+@needs_release
+@each_architecture
+def test_the_sbom_and_the_notices_name_all_linked_code(architecture, tmp_path):
+    usr = unpack_package(architecture, tmp_path)
+    sbom = json.loads((RELEASE / f"{stem(architecture)}.cdx.json").read_text(encoding="utf-8"))
+    product = sbom["metadata"]["component"]
+    assert (sbom["bomFormat"], product["version"]) == ("CycloneDX", VERSION)
+    assert product["hashes"][0]["content"] == hashlib.sha256((usr / "bin" / "coordd").read_bytes()).hexdigest()
+
+    # The compiler's own record says which of h2o's bundled libraries it read.
+    sources = run("ninja", "-C", str(TREES / "builds" / architecture), "-t", "deps")
+    compiled = set(re.findall(r"h2o/source/deps/([^/]+)/", sources))
+    components = {component["name"]: component for component in sbom["components"]}
+    assert set(components) == {"h2o", "lmdb", "jansson"} | compiled, "deploy/release/h2o-parts.txt is out of date"
+    for component in components.values():
+        assert re.match(r"\d+\.\d+", component["version"]), component
+        assert re.fullmatch(rf"pkg:deb/debian/[\w-]+@{re.escape(component['version'])}\?arch=.*", unquote(component["purl"]))
+
+    notices = (usr / "share" / "doc" / "coordd" / NOTICES).read_text(encoding="utf-8")
+    parts = re.split(r"^={80}\n(\S+).*\n={80}$", notices, flags=re.M)
+    licences = {name.lower(): text for name, text in zip(parts[1::2], parts[2::2])}
+    assert set(licences) == set(components)
+    for name, text in licences.items():
+        assert "Copyright" in text and re.search("Permission is hereby granted|Redistribution and use", text), (name, text)
+
+
+class System:
+    """A disposable copy of a bare Debian system, with the release files in /release."""
+
+    def __init__(self, suite, directory):
+        self.root = directory / "root"
+        run("cp", "-a", str(TREES / suite), str(self.root))
+        shutil.copytree(RELEASE, self.root / "release")
+
+    def shell(self, script):
+        return run("chroot", str(self.root), "sh", "-ec", f"cd /release; {script}", stdin=subprocess.DEVNULL)
+
+    def install(self, packages):
+        self.shell(f"apt-get -qq update; DEBIAN_FRONTEND=noninteractive apt-get -qq install --no-install-recommends {packages}")
+
+    def install_archive(self, architecture):
+        self.shell(f"tar -xzf {stem(architecture)}.tar.gz; install {stem(architecture)}/coordd /usr/local/bin/")
+
+
+@pytest.fixture
+def system():
+    with tempfile.TemporaryDirectory(dir=TREES) as directory:  # /tmp may not allow devices or programs.
+        yield lambda suite: System(suite, Path(directory))
+
+
+@pytest.fixture
+def grants_a_lock(tmp_path, monkeypatch):
+    """Starts a node inside the system, and takes one lock over HTTP and one with the client command."""
+    def check(system, command):
+        directory = Path(tempfile.mkdtemp(dir=tmp_path))
+        wrapper = directory / "coordd"
+        wrapper.write_text(f'#!/bin/sh\nexec chroot {shlex.quote(str(system.root))} {command} "$@"\n', encoding="utf-8")
+        wrapper.chmod(0o755)
+        monkeypatch.setenv("TEST_COORDD", str(wrapper))
+        assert run(str(wrapper), "version").split()[:2] == ["coordd", VERSION]
+        with Node(directory, data=f"/var/tmp/{directory.name}") as node:
+            with Patient(node.port, timeout_s=300) as client:
+                status, _, grant = client.request("POST", "/v1/locks/first/acquire?ttl=1h&owner=alice")
+                assert status == 201, grant
+                assert client.request("POST", "/v1/locks/first/acquire?ttl=1h&owner=bob")[0] == 423
+            monkeypatch.setenv("COORDD_ENDPOINTS", f"http://127.0.0.1:{node.port}")
+            token = run(str(wrapper), "lock", "second", "--ttl", "1h", "--", "printenv", "COORD_TOKEN")
+            assert int(token) > grant["token"]
+
+    return check
+
+
+@needs_release
+@pytest.mark.parametrize("suite", ["trixie", pytest.param("bookworm", marks=pytest.mark.campaign)])
+def test_the_package_and_then_the_archive_grant_a_lock(system, suite, grants_a_lock):
+    debian = system(suite)
+    debian.install(f"./{package('amd64')}")
+    assert debian.shell("dpkg-query -W -f '${Version}' coordd") == VERSION
+    grants_a_lock(debian, "/usr/bin/coordd")
+    debian.shell("dpkg --purge coordd; test ! -e /usr/bin/coordd")
+    debian.install_archive("amd64")
+    grants_a_lock(debian, "/usr/local/bin/coordd")
+
+
+@needs_release
+@pytest.mark.campaign
+@pytest.mark.parametrize("suite", ["trixie", "bookworm"])
+def test_the_archive_needs_only_the_packages_that_the_readme_names(system, suite, grants_a_lock):
+    readme = (TOP / "deploy" / "README.md").read_text(encoding="utf-8")
+    debian = system(suite)
+    debian.install(re.search(r"^sudo apt install (.*libssl3.*)$", readme, re.M)[1])
+    debian.install_archive("amd64")
+    grants_a_lock(debian, "/usr/local/bin/coordd")
+
+
+@needs_release
+@pytest.mark.campaign
+def test_the_arm64_files_grant_a_lock_under_qemu(system, grants_a_lock):
+    debian = system("trixie")  # Debian 12's qemu refuses the 64 GiB memory map of the state store.
+    debian.shell("dpkg --add-architecture arm64")
+    debian.install(f"qemu-user ./{package('arm64')}")
+    grants_a_lock(debian, "qemu-aarch64 /usr/bin/coordd")
+    debian.install_archive("arm64")
+    grants_a_lock(debian, "qemu-aarch64 /usr/local/bin/coordd")
+
+
+@needs_release
+def test_a_release_is_refused_on_debian_13(system):
+    debian = system("trixie")
+    (debian.root / "deploy").mkdir()
+    shutil.copy(TOP / "deploy" / "release.sh", debian.root / "deploy")
+    output = debian.shell("bash /deploy/release.sh /out 2>&1 || echo status $?")
+    assert "must be built on Debian 12" in output and output.endswith("status 1")
+    assert not (debian.root / "out").exists()
+
+
+@pytest.mark.parametrize("arguments, status, message", [
+    ([], 2, "output directory is missing"), ([""], 2, "is empty"), (["a", "b"], 2, "more than one"),
+    (["--fast", "a"], 2, "unknown option --fast"), (["a", "--build-dir"], 2, "--build-dir needs a directory"),
+    (["--build-dir", "a/b", "a"], 2, "outside the output directory"),
+    (["--h2o-files", "none", "a"], 1, "none is not a directory"),
+    (["in use"], 1, "in use is not empty"), (["in use/.file"], 1, "is not a directory")])
+def test_bad_arguments_change_nothing(tmp_path, arguments, status, message):
+    (tmp_path / "in use").mkdir()
+    (tmp_path / "in use" / ".file").touch()
+    done = subprocess.run(["bash", TOP / "deploy" / "release.sh", *arguments], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == status and message in done.stderr, done
+    assert sorted(path.name for path in tmp_path.rglob("*")) == [".file", "in use"]
