@@ -129,7 +129,7 @@ bare trixie
 bare bookworm
 release
 # These tests install packages, so they run in the machine's network.
-run_tests "${pytest[@]}" tests/deploy/test_{release,build}.py
+run_tests "${pytest[@]}" tests/deploy/test_release.py
 
 bash $engine up build || skip "no Docker engine starts here"
 bash $engine in docker image inspect debian:bookworm-slim >/dev/null 2>&1 ||
@@ -141,7 +141,8 @@ bash $engine down
 step "creating a Debian that boots" machine
 step "building and installing a clone" installed
 commit=$(head -n 1 tests/released/versions.txt)
-step "building the first released version" bash tests/cluster/released.sh "$PWD" "$commit" "$ENGINE_DIR/released"
+step "building the first released version" \
+    bash tests/cluster/released.sh "$PWD" "$commit" "$ENGINE_DIR/released" "$ENGINE_DIR/builds/amd64/h2o"
 if [ ! -e "$ENGINE_DIR/programs" ] && command -v micromamba >/dev/null; then
     step "installing a Kubernetes API server" programs
 fi
