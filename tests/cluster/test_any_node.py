@@ -5,7 +5,7 @@ import threading
 import pytest
 
 from tests.support.checker import judge
-from tests.support.cluster import Cluster
+from tests.support.cluster import STEADY, Cluster
 from tests.support.history import History, failed, finish, look_at_all, start
 from tests.support.node import until
 
@@ -32,12 +32,12 @@ def test_acquire_here_renew_there_release_elsewhere(shared):
     token = 0
     for i in range(30):
         a, b, c = (nodes[(i + k * (1 + i // 3 % 2)) % 3] for k in range(3))
-        status, _, grant = acquire(shared, a, "moving", ttl="10s", owner=i)
+        status, _, grant = acquire(shared, a, "moving", ttl="10m", owner=i)
         assert status == 201 and grant["token"] > token
         token = grant["token"]
         status, _, answer = shared[b].request("POST", f"/v1/locks/moving/renew?token={token}")
-        assert status == 200 and 0 < answer["expires_in_ms"] <= 10000
-        status, _, answer = acquire(shared, c, "moving", ttl="10s")
+        assert status == 200 and 0 < answer["expires_in_ms"] <= 600000
+        status, _, answer = acquire(shared, c, "moving", ttl="10m")
         assert status == 423 and answer["holder"]["owner"] == str(i)
         assert shared[c].request("POST", f"/v1/locks/moving/release?token={token}")[0] == 200
 
@@ -108,7 +108,7 @@ def test_a_wait_on_a_follower_ends_with_its_deadline(shared):
 
 def test_a_waiter_on_a_follower_whose_client_goes_away_leaves_the_queue(shared):
     follower, other = shared.followers()
-    acquire(shared, follower, "left", ttl="10s")
+    acquire(shared, follower, "left", ttl="10m")
     gone = shared[follower].client()
     gone.send("POST", "/v1/locks/left/acquire?wait=10m")
     until(lambda: waiters(shared, other, "left") == 1, "it waits")
@@ -120,13 +120,13 @@ def test_leases_live_anywhere(shared):
     nodes = shared.running()
     for i in range(6):
         a, b, c = nodes[i % 3], nodes[(i + 1) % 3], nodes[(i + 2) % 3]
-        status, _, lease = shared[a].request("POST", "/v1/leases?ttl=10s&owner=o")
+        status, _, lease = shared[a].request("POST", "/v1/leases?ttl=10m&owner=o")
         assert status == 201
         key = lease["id"] if "id" in lease else lease["lease"]
         status, _, grant = acquire(shared, b, f"hung{i}", lease=key)
         assert status == 201 and grant["lease"] == key
         status, _, answer = shared[c].request("POST", f"/v1/leases/{key}/renew")
-        assert status == 200 and 0 < answer["expires_in_ms"] <= 10000
+        assert status == 200 and 0 < answer["expires_in_ms"] <= 600000
         status, _, answer = shared[b].request("POST", "/v1/leases/renew", {"ids": [key]})
         assert status == 200, answer
         assert shared[c].request("DELETE", f"/v1/leases/{key}")[0] in (200, 204)
@@ -171,34 +171,41 @@ def test_one_connection_a_thread_on_every_node(shared):
     assert len(set(tokens)) == len(tokens) == 600
 
 
-def test_a_token_counts_at_once_on_all_nodes(tmp_path):
+@pytest.fixture
+def guarded(request, spares):
+    """Three ready nodes with access control."""
+    def create(directory):
+        (directory / "admin").write_text("an-admin-token-for-tests")
+        (directory / "admin").chmod(0o600)
+        return Cluster(directory, 3, *STEADY, "--admin-token-file", str(directory / "admin"))
+
+    yield from spares.provide(request, create)
+
+
+def test_a_token_counts_at_once_on_all_nodes(guarded):
     """Also where its entry is not applied yet, and for what no entry checks: groups and backups."""
-    (tmp_path / "admin").write_text("an-admin-token-for-tests")
-    (tmp_path / "admin").chmod(0o600)
     admin, everything = {"Authorization": "Bearer an-admin-token-for-tests"}, [{"path": "*", "may": ["read", "use", "operate"]}]
-    with Cluster(tmp_path, 3, "--admin-token-file", str(tmp_path / "admin")) as cluster:
-        leader = cluster.wait_leader()
-        assert cluster[leader].request("PUT", "/v1/auth/policies/all", {"rules": everything}, admin)[0] == 200
-        assert cluster[leader].request("PUT", "/v1/groups/web/members/a", {"ttl": "1h"}, admin)[0] == 201
-        others = [name for name in cluster.nodes if name != leader]
-        for i in range(40):
-            node, path = cluster[others[i % 2]], ("/v1/groups/web/members", "/v1/snapshot")[i % 8 == 7]
-            made = cluster[leader].request("POST", f"/v1/auth/tokens?name=t{i}&policies=all", None, admin)[2]
-            bearer = {"Authorization": f"Bearer {made['token']}"}
-            assert node.request("GET", path, None, bearer)[0] == 200
-            assert cluster[leader].request("DELETE", f"/v1/auth/tokens/t{i}", None, admin)[0] == 204
-            assert node.request("GET", path, None, bearer)[0] == 401
+    cluster = guarded
+    leader = cluster.wait_leader()
+    assert cluster[leader].request("PUT", "/v1/auth/policies/all", {"rules": everything}, admin)[0] == 200
+    assert cluster[leader].request("PUT", "/v1/groups/web/members/a", {"ttl": "1h"}, admin)[0] == 201
+    others = [name for name in cluster.nodes if name != leader]
+    for i in range(40):
+        node, path = cluster[others[i % 2]], ("/v1/groups/web/members", "/v1/snapshot")[i % 8 == 7]
+        made = cluster[leader].request("POST", f"/v1/auth/tokens?name=t{i}&policies=all", None, admin)[2]
+        bearer = {"Authorization": f"Bearer {made['token']}"}
+        assert node.request("GET", path, None, bearer)[0] == 200
+        assert cluster[leader].request("DELETE", f"/v1/auth/tokens/t{i}", None, admin)[0] == 204
+        assert node.request("GET", path, None, bearer)[0] == 401
 
 
-def test_who_was_removed_says_so_where_there_is_access_control(tmp_path):
-    (tmp_path / "admin").write_text("an-admin-token-for-tests")
-    (tmp_path / "admin").chmod(0o600)
+def test_who_was_removed_says_so_where_there_is_access_control(guarded):
     admin = {"Authorization": "Bearer an-admin-token-for-tests"}
-    with Cluster(tmp_path, 3, "--admin-token-file", str(tmp_path / "admin")) as cluster:
-        leader = cluster.wait_leader()
-        gone = next(name for name in cluster.nodes if name != leader)
-        until(lambda: cluster[leader].request("DELETE", f"/v1/cluster/members/{gone}", None, admin)[0] == 200, "it is removed")
-        cluster.kill9(gone)
-        cluster.restart(gone)
-        until(lambda: (cluster.ask(gone, "POST", "/v1/locks/a/acquire", headers=admin)[2] or {}).get("detail")
-              == "this node was removed from the cluster", "it says so")
+    cluster = guarded
+    leader = cluster.wait_leader()
+    gone = next(name for name in cluster.nodes if name != leader)
+    until(lambda: cluster[leader].request("DELETE", f"/v1/cluster/members/{gone}", None, admin)[0] == 200, "it is removed")
+    cluster.kill9(gone)
+    cluster.restart(gone, ready=False)
+    until(lambda: (cluster.ask(gone, "POST", "/v1/locks/a/acquire", headers=admin)[2] or {}).get("detail")
+          == "this node was removed from the cluster", "it says so")

@@ -24,12 +24,22 @@ def give(cluster, name, *flags):
                            "--cluster-secret-file", str(cluster.secret), *PACE, *flags]
 
 
-@pytest.fixture
-def usual(tmp_path):
-    """Three such nodes, not started."""
-    cluster = Cluster(tmp_path, 3)
+def with_usual_flags(directory):
+    cluster = Cluster(directory, 3)
     for name in cluster.founders:
         give(cluster, name, "--initial-cluster", founders(cluster))
+    return cluster
+
+
+@pytest.fixture
+def usual(request, spares):
+    """Three ready nodes with such command lines."""
+    yield from spares.provide(request, with_usual_flags)
+
+
+@pytest.fixture
+def unstarted(tmp_path):
+    cluster = with_usual_flags(tmp_path)
     try:
         yield cluster
         cluster.end()
@@ -57,7 +67,6 @@ def lose_disk(cluster, *names):
 
 
 def test_it_starts_again(usual):
-    usual.start()
     before = agreed(usual)
     for name in usual.founders:
         usual.stop(name)
@@ -75,7 +84,6 @@ def test_it_starts_again(usual):
 
 
 def test_a_given_address_wins(usual):
-    usual.start()
     usual.stop("n3")
     give(usual, "n3", "--initial-cluster", founders(usual), "--advertise-peer", f"localhost:{usual.peer_ports['n3']}")
     usual.restart("n3")
@@ -83,7 +91,6 @@ def test_a_given_address_wins(usual):
 
 
 def test_a_flag_that_cannot_be_read_does_not_stop_a_member(usual):
-    usual.start()
     usual.stop("n1")
     data = usual["n1"].data
     for flag, said in (("--initial-cluster", "must be NAME=HOST:PORT"), ("--join", "must be HOST:PORT")):
@@ -108,7 +115,6 @@ def move(cluster, *names):
 
 @pytest.mark.parametrize("told", ["--initial-cluster", "--join"])
 def test_all_at_new_addresses(usual, told):
-    usual.start()
     token = hold(usual, "n1", "kept")
     usual.kill9(*usual.founders)
     move(usual, *usual.founders)
@@ -124,8 +130,7 @@ def test_all_at_new_addresses(usual, told):
 
 
 def test_all_at_new_addresses_and_a_lost_disk(usual):
-    usual.start()
-    cluster_id, old = usual.view()["cluster_id"], usual.member("n1")["id"]
+    cluster_id, old = usual.wait_view()["cluster_id"], usual.member("n1")["id"]
     token = hold(usual, "n1", "kept")
     lose_disk(usual, "n1")
     usual.kill9("n2", "n3")
@@ -134,7 +139,7 @@ def test_all_at_new_addresses_and_a_lost_disk(usual):
         give(usual, name, "--initial-cluster", founders(usual))
     usual.start()
     all_vote(usual)
-    assert usual.view("n1")["cluster_id"] == cluster_id and usual.member("n1")["id"] != old
+    assert usual.wait_view("n1")["cluster_id"] == cluster_id and usual.member("n1")["id"] != old
     assert holds(usual, "n1", "kept", token)
 
 
@@ -143,8 +148,7 @@ def test_a_new_leader_keeps_a_new_address(tmp_path):
     with Cluster(tmp_path, 3, *PACE, proxied=True) as cluster:
         links = [(a, b) for a in cluster.nodes for b in cluster.nodes]
         until(lambda: all((cluster.member(b, a) or {}).get("link") == "up" for a, b in links), "all are linked")
-        first = cluster.wait_leader()
-        second, moved = cluster.followers()
+        first, second, moved = cluster.roles()
         cluster.proxy.set(second, moved, hold=True)
         cluster.proxy.set(moved, second, hold=True)
         cluster.stop(moved)
@@ -164,10 +168,9 @@ def test_a_new_leader_keeps_a_new_address(tmp_path):
         cluster.proxy.heal()
 
 
-@pytest.mark.parametrize("behind", [False, True])
+@pytest.mark.parametrize("behind", [pytest.param(False, marks=pytest.mark.campaign), True])
 def test_two_of_three_at_new_addresses(usual, behind):
     """Nobody tells them where the others are. The third one does, also when it cannot lead."""
-    usual.start()
     if behind:
         usual.kill9("n1")
         hold(usual, "n2", "kept")
@@ -184,33 +187,36 @@ def test_two_of_three_at_new_addresses(usual, behind):
 
 
 ORDERS = {"itself first": ["n1 n2 n3", "n2 n3 n1", "n3 n1 n2"], "another first": ["n3 n2 n1", "n3 n1 n2", "n2 n1 n3"]}
+MIXED_IN_CI = [("n2", "n3 n1 n2"), ("n3", "n3 n1 n2")]  # A new node is named first in one case, a released node in the other.
 
 
-@pytest.mark.parametrize("orders", ORDERS.values(), ids=ORDERS)
-def test_the_order_means_nothing(usual, orders):
-    for name, order in zip(usual.founders, orders):
-        give(usual, name, "--initial-cluster", founders(usual, order.split()))
-    usual.start()
-    agreed(usual)
-    assert [name for name in usual.founders if "founding the cluster" in usual[name].log_text()] == ["n1"]
+@pytest.mark.parametrize("orders", [pytest.param(ORDERS["itself first"], marks=pytest.mark.campaign),
+                                    ORDERS["another first"]], ids=list(ORDERS))
+def test_the_order_means_nothing(unstarted, orders):
+    for name, order in zip(unstarted.founders, orders):
+        give(unstarted, name, "--initial-cluster", founders(unstarted, order.split()))
+    unstarted.start()
+    agreed(unstarted)
+    assert [name for name in unstarted.founders if "founding the cluster" in unstarted[name].log_text()] == ["n1"]
 
 
-def test_different_members_do_not_found(usual):
-    give(usual, "n3", "--initial-cluster", founders(usual) + ",n4=127.0.0.1:1")
-    usual.launch()
+def test_different_members_do_not_found(unstarted):
+    give(unstarted, "n3", "--initial-cluster", founders(unstarted) + ",n4=127.0.0.1:1")
+    unstarted.launch()
     said = "n3 (its --initial-cluster names n1,n2,n3,n4, and not n1,n2,n3: give all the same)"
-    until(lambda: said in usual["n1"].log_text(), "it says how they differ", pause_s=0.01)
-    until(lambda: said in refused(usual, "n1")[2]["detail"], "it tells clients, too", pause_s=0.01)
-    assert not any("founding the cluster" in node.log_text() for node in usual.nodes.values())
-    usual.stop("n3")
-    give(usual, "n3", "--initial-cluster", founders(usual))
-    usual.launch("n3")
-    agreed(usual)
+    until(lambda: said in unstarted["n1"].log_text(), "it says how they differ", pause_s=0.01)
+    until(lambda: said in refused(unstarted, "n1")[2]["detail"], "it tells clients, too", pause_s=0.01)
+    assert not any("founding the cluster" in node.log_text() for node in unstarted.nodes.values())
+    unstarted.stop("n3")
+    give(unstarted, "n3", "--initial-cluster", founders(unstarted))
+    unstarted.launch("n3")
+    agreed(unstarted)
 
 
 @needs_released
-@pytest.mark.parametrize("old", [["n1"], ["n2"], ["n3"], ["n1", "n3"]], ids="-".join)
-@pytest.mark.parametrize("order", ["n1 n2 n3", "n3 n1 n2"])
+@pytest.mark.parametrize("old, order", [
+    pytest.param(old.split(), order, id=f"{order}-{old}", marks=() if (old, order) in MIXED_IN_CI else pytest.mark.campaign)
+    for old in ("n1", "n2", "n3", "n1 n3") for order in ("n1 n2 n3", "n3 n1 n2")])
 def test_beside_the_released_version_the_first_named_founds(tmp_path, old, order):
     cluster, names = Cluster(tmp_path, 3, *PACE), order.split()
     try:
@@ -227,18 +233,17 @@ def test_beside_the_released_version_the_first_named_founds(tmp_path, old, order
 # -- lost disks
 
 
-@pytest.mark.parametrize("whose", ["follower", "leader"])
+@pytest.mark.parametrize("whose", [pytest.param("follower", marks=pytest.mark.campaign), "leader"])
 def test_a_lost_disk_is_replaced(usual, whose):
-    usual.start()
     victim = usual.wait_leader() if whose == "leader" else usual.followers()[0]
     old = usual.member(victim)["id"]
     token = hold(usual, victim, "kept")
     with Load(usual, seed=31) as load:
-        load.goes_on()
+        load.goes_on(10)
         lose_disk(usual, victim)
         usual.launch(victim)
         all_vote(usual)
-        load.goes_on()
+        load.goes_on(10)
     usual.wait_ready()
     assert usual.member(victim)["id"] != old
     assert holds(usual, victim, "kept", token)
@@ -248,7 +253,6 @@ def test_a_lost_disk_is_replaced(usual, whose):
 
 
 def test_a_joined_node_is_replaced_by_its_command_line(usual):
-    usual.start()
     join(usual, "n4")
     lose_disk(usual, "n4")
     usual.launch("n4")
@@ -256,6 +260,7 @@ def test_a_joined_node_is_replaced_by_its_command_line(usual):
     all_vote(usual)
 
 
+@pytest.mark.campaign
 def test_two_lost_disks_of_five(tmp_path):
     with Cluster(tmp_path, 5, *PACE) as cluster:
         token = hold(cluster, "n1", "kept")
@@ -270,8 +275,7 @@ def test_two_lost_disks_of_five(tmp_path):
 
 def lose_two_of_three(usual):
     """Those that come back know the cluster, and wait for a quorum of it. Its id."""
-    usual.start()
-    cluster_id = usual.view()["cluster_id"]
+    cluster_id = usual.wait_view()["cluster_id"]
     lose_disk(usual, "n2", "n3")
     usual.launch("n2", "n3")
     for name in ("n2", "n3"):
@@ -298,9 +302,8 @@ def join(cluster, *names):
 
 def test_lost_founders_found_nothing_beside_who_joined(usual):
     """Nobody in their command lines has the data any more; two whom they never heard of have."""
-    usual.start()
     join(usual, "n4", "n5")
-    cluster_id = usual.view()["cluster_id"]
+    cluster_id = usual.wait_view()["cluster_id"]
     token = hold(usual, "n1", "kept")
     lose_disk(usual, *usual.founders)
     usual.launch(*usual.founders)
@@ -322,9 +325,8 @@ def test_lost_founders_found_nothing_beside_who_joined(usual):
 
 def test_they_wait_for_who_joined(usual):
     """Whoever has the data is known since it called, and is away for a moment."""
-    usual.start()
     join(usual, "n4")
-    cluster_id = usual.view()["cluster_id"]
+    cluster_id = usual.wait_view()["cluster_id"]
     lose_disk(usual, "n2", "n3")
     usual.launch("n2", "n3")
     for name in ("n2", "n3"):
@@ -356,7 +358,7 @@ def test_newer_founders_do_not_enter_what_a_released_one_founds(tmp_path):
         cluster.launch("n2", "n3")
         cluster.wait_ready()
         join(cluster, "n4")
-        cluster_id = cluster.view()["cluster_id"]
+        cluster_id = cluster.wait_view()["cluster_id"]
         lose_disk(cluster, *cluster.founders)
         cluster.launch("n2", "n3")
         run(RELEASED, lambda: cluster.launch("n1"))
@@ -385,7 +387,6 @@ def test_who_founded_alone_is_replaced(tmp_path):
 
 def test_lost_observers_come_back_as_observers(usual):
     names = ["o1", "o2"]
-    usual.start()
     for name in names:
         usual.make(name)
         give(usual, name, "--join", "127.0.0.1:1", "--advertise-peer", usual.address(name))
@@ -407,7 +408,6 @@ def test_lost_observers_come_back_as_observers(usual):
 
 
 def test_whoever_is_alive_is_not_replaced(usual):
-    usual.start()
     ids = [usual.member(name)["id"] for name in usual.founders]
     port, peer_port = free_ports(2)
     for flag, where in (("--initial-cluster", founders(usual)), ("--join", usual.address("n1"))):
@@ -425,7 +425,6 @@ def test_whoever_is_alive_is_not_replaced(usual):
 
 
 def test_a_larger_list_adds_a_node(usual):
-    usual.start()
     usual.make("n4")
     give(usual, "n4", "--initial-cluster", founders(usual, [*usual.founders, "n4"]))
     usual.launch("n4")
@@ -433,7 +432,6 @@ def test_a_larger_list_adds_a_node(usual):
 
 
 def test_another_cluster_is_not_entered(usual, tmp_path):
-    usual.start()
     usual.make("x")
     give(usual, "x", "--initial-cluster", f"x={usual.address('x')},y={usual.address('n1')}")
     usual.launch("x")
@@ -475,8 +473,7 @@ def test_a_cluster_that_had_moved_is_upgraded(tmp_path):
 def test_a_released_leader_replaces_nobody(tmp_path):
     """The new node waits, and says what to do; upgrading the leader is enough."""
     with run(RELEASED, lambda: Cluster(tmp_path, 3, *PACE).start()) as cluster:
-        leader = cluster.wait_leader()
-        victim, other = cluster.followers()
+        leader, victim, other = cluster.roles()
         old = cluster.member(victim)["id"]
         lose_disk(cluster, victim)
         cluster.launch(victim)

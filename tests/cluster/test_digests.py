@@ -5,6 +5,8 @@ import os
 import shutil
 import threading
 
+from tests.cluster.conftest import PACE
+from tests.cluster.test_members import remove
 from tests.support.cluster import Cluster
 from tests.support.node import until
 
@@ -43,43 +45,41 @@ def write_past_a_digest(cluster, name):
         thread.join()
 
 
-def test_the_leader_that_differs_stops_and_two_go_on(tmp_path):
-    with Cluster(tmp_path, 3) as cluster:
-        cluster.stop("n3")
-        launch_odd(cluster, "n3")
-        cluster.wait_ready("n3")
-        assert cluster["n1"].request("POST", "/v1/cluster/transfer?to=n3")[0] == 200
-        write_past_a_digest(cluster, "n1")
-        assert cluster["n3"].wait_exit() == 1
-        log = cluster["n3"].log_text()
-        assert DIFFERS in log and "/v1/cluster/members/n3" in log and "--join" in log
-        cluster.wait_leader()
-        for name in ("n1", "n2"):
-            assert cluster[name].request("PUT", "/v1/kv/after", "x")[0] in (200, 201)
+def test_the_leader_that_differs_stops_and_two_go_on(cluster):
+    cluster.stop("n3")
+    launch_odd(cluster, "n3")
+    cluster.wait_ready("n3")
+    cluster.make_leader("n3")
+    write_past_a_digest(cluster, "n1")
+    assert cluster["n3"].wait_exit() == 1
+    log = cluster["n3"].log_text()
+    assert DIFFERS in log and "/v1/cluster/members/n3" in log and "--join" in log
+    cluster.wait_leader()
+    for name in ("n1", "n2"):
+        assert cluster[name].request("PUT", "/v1/kv/after", "x")[0] in (200, 201)
 
-        cluster.launch("n3")  # neither again with the same data
-        assert cluster["n3"].wait_exit() == 1 and DIFFERS in cluster["n3"].log_text()
+    cluster.launch("n3")  # neither again with the same data
+    assert cluster["n3"].wait_exit() == 1 and DIFFERS in cluster["n3"].log_text()
 
-        assert cluster["n1"].request("DELETE", "/v1/cluster/members/n3")[0] == 200  # as it says
-        shutil.rmtree(cluster["n3"].data)
-        cluster.join("n3", "n1")
-        cluster.wait_ready("n3")
-        until(lambda: cluster.member("n3")["role"] == "follower", "it votes again", pause_s=0.01)
+    remove(cluster, "n3", "n1")  # as it says
+    shutil.rmtree(cluster["n3"].data)
+    cluster.join("n3", "n1")
+    cluster.wait_ready("n3")
+    until(lambda: cluster.member("n3")["role"] == "follower", "it votes again", pause_s=0.01)
 
 
-def test_the_file_that_keeps_it_from_starting_can_be_removed(tmp_path):
-    with Cluster(tmp_path, 3) as cluster:
-        cluster.stop("n3")
-        launch_odd(cluster, "n3")
-        cluster.wait_ready("n3")
-        write_past_a_digest(cluster, "n1")
-        assert cluster["n3"].wait_exit() == 1
-        (cluster["n3"].data / "differs").unlink()
-        cluster.restart("n3")
+def test_the_file_that_keeps_it_from_starting_can_be_removed(cluster):
+    cluster.stop("n3")
+    launch_odd(cluster, "n3")
+    cluster.wait_ready("n3")
+    write_past_a_digest(cluster, "n1")
+    assert cluster["n3"].wait_exit() == 1
+    (cluster["n3"].data / "differs").unlink()
+    cluster.restart("n3")
 
 
 def test_without_a_quorum_that_agrees_all_go_on(tmp_path):
-    with Cluster(tmp_path, 2) as cluster:
+    with Cluster(tmp_path, 2, *PACE) as cluster:
         cluster.stop("n2")
         launch_odd(cluster, "n2")
         cluster.wait_ready()

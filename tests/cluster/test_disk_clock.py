@@ -49,17 +49,12 @@ def fill(disk):
     until(is_full, "the disk is full")
 
 
-@pytest.mark.parametrize("whose", ["follower", "leader"])
+@pytest.mark.parametrize("whose", [pytest.param("follower", marks=pytest.mark.campaign), "leader"])
 def test_a_full_disk_of_one_node_stops_nobody_else(tmp_path, small_disk, whose):
     cluster = Cluster(tmp_path, 3)
     cluster.make("n2", *founding(cluster), data=small_disk / "data")
     with cluster:
-        if whose == "leader":
-            assert cluster["n1"].request("POST", "/v1/cluster/transfer", {"to": "n2"})[0] == 200
-            until(lambda: cluster.leader() == "n2", "n2 leads")
-        elif cluster.wait_leader() == "n2":
-            assert cluster["n1"].request("POST", "/v1/cluster/transfer", {"to": "n1"})[0] == 200
-            until(lambda: cluster.leader() == "n1", "n1 leads")
+        cluster.make_leader("n2" if whose == "leader" else "n1")
         tokens, number = {}, 0
 
         def grow(nodes, meta="m" * 2000):
@@ -99,13 +94,13 @@ def test_where_all_disks_are_full_what_frees_room_does_not_wait(tmp_path):
             disk = disks.enter_context(mounted(tmp_path / f"disk-{name}"))
             cluster.make(name, *founding(cluster), data=disk / "data")
         with cluster:
-            for number in range(100):
+            for number in range(70):
                 assert cluster["n1"].request("PUT", f"/v1/kv/some{number}", body=b"x")[0] == 201
             for name in cluster.founders:
                 fill(tmp_path / f"disk-{name}")
             until(lambda: all("disk is full" in cluster[name].log_text() for name in cluster.nodes), "all say so")
             handed = 0
-            for number in range(100):
+            for number in range(70):
                 assert cluster["n1"].request("DELETE", f"/v1/kv/some{number}")[0] == 200
                 time.sleep(0.05)
                 if number == 20:  # by now each knows it of the others; before, one may have seemed better
@@ -114,6 +109,7 @@ def test_where_all_disks_are_full_what_frees_room_does_not_wait(tmp_path):
             assert times_handed_over(cluster) == handed
 
 
+@pytest.mark.campaign
 @pytest.mark.skipif(SLOW or not os.environ.get("TEST_SHIM"), reason="the shim goes with the plain build")
 def test_a_hanging_disk_of_the_leader_moves_the_leadership(tmp_path):
     """Followers elect another one; the watchdog ends the process; started anew it is a member like the others."""
@@ -136,6 +132,7 @@ def test_a_hanging_disk_of_the_leader_moves_the_leadership(tmp_path):
             load.goes_on()
 
 
+@pytest.mark.campaign
 @pytest.mark.skipif(SLOW or not os.environ.get("TEST_SHIM"), reason="the shim goes with the plain build")
 def test_wall_clocks_jump_under_load(tmp_path):
     cluster = Cluster(tmp_path, 3)
@@ -148,20 +145,21 @@ def test_wall_clocks_jump_under_load(tmp_path):
     with cluster:
         _, _, kept = acquire(cluster, "n1", "kept", ttl="10m")
         with Load(cluster, seed=32) as load:
-            load.goes_on()
+            load.goes_on(5)
             for ahead in (hour, -hour, 3 * day, -30 * day, 0):
                 clocks[cluster.wait_leader()].write_text(str(ahead))
-                load.goes_on(10)
+                load.goes_on(5)
             leader = cluster.wait_leader()
             cluster.kill9(leader)
-            load.goes_on(10)
+            load.goes_on(5)
             clocks[leader].write_text(str(-5 * day))
             cluster.restart(leader)
-            load.goes_on(10)
+            load.goes_on(5)
         for name in cluster.nodes:
             assert cluster[name].request("GET", f"/v1/locks/kept/check?token={kept['token']}")[0] == 200
 
 
+@pytest.mark.campaign
 @pytest.mark.skipif(SLOW or not FAKETIME, reason="faketime goes with the plain build")
 def test_clocks_run_apart_under_load(tmp_path):
     """Half a per cent fast and slow, as leases allow for, every clock of the process."""

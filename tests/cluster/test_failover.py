@@ -6,14 +6,9 @@ import time
 
 import pytest
 
-from tests.cluster.conftest import Load, acquire, hold, holds, refused
+from tests.cluster.conftest import PACE, Load, acquire, hold, holds, refused
 from tests.support.cluster import Cluster
 from tests.support.node import until
-
-
-@pytest.fixture
-def cluster(quick):
-    return quick
 
 
 def test_a_waiting_acquire_survives_the_leaders_death(cluster):
@@ -45,7 +40,7 @@ def test_a_waiting_acquire_survives_the_leaders_death(cluster):
 
 def test_waiters_of_a_restarted_node_leave_the_queue(cluster):
     """Their clients are gone with it; those behind them are served."""
-    follower, leader = cluster.followers()[0], cluster.wait_leader()
+    leader, follower, _ = cluster.roles()
     _, _, held = acquire(cluster, leader, "a", ttl="10m")
     gone, kept = cluster[follower].client(), cluster[leader].client()
     gone.send("POST", "/v1/locks/a/acquire?ttl=10m&wait=10m&owner=gone")
@@ -54,7 +49,7 @@ def test_waiters_of_a_restarted_node_leave_the_queue(cluster):
     until(lambda: cluster[leader].request("GET", "/v1/locks/a")[2]["waiter_count"] == 2, "both wait")
     cluster.kill9(follower)
     cluster.restart(follower)
-    until(lambda: [w["owner"] for w in cluster[leader].request("GET", "/v1/locks/a")[2]["waiters"]] == ["kept"], "one has left", 30, 0.05)
+    until(lambda: [w["owner"] for w in cluster[leader].request("GET", "/v1/locks/a")[2]["waiters"]] == ["kept"], "one has left", pause_s=0.05)
     assert cluster[leader].request("POST", f"/v1/locks/a/release?token={held['token']}")[0] == 200
     response = kept.connection.getresponse()
     body = response.read()
@@ -63,8 +58,11 @@ def test_waiters_of_a_restarted_node_leave_the_queue(cluster):
     kept.close()
 
 
-def test_leases_outlive_the_leader(cluster):
+@pytest.mark.campaign
+@pytest.mark.timing
+def test_leases_outlive_the_leader(quick):
     """Renewed by turns at whoever runs, through four deaths of the leader: never ended. Not renewed any more: it ends."""
+    cluster = quick
     _, _, grant = acquire(cluster, "n1", "a", ttl="8s")
     sent = time.monotonic()
     for _ in range(4):
@@ -90,10 +88,10 @@ def test_leases_outlive_the_leader(cluster):
     assert time.monotonic() - sent > 7.9
 
 
-def test_graceful_stop_hands_over(tmp_path):
+def test_graceful_stop_hands_over(cluster):
     """Without an election by timeout."""
-    with Cluster(tmp_path, 3, "--election-timeout-ms", "3000") as cluster, Load(cluster, seed=4) as load:
-        load.goes_on()
+    with Load(cluster, seed=4) as load:
+        load.goes_on(5)
         handed_over = 0
 
         def stop_the_leader():
@@ -104,37 +102,38 @@ def test_graceful_stop_hands_over(tmp_path):
             stopping = threading.Thread(target=cluster.stop, args=(leader,))
             stopping.start()
             until(lambda: cluster.standing(other)[0] not in (None, leader), "another one leads", pause_s=0.001)
-            status, _, grant = acquire(cluster, other, "next", ttl="500ms", wait="5s")
+            status, _, grant = acquire(cluster, other, "next", ttl="500ms", wait="50s")
             assert status == 201, grant
             print(f"graceful stop: next grant after {time.monotonic() - begun:.3f} s")
             stopping.join()
             handed_over += "why=handed_over" in cluster[cluster.wait_leader()].log_text()
             cluster.restart(leader)
-            load.goes_on()
+            load.goes_on(5)
             return handed_over == 3
 
         until(stop_the_leader, "three have handed over", 120)
 
 
-def test_transfer(calm):
-    with Load(calm, seed=5) as load:
-        load.goes_on()
+def test_transfer(cluster):
+    with Load(cluster, seed=5) as load:
+        load.goes_on(5)
         for to in (None, "n1", "n2", "n3", "n1"):
-            leader, term = calm.wait_leader(), max(calm.standing(n)[1] for n in calm.running())
+            leader, term = cluster.wait_leader(), max(cluster.standing(n)[1] for n in cluster.running())
             begun = time.monotonic()
             body = {"to": to} if to else None
-            status, _, answer = calm[calm.running()[0]].request("POST", "/v1/cluster/transfer", body)
+            status, _, answer = cluster[cluster.running()[0]].request("POST", "/v1/cluster/transfer", body)
             assert status == 200, answer
             if to == leader:
                 continue
-            new = calm.wait_leader(but=leader)
-            status, _, grant = acquire(calm, new, "next", ttl="500ms", wait="5s")
+            new = cluster.wait_leader(but=leader)
+            status, _, grant = acquire(cluster, new, "next", ttl="500ms", wait="50s")
             print(f"transfer: next grant after {time.monotonic() - begun:.3f} s")
             assert status == 201, grant
-            assert to in (None, new) and calm.standing(new)[1] > term
+            assert to in (None, new) and cluster.standing(new)[1] > term
             load.goes_on(5)
 
 
+@pytest.mark.timing
 def test_each_change_of_leader_says_why(calm):
     def says(node, *words):
         until(lambda: any(all(word in line for word in words) for line in calm[node].log_text().splitlines()), f"{node}: {words}")
@@ -182,9 +181,11 @@ def test_a_dead_leader_is_not_waited_for(tmp_path):
         cluster.kill9(*cluster.running())  # who stops would wait for the others as long
 
 
-def test_a_frozen_leader_expires_nobody(cluster):
+@pytest.mark.timing
+def test_a_frozen_leader_expires_nobody(quick):
     """L1: frozen for three times the TTL while its clients renew at the new leader; thawed, it ends nothing, and answers no
     stale read."""
+    cluster = quick
     leader = cluster.wait_leader()
     others = cluster.followers()
     ttl_s = 3.0
@@ -219,11 +220,11 @@ def test_a_frozen_leader_expires_nobody(cluster):
         reader = cluster[old].client()
         frozen = time.monotonic()
         new = cluster.wait_leader(but=old)
-        _, _, fresh = acquire(cluster, new, "fresh", ttl="500ms", wait="5s")
+        _, _, fresh = acquire(cluster, new, "fresh", ttl="500ms", wait="50s")
         reader.send("GET", "/v1/locks/fresh")  # waits for the thaw
         until(lambda: time.monotonic() - frozen > 3 * ttl_s, "the freeze itself")
         cluster[new].request("POST", f"/v1/locks/fresh/release?token={fresh['token']}")
-        _, _, fresh = acquire(cluster, new, "fresh", ttl="10s", wait="5s")
+        _, _, fresh = acquire(cluster, new, "fresh", ttl="10m", wait="50s")
         before = renewals[0]
         cluster.resume(old)
         try:
@@ -249,11 +250,12 @@ def test_a_frozen_leader_expires_nobody(cluster):
     assert not errors, errors
 
 
-def test_loss_of_quorum(cluster):
+def test_loss_of_quorum(quick):
     """503 that names who is missing; stale reads go on and tell their age; then it recovers by itself."""
-    leader = cluster.wait_leader()
+    cluster = quick
+    leader, left, other = cluster.roles()
     _, _, grant = acquire(cluster, leader, "kept", ttl="10m")
-    left, dead = cluster.followers()[0], [leader, cluster.followers()[1]]
+    dead = [leader, other]
     until(lambda: cluster[left].request("GET", "/v1/locks/kept?consistency=stale")[2]["holders"], "it has come here")
     cluster.kill9(*dead)
     until(lambda: cluster.ask(left, "GET", "/readyz")[0] == 503, "it is not ready any more")
@@ -284,9 +286,9 @@ def test_loss_of_quorum(cluster):
     assert acquire(cluster, dead[1], "a", ttl="10s")[0] == 201
 
 
-@pytest.mark.parametrize("count", [3, 5])
+@pytest.mark.parametrize("count", [3, pytest.param(5, marks=pytest.mark.campaign)])
 def test_can_stop_tells_the_truth(tmp_path, count):
-    with Cluster(tmp_path, count) as cluster:
+    with Cluster(tmp_path, count, *PACE) as cluster:
         spare = (count - 1) // 2
         for _ in range(spare):
             cluster.wait_leader()

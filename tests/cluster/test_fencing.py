@@ -8,11 +8,12 @@ import subprocess
 import sys
 import threading
 
+import pytest
+
 from tests.support.cluster import free_ports
 from tests.support.node import TOP, Client, Node, until
 
 EXAMPLE = TOP / "deploy" / "examples" / "fencing"
-LOCKS = 1000
 
 # The holder: takes all locks, says so, and when told to (by then it has slept) writes to each with the token that it has.
 HOLDER = """
@@ -44,11 +45,12 @@ def serve():
     return server
 
 
-def test_a_paused_holder_is_refused_each_time(tmp_path):
+@pytest.mark.parametrize("locks", [50, pytest.param(1000, marks=pytest.mark.campaign)])
+def test_a_paused_holder_is_refused_each_time(tmp_path, locks):
     server = serve()
     port = server.server_address[1]
     with Node(tmp_path) as node:
-        holder = subprocess.Popen([sys.executable, "-c", HOLDER, str(node.port), str(port), str(LOCKS)], stdin=subprocess.PIPE,
+        holder = subprocess.Popen([sys.executable, "-c", HOLDER, str(node.port), str(port), str(locks)], stdin=subprocess.PIPE,
                                   stdout=subprocess.PIPE, text=True)
         try:
             assert holder.stdout.readline() == "holds\n"
@@ -56,14 +58,14 @@ def test_a_paused_holder_is_refused_each_time(tmp_path):
             holder.stdin.write("write\n")
             holder.stdin.flush()
             with node.client() as coordd, Client(port) as resource:
-                for i in range(LOCKS):
+                for i in range(locks):
                     status, _, grant = coordd.request("POST", f"/v1/locks/fenced-{i}/acquire?ttl=10m&wait=30s&owner=next")
                     assert status == 201, grant
                     assert resource.request("PUT", f"/fenced-{i}", "the next one", {"Fence": str(grant["token"])})[0] == 200
                 holder.send_signal(signal.SIGCONT)
                 answers = holder.communicate(timeout=60)[0].split()
-                assert answers == ["412"] * LOCKS
-                for i in range(LOCKS):
+                assert answers == ["412"] * locks
+                for i in range(locks):
                     assert resource.request("GET", f"/fenced-{i}")[2] == "the next one"
         finally:
             holder.kill()
@@ -91,6 +93,7 @@ def test_the_resource_keeps_the_rule():
     server.server_close()
 
 
+@pytest.mark.timing
 def test_the_example_runs(tmp_path):
     with Node(tmp_path) as node:
         environment = {**os.environ, "COORDD": f"http://127.0.0.1:{node.port}", "PORT": str(free_ports(1)[0]), "TTL": "500ms"}

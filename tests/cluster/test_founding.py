@@ -5,7 +5,7 @@ import itertools
 import pytest
 
 from tests.cluster.conftest import PACE, hold, holds, works
-from tests.support.cluster import Cluster
+from tests.support.cluster import STEADY, Cluster
 from tests.support.node import until
 
 
@@ -23,9 +23,9 @@ def agreed(cluster):
     return until(same, "all tell the same, and are well")
 
 
-@pytest.mark.parametrize("count", [3, 5])
+@pytest.mark.parametrize("count", [pytest.param(3, marks=pytest.mark.campaign), 5])
 def test_all_at_once(tmp_path, count):
-    with Cluster(tmp_path, count, *PACE) as cluster:
+    with Cluster(tmp_path, count, *STEADY) as cluster:
         view = agreed(cluster)
         assert [m["name"] for m in view["members"]] == cluster.founders
         assert len({m["id"] for m in view["members"]}) == count
@@ -33,7 +33,9 @@ def test_all_at_once(tmp_path, count):
         works(cluster)
 
 
-@pytest.mark.parametrize("order", list(itertools.permutations(["n1", "n2", "n3"]))[1:], ids="-".join)
+@pytest.mark.parametrize("order", [
+    pytest.param(order, id="-".join(order), marks=() if order == ("n3", "n2", "n1") else pytest.mark.campaign)
+    for order in list(itertools.permutations(["n1", "n2", "n3"]))[1:]])
 def test_in_any_order(tmp_path, order):
     cluster = Cluster(tmp_path, 3, *PACE)
     try:
@@ -50,7 +52,7 @@ def test_in_any_order(tmp_path, order):
         cluster.close()
 
 
-@pytest.mark.parametrize("victim", ["n1", "n2"])
+@pytest.mark.parametrize("victim", ["n1", pytest.param("n2", marks=pytest.mark.campaign)])
 def test_one_restarts_in_the_middle(tmp_path, victim):
     cluster = Cluster(tmp_path, 3, *PACE)
     try:
@@ -69,11 +71,12 @@ def test_one_restarts_in_the_middle(tmp_path, victim):
         cluster.close()
 
 
-def test_killed_all_while_it_is_founded(tmp_path):
+@pytest.mark.parametrize("rounds", [2, pytest.param(6, marks=pytest.mark.campaign)])
+def test_killed_all_while_it_is_founded(tmp_path, rounds):
     """Whatever was on their disks when the power went, they become one cluster."""
     cluster = Cluster(tmp_path, 3, *PACE)
     try:
-        for round_ in range(6):
+        for round_ in range(rounds):
             cluster.launch()
             until(lambda: any("founding the cluster" in n.log_text() or "became leader" in n.log_text() or "following" in n.log_text()
                               or round_ == 0 for n in cluster.nodes.values()), "it goes on", pause_s=0.0005)

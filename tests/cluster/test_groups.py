@@ -13,11 +13,11 @@ GROUP = "/v1/groups/lasting"
 class Beats(threading.Thread):
     """Beats for members at whichever node answers; remembers when the last beat that was answered was sent."""
 
-    def __init__(self, cluster, tokens):
+    def __init__(self, cluster, tokens, joined):
         super().__init__(daemon=True)
         self.cluster, self.tokens, self.ending = cluster, tokens, threading.Event()
-        self.sent = dict.fromkeys(tokens, time.monotonic())
-        self.late, self.gone = [], []
+        self.sent = {member: joined[member] for member in tokens}
+        self.late, self.gone, self.rounds = [], [], 0
 
     def run(self):
         place = 0
@@ -36,19 +36,20 @@ class Beats(threading.Thread):
             # Failed before the ttl of the last answered beat was over: a promise is broken.
             self.gone += [each for each in answer["gone"] if time.monotonic() < self.sent[each["id"]] + TTL_S]
             self.late += [each for each in answer["gone"] if time.monotonic() >= self.sent[each["id"]] + TTL_S]
+            self.rounds += 1
 
 
 def test_the_leader_dies_and_only_the_silent_one_fails(cluster):
     leader = cluster.wait_leader()
     assert cluster[leader].request("PUT", f"{GROUP}?guard=0")[0] == 201
-    tokens = {}
+    tokens, joined = {}, {}
     for i in range(6):
+        joined[f"m{i}"] = time.monotonic()
         status, _, made = cluster[f"n{i % 3 + 1}"].request("PUT", f"{GROUP}/members/m{i}?ttl={int(TTL_S)}s")
         assert status == 201
         tokens[f"m{i}"] = made["token"]
-    silent_since = time.monotonic()
     del tokens["m5"]
-    beats = Beats(cluster, tokens)
+    beats = Beats(cluster, tokens, joined)
     beats.start()
     cluster[leader].kill9()
     survivor = next(name for name in ("n1", "n2", "n3") if name != leader)
@@ -58,9 +59,12 @@ def test_the_leader_dies_and_only_the_silent_one_fails(cluster):
         return answer["state"] if status == 200 else None  # there may be no leader yet
 
     until(lambda: state("m5") == "failed", "the silent one is failed", 2 * TTL_S * 1.01 + ELECTION_S + SLACK_S)
-    assert time.monotonic() - silent_since >= TTL_S
+    assert time.monotonic() - joined["m5"] >= TTL_S
+    states = [until(lambda: state(member), "an answer") for member in tokens]
+    rounds = beats.rounds
+    until(lambda: beats.rounds > rounds + 1, "a heartbeat that was sent after the states were read is answered")
     beats.ending.set()
     beats.join(60)
     assert not beats.gone, beats.gone
     if not beats.late:  # a machine that stood still for a ttl is no fault of theirs
-        assert all(until(lambda: state(member), "an answer") in ("alive", "suspect") for member in tokens)
+        assert set(states) <= {"alive", "suspect"}, states

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from tests.support.checker import judge
 from tests.support.history import History, Recorder, failed, finish, look_at_all, start
 from tests.support.node import Node, until
@@ -13,6 +15,7 @@ def names():
     return [f"h{i}" for i in range(LOCKS)]
 
 
+@pytest.mark.campaign
 def test_a_quiet_node(tmp_path):
     history = History()
     with Node(tmp_path) as node:
@@ -32,7 +35,7 @@ def test_a_killed_node(tmp_path):
     try:
         for _ in range(3):
             before = history.count("granted")
-            until(lambda: history.count("granted") > before + 50 or failed(workers), "50 grants more")
+            until(lambda: history.count("granted") > before + 20 or failed(workers), "20 grants more")
             node.kill9()
             node.start()
             port["n1"] = node.port

@@ -83,10 +83,15 @@ def test_on_a_good_day(cluster):
 def test_the_keys_of_a_lease_go_together_after_a_failover(cluster):
     leader = cluster.wait_leader()
     first, second = cluster.followers()
-    status, _, made = cluster[first].request("POST", "/v1/leases?ttl=2s")
-    assert status == 201
-    for tail in "cab":
-        assert cluster[second].request("PUT", f"/v1/kv/hosts/{tail}?lease={made['lease']}", body="1")[0] == 201
+
+    def attached():
+        """Attaches all keys in one transaction. If the lease has already expired, nothing is written."""
+        status, _, made = cluster[first].request("POST", "/v1/leases?ttl=2s")
+        assert status == 201
+        puts = [{"op": "kv.put", "key": f"hosts/{tail}", "value": "1", "lease": made["lease"]} for tail in "cab"]
+        return cluster[second].request("POST", "/v1/txn", {"then": puts})[0] == 200
+
+    until(attached, "the keys are attached to a lease")
     cluster.kill9(leader)
 
     def gone():

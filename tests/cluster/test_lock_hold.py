@@ -76,6 +76,7 @@ def test_holds_by_connections_of_all_nodes_exclude_each_other(shared, hold):
     assert tokens == sorted(tokens) and len(set(tokens)) == 9
 
 
+@pytest.mark.timing
 @pytest.mark.skipif(SLOW or not os.environ.get("TEST_SHIM"), reason="the shim goes with the plain build")
 def test_a_hold_ends_in_time_at_a_node_whose_disk_hangs(tmp_path, hold):
     """The node's thread is in a flush, so the threads that have the connections say it."""
@@ -84,9 +85,7 @@ def test_a_hold_ends_in_time_at_a_node_whose_disk_hangs(tmp_path, hold):
     founding = ",".join(f"{name}={cluster.address(name)}" for name in cluster.founders)
     cluster.make("n1", "--initial-cluster", founding, environment={"SHIM_HANG": str(trigger)}, preload=os.environ["TEST_SHIM"])
     with cluster:
-        if cluster.wait_leader() == "n1":
-            assert cluster["n2"].request("POST", "/v1/cluster/transfer", {"to": "n2"})[0] == 200
-            until(lambda: cluster.leader() == "n2", "n2 leads")
+        cluster.make_leader("n2")
         streams = [hold(cluster["n1"], name, "?owner=me") for name in "abc"]
         tokens = [stream.event()["data"]["token"] for stream in streams]
         thread, got = in_background(cluster, "n3", "a")

@@ -7,15 +7,12 @@ import time
 import pytest
 
 from tests.cluster.conftest import PACE, SLOW, Load, hold, holds, refused, works
+from tests.cluster.test_watch import first_index
 from tests.support.cluster import Cluster, free_ports
 from tests.support.node import until
 
 REMOVED = "this node was removed from the cluster"
-
-
-@pytest.fixture
-def cluster(quick):
-    return quick
+VOTERS = ("leader", "follower")
 
 
 def role(cluster, name, at=None):
@@ -42,14 +39,17 @@ def remove(cluster, name, at):
 
 
 def write_much(cluster, nodes, megabytes, prefix):
-    """Locks with 4 KiB of meta each, held for long; returns name -> token."""
+    """Writes one megabyte of long-lived locks and the rest as large keys. Returns the token of each lock by name.
+
+    With more than one megabyte, it returns only when the leader has trimmed the first of these writes from its log.
+    """
     tokens, errors = {}, []
     meta = "m" * 4000
 
     def work(number):
         try:
             with cluster[nodes[number % len(nodes)]].client() as client:
-                for i in range(megabytes * 256 // 4):
+                for i in range(256 // 4):
                     for attempt in range(100):  # the leader may change
                         name = f"{prefix}-{number}-{i}-{attempt}"
                         status, _, grant = client.request("POST", f"/v1/locks/{name}/acquire", {"ttl": "2h", "meta": meta})
@@ -66,6 +66,14 @@ def write_much(cluster, nodes, megabytes, prefix):
     for thread in threads:
         thread.join()
     assert not errors, errors
+    written, first = 1, min(tokens.values())
+    while written < megabytes or (megabytes > 1 and first_index(cluster, cluster.wait_leader()) <= first):
+        assert written < 500, "the log is never trimmed"
+        for part in range(4):
+            status, _, answer = cluster[nodes[0]].request("PUT", f"/v1/kv/{prefix}/{written % megabytes}/{part}", "v" * 262144)
+            assert status in (200, 201), answer
+        written += 1
+        time.sleep(0.25 if written >= megabytes else 0)
     return tokens
 
 
@@ -78,30 +86,31 @@ def has_all(cluster, name, tokens):
 
 def test_join_promote_remove_under_load(cluster):
     with Load(cluster, seed=21) as load:
-        load.goes_on()
+        load.goes_on(10)
         cluster.join("n4")
         cluster.wait_ready("n4")
-        until(lambda: role(cluster, "n4") == "follower", "n4 caught up and votes")
-        load.goes_on()
+        until(lambda: role(cluster, "n4") in VOTERS, "n4 caught up and votes")
+        load.goes_on(10)
         cluster.join("n5", cluster.followers()[0])  # through a follower
-        until(lambda: role(cluster, "n5") == "follower", "n5 caught up and votes")
+        until(lambda: role(cluster, "n5") in VOTERS, "n5 caught up and votes")
         are_voters(cluster, ["n1", "n2", "n3", "n4", "n5"])
-        load.goes_on()
+        load.goes_on(10)
         cluster.wait_ready()
         works(cluster)
         for name in ("n2", "n1"):
             remove(cluster, name, "n3")
             cluster.kill9(name)
             cluster.nodes.pop(name)
-            load.goes_on()
+            load.goes_on(10)
         are_voters(cluster, ["n3", "n4", "n5"])
-        load.goes_on()
+        load.goes_on(10)
     works(cluster)
 
 
-def test_a_joined_node_remembers_after_restart(cluster):
+def test_a_joined_node_remembers_after_restart(quick):
+    cluster = quick
     cluster.join("n4")
-    until(lambda: role(cluster, "n4") == "follower", "n4 votes")
+    until(lambda: role(cluster, "n4") in VOTERS, "n4 votes")
     cluster.kill9("n4")
     cluster.restart("n4")  # with --join, and a directory that has its place already
     cluster.kill9("n1", "n4")
@@ -116,13 +125,13 @@ def test_a_joined_node_remembers_after_restart(cluster):
 
 def test_the_leader_is_removed(calm):
     calm.join("n4")
-    until(lambda: role(calm, "n4") == "follower", "n4 votes")
+    until(lambda: role(calm, "n4") in VOTERS, "n4 votes")
     leader = calm.wait_leader()
     others = [name for name in calm.nodes if name != leader]
-    until(lambda: calm.view(leader)["level"] >= 3, "there is a journal")
+    until(lambda: calm.wait_view(leader)["level"] >= 3, "there is a journal")
     remove(calm, leader, leader)
     are_voters(calm, others, calm.wait_leader(but=leader, among=others))
-    events = calm.ask(others[0], "GET", "/v1/events")[2]["events"]
+    events = calm[others[0]].request("GET", "/v1/events")[2]["events"]
     told = [event["operation"] or event["reason"] for event in events if event["kind"] in ("member", "action")]
     assert told[:2] == ["cluster.remove", "removed"]
     for name in others:
@@ -137,11 +146,10 @@ def test_the_leader_is_removed(calm):
     calm.stop(leader)
 
 
-@pytest.mark.parametrize("how", ["down", "paused"])
+@pytest.mark.parametrize("how", ["down", pytest.param("paused", marks=pytest.mark.campaign)])
 def test_who_was_away_hears_that_it_was_removed(calm, how):
     """Nothing of it comes by the log: who greets without being a member is told. It says so, and keeps its data."""
-    leader, victim = calm.wait_leader(), calm.followers()[0]
-    stays = [name for name in calm.nodes if name not in (leader, victim)][0]
+    leader, victim, stays = calm.roles()
     if how == "down":
         calm.kill9(victim)
     else:
@@ -185,7 +193,7 @@ def test_refusals(calm):
     assert status in (409, 503) and role(calm, "n9") == "learner", answer
     remove(calm, "n9", leader)
     # With one of three down, the removal of another would leave one of two.
-    dead, follower = calm.followers()
+    leader, dead, follower = calm.roles()
     calm.kill9(dead)
     until(lambda: not calm.member(dead)["healthy"], "it is missed")
     status, _, answer = calm.ask(leader, "DELETE", f"/v1/cluster/members/{follower}", timeout_s=60)
@@ -197,10 +205,10 @@ def test_refusals(calm):
     works(calm)
 
 
-def test_an_emptied_disk_does_not_vote(cluster):
+def test_an_emptied_disk_does_not_vote(quick):
     """Its votes and entries are gone with it. It is replaced, which takes a quorum of the others."""
-    leader, victim = cluster.wait_leader(), cluster.followers()[0]
-    other = [name for name in cluster.nodes if name not in (leader, victim)][0]
+    cluster = quick
+    leader, victim, other = cluster.roles()
     old = cluster.member(victim)["id"]
     token = hold(cluster, leader, "kept")
     cluster.kill9(victim, other)
@@ -211,12 +219,14 @@ def test_an_emptied_disk_does_not_vote(cluster):
     assert status in (503, 504), answer
     assert cluster.ask(victim, "GET", "/readyz", timeout_s=60)[0] == 503
     cluster.restart(other, ready=False)
-    until(lambda: (cluster.member(victim, other) or {"id": old})["id"] != old and role(cluster, victim, other) == "follower", "it is a member again")
+    until(lambda: (cluster.member(victim, other) or {"id": old})["id"] != old and role(cluster, victim, other) in VOTERS, "it is a member again")
     cluster.wait_ready(victim)
     assert holds(cluster, victim, "kept", token)
 
 
-def test_a_new_address_heals_by_itself(cluster):
+@pytest.mark.campaign
+def test_a_new_address_heals_by_itself(quick):
+    cluster = quick
     for victim in (cluster.followers()[0], cluster.wait_leader()):
         cluster.kill9(victim)
         cluster.wait_leader()
@@ -234,7 +244,7 @@ def test_a_new_address_heals_by_itself(cluster):
 
 
 @pytest.mark.skipif(SLOW, reason="much to write")
-@pytest.mark.parametrize("how", ["away", "joins"])
+@pytest.mark.parametrize("how", ["away", pytest.param("joins", marks=pytest.mark.campaign)])
 def test_a_member_that_is_far_behind_gets_a_snapshot(tmp_path, how):
     """The log it needs is trimmed: it gets the state, with everything in it, and votes afterwards."""
     with Cluster(tmp_path, 3, *PACE, "--log-keep-mb", "0") as cluster:
@@ -266,7 +276,7 @@ def test_a_member_that_is_far_behind_gets_a_snapshot(tmp_path, how):
         has_all(cluster, late, some)
         # And it counts: with another one dead the two serve.
         if how == "away":
-            dead = [n for n in cluster.nodes if n not in (late, cluster.wait_leader())][0]
+            dead = [n for n in cluster.followers() if n != late][0]
             cluster.kill9(dead)
             works(cluster)
 
@@ -275,19 +285,20 @@ def test_a_member_that_is_far_behind_gets_a_snapshot(tmp_path, how):
 def test_a_snapshot_is_interrupted(tmp_path):
     """The receiver is killed while it receives, then the sender."""
     with Cluster(tmp_path, 3, *PACE, "--log-keep-mb", "0", proxied=True) as cluster:
-        leader, late = cluster.wait_leader(), cluster.followers()[0]
+        leader, late, _ = cluster.roles()
         cluster.kill9(late)
         tokens = write_much(cluster, [leader], 16, "away")
         for other in cluster.running():
-            cluster.proxy.set(other, late, rate=5_000_000)
+            cluster.proxy.set(other, late, rate=1_500_000)  # The transfer would take ten seconds.
         cluster.launch(late)
         until(lambda: "receiving a snapshot" in cluster[late].log_text(), "it receives")
         cluster.kill9(late)
         cluster.launch(late)
         until(lambda: "receiving a snapshot" in cluster[late].log_text(), "it receives again")
+        leader = cluster.wait_leader()
         cluster.kill9(leader)
+        cluster.proxy.heal()
         cluster.restart(leader, ready=False)
         cluster.wait_ready()
         until(lambda: "a received snapshot is this node's state now" in cluster[late].log_text(), "it has it")
-        cluster.proxy.heal()
         has_all(cluster, late, dict(list(tokens.items())[::10]))

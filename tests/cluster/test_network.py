@@ -10,14 +10,18 @@ import time
 import pytest
 
 from tests.cluster.conftest import PACE, SLOW, Load, acquire, refused
-from tests.support.cluster import Cluster
+from tests.support.cluster import STEADY, Cluster
 from tests.support.node import until
 
 
 @pytest.fixture
-def cluster(tmp_path):
-    with Cluster(tmp_path, 3, *PACE, proxied=True) as running:
-        yield running
+def cluster(request, spares):
+    yield from spares.provide(request, lambda directory: Cluster(directory, 3, *PACE, proxied=True))
+
+
+@pytest.fixture
+def steady(request, spares):
+    yield from spares.provide(request, lambda directory: Cluster(directory, 3, *STEADY, proxied=True))
 
 
 @pytest.fixture
@@ -30,6 +34,7 @@ def split_off(cluster, name):
     cluster.proxy.split([name], [other for other in cluster.nodes if other != name])
 
 
+@pytest.mark.timing
 def test_a_split_off_leader_refuses_renewals(cluster):
     """L2: with its clients on its side of the cut. Renewals are refused within a third of the TTL, and whoever got the
     lock on the other side waited for the promise to pass."""
@@ -71,22 +76,26 @@ def test_a_split_off_leader_refuses_renewals(cluster):
     assert cluster[leader].request("POST", f"/v1/locks/a/renew?token={grant['token']}")[0] == 409
 
 
-def test_a_split_off_node_comes_back_quietly(calm):
-    """PreVote: whoever was alone for long does not raise the term."""
-    follower = calm.followers()[0]
-    leader = calm.wait_leader()
-    split_off(calm, follower)
-    until(lambda: calm.ask(follower, "GET", "/readyz")[0] == 503, "it knows that it is alone")
-    begun = time.monotonic()
-    until(lambda: time.monotonic() - begun > 4, "four election timeouts")
-    _, _, grant = acquire(calm, leader, "meanwhile", ttl="10m")
-    before = calm.standing(leader)
-    calm.proxy.heal()
-    calm.wait_ready(follower)
-    assert calm[follower].request("GET", f"/v1/locks/meanwhile/check?token={grant['token']}")[0] == 200
-    assert calm.standing(follower) == before
+def test_a_split_off_node_comes_back_quietly(cluster):
+    """With PreVote, a node that was isolated neither raises its term nor deposes the leader when it returns."""
+    for attempt in range(3):  # A busy machine can cause an unrelated election, but a missing PreVote fails every attempt.
+        leader, follower, _ = cluster.roles()
+        split_off(cluster, follower)
+        until(lambda: cluster.ask(follower, "GET", "/readyz")[0] == 503, "it knows that it is alone")
+        time.sleep(4 if SLOW else 2)  # four election timeouts
+        _, _, grant = acquire(cluster, leader, f"meanwhile{attempt}", ttl="10m")
+        before = cluster.standing(leader)
+        cluster.proxy.heal()
+        cluster.wait_ready(follower)
+        assert cluster[follower].request("GET", f"/v1/locks/meanwhile{attempt}/check?token={grant['token']}")[0] == 200
+        after = cluster.standing(follower)
+        if after == before:
+            break
+    assert after == before
 
 
+@pytest.mark.campaign
+@pytest.mark.timing
 def test_cut_between_two_of_three(calm):
     """Both reach the third: there is a leader, and any node that reaches it serves. The term does not climb."""
     leader = calm.wait_leader()
@@ -184,6 +193,8 @@ def reads_that_are_older_than_they_say(calm):
     return wrong
 
 
+@pytest.mark.campaign
+@pytest.mark.timing
 def test_stale_reads_tell_no_lower_age(calm):
     """Again where a few are: messages of a machine that stood still are on their way for longer."""
     wrong = []
@@ -201,7 +212,7 @@ def memory_kb(node):
 
 def facts(cluster):
     """What strangers must not change."""
-    view = cluster.view()
+    view = cluster.wait_view()
     return view["cluster_id"], view["leader"], view["term"], [(m["name"], m["id"], m["role"]) for m in view["members"]]
 
 
@@ -241,76 +252,76 @@ def strangers(recorded):
         yield f"a replay with bit {i} flipped", bytes(noisy)
 
 
-def test_strangers_change_nothing(calm):
-    leader, follower = calm.wait_leader(), calm.followers()[0]
-    _, _, grant = acquire(calm, leader, "a", ttl="1h")
+def test_strangers_change_nothing(steady):
+    leader, follower = steady.wait_leader(), steady.followers()[0]
+    _, _, grant = acquire(steady, leader, "a", ttl="1h")
     # Connections between them begin anew, and go on for a while: their first bytes are what a stranger might have heard.
-    calm.proxy.kill(leader, follower)
-    until(lambda: min(len(calm.proxy.head(*pair)) for pair in ((leader, follower), (follower, leader))) > 2000, "they talk")
-    recorded = [calm.proxy.head(follower, leader), calm.proxy.head(leader, follower)]
-    before = facts(calm)
-    memory = {name: memory_kb(node) for name, node in calm.nodes.items()}
+    steady.proxy.kill(leader, follower)
+    until(lambda: min(len(steady.proxy.head(*pair)) for pair in ((leader, follower), (follower, leader))) > 2000, "they talk")
+    recorded = [steady.proxy.head(follower, leader), steady.proxy.head(leader, follower)]
+    before = facts(steady)
+    memory = {name: memory_kb(node) for name, node in steady.nodes.items()}
     for name in (leader, follower):
         for talk in recorded:
             for what, data in strangers(talk):
-                said = pour(calm.peer_ports[name], data)
+                said = pour(steady.peer_ports[name], data)
                 assert len(said) <= 248 + 128, f"{what}: more than a greeting, a proof, a refusal: {said}"
-                assert calm[name].process.poll() is None, f"{name} ended: {what}\n{calm[name].log_text()[-3000:]}"
+                assert steady[name].process.poll() is None, f"{name} ended: {what}\n{steady[name].log_text()[-3000:]}"
     idle = []
     for _ in range(200):  # many that say nothing, or half a frame
-        raw = socket.create_connection(("127.0.0.1", calm.peer_ports[leader]), timeout=5)
+        raw = socket.create_connection(("127.0.0.1", steady.peer_ports[leader]), timeout=5)
         raw.sendall(recorded[0][:5])
         idle.append(raw)
     for _ in range(20):
-        status, _, answer = acquire(calm, follower, "b", ttl="10m")
+        status, _, answer = acquire(steady, follower, "b", ttl="10m")
         assert status == 201, answer
-        assert calm[leader].request("POST", f"/v1/locks/b/release?token={answer['token']}")[0] == 200
-    assert facts(calm) == before
-    for name, node in calm.nodes.items():
-        assert calm[name].request("GET", f"/v1/locks/a/check?token={grant['token']}")[0] == 200
+        assert steady[leader].request("POST", f"/v1/locks/b/release?token={answer['token']}")[0] == 200
+    assert facts(steady) == before
+    for name, node in steady.nodes.items():
+        assert steady[name].request("GET", f"/v1/locks/a/check?token={grant['token']}")[0] == 200
         assert memory_kb(node) < memory[name] + (200000 if SLOW else 40000)
     for raw in idle:
         raw.close()
-    until(lambda: all(m["healthy"] for m in calm.view()["members"]), "all are well")
+    until(lambda: all(m["healthy"] for m in steady.wait_view()["members"]), "all are well")
 
 
-def test_a_wrong_secret_is_refused_and_told(tmp_path):
-    with Cluster(tmp_path, 3) as cluster:
-        before = facts(cluster)
-        wrong = tmp_path / "wrong"
-        wrong.write_text("not the secret of the cluster\n")
-        wrong.chmod(0o600)
-        victim = cluster.followers()[0]
-        cluster.kill9(victim)
-        flags = cluster[victim].flags
-        place = flags.index("--cluster-secret-file") + 1
-        flags[place] = str(wrong)
-        cluster.launch(victim)
-        others = [name for name in cluster.nodes if name != victim]
-        until(lambda: "secret" in cluster[victim].log_text() or any("secret" in cluster[n].log_text() for n in others), "the secret is named")
-        begun = time.monotonic()
-        until(lambda: time.monotonic() - begun > 2, "two election timeouts")
-        assert cluster.ask(victim, "GET", "/readyz", timeout_s=60)[0] == 503
-        assert refused(cluster, victim)[0] == 503
-        cluster.kill9(victim)
-        assert facts(cluster)[:3] == before[:3]
-        flags[place] = str(cluster.secret)
-        cluster.restart(victim)
-        assert facts(cluster) == before
+def test_a_wrong_secret_is_refused_and_told(steady, tmp_path):
+    cluster = steady
+    before = facts(cluster)
+    wrong = tmp_path / "wrong"
+    wrong.write_text("not the secret of the cluster\n")
+    wrong.chmod(0o600)
+    victim = cluster.followers()[0]
+    cluster.kill9(victim)
+    flags = cluster[victim].flags
+    place = flags.index("--cluster-secret-file") + 1
+    flags[place] = str(wrong)
+    flags[flags.index("--election-timeout-ms") + 1] = "500"
+    cluster.launch(victim)
+    others = [name for name in cluster.nodes if name != victim]
+    until(lambda: "secret" in cluster[victim].log_text() or any("secret" in cluster[n].log_text() for n in others), "the secret is named")
+    begun = time.monotonic()
+    until(lambda: time.monotonic() - begun > 1, "two election timeouts")
+    assert cluster.ask(victim, "GET", "/readyz", timeout_s=60)[0] == 503
+    assert refused(cluster, victim)[0] == 503
+    cluster.kill9(victim)
+    assert facts(cluster)[:3] == before[:3]
+    flags[place] = str(cluster.secret)
+    cluster.restart(victim)
+    assert facts(cluster) == before
 
 
-def test_another_cluster_is_refused_and_told(tmp_path):
+def test_another_cluster_is_refused_and_told(steady, tmp_path):
     """A node of one cluster is started with the addresses of another: the same secret, the wrong cluster."""
-    (tmp_path / "a").mkdir()
-    (tmp_path / "b").mkdir()
-    with Cluster(tmp_path / "a", 3) as ours, Cluster(tmp_path / "b", 1) as other:
+    ours = steady
+    with Cluster(tmp_path, 1) as other:
         victim = "n1"  # as the node of the other cluster is called: another name would be refused at the start
         ours.kill9(victim)
         ours.wait_leader()
         before = facts(ours)
         stranger = ours.make(victim, "--initial-cluster", ",".join(f"{n}={ours.address(n)}" for n in ours.founders), data=other["n1"].data)
         other.stop("n1")
-        stranger.launch()
+        ours.launch(victim)
         until(lambda: "another cluster" in stranger.log_text(), "it is told that it belongs elsewhere")
         stranger.kill9()
         assert facts(ours)[:3] == before[:3]

@@ -1,15 +1,14 @@
 """The lines of api/guide/operations.md, as they stand, take a cluster from the released version through all that they tell."""
 
 import os
-import random
 import re
-import socket
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from tests.cluster.test_upgrade import RELEASED, SHIPPED
+from tests.support.cluster import BLOCK, free_ports
 from tests.support.node import BROKEN, TOP, Client, Node, until
 
 PAGE = (Path(TOP) / "api" / "guide" / "operations.md").read_text()
@@ -17,22 +16,10 @@ SECTIONS = [(part.split("\n")[0], "\n".join(line[4:] for line in part.split("\n"
             for part in re.split(r"(?m)^## ", PAGE)[1:]]
 
 
-def is_free(port):
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True
-
-
 def free_decades():
-    """Two numbers that stand for the 740 and 741 of the page."""
-    while True:
-        first = random.randrange(2920, 3200)  # clusters of other tests have those below
-        if all(is_free(first * 10 + i) for i in range(20)):
-            return first, first + 1
+    """Returns two numbers that replace the 740 and 741 of the page. No other test process uses their twenty ports."""
+    first = (free_ports(BLOCK - 1)[0] + 9) // 10
+    return first, first + 1
 
 
 class Shell:

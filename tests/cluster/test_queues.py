@@ -90,7 +90,7 @@ def test_a_waiting_claim_outlives_the_leader(cluster):
     until(lambda: cluster[leader].request("GET", "/v1/queues/q")[2].get("waiting_claims") == 1, "it waits")
     cluster.kill9(leader)
     new = cluster.wait_leader(but=leader)
-    made = until(lambda: (a := cluster.ask(new, "POST", "/v1/queues/q/tasks", body={"payload": 1}))[0] == 201 and a[2], "it is made")
+    made = cluster[new].request("POST", "/v1/queues/q/tasks", {"payload": 1})[2]
     response = client.connection.getresponse()
     assert response.status == 200
     assert [task["id"] for task in json.loads(response.read())["tasks"]] == [made["id"]]

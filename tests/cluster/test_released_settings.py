@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.cluster.conftest import PACE
 from tests.cluster.test_upgrade import RELEASED, SHIPPED, needs_released, run, swap
 from tests.support.cluster import Cluster
 from tests.support.node import Node, until
@@ -67,10 +68,10 @@ def test_lines_of_a_file(tmp_path, line):
 
 def test_a_secret_saved_on_windows(tmp_path):
     """The released version took the CR for a part of it. Nodes of both versions link, and later those whose file has none."""
-    with run(RELEASED, lambda: Cluster(tmp_path, 3, secret="fifteen letters\r").start()) as cluster:
+    with run(RELEASED, lambda: Cluster(tmp_path, 3, *PACE, secret="fifteen letters\r").start()) as cluster:
         for name in cluster.founders:
             swap(cluster, name, SHIPPED)
-            until(lambda: all(member["healthy"] for member in cluster.view(name)["members"]), "all are linked", pause_s=0.02)
+            until(lambda: all(member["healthy"] for member in cluster.wait_view(name)["members"]), "all are linked", pause_s=0.02)
         cluster.secret.write_text("sixteen letters.\r\n")
         cluster.kill9(*cluster.founders)
         cluster.start()

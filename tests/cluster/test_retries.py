@@ -6,7 +6,7 @@ import threading
 
 import pytest
 
-from tests.cluster.conftest import SLOW, acquire
+from tests.cluster.conftest import PACE, SLOW, acquire
 from tests.cluster.test_members import write_much
 from tests.support.cluster import Cluster
 from tests.support.history import Caller
@@ -84,39 +84,44 @@ class Burst(threading.Thread):
             self.error = error
 
 
-@pytest.mark.parametrize("victim", ["leader", "asked", "both"])
-def test_what_was_under_way_is_done_once(tmp_path, victim):
+@pytest.mark.campaign
+def test_what_was_under_way_is_done_once_when_two_of_five_die(tmp_path):
+    with Cluster(tmp_path, 5) as cluster:
+        test_what_was_under_way_is_done_once(cluster, "both")
+
+
+@pytest.mark.parametrize("victim", ["leader", "asked"])
+def test_what_was_under_way_is_done_once(cluster, victim):
     """Clients stream puts to one node; nodes are killed in the middle; then everything is repeated elsewhere."""
-    with Cluster(tmp_path, 5 if victim == "both" else 3) as cluster:
-        leader, asked = cluster.wait_leader(), cluster.followers()[0]
-        bursts = [Burst(cluster, asked, number) for number in range(4)]
-        for burst in bursts:
-            burst.start()
-        until(lambda: sum(len(b.answers) for b in bursts) > 100, "they are at it")
-        cluster.kill9(*{"leader": [leader], "asked": [asked], "both": [leader, asked]}[victim])
-        for burst in bursts:
-            burst.ending = True
-        for burst in bursts:
-            burst.join(60)
-            assert not burst.is_alive()
-            assert not burst.error, burst.error
-        cluster.wait_leader(among=cluster.running())
-        nodes = cluster.running()
-        unsure = 0
-        for burst in bursts:
-            first = max(0, burst.asked - 30)
-            for i in range(first, burst.asked):
-                key, path = f"{burst.number}.{i}", f"/v1/kv/{burst.number}/{i}"
-                answer = repeated(cluster, nodes[i % len(nodes)], key, "PUT", path, b"x")
-                assert (answer[0], answer[2]["version"]) == (201, 1), answer[2]
-                if i in burst.answers:
-                    assert replayed(answer) and (answer[0], answer[2]) == burst.answers[i]
-                else:
-                    unsure += 1
-                again = repeated(cluster, nodes[(i + 1) % len(nodes)], key, "PUT", path, b"x")
-                assert replayed(again) and again[2] == answer[2]
-                assert entry(cluster, nodes[0], f"{burst.number}/{i}")["version"] == 1
-        assert unsure >= 1 or victim == "leader"  # who asked a follower may have been answered after all
+    leader, asked = cluster.roles()[:2]
+    bursts = [Burst(cluster, asked, number) for number in range(4)]
+    for burst in bursts:
+        burst.start()
+    until(lambda: sum(len(b.answers) for b in bursts) > 100, "they are at it")
+    cluster.kill9(*{"leader": [leader], "asked": [asked], "both": [leader, asked]}[victim])
+    for burst in bursts:
+        burst.ending = victim == "leader"  # Otherwise each burst ends with a request that gets no response.
+    for burst in bursts:
+        burst.join(60)
+        assert not burst.is_alive()
+        assert not burst.error, burst.error
+    cluster.wait_leader(among=cluster.running())
+    nodes = cluster.running()
+    unsure = 0
+    for burst in bursts:
+        first = max(0, burst.asked - 30)
+        for i in range(first, burst.asked):
+            key, path = f"{burst.number}.{i}", f"/v1/kv/{burst.number}/{i}"
+            answer = repeated(cluster, nodes[i % len(nodes)], key, "PUT", path, b"x")
+            assert (answer[0], answer[2]["version"]) == (201, 1), answer[2]
+            if i in burst.answers:
+                assert replayed(answer) and (answer[0], answer[2]) == burst.answers[i]
+            else:
+                unsure += 1
+            again = repeated(cluster, nodes[(i + 1) % len(nodes)], key, "PUT", path, b"x")
+            assert replayed(again) and again[2] == answer[2]
+            assert entry(cluster, nodes[0], f"{burst.number}/{i}")["version"] == 1
+    assert unsure >= 1 or victim == "leader"  # who asked a follower may have been answered after all
 
 
 def test_an_answer_given_while_nobody_listened(cluster):
@@ -173,7 +178,7 @@ def test_a_transaction_that_nobody_heard_of_gives_back_no_more_than_it_took(clus
 @pytest.mark.skipif(SLOW, reason="much to write")
 def test_answers_come_with_a_snapshot(tmp_path):
     """A follower that was long away has the log no more: it knows the keys from the state it was sent."""
-    with Cluster(tmp_path, 3, "--log-keep-mb", "0") as cluster:
+    with Cluster(tmp_path, 3, *PACE, "--log-keep-mb", "0") as cluster:
         late = cluster.followers()[0]
         early = repeated(cluster, late, "early", "PUT", "/v1/kv/early", b"1")
         cluster.kill9(late)

@@ -4,6 +4,7 @@ A session lasts ten seconds, so each test covers several primitives with a singl
 """
 
 import json
+import uuid
 
 from tests.cluster.conftest import PACE, hold
 from tests.support.cluster import Cluster
@@ -109,6 +110,12 @@ def test_a_partitioned_node_ends_its_holds_and_watches(tmp_path):
 
         cluster.proxy.heal()
         cluster.wait_ready()
-        with hold_by_connection(victim, "b") as held, Stream(victim.port, "/v1/watch") as watch:
-            assert held.event()["type"] == "held"
+
+        def holds_again():
+            """The node may be ready before it has replaced its expired session. Until then, it responds with 503."""
+            with hold_by_connection(victim, uuid.uuid4().hex) as held:
+                return held.head()[0] != 503 and held.event()
+
+        assert until(holds_again, "the node accepts holds again", pause_s=0.02)["type"] == "held"
+        with Stream(victim.port, "/v1/watch") as watch:
             assert watch.any()["type"] == "bookmark"

@@ -17,7 +17,7 @@ FLUSH_MS = "200"
 
 def with_disks(tmp_path):
     """Each node's flushes take as long as stands in the file of its name."""
-    cluster = Cluster(tmp_path, 3)
+    cluster = Cluster(tmp_path, 3, "--election-timeout-ms", "3000")  # The leader changes only by a handover.
     founding = "--initial-cluster", ",".join(f"{n}={cluster.address(n)}" for n in cluster.founders)
     disks = {name: tmp_path / f"slow-{name}" for name in cluster.founders}
     for name, disk in disks.items():
@@ -44,7 +44,8 @@ def writing(cluster):
         writer.join()
 
 
-def test_a_leader_with_a_slow_disk_hands_over_and_who_follows_keeps_it(tmp_path):
+@pytest.mark.parametrize("successor_slows", [False, pytest.param(True, marks=pytest.mark.campaign)])
+def test_a_leader_with_a_slow_disk_hands_over_and_who_follows_keeps_it(tmp_path, successor_slows):
     """Also when another disk is the slow one soon after: leadership does not wander from node to node."""
     cluster, disks = with_disks(tmp_path)
     with cluster:
@@ -55,6 +56,8 @@ def test_a_leader_with_a_slow_disk_hands_over_and_who_follows_keeps_it(tmp_path)
             heir = cluster.wait_leader(but=slow)
             assert "the disk is slow: handing leadership" in cluster[slow].log_text()
             disks[slow].write_text("0")
+            if not successor_slows:
+                return
             disks[heir].write_text(FLUSH_MS)
             until(lambda: "the disk is quick again" in cluster[slow].log_text(), "its disk is well")
             until(lambda: "the disk is slow" in cluster[heir].log_text(), "the other one's is slow")
@@ -62,6 +65,7 @@ def test_a_leader_with_a_slow_disk_hands_over_and_who_follows_keeps_it(tmp_path)
             assert sum(cluster[name].log_text().count("handing leadership") for name in cluster.nodes) == 1
 
 
+@pytest.mark.campaign
 def test_where_all_disks_are_slow_leadership_stays(tmp_path):
     cluster, disks = with_disks(tmp_path)
     with cluster:
@@ -75,6 +79,7 @@ def test_where_all_disks_are_slow_leadership_stays(tmp_path):
             assert not any("handing leadership" in cluster[name].log_text() for name in cluster.nodes)
 
 
+@pytest.mark.timing
 def test_a_stale_read_is_as_old_as_it_says(tmp_path):
     """What was acknowledged before (now - age) is in it, though the disk of the node that is asked takes long to hold it."""
     cluster, disks = with_disks(tmp_path)

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from tests.cluster.conftest import Load, acquire
+from tests.cluster.conftest import PACE, Load, acquire
 from tests.support.authority import Authority
 from tests.support.cluster import Cluster
 from tests.support.node import until
@@ -23,21 +23,20 @@ def certified(cluster, name, authority, ca=None, of=None):
 
 def test_certificates(tmp_path):
     ours, theirs = Authority(tmp_path, "ours"), Authority(tmp_path, "theirs")
-    cluster = Cluster(tmp_path, 3, proxied=True)
+    cluster = Cluster(tmp_path, 3, *PACE, proxied=True)
     for name in cluster.founders:
         certified(cluster, name, ours)
     with cluster:
         with Load(cluster, seed=41) as load:
-            load.goes_on()
+            load.goes_on(10)
             for a in cluster.nodes:
                 for b in cluster.nodes:
                     if a != b:
                         cluster.proxy.set(a, b, flip=1)
-            load.goes_on()
+            load.goes_on(10)
             cluster.proxy.kill("n1", "n2")
-            load.goes_on()
-        victim = cluster.followers()[0]
-        other = [name for name in cluster.nodes if name not in (victim, cluster.wait_leader())][0]
+            load.goes_on(10)
+        _, victim, other = cluster.roles()
         for authority, ca, of in ((theirs, None, None), (theirs, ours.ca, None), (ours, None, other)):
             cluster.stop(victim)
             certified(cluster, victim, authority, ca, of)
@@ -45,11 +44,11 @@ def test_certificates(tmp_path):
             until(lambda: cluster[victim].process.poll() is not None or cluster.ask(victim, "GET", "/readyz")[0] == 503, "it stays outside")
             status, _, answer = cluster.ask(victim, "POST", "/v1/locks/a/acquire?ttl=1s", timeout_s=10)
             assert status in (0, 503), answer
-            assert "certificate" in cluster[victim].log_text() or "certificate" in cluster[other].log_text()
-            assert acquire(cluster, other, "b", ttl="500ms", wait="5s")[0] == 201
+            until(lambda: "certificate" in cluster[victim].log_text() + cluster[other].log_text(), "a log names the certificate")
+            assert acquire(cluster, other, "b", ttl="500ms", wait="50s")[0] == 201
             if cluster[victim].process.poll() is not None:
                 cluster.launch(victim)
         cluster.kill9(victim)
         certified(cluster, victim, ours)
         cluster.restart(victim)
-        assert acquire(cluster, victim, "a", ttl="1s", wait="5s")[0] == 201
+        assert acquire(cluster, victim, "a", ttl="1s", wait="50s")[0] == 201

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.cluster.conftest import SLOW, Load
+from tests.cluster.conftest import PACE, SLOW, Load
 from tests.cluster.test_digests import DIFFERS, write_past_a_digest
 from tests.cluster.test_elections import Candidate
-from tests.cluster.test_members import PACE, has_all, write_much
+from tests.cluster.test_members import has_all, write_much
 from tests.cluster.test_watch import Follower, Writer, judge
 from tests.support.cluster import Cluster
 from tests.support.history import Caller
@@ -32,6 +32,8 @@ RELEASED, NEXT, SHIPPED = RELEASES[0], os.environ.get("TEST_NEXT", ""), os.envir
 SHIPPED_LEVEL = int(re.search(r"define COORDD_LEVEL (\d+)", (Path(__file__).parents[2] / "lib/coord/level.h").read_text())[1])
 NEXT_LEVEL = SHIPPED_LEVEL + 1
 FAILOVER_S = 30.0 if SLOW else 5.0  # of a cluster with the default timings on a busy machine
+LEVELS = range(1, len(RELEASES) + 1)
+OLDEST_AND_NEWEST = [pytest.param(old, marks=() if old in (1, len(RELEASES)) else pytest.mark.campaign) for old in LEVELS]
 TOO_OLD = "too old for this cluster"
 
 needs_released = pytest.mark.skipif(not Path(RELEASED).is_file(),
@@ -142,22 +144,36 @@ def check_refusals(refused, old):
 
 
 @needs_released
-@pytest.mark.parametrize("first,old", [("leader", 1), ("leader", 2), ("followers", 3)])
-def test_rolling_upgrade_under_traffic(tmp_path, first, old):
+@pytest.mark.parametrize("old", LEVELS)
+def test_rolling_upgrade_under_traffic(tmp_path, old):
+    upgrade_under_traffic(tmp_path, "followers" if old % 3 == 0 else "leader", old)
+
+
+@needs_released
+@pytest.mark.campaign
+@pytest.mark.timing
+@pytest.mark.parametrize("old", LEVELS)
+@pytest.mark.parametrize("first", ["leader", "followers"])
+def test_a_rolling_upgrade_interrupts_writes_only_briefly(tmp_path, first, old):
+    assert upgrade_under_traffic(tmp_path, first, old) < FAILOVER_S
+
+
+def upgrade_under_traffic(tmp_path, first, old):
+    """Returns the longest time that one write took, in seconds."""
     released = RELEASES[old - 1]
     with run(released, lambda: Cluster(tmp_path, 3).start()) as cluster:
         names, terms = list(cluster.nodes), []
-        candidates = [Candidate(cluster, number, terms) for number in range(2)]
+        candidates = [Candidate(cluster, number, terms, ttl_s=2.0, pause_s=0.1) for number in range(2)]
         with Follower(cluster, names, "sse", 0) as follower:
             with Steady(cluster) as steady, Eager(cluster) as eager, Load(cluster, count=3, think_s=0.05) as locks, \
-                    QueueLoad(cluster, makers=1, workers=2) as tasks, KeyLoad(cluster, count=2, think_s=0.05) as keys, \
-                    Writer(cluster, names) as writer:
+                    QueueLoad(cluster, makers=1, workers=2, maker_pause_s=0.1) as tasks, \
+                    KeyLoad(cluster, count=2, think_s=0.05) as keys, Writer(cluster, names, pause_s=0.02) as writer:
                 for candidate in candidates:
                     candidate.start()
 
                 def go_on():
                     before = len(terms)
-                    locks.goes_on(10)
+                    locks.goes_on(5)
                     tasks.goes_on(5)
                     keys.goes_on(5)
                     writer.more(10)
@@ -169,7 +185,8 @@ def test_rolling_upgrade_under_traffic(tmp_path, first, old):
                 for name in order[:2]:
                     swap(cluster, name, NEXT)
                     go_on()
-                assert level(cluster, order[0]) == old
+                assert cluster.wait_view(order[0])["level"] == old
+                write_past_a_digest(cluster, order[0])  # Nodes of both versions compare their states.
                 swap(cluster, order[1], released)  # the way back is open until the last one is upgraded
                 go_on()
                 swap(cluster, order[1], NEXT)
@@ -190,8 +207,8 @@ def test_rolling_upgrade_under_traffic(tmp_path, first, old):
         assert eager.counts == sorted(set(eager.counts)) and eager.counts[-1] <= len(eager.counts) + eager.open
         print(f"{first} first, from level {old}: longest gap of writes {steady.longest_s:.3f} s in {steady.writes}; "
               f"{len(eager.refused)} refused, {len(terms)} terms")
-        assert steady.longest_s < FAILOVER_S
         refuse_old(cluster, released)
+    return steady.longest_s
 
 
 META = {"a": 1, "b": [1.5, None, "\u00e9/\n"], "c": {}}
@@ -209,7 +226,7 @@ ASKED = [("POST", "/v1/leases", {"ttl": "5m", "meta": META}),
 
 
 @needs_released
-@pytest.mark.parametrize("old", range(1, len(RELEASES) + 1))
+@pytest.mark.parametrize("old", OLDEST_AND_NEWEST)
 def test_a_request_that_comes_again_is_the_same_one(tmp_path, old):
     """With its Idempotency-Key, at a node of the other version, and when the level has risen since."""
     def ask(node, name, replayed):
@@ -238,7 +255,7 @@ READS = [("queue.list_tasks", {"queue": "q", "limit": 3}), ("queue.get", {"queue
 
 
 @needs_released
-@pytest.mark.parametrize("old", range(1, len(RELEASES) + 1))
+@pytest.mark.parametrize("old", OLDEST_AND_NEWEST)
 def test_what_a_transaction_reads_is_kept_alike(tmp_path, old):
     """Its answer lies in the state, for who asks again: a node of another version that keeps another one would stop."""
     with run(RELEASES[old - 1], lambda: Cluster(tmp_path, 3).start()) as cluster:
@@ -274,7 +291,7 @@ def test_states_go_from_version_to_version(tmp_path):
         def miss_much(late, leader, program):
             cluster.kill9(late)
             cluster.wait_leader(among=cluster.running())
-            assert cluster[leader].request("POST", f"/v1/cluster/transfer?to={leader}")[0] == 200
+            cluster.make_leader(leader)
             written = write_much(cluster, [leader], 16, f"{leader}-writes-without-{late}")
             run(program, lambda: cluster.restart(late))
             until(lambda: cluster.member(late)["lag"] < 100, "it has caught up", pause_s=0.01)
@@ -285,12 +302,12 @@ def test_states_go_from_version_to_version(tmp_path):
         miss_much("n2", "n3", RELEASED)
         run(SHIPPED, lambda: cluster.join("n4", "n1"))
         cluster.wait_ready("n4")
-        assert level(cluster, "n4") == 1
+        assert cluster.wait_view("n4")["level"] == 1
         for name in ("n1", "n2"):
             swap(cluster, name, SHIPPED)
         until(lambda: all(level(cluster, name) == SHIPPED_LEVEL for name in cluster.nodes), "the level has risen", pause_s=0.01)
         miss_much("n2", "n1", SHIPPED)
-        assert level(cluster, "n2") == SHIPPED_LEVEL
+        assert cluster.wait_view("n2")["level"] == SHIPPED_LEVEL
 
 
 @needs_released
@@ -368,10 +385,10 @@ def test_who_can_do_less_cannot_join(tmp_path):
     with run(NEXT, lambda: Cluster(tmp_path, 1).start()) as cluster:
         cluster.join("n2", "n1")
         until(lambda: all(TOO_OLD in cluster[name].log_text() for name in ("n1", "n2")), "both logs say so", pause_s=0.01)
-        assert [member["name"] for member in cluster.view("n1")["members"]] == ["n1"]
+        assert [member["name"] for member in cluster.wait_view("n1")["members"]] == ["n1"]
         cluster.stop("n2")
         run(NEXT, lambda: cluster.restart("n2"))
-        assert level(cluster, "n2") == NEXT_LEVEL
+        assert cluster.wait_view("n2")["level"] == NEXT_LEVEL
 
 
 def refuse_old(cluster, released):

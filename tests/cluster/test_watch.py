@@ -7,6 +7,7 @@ import urllib.request
 
 import pytest
 
+from tests.cluster.conftest import PACE
 from tests.support.node import BROKEN, until
 from tests.support.stream import Ended, Stream
 
@@ -149,7 +150,7 @@ def first_index(cluster, name):
 def test_over_a_snapshot(tmp_path):
     """A follower that was away so long that it gets a snapshot: its streams are of the new state, whole."""
     from tests.support.cluster import Cluster
-    with Cluster(tmp_path, 3, "--log-keep-mb", "0") as cluster:
+    with Cluster(tmp_path, 3, *PACE, "--log-keep-mb", "0") as cluster:
         away = cluster.followers()[0]
         others = [name for name in cluster.nodes if name != away]
         with Writer(cluster, others, large=200_000) as writer:

@@ -114,6 +114,7 @@ def size_of_maps(folder, lines):
                for path in folder.iterdir() for first in range(1, path.read_bytes().count(b"\n") + 1, lines))
 
 
+@pytest.mark.campaign
 @pytest.mark.parametrize("kind", KINDS)
 def test_one_kind_of_worker(shared, tmp_path, kind):
     """What the maps say is more than an answer takes: the reduces read some of it themselves."""
@@ -169,6 +170,7 @@ def kill_somebody(job, what, chance):
 
 def test_workers_and_nodes_are_killed(quick, tmp_path):
     chance = random.Random(os.environ.get("WORDCOUNT_SEED", "1"))
+    print("WORDCOUNT_SEED:", os.environ.get("WORDCOUNT_SEED", "1"))
     expected = write_corpus(tmp_path / "text", chance.random(), 40, 400)
     kills, victims = collections.Counter(), itertools.cycle(["worker with a task", "node", "worker with a task", "worker"])
     with Job(quick, tmp_path, tmp_path / "text", ttl="1s", lines=50) as job:
