@@ -1,37 +1,28 @@
-"""From the released version to this one, node by node and under traffic; back again; and what is refused meanwhile.
+"""Clusters that mix versions, and data of another level. test_rolling_upgrade.py upgrades clusters under load.
 
 TEST_RELEASED are the released versions, built from the history, the oldest first; TEST_NEXT is this one with one level and one
 operation more (next.c): the new side of most tests, so that there is something that the old side does not know.
 """
 
 import hashlib
-import itertools
 import json
 import os
 import re
 import shutil
-import threading
-import time
 from pathlib import Path
 
 import pytest
 
-from tests.cluster.conftest import PACE, SLOW, Load
+from tests.cluster.conftest import PACE, SLOW
 from tests.cluster.test_digests import DIFFERS, write_past_a_digest
-from tests.cluster.test_elections import Candidate
 from tests.cluster.test_members import has_all, write_much
-from tests.cluster.test_watch import Follower, Writer, judge
 from tests.support.cluster import Cluster
-from tests.support.history import Caller
-from tests.support.history_keys import KeyLoad
-from tests.support.history_queues import QueueLoad
 from tests.support.node import Node, until
 
 RELEASES = os.environ.get("TEST_RELEASED", "").split(":")  # the first does what level 1 says, the next level 2
 RELEASED, NEXT, SHIPPED = RELEASES[0], os.environ.get("TEST_NEXT", ""), os.environ.get("TEST_COORDD", "")
 SHIPPED_LEVEL = int(re.search(r"define COORDD_LEVEL (\d+)", (Path(__file__).parents[2] / "lib/coord/level.h").read_text())[1])
 NEXT_LEVEL = SHIPPED_LEVEL + 1
-FAILOVER_S = 30.0 if SLOW else 5.0  # of a cluster with the default timings on a busy machine
 LEVELS = range(1, len(RELEASES) + 1)
 OLDEST_AND_NEWEST = [pytest.param(old, marks=() if old in (1, len(RELEASES)) else pytest.mark.campaign) for old in LEVELS]
 TOO_OLD = "too old for this cluster"
@@ -60,155 +51,6 @@ def swap(cluster, name, program):
 
 def level(cluster, name):
     return (cluster.view(name) or {}).get("level")
-
-
-class Client(threading.Thread):
-    """Does one thing after the other at the nodes in their turn, until it is told to end."""
-
-    def __init__(self, cluster):
-        super().__init__(daemon=True)
-        self.caller, self.nodes = Caller(cluster.http), itertools.cycle(cluster.nodes)
-        self.ending, self.error = threading.Event(), None
-
-    def run(self):
-        try:
-            while not self.ending.wait(0.02):
-                self.round()
-        except BaseException as error:
-            self.error = error
-        self.caller.close()
-
-    def __enter__(self):
-        self.start()
-        return self
-
-    def __exit__(self, *_):
-        self.ending.set()
-        self.join(60)
-        assert not self.error, self.error
-
-
-class Steady(Client):
-    """Writes all the time; how long did a write take until it was done, at whichever node?"""
-
-    longest_s, writes = 0.0, 0
-
-    def round(self):
-        begun = time.monotonic()
-        while self.caller.call(next(self.nodes), "PUT", "/v1/kv/steady", timeout_s=1.0, body="x").status not in (200, 201):
-            assert time.monotonic() - begun < 60, "nobody writes any more"
-        self.longest_s = max(self.longest_s, time.monotonic() - begun)
-        self.writes += 1
-
-
-class Eager(Client):
-    """Uses what is new, in each way that there is: refused by name until all nodes can do it."""
-
-    def __init__(self, cluster):
-        super().__init__(cluster)
-        self.refused, self.counts, self.open, self.number, self.locked = [], [], 0, 0, 0
-
-    def round(self):
-        self.number += 1
-        way, headers, body = "/v1/next/a", {}, None
-        if self.number % 4 == 3:
-            way = f"/v1/locks/eager-{self.number}/acquire?ttl=1s&next=true"  # a new argument of an old operation
-        elif self.number % 4 == 1:
-            headers["Idempotency-Key"] = f"eager-{self.number}"
-        elif self.number % 4 == 2:
-            way, body = "/v1/txn", '{"then":[{"op":"kv.get","key":"steady"},{"op":"next.count","name":"a"}]}'
-        reply = self.caller.call(next(self.nodes), "POST", way, body=body, headers=headers)
-        if reply.unknown:
-            self.open += 1
-        elif reply.status == 201:
-            self.locked += 1
-        elif reply.status == 200:
-            answer = reply.answer["results"][1]["result"] if body else reply.answer
-            self.counts.append(answer["count"])
-        elif reply.status == 409:
-            assert reply.answer["code"] == "cluster_level", reply.answer
-            self.refused.append(reply.answer)
-        else:
-            assert reply.not_applied or reply.status in (400, 404), reply.answer  # at nodes that have never heard of it
-
-
-def check_refusals(refused, old):
-    """Each names who holds it back, in the facts and for people."""
-    assert refused, "what is new was never refused"
-    for answer in refused:
-        assert answer["needs_level"] == NEXT_LEVEL and answer["cluster_level"] == old, answer
-        assert answer["held_back_by"], answer
-        for member in answer["held_back_by"]:
-            assert set(member) == {"name", "version", "level"} and member["level"] in (None, old), answer
-            assert member["name"] in answer["detail"], answer
-
-
-@needs_released
-@pytest.mark.parametrize("old", LEVELS)
-def test_rolling_upgrade_under_traffic(tmp_path, old):
-    upgrade_under_traffic(tmp_path, "followers" if old % 3 == 0 else "leader", old)
-
-
-@needs_released
-@pytest.mark.campaign
-@pytest.mark.timing
-@pytest.mark.parametrize("old", LEVELS)
-@pytest.mark.parametrize("first", ["leader", "followers"])
-def test_a_rolling_upgrade_interrupts_writes_only_briefly(tmp_path, first, old):
-    assert upgrade_under_traffic(tmp_path, first, old) < FAILOVER_S
-
-
-def upgrade_under_traffic(tmp_path, first, old):
-    """Returns the longest time that one write took, in seconds."""
-    released = RELEASES[old - 1]
-    with run(released, lambda: Cluster(tmp_path, 3).start()) as cluster:
-        names, terms = list(cluster.nodes), []
-        candidates = [Candidate(cluster, number, terms, ttl_s=2.0, pause_s=0.1) for number in range(2)]
-        with Follower(cluster, names, "sse", 0) as follower:
-            with Steady(cluster) as steady, Eager(cluster) as eager, Load(cluster, count=3, think_s=0.05) as locks, \
-                    QueueLoad(cluster, makers=1, workers=2, maker_pause_s=0.1) as tasks, \
-                    KeyLoad(cluster, count=2, think_s=0.05) as keys, Writer(cluster, names, pause_s=0.02) as writer:
-                for candidate in candidates:
-                    candidate.start()
-
-                def go_on():
-                    before = len(terms)
-                    locks.goes_on(5)
-                    tasks.goes_on(5)
-                    keys.goes_on(5)
-                    writer.more(10)
-                    until(lambda: len(terms) > before or any(c.failure for c in candidates), "another term", pause_s=0.01)
-
-                go_on()
-                leader = cluster.wait_leader()
-                order = sorted(names, key=lambda name: (name == leader) == (first == "followers"))
-                for name in order[:2]:
-                    swap(cluster, name, NEXT)
-                    go_on()
-                assert cluster.wait_view(order[0])["level"] == old
-                write_past_a_digest(cluster, order[0])  # Nodes of both versions compare their states.
-                swap(cluster, order[1], released)  # the way back is open until the last one is upgraded
-                go_on()
-                swap(cluster, order[1], NEXT)
-                until(lambda: len(eager.refused) > 3, "what is new is refused", pause_s=0.01)
-                assert not eager.counts and not eager.locked
-                swap(cluster, order[2], NEXT)
-                until(lambda: all(level(cluster, name) == NEXT_LEVEL for name in names), "the level has risen", pause_s=0.01)
-                until(lambda: len(eager.counts) > 3 and eager.locked, "what is new works", pause_s=0.01)
-                go_on()
-                for candidate in candidates:
-                    candidate.ending.set()
-                for candidate in candidates:
-                    candidate.join(60)
-                    assert candidate.failure is None
-            follower.reaches(max(writer.done))
-        judge(follower, writer)
-        check_refusals(eager.refused, old)
-        assert eager.counts == sorted(set(eager.counts)) and eager.counts[-1] <= len(eager.counts) + eager.open
-        print(f"{first} first, from level {old}: longest gap of writes {steady.longest_s:.3f} s in {steady.writes}; "
-              f"{len(eager.refused)} refused, {len(terms)} terms")
-        refuse_old(cluster, released)
-    return steady.longest_s
 
 
 META = {"a": 1, "b": [1.5, None, "\u00e9/\n"], "c": {}}
@@ -389,16 +231,3 @@ def test_who_can_do_less_cannot_join(tmp_path):
         cluster.stop("n2")
         run(NEXT, lambda: cluster.restart("n2"))
         assert cluster.wait_view("n2")["level"] == NEXT_LEVEL
-
-
-def refuse_old(cluster, released):
-    """Afterwards the old version does not open the data, and without any it is told at the door that it is too old."""
-    name, other = cluster.followers()
-    cluster.stop(name)
-    run(released, lambda: cluster.launch(name))
-    says = "run the version that wrote it" if released == RELEASED else "install the version that the others run"
-    assert cluster[name].wait_exit() == 1 and says in cluster[name].log_text()
-    run(NEXT, lambda: cluster.restart(name))
-    run(released, lambda: cluster.join("old", other))
-    until(lambda: TOO_OLD in cluster["old"].log_text() and TOO_OLD in cluster[other].log_text(), "both logs say so", pause_s=0.01)
-    assert cluster.member("old", at=other) is None
