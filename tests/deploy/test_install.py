@@ -162,7 +162,7 @@ def setup(tmp_path, monkeypatch):
 
 def packages(kind):
     rows = [line.split() for line in (TOP / "deploy" / "packages.txt").read_text(encoding="ascii").splitlines()]
-    return [row[1] for row in rows if row[0] == kind]
+    return [row[1].rstrip("?") for row in rows if row[0] == kind]
 
 
 def test_setup_removes_nothing(setup):
