@@ -63,6 +63,7 @@ def test_the_api_only_grows(version, tmp_path):
     with Node(tmp_path) as node:
         new = node.request("GET", "/v1/openapi.json")[2]
     assert len(old["paths"]) > 50
+    del old["info"]["version"]
     assert not set(lost(old, new)) - MENDED
     assert {name for name in required(new) if name[0] in old["paths"] and name[1] in old["paths"][name[0]]} == required(old)
 
