@@ -1,75 +1,134 @@
 #!/usr/bin/env bash
-# Installs what is missing, builds, and passes every test: plainly built, under ASan+UBSan, under TSan, and the
-# fuzz targets for a short while. The last line counts them all, with those of the reports that are given as arguments; the
-# exit status is 0 only when none failed.
+# Installs missing packages, builds, and runs one tier of the tests. README.md describes the tiers.
+# The last line counts the test cases. The exit status is 0 only if none failed.
 set -u
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 
-bash deploy/setup.sh build test || { echo "0 passed, 1 failed"; exit 1; }
-jobs=$(nproc)
+tier=${1:-quick}
+case "$# $tier" in
+[01]" quick") packages=(build test) ;;
+"1 full") packages=(build test full proxy) ;;
+"1 campaign") packages=(build test full campaign proxy browser) ;;
+*) echo "usage: bash tests/run.sh [full | campaign]" >&2; exit 2 ;;
+esac
 
-# Shorter histories of allocations, no second of sleep at each end of a process: a third of the time is theirs.
+cores=$(nproc)
+reports=$PWD/build/reports/$tier
+rm -rf "$reports"
+mkdir -p "$reports" || exit 1
+
+# Shorter allocation histories, and no one-second sleep when a process exits, save a third of the sanitizers' time.
 export ASAN_OPTIONS=malloc_context_size=4:quarantine_size_mb=16 TSAN_OPTIONS=atexit_sleep_ms=50
 
-# What the tests write lies in memory where there is much of it: a disk that stalls for seconds fails none of them.
-if [ "$(awk '/^MemAvailable:/ {print int($2 / 1048576)}' /proc/meminfo)" -ge 12 ] &&
-    [ "$(df --output=avail /dev/shm 2>/dev/null | awk 'END {print int($1 / 1048576)}')" -ge 8 ]; then
+# If the machine has memory to spare, test data are kept in it, so that a stalling disk cannot fail a test.
+use_memory_for_test_data() {
+    [ "$(awk '/^MemAvailable:/ {print int($2 / 1048576)}' /proc/meminfo)" -ge 12 ] || return 0
+    [ "$(df --output=avail /dev/shm 2>/dev/null | awk 'END {print int($1 / 1048576)}')" -ge 8 ] || return 0
+    if findmnt -n -o OPTIONS /dev/shm | grep -q noexec; then return 0; fi # Some tests run programs that they have written.
     TMPDIR=$(mktemp -d -p /dev/shm coordd-tests.XXXXXX) || exit 1
     export TMPDIR
     trap 'rm -rf "$TMPDIR"' EXIT
-fi
+}
 
-build() { # its directory
-    local targets=(all) options=()
+# step NAME COMMAND... writes the command's output to NAME.log. NAME.failed remains unless the command succeeds.
+step() {
+    local name=$1 began=$SECONDS result=ok
+    shift
+    touch "$reports/$name.failed"
+    if "$@" >"$reports/$name.log" 2>&1 </dev/null; then rm "$reports/$name.failed"; else result=FAILED; fi
+    printf '%-22s %-6s %4d s\n' "$name" $result $((SECONDS - began))
+    [ $result = ok ]
+}
+
+# build DIRECTORY configures and builds one of the four variants.
+build() {
+    local targets=(all) options=(-DCOORDD_TESTS=ON -DCOORDD_WERROR=ON)
     case $1 in
-    build-asan) options=("-DCOORDD_SANITIZE=address,undefined" -DCOORDD_SIM_SEEDS=25) ;;
-    build-tsan) targets=(coordd fake_node disk_shim) options=(-DCOORDD_SANITIZE=thread) ;;
+    build-asan) options+=("-DCOORDD_SANITIZE=address,undefined") ;;
+    build-tsan) options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim) ;;
     build-fuzz)
+        options+=(-DCMAKE_C_COMPILER=clang -DCOORDD_FUZZ=ON "-DCOORDD_SANITIZE=address,undefined")
         targets=(fuzz)
-        options=(-DCMAKE_C_COMPILER=clang -DCOORDD_FUZZ=ON -DCOORDD_FUZZ_SECONDS=6 "-DCOORDD_SANITIZE=address,undefined")
         ;;
     esac
-    mkdir -p "$1"
-    { # one at a time: tests/deploy may build its package there
-        flock 9 && cmake -G Ninja -B "$1" -DCOORDD_TESTS=ON "${options[@]}" . 9>&- && ninja -C "$1" -j "$jobs" "${targets[@]}" 9>&-
-    } >"$1/build.log" 2>&1 </dev/null 9>"$1/lock"
-}
-
-stage() { # what it is, its build directory, which tests (a regular expression on their names), so many slots a core, which not
-    local title=$1 directory=$2 tests=$3 slots=$4
-    echo "== $title"
-    rm -f "$directory/report.xml"
-    if ! build "$directory"; then
-        tail -n 60 "$directory/build.log"
-        echo "== $title: the build failed"
-        return
+    if [ "$1" != build ]; then
+        options+=(-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1)
+        if [ -d build/h2o/files ]; then options+=("-DCOORDD_H2O_FILES=$PWD/build/h2o/files"); fi # All builds share one download.
     fi
-    ctest --test-dir "$directory" -R "$tests" -E "${5:-^$}" -j $((slots * jobs)) --timeout 900 --no-tests=error --output-on-failure \
-        --output-junit report.xml </dev/null || echo "== $title: not all passed"
+    cmake -G Ninja -B "$1" "${options[@]}" . && ninja -C "$1" -j "$cores" "${targets[@]}"
 }
 
-echo "== building (into build/)"
-build build
-# The other builds take what the tests of the first leave of the processors: clusters wait most of the time.
-(renice -n 19 "$BASHPID" >/dev/null; build build-asan; build build-tsan; build build-fuzz) &
-stage "as it ships" build '.' 4
-wait
-# Those under TSan wait, too: the others take what they leave. They are told of afterwards. What only asks one thing after the
-# other goes through the same threads as api.document, which calls every operation: it runs in the other builds.
-{
-    stage "with ThreadSanitizer" build-tsan '^(process|api)\.' 3 '^api\.(examples|guide|kv_etcd|schedules|times)$'
-    stage "fuzz targets" build-fuzz '^fuzz\.' 4
-} >build-tsan/tests.log 2>&1 &
-(
-    renice -n 10 "$BASHPID" >/dev/null
-    stage "with AddressSanitizer and UndefinedBehaviorSanitizer" build-asan '^(unit|script|crash|api|sim)\.' 4
-)
-wait
-cat build-tsan/tests.log
+# run NAME DIRECTORY CTEST_OPTION... runs the selected tests of a build.
+run() {
+    local name=$1 directory=$2 timeout=900
+    shift 2
+    [ "$tier" != campaign ] || timeout=14400
+    step "$name" ctest --test-dir "$directory" -j $((2 * cores)) --timeout $timeout --no-tests=error --output-on-failure \
+        --test-output-size-passed 300000 --test-output-size-failed 300000 --test-output-truncation middle \
+        --output-junit "$reports/$name.xml" "$@"
+}
 
-reports=("$@")
-broken=0
-for report in build{,-asan,-tsan,-fuzz}/report.xml; do
-    if [ -f "$report" ]; then reports+=("$report"); else broken=$((broken + 1)); fi
-done
-/usr/bin/python3 tests/count.py "$broken" ${reports[@]+"${reports[@]}"}
+deploy() {
+    step deploy env TEST_REPORT="$reports/deploy.xml" bash tests/deploy/run.sh "$tier"
+}
+
+# together FOREGROUND BACKGROUND runs two functions. The second only gets processor time that the first leaves unused,
+# so a compiler never delays a node.
+together() {
+    (
+        chrt --idle --pid 0 "$BASHPID" || renice -n 19 "$BASHPID" >/dev/null
+        "$2"
+    ) &
+    "$1"
+    wait
+}
+
+quick() {
+    run compute build -L quick -L compute
+    run nodes build -L quick -L nodes
+}
+
+nodes() {
+    run nodes build -L full -L nodes -FA released
+}
+
+build_with_sanitizers() {
+    step build-tsan build build-tsan
+    step build-asan build build-asan
+}
+
+# TSan runs the files that exercise the threads most. The campaign runs the others.
+nodes_with_sanitizers() {
+    run tsan-nodes build-tsan -L nodes -LE campaign -R '^(process\.|api\.(backup|client_limits|connections|document|fake_node|limits|lock_hold|waiting|watch)$)'
+    run asan-nodes build-asan -L nodes -L quick
+}
+
+compute() {
+    run compute build -L full -L compute -E '^cluster\.released\.' -FA released
+    run asan-compute build-asan -L quick -L compute
+    step build-fuzz build build-fuzz && run fuzz build-fuzz -L full -R '^fuzz\.'
+    deploy
+}
+
+full() {
+    run released build -R '^cluster\.released\.'
+    together nodes build_with_sanitizers
+    together nodes_with_sanitizers compute
+    run timing build -L full -L timing -FA released
+}
+
+campaign() {
+    run nodes build -L campaign -LE compute
+    run compute build -L campaign -L compute
+    build_with_sanitizers
+    run tsan-nodes build-tsan -LE campaign -R '^(api|process)\.'
+    run asan-nodes build-asan -LE 'campaign|compute' -R '^(unit|api|cluster)\.'
+    step build-fuzz build build-fuzz && run fuzz build-fuzz -L campaign -R '^fuzz\.'
+    deploy
+}
+
+bash deploy/setup.sh "${packages[@]}" || { echo "0 passed, 1 failed"; exit 1; }
+use_memory_for_test_data
+echo "Running the $tier tier. Each step writes its log to build/reports/$tier."
+step build build build && "$tier"
+/usr/bin/python3 -B tests/count.py "$reports"

@@ -3,9 +3,9 @@ set(cluster_environment "TEST_COORDD=$<TARGET_FILE:coordd>;TEST_SHIM=$<TARGET_FI
 
 # The versions that clients and data rely on, from the history.
 foreach(commit ${released_versions})
-  add_test(NAME cluster.released.${commit}
-    COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/released.sh ${CMAKE_SOURCE_DIR} ${commit} ${released_builds})
-  set_tests_properties(cluster.released.${commit} PROPERTIES FIXTURES_SETUP released TIMEOUT 1800 PROCESSORS ${CORE} COST 10000)
+  add_tier_test(cluster.released.${commit} full compute CORES 2
+    ${CMAKE_CURRENT_SOURCE_DIR}/released.sh ${CMAKE_SOURCE_DIR} ${commit} ${released_builds} ${CMAKE_BINARY_DIR}/h2o)
+  set_tests_properties(cluster.released.${commit} PROPERTIES FIXTURES_SETUP released SKIP_REGULAR_EXPRESSION "^SKIPPED")
 endforeach()
 
 # The next version: one level more, an operation and an argument (of lock.acquire) that come with it. What knows the level is compiled anew, the rest is
@@ -51,5 +51,4 @@ list(JOIN released ":" released)
 list(APPEND cluster_environment "TEST_RELEASED=${released}"
   "TEST_NEXT=$<TARGET_FILE:coordd_next>" "TEST_ODD=$<TARGET_FILE:coordd_odd>")
 
-add_pytests(cluster ${cluster_environment})
-set_tests_properties(cluster.upgrade cluster.released_settings cluster.operations cluster.command_line PROPERTIES FIXTURES_REQUIRED released)
+add_pytests(cluster full nodes QUICK smoke FIXTURE released ENVIRONMENT ${cluster_environment})

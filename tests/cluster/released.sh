@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Builds a released version from the history, once: released.sh SOURCE COMMIT DIRECTORY makes DIRECTORY/COMMIT/build/coordd.
+# Builds a released version from the history, once: released.sh SOURCE COMMIT DIRECTORY H2O creates DIRECTORY/COMMIT/build/coordd.
+# On a system without h2o, the directory H2O has the pkg-config file of the library that the current version has built.
 # Without the history (a shallow clone, an archive) there is nothing to build: it says so, and the tests are skipped.
 set -euo pipefail
 source=$1 commit=$2 place=$3/$2
@@ -12,6 +13,7 @@ fi
 rm -rf "$place"
 mkdir -p "$place"
 "${history[@]}" archive "$commit" | tar -x -C "$place"
-# Nobody measures it: without much optimization it is there in two thirds of the time.
-cmake -G Ninja -DCOORDD_TESTS=OFF -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-O1 -S "$place" -B "$place/build" >/dev/null
+# No test measures its speed, so it is built without optimization. -w keeps the warnings of newer compilers from stopping it.
+export PKG_CONFIG_PATH=$4${PKG_CONFIG_PATH:+:$PKG_CONFIG_PATH}
+cmake -G Ninja -DCOORDD_TESTS=OFF -DCMAKE_BUILD_TYPE=Debug -DCMAKE_C_FLAGS_DEBUG=-w -S "$place" -B "$place/build" >/dev/null
 cmake --build "$place/build" --target coordd

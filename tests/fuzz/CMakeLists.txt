@@ -1,6 +1,4 @@
-# libFuzzer targets, built by clang when COORDD_FUZZ is ON. Each runs for FUZZ_SECONDS in ctest; for a long one:
-#   build-fuzz/tests/fuzz/fuzz_command -max_total_time=3600 CORPUS_DIRECTORY
-set(COORDD_FUZZ_SECONDS 10 CACHE STRING "how long each fuzz target runs in ctest")
+# libFuzzer targets, built by clang when COORDD_FUZZ is ON. See README.md.
 if(COORDD_FUZZ)
   add_custom_target(fuzz)
   foreach(name request command record log message peers snapshot)
@@ -10,9 +8,10 @@ if(COORDD_FUZZ)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
     file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/corpus-${name})
     add_dependencies(fuzz fuzz_${name})
-    add_test(NAME fuzz.${name} COMMAND fuzz_${name} -max_total_time=${COORDD_FUZZ_SECONDS} -timeout=20 -rss_limit_mb=4096
-      -max_len=8192 -print_final_stats=1 ${CMAKE_CURRENT_BINARY_DIR}/corpus-${name} ${CMAKE_CURRENT_SOURCE_DIR}/seeds-${name})
-    set_tests_properties(fuzz.${name} PROPERTIES PROCESSORS ${CORE})
+    set(command $<TARGET_FILE:fuzz_${name}> -timeout=60 -rss_limit_mb=4096 -max_len=8192 -print_final_stats=1
+      ${CMAKE_CURRENT_BINARY_DIR}/corpus-${name} ${CMAKE_CURRENT_SOURCE_DIR}/seeds-${name})
+    add_tier_test(fuzz.${name} full compute ${command} -max_total_time=5)
+    add_tier_test(fuzz.${name}.campaign campaign compute ${command} -max_total_time=600)
   endforeach()
   target_link_libraries(fuzz_request PRIVATE api support)
   target_link_libraries(fuzz_command PRIVATE lib support)

@@ -30,7 +30,7 @@ def counted(directory):
     return {kind: total // int(times) for (kind, times), total in zip(kinds, totals)}
 
 
-@pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is missing: bash deploy/setup.sh test")
+@pytest.mark.skipif(not shutil.which("valgrind"), reason="valgrind is missing: bash deploy/setup.sh full")
 def test_no_entry_has_become_dearer(tmp_path):
     counts = counted(tmp_path)
     if os.environ.get("REWRITE"):

@@ -1,11 +1,8 @@
 # Only the plain build is looked at: sanitizers put their own symbols into archives.
 if(TARGET daemon AND NOT COORDD_SANITIZE)
-  add_test(NAME tidy.rules
-    COMMAND /usr/bin/python3 -B -m pytest -q -p no:cacheprovider ${CMAKE_CURRENT_SOURCE_DIR})
   string(CONCAT archives "lib=$<TARGET_FILE:lib>,storage=$<TARGET_FILE:storage>,"
     "api=$<TARGET_FILE:api>,daemon=$<TARGET_FILE:daemon>")
-  set_tests_properties(tidy.rules PROPERTIES PROCESSORS ${CORE} ENVIRONMENT
-    "TEST_ARCHIVES=${archives};TEST_BUILD=${CMAKE_BINARY_DIR}")
+  add_pytests(tidy full compute ENVIRONMENT "TEST_ARCHIVES=${archives}" "TEST_BUILD=${CMAKE_BINARY_DIR}")
 endif()
 
 # A primitive is one file and its line in the list: quorum.c, the list with its line, and the archives as they are.
@@ -23,5 +20,5 @@ if(TARGET api)
   add_executable(test_primitive test_primitive.c quorum.c ${CMAKE_CURRENT_BINARY_DIR}/primitives_with_quorum.c)
   target_include_directories(test_primitive PRIVATE ${CMAKE_SOURCE_DIR})
   target_link_libraries(test_primitive PRIVATE api lib support PkgConfig::CMOCKA)
-  add_test(NAME tidy.primitive COMMAND test_primitive)
+  add_tier_test(tidy.primitive quick compute $<TARGET_FILE:test_primitive>)
 endif()

@@ -254,7 +254,8 @@ def main():
     build = os.path.abspath(options.build)
     os.environ["TEST_COORDD"] = f"{build}/coordd"
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    for command in (["bash", "deploy/setup.sh", "test"], ["cmake", "-G", "Ninja", "-B", build, "-DCOORDD_TESTS=ON", "."],
+    for command in (["bash", "deploy/setup.sh", "bench", "test"],
+                    ["cmake", "-G", "Ninja", "-B", build, "-DCOORDD_TESTS=ON", "."],
                     ["ninja", "-C", build, "coordd", "bench_load", "bench_queue", "bench_heartbeats"]):
         subprocess.run(command, cwd=TOP, check=True, stdout=subprocess.DEVNULL)
     bench = Bench(build, options.seconds, options.keys)

@@ -1,0 +1,59 @@
+"""How cmake finds h2o, and which flags it gives the compiler. These tests configure but do not compile."""
+
+import json
+import os
+import subprocess
+
+import pytest
+
+from tests.support.node import TOP
+
+FILES = [line.split()[1] for line in (TOP / "deploy/h2o/SHA256SUMS").read_text().splitlines()]
+
+
+def configure(directory, *options):
+    done = subprocess.run(["cmake", "-G", "Ninja", "-S", TOP, "-B", directory, *options],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    return done.returncode, " ".join(done.stdout.split())
+
+
+def same_h2o():
+    """The options that reuse the main build's download, if it needed one."""
+    files = os.path.join(os.environ["TEST_BUILD"], "h2o", "files")
+    return [f"-DCOORDD_H2O_FILES={files}"] if os.path.isdir(files) else []
+
+
+def test_a_missing_source_file_is_named(tmp_path):
+    status, output = configure(tmp_path / "build", f"-DCOORDD_H2O_FILES={tmp_path}")
+    assert status != 0 and f"{FILES[0]} does not exist" in output, output
+
+
+def test_a_changed_source_file_is_refused(tmp_path):
+    for name in FILES:
+        (tmp_path / name).write_text("not h2o")
+    status, output = configure(tmp_path / "build", f"-DCOORDD_H2O_FILES={tmp_path}")
+    assert status != 0 and f"{FILES[0]} has the wrong checksum" in output, output
+    assert not (tmp_path / "build" / "h2o").exists()
+
+
+@pytest.mark.parametrize("served", [False, True], ids=["missing", "changed"])
+def test_a_failed_download_leaves_nothing_and_names_the_option(tmp_path, served):
+    pool = tmp_path / "archive/pool/main/h/h2o"
+    pool.mkdir(parents=True)
+    if served:
+        (pool / FILES[0]).write_text("not h2o")
+    (tmp_path / "sources.list").write_text(f"deb copy:{tmp_path}/archive stable main\n")
+    (tmp_path / "apt.conf").write_text(f'Dir::Etc::SourceList "{tmp_path}/sources.list"; Dir::Etc::SourceParts "-";\n'
+                                       'Dir::Cache::pkgcache ""; Dir::Cache::srcpkgcache "";\n')
+    done = subprocess.run(["bash", TOP / "deploy/h2o/download.sh", tmp_path / "out"], capture_output=True, text=True, check=False,
+                          env=os.environ | {"APT_CONFIG": str(tmp_path / "apt.conf"), "LC_ALL": "C"})
+    assert done.returncode == 1 and "-DCOORDD_H2O_FILES" in done.stderr, done.stderr
+    assert ("mismatch" in done.stderr) == served, done.stderr
+    assert not list((tmp_path / "out").iterdir())
+
+
+def test_a_release_build_keeps_assertions_and_tolerates_warnings_and_missing_benchmark_libraries(tmp_path):
+    status, output = configure(tmp_path, "-DCMAKE_BUILD_TYPE=Release", "-DZOOKEEPER=OFF", *same_h2o())
+    assert status == 0 and "bench_load is not built" in output, output
+    commands = [entry["command"].split() for entry in json.loads((tmp_path / "compile_commands.json").read_text())]
+    assert commands and all("-O3" in words and "-Werror" not in words and "-DNDEBUG" not in words for words in commands)
