@@ -1,4 +1,4 @@
-"""Linters on the files that came after exempt.txt was written: clang-tidy, shellcheck, flake8. One line a complaint."""
+"""Linters on the files that came after exempt.txt was written: clang-tidy, shellcheck, flake8, mypy. One line a complaint."""
 
 import os
 import subprocess
@@ -39,7 +39,7 @@ def clang_tidy(top, build):
 
 
 def shellcheck(top, _):
-    names = [name for name in new_files(top) if name.endswith(".sh")]
+    names = [name for name in new_files(top) if name.endswith(".sh") or name == ".ci/run"]
     return run(top, ["shellcheck", "-x", "-f", "gcc", *names]) if names else []
 
 
@@ -48,4 +48,10 @@ def flake8(top, _):
     return run(top, ["flake8", "--isolated", f"--max-line-length={LINE_MAX}", *names]) if names else []
 
 
-LINTERS = (clang_tidy, shellcheck, flake8)
+def mypy(top, _):
+    """Checks the types of Python source. Tests need none."""
+    names = [name for name in new_files(top) if name.endswith(".py") and not name.startswith("tests/")]
+    return run(top, ["mypy", f"--cache-dir={os.devnull}", "--no-error-summary", *names]) if names else []
+
+
+LINTERS = (clang_tidy, shellcheck, flake8, mypy)

@@ -13,6 +13,7 @@ BROKEN = {
     lint.clang_tidy: ("lib/y.c", "int y(int *x);\nint y(int *x)\n{\n    x = 0;\n    return *x;\n}\n"),
     lint.shellcheck: ("deploy/y.sh", "#!/bin/sh\nrm $1\n"),
     lint.flake8: ("deploy/y.py", "import os\n"),
+    lint.mypy: ("deploy/y.py", 'y: int = "text"\n'),
 }
 
 
