@@ -8,7 +8,7 @@ from pathlib import Path
 
 FILE_LINES_MAX, FUNCTION_LINES_MAX = 600, 70
 
-TOP_DIRECTORIES = {"coordd", "lib", "api", "storage", "tests", "deploy", ".ci"}
+TOP_DIRECTORIES = {"coordd", "lib", "api", "storage", "tests", "deploy", ".ci", ".github"}
 TOP_FILES = {"CMakeLists.txt", "README.md", "LICENSE", ".clang-format", ".clang-tidy", ".dockerignore", ".gitignore"}
 PRODUCT = ("lib/", "storage/", "api/", "coordd/")
 
@@ -115,7 +115,8 @@ def nothing_left_over(top):
 
 
 def readmes(top):
-    directories = {os.path.dirname(name) for name in written(top) if "/ui/" not in name and "/seeds-" not in name} - {"", ".ci"}
+    directories = {os.path.dirname(name) for name in written(top)
+                   if "/ui/" not in name and "/seeds-" not in name and not name.startswith(".")} - {""}
     return [f"{directory}: no README.md" for directory in sorted(directories) if not (Path(top) / directory / "README.md").is_file()]
 
 
