@@ -182,10 +182,10 @@ def test_a_dead_leader_is_not_waited_for(tmp_path):
 
 
 @pytest.mark.timing
-def test_a_frozen_leader_expires_nobody(quick):
+def test_a_frozen_leader_expires_nobody(calm):
     """L1: frozen for three times the TTL while its clients renew at the new leader; thawed, it ends nothing, and answers no
     stale read."""
-    cluster = quick
+    cluster = calm
     leader = cluster.wait_leader()
     others = cluster.followers()
     ttl_s = 3.0

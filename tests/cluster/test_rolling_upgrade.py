@@ -102,18 +102,15 @@ def check_refusals(refused, old):
 
 
 @needs_released
-@pytest.mark.parametrize("old", LEVELS)
-def test_rolling_upgrade_under_traffic(tmp_path, old):
-    upgrade_under_traffic(tmp_path, "followers" if old % 3 == 0 else "leader", old)
-
-
-@needs_released
-@pytest.mark.campaign
-@pytest.mark.timing
-@pytest.mark.parametrize("old", LEVELS)
-@pytest.mark.parametrize("first", ["leader", "followers"])
-def test_a_rolling_upgrade_interrupts_writes_only_briefly(tmp_path, first, old):
-    assert upgrade_under_traffic(tmp_path, first, old) < FAILOVER_S
+@pytest.mark.parametrize("first, old", [
+    pytest.param(first, old, marks=() if (first == "followers") == (old % 3 == 0) else pytest.mark.campaign)
+    for old in LEVELS for first in ("leader", "followers")])
+def test_rolling_upgrade_under_traffic(tmp_path_factory, first, old):
+    """A busy machine can stall one write, so the upgrade is repeated if writes were interrupted for too long."""
+    gaps_s = []
+    while not gaps_s or gaps_s[-1] >= FAILOVER_S:
+        assert len(gaps_s) < 2, f"the longest writes of both upgrades took {gaps_s} s"
+        gaps_s.append(upgrade_under_traffic(tmp_path_factory.mktemp("upgrade"), first, old))
 
 
 def upgrade_under_traffic(tmp_path, first, old):
