@@ -35,6 +35,7 @@ class Client(threading.Thread):
         self.ending = threading.Event()
         self.error = None
         self.replayed = 0
+        self.retried = False  # whether the latest call of ask() sent its request more than once
 
     def run(self):
         try:
@@ -54,7 +55,7 @@ class Client(threading.Thread):
         self.number += 1
         headers = {"Idempotency-Key": f"{self.client}.{self.number}"} if keyed else {}
         body = json.dumps(body).encode() if body is not None else None
-        give_up = time.monotonic() + GIVE_UP_S
+        give_up, self.retried = time.monotonic() + GIVE_UP_S, False
         while True:
             sent = time.monotonic()
             reply = self.caller.call(self.node, method, path, timeout_s or self.random.choice((0.3, 1.0, 3.0)), body, headers)
@@ -65,6 +66,7 @@ class Client(threading.Thread):
             self.move_on()
             if not keyed or sent > give_up:
                 return None, sent
+            self.retried = True
             time.sleep(self.random.uniform(0, 0.1))
 
 
@@ -94,6 +96,8 @@ class Worker(Client):
         reply, sent = self.ask("POST", f"/v1/queues/{QUEUE}/claim", body, keyed, timeout_s=wait_ms / 1000 + self.random.choice((0.5, 2.0)))
         if reply is None:
             return
+        if self.retried and reply.status == 410 and reply.answer["code"] == "lease_over":
+            return  # The response to an earlier attempt was lost, and the claim has expired since.
         assert reply.status == 200, reply.answer
         now = time.monotonic()
         claims = []
