@@ -94,13 +94,19 @@ class Pods:
                *[f"-e{key}={value}" for key, value in self.environment(name).items()],
                self.container["image"])
 
+    def address(self, name):
+        return inspect(name, f'(index .NetworkSettings.Networks "{NETWORK}").IPAddress')
+
+    def can_stop(self, name):
+        with Client(7400, self.address(name)) as client:
+            return client.request("GET", f"/v1/cluster/can-stop?node={name}")[2].get("can_stop")
+
     def probe(self, name, which):
         """As the kubelet asks: by address."""
-        address = inspect(name, f'(index .NetworkSettings.Networks "{NETWORK}").IPAddress')
         probe = self.container[which]["httpGet"]
         port = next(port["containerPort"] for port in self.container["ports"] if port["name"] == probe["port"])
         try:
-            with Client(port, address, timeout_s=5) as client:
+            with Client(port, self.address(name), timeout_s=5) as client:
                 return client.request("GET", probe["path"])[0]
         except BROKEN:
             return 0
@@ -136,6 +142,7 @@ def test_its_pods_are_a_cluster(engine, stateful_set, tmp_path):
         # A volume is lost with its node: whoever is to stop meanwhile waits for the new one.
         docker("rm", "-f", "coordd-2")
         docker("volume", "rm", "coordd-2")
+        until(lambda: not pods.can_stop("coordd-1"), "the cluster notices that coordd-2 is gone", 120, 0.1)
         assert not pods.before_stop("coordd-1", limit_s=4) and pods.probe("coordd-1", "livenessProbe") == 200
         pods.start("coordd-2")
         assert pods.before_stop("coordd-1")

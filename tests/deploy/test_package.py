@@ -64,6 +64,7 @@ class Machine:
 
     def remove(self):
         if self.process and self.process.poll() is None:
+            print(self("journalctl", "-u", "coordd", "-n", "50", "--no-pager", check=False))  # pytest shows it after a failure
             self.process.terminate()
             self.process.wait(60)
         run("umount", str(self.root))
@@ -186,7 +187,7 @@ def test_a_cluster_with_its_secret(machines):
         text = settings.read_text(encoding="utf-8")
         values = {"listen": f"{address}:7400", "name": name, "peer-listen": f"{address}:7401", "initial-cluster": members}
         for key, value in values.items():
-            text = re.sub(f"^# {key} = .*", f"{key} = {value}", text, flags=re.M)
+            text = re.sub(f"^# {key} = .*", f"{key} = {value}", text, count=1, flags=re.M)
         settings.write_text(text.replace("# cluster-secret-file", "cluster-secret-file"), encoding="utf-8")
         secret = Path(f"{machine.root}{SECRET}")
         secret.write_text("what all of them know\n", encoding="ascii")
