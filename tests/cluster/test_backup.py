@@ -4,6 +4,8 @@ import shutil
 import subprocess
 import threading
 
+import pytest
+
 from tests.released.life import LOOKS, WAITS, Life
 from tests.released.test_released import changed
 from tests.support.cluster import Cluster
@@ -110,6 +112,7 @@ def same(life, then, node):
     return now
 
 
+@pytest.mark.campaign
 def test_a_restored_cluster_is_as_the_old_one_and_grows(cluster, tmp_path):
     life = Life(cluster["n2"], {})
     life.begin()

@@ -113,7 +113,7 @@ def move(cluster, *names):
         cluster.peer_ports[name] = free_ports(1)[0]
 
 
-@pytest.mark.parametrize("told", ["--initial-cluster", "--join"])
+@pytest.mark.parametrize("told", ["--initial-cluster", pytest.param("--join", marks=pytest.mark.campaign)])
 def test_all_at_new_addresses(usual, told):
     token = hold(usual, "n1", "kept")
     usual.kill9(*usual.founders)
@@ -129,6 +129,7 @@ def test_all_at_new_addresses(usual, told):
     works(usual)
 
 
+@pytest.mark.campaign
 def test_all_at_new_addresses_and_a_lost_disk(usual):
     cluster_id, old = usual.wait_view()["cluster_id"], usual.member("n1")["id"]
     token = hold(usual, "n1", "kept")
@@ -350,6 +351,7 @@ def test_all_lost_disks_found_anew(usual):
     assert agreed(usual)["cluster_id"] != cluster_id
 
 
+@pytest.mark.campaign
 @needs_released
 def test_newer_founders_do_not_enter_what_a_released_one_founds(tmp_path):
     cluster = Cluster(tmp_path, 3, *PACE)
@@ -469,6 +471,7 @@ def test_a_cluster_that_had_moved_is_upgraded(tmp_path):
         cluster.close()
 
 
+@pytest.mark.campaign
 @needs_released
 def test_a_released_leader_replaces_nobody(tmp_path):
     """The new node waits, and says what to do; upgrading the leader is enough."""

@@ -124,7 +124,7 @@ def kill_leader_while_a_follower_lags(cluster, load):
 SCHEDULE = [kill_leader, kill_follower, pause_leader, pause_follower, transfer_leadership, isolate_leader, kill_all,
             delay_all_links, block_messages_to_leader, rolling_restart, block_messages_from_leader, break_connections,
             kill_leader_while_a_follower_lags, isolate_all]
-LONG_SCHEDULE = (SCHEDULE + [block_messages_to_one_follower, throttle_one_link]) * 2
+LONG_SCHEDULE = SCHEDULE + [block_messages_to_one_follower, throttle_one_link]
 
 
 def run_schedule(directory, count, faults, scale=1):
@@ -141,4 +141,4 @@ def test_three_nodes(tmp_path):
 
 @pytest.mark.campaign
 def test_long_schedule_with_more_clients(tmp_path):
-    run_schedule(tmp_path, 3, LONG_SCHEDULE, scale=2)
+    run_schedule(tmp_path, 3, LONG_SCHEDULE * 2, scale=2)

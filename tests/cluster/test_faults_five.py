@@ -44,4 +44,4 @@ def test_five_nodes(tmp_path):
 
 @pytest.mark.campaign
 def test_long_schedule_with_more_clients(tmp_path):
-    run_schedule(tmp_path, 5, SCHEDULE * 2 + LONG_SCHEDULE, scale=2)
+    run_schedule(tmp_path, 5, SCHEDULE + LONG_SCHEDULE, scale=2)

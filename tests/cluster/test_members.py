@@ -281,6 +281,7 @@ def test_a_member_that_is_far_behind_gets_a_snapshot(tmp_path, how):
             works(cluster)
 
 
+@pytest.mark.campaign
 @pytest.mark.skipif(SLOW, reason="much to write")
 def test_a_snapshot_is_interrupted(tmp_path):
     """The receiver is killed while it receives, then the sender."""

@@ -175,6 +175,7 @@ def test_a_transaction_that_nobody_heard_of_gives_back_no_more_than_it_took(clus
     assert [holder["count"] for holder in lock("l")["holders"]] == [1]
 
 
+@pytest.mark.campaign
 @pytest.mark.skipif(SLOW, reason="much to write")
 def test_answers_come_with_a_snapshot(tmp_path):
     """A follower that was long away has the log no more: it knows the keys from the state it was sent."""

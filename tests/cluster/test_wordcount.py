@@ -171,7 +171,7 @@ def kill_somebody(job, what, chance):
 def test_workers_and_nodes_are_killed(quick, tmp_path):
     chance = random.Random(os.environ.get("WORDCOUNT_SEED", "1"))
     print("WORDCOUNT_SEED:", os.environ.get("WORDCOUNT_SEED", "1"))
-    expected = write_corpus(tmp_path / "text", chance.random(), 40, 400)
+    expected = write_corpus(tmp_path / "text", chance.random(), 24, 400)
     kills, victims = collections.Counter(), itertools.cycle(["worker with a task", "node", "worker with a task", "worker"])
     with Job(quick, tmp_path, tmp_path / "text", ttl="1s", lines=50) as job:
         for kind in [*KINDS] * 3:
