@@ -130,7 +130,7 @@ bare trixie
 bare bookworm
 release
 # These tests install packages, so they run in the machine's network.
-run_tests "${pytest[@]}" tests/deploy/test_release.py
+run_tests "${pytest[@]}" tests/deploy/test_{release,fresh_clone}.py
 
 bash $engine up build || skip "no Docker engine starts here"
 bash $engine in docker image inspect debian:bookworm-slim >/dev/null 2>&1 ||
