@@ -142,6 +142,22 @@ def test_what_cannot_be_done_is_told(shared, tmp_path):
             assert (directory / "output").read_text() == ""
 
 
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_reduce_reads_the_maps_of_both_kinds_of_worker(cluster, tmp_path, kind):
+    """The node keeps a result as it was sent: worker.py writes a space after each colon, and worker.sh does not."""
+    node, maps = cluster["n1"], []
+    for result in ('{"p0":"word 1"}', '{"p0": "word 2"}'):
+        maps.append(node.request("POST", f"{QUEUE}/tasks", {"payload": {}})[2]["id"])
+        token = node.request("POST", f"{QUEUE}/claim?worker=test&ttl=10m")[2]["tasks"][0]["token"]
+        assert node.request("POST", f"{QUEUE}/tasks/{maps[-1]}/complete", f'{{"token":{token},"result":{result}}}')[0] == 200
+    task = json.dumps({"payload": {"reduce": 0, "job": "mixed"}, "after": maps}, separators=(",", ":"))
+    assert node.request("POST", f"{QUEUE}/tasks", task)[0] == 201
+    with Job(cluster, tmp_path, tmp_path) as job:
+        job.hire(kind)
+        until(lambda: job.ask("/v1/kv/wordcount/mixed/0"), "the sum is written", pause_s=0.02)
+        assert job.ask("/v1/kv/wordcount/mixed/0") == "word 3"
+
+
 def with_a_task(job, chance):
     """A worker that is stopped while it has a task; None: none has one just now."""
     for name in chance.sample(list(job.workers), len(job.workers)):
@@ -166,6 +182,13 @@ def kill_somebody(job, what, chance):
     job.kill(job.workers.pop(name))
     job.hire(name.split("-")[0])
     return what
+
+
+def describe_reduces(job):
+    """Returns the attempts of each reduce task, which show the worker that produced a wrong sum."""
+    tasks = job.ask(f"{QUEUE}/tasks?limit=1000")["tasks"]
+    reduces = [job.ask(f"{QUEUE}/tasks/{task['id']}") for task in sorted(tasks, key=lambda task: int(task["id"]))[-job.parts:]]
+    return "\n".join(str({key: task[key] for key in ("payload", "worker", "attempts", "history")}) for task in reduces)
 
 
 def test_workers_and_nodes_are_killed(quick, tmp_path):
@@ -193,7 +216,7 @@ def test_workers_and_nodes_are_killed(quick, tmp_path):
         while job.coordinator.poll() is None:
             kills[kill_somebody(job, next(victims), chance)] += 1
             until(lambda: progress(8), "the job goes on", 120, 0.02)
-        assert counted(job.output()) == expected
+        assert counted(job.output()) == expected, describe_reduces(job)
         queue = job.ask(QUEUE)
         print(kills, queue["totals"])
         assert kills["node"] and kills["worker with a task"]
