@@ -51,7 +51,7 @@ reduce() {
         [ "$status" = 200 ] || { fail "map $map: $status"; return; }
         cat "$answer" >>"$work/inputs"
     done
-    sum=$(grep -o "\"p$part\":\"[^\"]*\"" "$work/inputs" | cut -d'"' -f4 | tr ' ' '\n' | awk '
+    sum=$(grep -o "\"p$part\": *\"[^\"]*\"" "$work/inputs" | cut -d'"' -f4 | tr ' ' '\n' | awk '
         NF { if (word == "") word = $1; else { number[word] += $1; word = "" } }
         END { for (word in number) print word, number[word] }' | sort | paste -sd' ' -)
     cat >"$work/body" <<END
