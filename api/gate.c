@@ -173,15 +173,16 @@ static const char *unclear_head(const struct request_head *head)
 
 bool gate_admits(const struct gate *gate, const struct request_head *head, bool open, struct problem *problem)
 {
-    if (head->header_bytes > GATE_HEADERS_MAX) {
-        problem->outcome = OUTCOME_HEADERS_TOO_LARGE;
-        problem->limit = GATE_HEADERS_MAX;
-        return false;
-    }
+    /* This check comes first, because only its error closes the connection. */
     const char *unclear = unclear_head(head);
     if (unclear) {
         problem->outcome = OUTCOME_BAD_REQUEST;
         problem->detail = slice_text(unclear);
+        return false;
+    }
+    if (head->header_bytes > GATE_HEADERS_MAX) {
+        problem->outcome = OUTCOME_HEADERS_TOO_LARGE;
+        problem->limit = GATE_HEADERS_MAX;
         return false;
     }
     return open || (check_host(gate, head, problem) && check_site(head, problem));
