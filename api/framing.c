@@ -69,15 +69,38 @@ static enum framing_state end_line(struct framing *framing, uint8_t byte, enum f
     return byte == '\r' ? FRAMING_LINE_FEED : FRAMING_MALFORMED;
 }
 
-static enum framing_state end_size_line(struct framing *framing, uint8_t byte)
+static bool is_blank(uint8_t byte)
 {
+    return byte == ' ' || byte == '\t';
+}
+
+/* After the size and after each extension comes another extension or the end of the line. The RFC allows no
+ * blanks before the end of the line, but some clients pad the size, and those blanks are unambiguous. */
+static enum framing_state scan_before_extension(struct framing *framing, uint8_t byte)
+{
+    if (is_blank(byte)) return FRAMING_BEFORE_EXTENSION;
+    if (byte == ';') return FRAMING_NAME_START;
     return end_line(framing, byte, framing->remaining ? FRAMING_DATA : FRAMING_TRAILER_START);
 }
 
-static enum framing_state scan_after_size(struct framing *framing, uint8_t byte)
+/* An extension is a name, optionally followed by `=` and a token or a quoted string. */
+static enum framing_state scan_extension(struct framing *framing, uint8_t byte)
 {
-    if (byte == ' ' || byte == '\t') return FRAMING_AFTER_SIZE;
-    return byte == ';' ? FRAMING_EXTENSION : end_size_line(framing, byte);
+    enum framing_state state = framing->state;
+    if (state == FRAMING_QUOTED && byte == '"') return FRAMING_BEFORE_EXTENSION;
+    if (state == FRAMING_QUOTED && byte == '\\') return FRAMING_ESCAPED;
+    if (state == FRAMING_QUOTED || state == FRAMING_ESCAPED)
+        return is_text(byte) ? FRAMING_QUOTED : FRAMING_MALFORMED;
+    if (state == FRAMING_VALUE_START && byte == '"') return FRAMING_QUOTED;
+    if (state == FRAMING_NAME_START || state == FRAMING_VALUE_START) {
+        if (is_blank(byte)) return state;
+        if (!is_token(byte)) return FRAMING_MALFORMED;
+        return state == FRAMING_NAME_START ? FRAMING_NAME : FRAMING_VALUE;
+    }
+    if (state != FRAMING_AFTER_NAME && is_token(byte)) return state;
+    if (state != FRAMING_VALUE && is_blank(byte)) return FRAMING_AFTER_NAME;
+    if (state != FRAMING_VALUE && byte == '=') return FRAMING_VALUE_START;
+    return scan_before_extension(framing, byte);
 }
 
 static bool add_hex_digit(struct framing *framing, uint8_t byte)
@@ -107,11 +130,17 @@ static enum framing_state scan_byte(struct framing *framing, uint8_t byte)
     case FRAMING_SIZE_START:
         return add_hex_digit(framing, byte) ? FRAMING_SIZE : FRAMING_MALFORMED;
     case FRAMING_SIZE:
-        return add_hex_digit(framing, byte) ? FRAMING_SIZE : scan_after_size(framing, byte);
-    case FRAMING_AFTER_SIZE:
-        return scan_after_size(framing, byte);
-    case FRAMING_EXTENSION:
-        return is_text(byte) ? FRAMING_EXTENSION : end_size_line(framing, byte);
+        return add_hex_digit(framing, byte) ? FRAMING_SIZE : scan_before_extension(framing, byte);
+    case FRAMING_BEFORE_EXTENSION:
+        return scan_before_extension(framing, byte);
+    case FRAMING_NAME_START:
+    case FRAMING_NAME:
+    case FRAMING_AFTER_NAME:
+    case FRAMING_VALUE_START:
+    case FRAMING_VALUE:
+    case FRAMING_QUOTED:
+    case FRAMING_ESCAPED:
+        return scan_extension(framing, byte);
     case FRAMING_DATA:
         return --framing->remaining ? FRAMING_DATA : FRAMING_AFTER_DATA;
     case FRAMING_AFTER_DATA:

@@ -14,6 +14,8 @@ MALFORMED = {
     "two sizes": b"2 3\r\nhi\r\n0\r\n\r\n",
     "two CRs after the data": b"2\r\nhi\r\r\n0\r\n\r\n",
     "bare CR in an extension": b"2;x\ry\r\nhi\r\n0\r\n\r\n",
+    "unterminated quoted string": b'2;a="\r\nhi\r\n0\r\n\r\n',
+    "extension without a name": b"2;=a\r\nhi\r\n0\r\n\r\n",
     "bare LF after the last chunk": b"2\r\nhi\r\n0\n\r\n",
     "bare LF after a trailer": b"2\r\nhi\r\n0\r\nA: b\n\r\n",
     "bare LF at the end": b"2\r\nhi\r\n0\r\n\n",
@@ -22,7 +24,7 @@ MALFORMED = {
 }
 VALID = {
     "plain": b"1\r\nh\r\n01\r\ni\r\n0\r\n\r\n",
-    "extensions": b'2 ;a=b;c="d e"\r\nhi\r\n0;last\r\n\r\n',
+    "extensions": b'2 ;a = b; c="d \\"e;" ;f\r\nhi\r\n0;last\r\n\r\n',
     "padded size": b"2  \r\nhi\r\n0\r\n\r\n",
     "trailers": b"2\r\nhi\r\n0\r\nChecksum: 1\r\nOther:\r\n\r\n",
 }
@@ -79,3 +81,13 @@ def test_pipelined_requests_before_a_malformed_one_are_served(raw, client, name)
     connection = raw().send(b"".join(request for request, _ in before) + last)
     assert [connection.reply().status for _ in before] == [status for _, status in before]
     assert_rejected(connection, client, name)
+
+
+@pytest.mark.parametrize("headers", [["Content-Length: 0", "Content-Length: 99"], ["Content-Length: 99", *CHUNKED],
+                                     ["Transfer-Encoding:", " chunked"], ["X: a", " Transfer-Encoding: chunked"]], ids=repr)
+def test_an_ambiguous_head_closes_the_connection_even_if_it_is_too_large(raw, client, name, headers):
+    end = b"0\r\n\r\n" if headers[-1] in CHUNKED else b""
+    connection = raw().send(put("outer", end + put(name, b"hi", "Content-Length: 2"), "Large: " + "x" * 17000, *headers))
+    reply = connection.reply()
+    assert reply.status == 400 and reply.headers["connection"] == "close" and not connection.pending and connection.closed()
+    assert client.request("GET", f"/v1/kv/{name}")[0] == 404
