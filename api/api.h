@@ -75,4 +75,8 @@ void api_admin(struct api *api, struct slice token);
  * all calls before. */
 void api_stop(struct api *api, uint64_t limit_ms);
 
+/* Frees the socket buffers and pool pages that h2o caches for each thread. Every thread that has used h2o
+ * calls this before it ends. */
+void api_free_thread_caches(void);
+
 #endif

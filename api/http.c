@@ -226,8 +226,7 @@ static void close_loop(struct loop *loop)
     buffer_free(&loop->scratch);
 }
 
-/* h2o keeps some memory of each thread for what comes next: buffers of sockets, and pages of pools. */
-static void free_kept(void)
+void api_free_thread_caches(void)
 {
     enum { PAGES_KEPT = 16 };
     h2o_mem_recycle_t *buffers = &h2o_socket_buffer_prototype.allocator;
@@ -249,7 +248,7 @@ static void *run(void *arg)
     while (!atomic_load_explicit(&loop->api->stop_ms, memory_order_relaxed)) pass(loop, STATS_TEND_MS);
     drain(loop);
     close_loop(loop);
-    free_kept();
+    api_free_thread_caches();
     return NULL;
 }
 

@@ -34,6 +34,7 @@ static void *run_node(void *node)
     while (node_turn(node)) {
     }
     node_close(node); /* here: LMDB ties a transaction to its thread */
+    api_free_thread_caches();
     atomic_store(&node_ended, true);
     return NULL;
 }
