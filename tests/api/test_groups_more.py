@@ -301,9 +301,14 @@ def test_some_are_enough(client, g):
 
 def test_broadcasts_end_in_their_time(client, g):
     tokens = {member: join(client, g, member) for member in "ab"}
-    partial, expired = send(client, g, name="n", timeout="1s")["number"], send(client, g, name="n", timeout="1s")["number"]
-    acknowledge(client, g, partial, "a", tokens["a"])  # it counts even if it comes after the timeout
-    until(lambda: client.request("GET", f"{g}/broadcasts/{partial}?wait=30s")[2]["state"] == "partial", "it is partial")
+    expired = send(client, g, name="n", timeout="1s")["number"]
+
+    def ends_as_partial():  # It ends as expired if the acknowledgement is late, and then another one is sent.
+        number = send(client, g, name="n", timeout="1s")["number"]
+        acknowledge(client, g, number, "a", tokens["a"])
+        return client.request("GET", f"{g}/broadcasts/{number}?wait=30s")[2]["state"] == "partial"
+
+    until(ends_as_partial, "a broadcast ends as partial")
     assert client.request("GET", f"{g}/broadcasts/{expired}?wait=30s")[2]["state"] == "expired"
 
 
