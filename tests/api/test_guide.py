@@ -3,6 +3,7 @@ shell for each page; a stream (`curl -N`) is stopped after its first event."""
 
 import os
 import re
+import shlex
 import subprocess
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from tests.support.node import binary
 
 GUIDE = Path(__file__).resolve().parents[2] / "api" / "guide"
 HEAD = f"""set -e -o pipefail
-PATH={Path(binary()).resolve().parent}:$PATH
+PATH={shlex.quote(str(Path(binary()).resolve().parent))}:$PATH
 """ + """
 stream() {
     : >stream.out

@@ -29,7 +29,7 @@ def test_over_tls(tmp_path):
         told = {"COORDD_ENDPOINTS": url, "COORDD_CA": ours.ca, "COORDD_CERT": mine[0], "COORDD_KEY": mine[1]}
         assert coordd("get", "a", **told).stdout == "b"
         relative = os.path.relpath(ours.ca)
-        within = coordd("lock", "a", "--endpoints", url, "--ca", relative, "--", "sh", "-c", f"cd / && {binary()} get a")
+        within = coordd("lock", "a", "--endpoints", url, "--ca", relative, "--", "sh", "-c", 'cd / && "$0" get a', binary())
         assert within.stdout == "b", within.stderr  # the command within is told all of it
         unknown = coordd("get", "a", "--endpoints", url)
         assert unknown.returncode == 3 and "certificate" in unknown.stderr

@@ -11,7 +11,7 @@ import threading
 
 import pytest
 
-from tests.support.node import Node, binary
+from tests.support.node import Node, binary, preloading
 
 SHIM = os.environ.get("TEST_SHIM")
 plain = pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim goes with the plain build")
@@ -127,7 +127,7 @@ def test_blanks_between_endpoints(saved, serve, run, tmp_path):
 def test_a_file_system_without_locks(saved, serve, run, tmp_path):
     """Two at once do not write to the same file."""
     target, url = tmp_path / "target", serve(saved.read_bytes())
-    without = {"LD_PRELOAD": SHIM, "SHIM_LOCKLESS": "1"}
+    without = {**preloading(SHIM), "SHIM_LOCKLESS": "1"}
     with socket.create_server(("127.0.0.1", 0)) as slow:
         slow.settimeout(60)
         command = [binary(), "backup", str(target), "--endpoints", f"http://127.0.0.1:{slow.getsockname()[1]}"]
@@ -210,7 +210,7 @@ def test_a_clock_that_is_behind(saved, run, tmp_path):
     """Of a new machine before it has asked for the time: seconds since 1970, or some hours."""
     for hours, code, words in [(-499000, 1, "set the clock, then try again"), (-2, 0, "the clock of this machine is behind")]:
         (tmp_path / "ahead").write_text(str(hours * 3600))
-        environment = {"LD_PRELOAD": SHIM, "SHIM_AHEAD": str(tmp_path / "ahead")}
+        environment = {**preloading(SHIM), "SHIM_AHEAD": str(tmp_path / "ahead")}
         done, said = run("restore", saved, "--data-dir", tmp_path / "new", environment=environment)
         assert done == code and words in said, said
 
@@ -218,7 +218,7 @@ def test_a_clock_that_is_behind(saved, run, tmp_path):
 def killed_after(number, *arguments):
     """Runs the command until it has changed the directory so many times. True: it came to its end."""
     environment = {k: v for k, v in os.environ.items() if not k.startswith("COORDD_")}
-    done = subprocess.run([binary(), *map(str, arguments)], env=environment | {"LD_PRELOAD": SHIM, "SHIM_KILL": str(number)},
+    done = subprocess.run([binary(), *map(str, arguments)], env=environment | {**preloading(SHIM), "SHIM_KILL": str(number)},
                           capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode in (0, -9), done.stderr
     return done.returncode == 0

@@ -55,6 +55,11 @@ def binary():
     return os.path.abspath(os.environ.get("TEST_COORDD") or TOP / "build" / "coordd")
 
 
+def preloading(library):
+    """The variables that preload a library. LD_PRELOAD cannot hold a path that contains a space."""
+    return {"LD_PRELOAD": Path(library).name, "LD_LIBRARY_PATH": str(Path(library).parent)}
+
+
 def until(condition, what, limit_s=120.0, pause_s=0.002):
     """The first true value of condition(); fails when there is none within limit_s."""
     end = time.monotonic() + limit_s
@@ -170,7 +175,7 @@ class Node:
         environment = {k: v for k, v in os.environ.items() if not k.startswith("COORDD_")}
         environment.update(self.environment)
         if self.preload:
-            environment["LD_PRELOAD"] = str(self.preload)
+            environment.update(preloading(self.preload))
         flags = (["--data-dir", str(self.data)] if self.data else []) + self.flags
         if "--listen" not in flags:
             flags += ["--listen", "127.0.0.1:0"]
@@ -184,7 +189,7 @@ class Node:
 
     def failure_report(self):
         """Returns a title and a text. The log includes the earlier runs of a node that was restarted."""
-        environment = self.environment | ({"LD_PRELOAD": self.preload} if self.preload else {})
+        environment = self.environment | (preloading(self.preload) if self.preload else {})
         return f"node {self.directory}", describe_process(self.process, self.log, environment, self.killed)
 
     def start(self, limit_s=120.0):
