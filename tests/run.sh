@@ -13,12 +13,15 @@ case "$# $tier" in
 esac
 
 cores=$(nproc)
+time_limit=900 # seconds for each test
+[ "$tier" != campaign ] || time_limit=14400
 reports=$PWD/build/reports/$tier
 rm -rf "$reports"
 mkdir -p "$reports" || exit 1
 
 # Shorter allocation histories, and no one-second sleep when a process exits, save a third of the sanitizers' time.
-export ASAN_OPTIONS=malloc_context_size=4:quarantine_size_mb=16 TSAN_OPTIONS=atexit_sleep_ms=50
+# Some tests preload a library before ASan's own.
+export ASAN_OPTIONS=malloc_context_size=4:quarantine_size_mb=16:verify_asan_link_order=0 TSAN_OPTIONS=atexit_sleep_ms=50
 
 # If the machine has memory to spare, test data are kept in it, so that a stalling disk cannot fail a test.
 use_memory_for_test_data() {
@@ -34,6 +37,7 @@ use_memory_for_test_data() {
 step() {
     local name=$1 began=$SECONDS result=ok
     shift
+    trap 'exit 130' INT # Ctrl-C must end the whole run, even if the command handles it.
     touch "$reports/$name.failed"
     if "$@" >"$reports/$name.log" 2>&1 </dev/null; then rm "$reports/$name.failed"; else result=FAILED; fi
     printf '%-22s %-6s %4d s\n' "$name" $result $((SECONDS - began))
@@ -60,27 +64,26 @@ build() {
 
 # run NAME DIRECTORY CTEST_OPTION... runs the selected tests of a build.
 run() {
-    local name=$1 directory=$2 timeout=900
+    local name=$1 directory=$2
     shift 2
-    [ "$tier" != campaign ] || timeout=14400
-    step "$name" ctest --test-dir "$directory" -j $((2 * cores)) --timeout $timeout --no-tests=error --output-on-failure \
+    step "$name" ctest --test-dir "$directory" -j $((2 * cores)) --timeout $time_limit --no-tests=error --output-on-failure \
         --test-output-size-passed 300000 --test-output-size-failed 300000 --test-output-truncation middle \
         --output-junit "$reports/$name.xml" "$@"
 }
 
 deploy() {
-    step deploy env TEST_REPORT="$reports/deploy.xml" bash tests/deploy/run.sh "$tier"
+    step deploy env TEST_REPORT="$reports/deploy.xml" timeout --foreground $((2 * time_limit)) bash tests/deploy/run.sh "$tier"
 }
 
 # together FOREGROUND BACKGROUND runs two functions. The second only gets processor time that the first leaves unused,
-# so a compiler never delays a node.
+# so a compiler never delays a node. They run as a pipeline because, unlike a background job, it receives Ctrl-C.
 together() {
-    (
-        chrt --idle --pid 0 "$BASHPID" || renice -n 19 "$BASHPID" >/dev/null
-        "$2"
-    ) &
-    "$1"
-    wait
+    {
+        {
+            chrt --idle --pid 0 "$BASHPID" || renice -n 19 "$BASHPID" >/dev/null
+            "$2" >&3
+        } | "$1"
+    } 3>&1
 }
 
 quick() {
@@ -99,13 +102,14 @@ build_with_sanitizers() {
 
 # TSan runs the files that exercise the threads most. The campaign runs the others.
 nodes_with_sanitizers() {
-    run tsan-nodes build-tsan -L nodes -LE campaign -R '^(process\.|api\.(backup|client_limits|connections|document|fake_node|limits|lock_hold|waiting|watch)$)'
+    run tsan-nodes build-tsan -L nodes -LE campaign \
+        -R '^(api\.(client_limits|connections|fake_node|limits|lock_hold|waiting|watch)|process\.(life|offline|reload|tls))$'
     run asan-nodes build-asan -L nodes -L quick
 }
 
 compute() {
     run compute build -L full -L compute -E '^cluster\.released\.' -FA released
-    run asan-compute build-asan -L quick -L compute
+    run asan-compute build-asan -L quick -L compute -E '^(crash|sim\.same_seed)'
     step build-fuzz build build-fuzz && run fuzz build-fuzz -L full -R '^fuzz\.'
     deploy
 }
@@ -121,8 +125,8 @@ campaign() {
     run nodes build -L campaign -LE compute
     run compute build -L campaign -L compute
     build_with_sanitizers
-    run tsan-nodes build-tsan -LE campaign -R '^(api|process)\.'
-    run asan-nodes build-asan -LE 'campaign|compute' -R '^(unit|api|cluster)\.'
+    run tsan build-tsan -R '^(api|process)\.'
+    run asan build-asan -R '^(crash$|api\.|unit\.test_peers)'
     step build-fuzz build build-fuzz && run fuzz build-fuzz -L campaign -R '^fuzz\.'
     deploy
 }

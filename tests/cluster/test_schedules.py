@@ -7,6 +7,8 @@ import pytest
 from tests.support.node import until
 from tests.support.stream import Stream
 
+pytestmark = pytest.mark.campaign  # The full tier checks schedules in test_faults.py.
+
 
 def look(cluster, node):
     status, _, view = cluster[node].request("GET", "/v1/schedules/s")
@@ -26,7 +28,6 @@ def create_schedule(cluster):
     return made
 
 
-@pytest.mark.campaign
 def test_each_second_is_met_once_whoever_leads(quick):
     cluster = quick
     made = create_schedule(cluster)

@@ -9,6 +9,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/bin # Debian's docker, whichever others there are
 export DEBIAN_FRONTEND=noninteractive
+unset TMPDIR # The bare systems inherit the environment, and that directory does not exist in them.
 
 mode=${1:-}
 if [ "$mode" != full ] && [ "$mode" != campaign ]; then
