@@ -151,3 +151,6 @@ cp "$work/amd64/THIRD-PARTY-NOTICES.txt" "$files"
 mv "$files"/* "$scratch/SHA256SUMS" "$output"
 echo "release: coordd $version is in $output:"
 ls -1 "$output"
+level=$(sed -n 's/^#define COORDD_LEVEL //p' "$top/lib/coord/level.h")
+[[ $version = 0.$level.* ]] ||
+    echo "release: warning: version 0.N must have cluster level N before it is published, but $version has level $level" >&2
