@@ -14,7 +14,7 @@
  *     are refused with 409 cluster_level, and neither rows, events nor the log ever have such a field.
  * A branch for an old level goes away only with the promise to open data of that level.
  *
- * Released are levels 1 (commit 98743c8), 2 (05a0adf) and 3 (bf48c12): new is level 4. */
+ * The released levels are 1 (commit 98743c8), 2 (05a0adf), 3 (bf48c12) and 4 (24bcaf0). */
 #ifndef COORDD_COORD_LEVEL_H
 #define COORDD_COORD_LEVEL_H
 
