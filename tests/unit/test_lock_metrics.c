@@ -30,7 +30,7 @@ static void hold(const char *name, uint64_t wait_ms, uint64_t held_ms, enum end_
 {
     struct holder_row holder = {.token = 5, .mode = LOCK_EXCLUSIVE, .permits = 1, .since_ms = 1000};
     tell(name, LOCK_ACQUIRED, 1000 + wait_ms, &holder);
-    tell(name, (uint8_t)(LOCK_ENDED + reason), 1000 + held_ms, &holder);
+    tell(name, (uint8_t)((int)LOCK_ENDED + reason), 1000 + held_ms, &holder);
 }
 
 static bool shows(const char *line)
