@@ -2,6 +2,7 @@
 
 #include "api/plain.h"
 #include "coord/access.h"
+#include "coord/coord.h"
 #include "coord/primitive/object.h"
 #include "coord/time_text.h"
 
@@ -231,6 +232,7 @@ struct reply reply_to_call(const struct route *route, const struct call *call, e
     } else {
         struct problem problem = {call->outcome, detail_of(call), .shape = call->shape, .facts = call->result,
                                   .warning = call->warning};
+        if (call->outcome == OUTCOME_BODY_TOO_LARGE) problem.limit = COMMAND_ARGS_MAX;
         reply = reply_to_problem(&problem, body);
     }
     reply.revision = call->revision;

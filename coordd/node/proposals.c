@@ -79,6 +79,13 @@ void proposals_add_call(struct node *node, struct call *call)
                                   .args = guard ? guard : call->args,
                                   .call = call,
                                   .number = call->number};
+    node->payload.size = 0;
+    record_encode(proposal->operation->args, proposal->args, &node->payload);
+    if (node->payload.size > COMMAND_ARGS_MAX) {
+        pending_refuse(node->pending, call, OUTCOME_BODY_TOO_LARGE,
+                       "the request is too large for one log entry; split it into smaller requests");
+        return;
+    }
     pending_add(node->pending, call);
     add(node, proposal);
 }
@@ -435,8 +442,10 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
     const struct operation *operation = operation_by_code(item->code);
     if (!operation || operation->kind != OPERATION_COMMAND) return false;
     void *args = arena_alloc(&node->turn, operation->args->size);
-    if (!record_decode(operation->args, args, item->args, &node->turn)) return false;
-    if (no_room(node, operation, args)) {
+    bool too_large = item->args.size > COMMAND_ARGS_MAX;
+    if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
+    /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
+    if (too_large || no_room(node, operation, args)) {
         struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader_term};
         node_send(node, stream->node, WIRE_REFUSE, &refuse);
         return true;

@@ -19,6 +19,11 @@ struct command {
     const void *args;
 };
 
+/* The limit on the encoded arguments of a client's command. They can be several times as large as the
+ * request, because a time zone's name is replaced by its rules. The limit leaves room for a batch of other
+ * entries in the same message between nodes. */
+enum { COMMAND_ARGS_MAX = 2 * 1024 * 1024 };
+
 void command_encode(const struct command *command, struct buffer *out);
 /* For the log of a cluster at that level: without what came later. */
 void command_encode_at(const struct command *command, uint64_t level, struct buffer *out);

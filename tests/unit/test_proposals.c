@@ -333,6 +333,25 @@ static void a_refusal_is_told(void **state)
     is_answered_with(world, call, OUTCOME_STORAGE_FULL);
 }
 
+/* Released versions do not check the size. The command therefore grows after this follower has accepted it.
+ */
+static void the_leader_refuses_an_oversized_command_of_an_older_follower(void **state)
+{
+    struct world *world = *state;
+    go_on(world, 1000, 0);
+    uint64_t before = last;
+    struct call *call = submit(&world->follower, "lease.create");
+    struct slice owner = slice_of(arena_alloc(&call->arena, COMMAND_ARGS_MAX), COMMAND_ARGS_MAX);
+    size_t offset = record_field(call->operation->args, SLICE("owner"))->offset;
+    memcpy((char *)call->args + offset, &owner, sizeof owner);
+    go_on(world, 100, 0);
+    is_answered_with(world, call, OUTCOME_STORAGE_FULL);
+    assert_int_equal(last, before);
+    call = submit(&world->follower, "lease.create");
+    go_on(world, 100, 0);
+    is_answered_with(world, call, OUTCOME_CREATED);
+}
+
 static void a_lost_refusal_is_seen_by_what_came_after(void **state)
 {
     struct world *world = *state;
@@ -554,6 +573,7 @@ int main(void)
         TEST(own_commands_outlive_a_snapshot),
         TEST(own_commands_outlive_the_session),
         TEST(a_refusal_is_told),
+        TEST(the_leader_refuses_an_oversized_command_of_an_older_follower),
         TEST(a_lost_refusal_is_seen_by_what_came_after),
         TEST(a_lost_refusal_is_seen_when_nothing_came_after),
         TEST(without_a_session_a_command_is_refused_in_time),
