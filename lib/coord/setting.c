@@ -241,14 +241,27 @@ static bool put_lease(struct setting *setting, const struct field *field, struct
     return put_number(setting, field, lease);
 }
 
+/* Returns true for ["a"], ['a', 'b'] and [a,b], but not for names such as [a] or [::1]:80,[::2]. */
+static bool looks_like_array(struct slice text)
+{
+    text = text_trim(text);
+    if (text.size < 3 || text.data[0] != '[' || text.data[text.size - 1] != ']') return false;
+    struct slice inside = text_trim(slice_of(text.data + 1, text.size - 2));
+    if (slice_starts_with(inside, SLICE("\"")) || slice_starts_with(inside, SLICE("'"))) return true;
+    return memchr(inside.data, ',', inside.size) && !memchr(inside.data, ']', inside.size);
+}
+
+/* Blanks around the items of a list are ignored. Text without a comma is one item, exactly as written. */
 static bool put_items(struct setting *setting, const struct field *field, struct slice text)
 {
-    while (text.size) {
-        const uint8_t *comma = memchr(text.data, ',', text.size);
-        size_t size = comma ? (size_t)(comma - text.data) : text.size;
-        if (!setting_item(setting, field, slice_of(text.data, size))) return false;
-        text = slice_skip(text, comma ? size + 1 : size);
-    }
+    if (looks_like_array(text))
+        return complain(
+            setting, field,
+            "looks like a JSON array: separate the items with commas, without brackets or quotes, "
+            "or send the array in a JSON body");
+    if (text.size && !memchr(text.data, ',', text.size)) return setting_item(setting, field, text);
+    for (text = text_trim(text); text.size;)
+        if (!setting_item(setting, field, text_trim(slice_take_until(&text, ',')))) return false;
     return true;
 }
 
