@@ -121,6 +121,23 @@ static void add_text(struct call *call, struct slice name, struct slice value)
     buffer_free(&text);
 }
 
+static bool takes_raw_value(const struct operation *operation)
+{
+    return (operation->flags & OPERATION_RAW) && operation->kind == OPERATION_COMMAND;
+}
+
+/* An empty file is usually the output of a command that failed. A node would apply every default to it. */
+static bool read_body(struct call *call, const char *file)
+{
+    if (!line_input(call->line, file, BODY_MAX, &call->body)) return false;
+    struct slice body = buffer_slice(&call->body);
+    if (slice_starts_with(body, SLICE("\xef\xbb\xbf"))) body = slice_skip(body, 3);
+    if (takes_raw_value(call->operation) || text_trim(body).size) return true;
+    line_say(call->line, "%s is empty; to use the default of every argument, leave out @%s",
+             strcmp(file, "-") ? file : "standard input", file);
+    return false;
+}
+
 /* The whole body: of a file, or the value of a key. */
 static bool add_body(struct call *call, const char *text, struct slice value)
 {
@@ -129,13 +146,13 @@ static bool add_body(struct call *call, const char *text, struct slice value)
         return false;
     }
     buffer_add_slice(&call->body, value);
-    return call->whole = *text != '@' || line_input(call->line, text + 1, BODY_MAX, &call->body);
+    return call->whole = *text != '@' || read_body(call, text + 1);
 }
 
 static bool add_argument(struct call *call, const char *text)
 {
     const char *equals = strchr(text, '=');
-    bool raw = (call->operation->flags & OPERATION_RAW) && call->operation->kind == OPERATION_COMMAND;
+    bool raw = takes_raw_value(call->operation);
     if (*text == '@') return add_body(call, text, (struct slice){0});
     if (!equals || equals == text) {
         line_say(call->line, "%s is no ARGUMENT=VALUE", text);

@@ -332,6 +332,20 @@ def test_looking(node, client):
     node.signal(signal.SIGCONT)
 
 
+@pytest.mark.parametrize("content", [b"", b"\r\n ", b"\xef\xbb\xbf\n"])
+def test_call_rejects_an_empty_body(node, client, tmp_path, content):
+    """A command that failed before it leaves such a file. With no arguments, queue.purge would remove every task."""
+    assert node.request("POST", "/v1/queues/mail/tasks", {"payload": 1})[0] == 201
+    (tmp_path / "empty").write_bytes(content)
+    for source, named in (("@empty", "empty is empty"), ("@-", "standard input is empty")):
+        with open(tmp_path / "empty", "rb") as empty:
+            code, out, error = ended(client("call", "queue.purge", "mail", source, stdin=empty))
+        assert (code, out) == (2, "") and named in error, error
+    assert len(node.request("GET", "/v1/queues/mail/tasks")[2]["tasks"]) == 1
+    assert ended(client("call", "kv.put", "k", "@empty"))[0] == 0, "the value of a key may be empty"
+    assert node.request("GET", "/v1/kv?prefix=k")[2]["keys"][0]["size"] == len(content)
+
+
 def test_call(node, client, tmp_path):
     """Any operation: texts stay texts, whatever stands in them, and what is refused differs from what is wrong."""
     def call(*arguments, **options):
