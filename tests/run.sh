@@ -46,17 +46,18 @@ step() {
 
 # build DIRECTORY configures and builds one of the four variants.
 build() {
-    local targets=(all) options=(-DCOORDD_TESTS=ON -DCOORDD_WERROR=ON)
+    local targets=(all) options=(-DCOORDD_TESTS=ON -DCOORDD_WERROR=ON) optimization=-O1
     case $1 in
     build-asan) options+=("-DCOORDD_SANITIZE=address,undefined") ;;
     build-tsan) options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim) ;;
     build-fuzz)
         options+=(-DCMAKE_C_COMPILER=clang -DCOORDD_FUZZ=ON "-DCOORDD_SANITIZE=address,undefined")
         targets=(fuzz)
+        [ "$tier" = campaign ] || optimization=-O0 # Optimizing would take longer than the short fuzzing itself.
         ;;
     esac
     if [ "$1" != build ]; then
-        options+=(-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1)
+        options+=("-DCMAKE_C_FLAGS_RELWITHDEBINFO=$optimization")
         if [ -d build/h2o/files ]; then options+=("-DCOORDD_H2O_FILES=$PWD/build/h2o/files"); fi # All builds share one download.
     fi
     cmake -G Ninja -B "$1" "${options[@]}" . && ninja -C "$1" -j "$cores" "${targets[@]}"
@@ -107,9 +108,12 @@ nodes_with_sanitizers() {
     run asan-nodes build-asan -L nodes -L quick
 }
 
+# The campaign runs these slow tests under ASan.
+slow_with_asan='^(crash|sim\.same_seed_same_life|unit\.test_(group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
+
 compute() {
     run compute build -L full -L compute -E '^cluster\.released\.' -FA released
-    run asan-compute build-asan -L quick -L compute -E '^(crash|sim\.same_seed)'
+    run asan-compute build-asan -L quick -L compute -E "$slow_with_asan"
     step build-fuzz build build-fuzz && run fuzz build-fuzz -L full -R '^fuzz\.'
     deploy
 }
@@ -126,7 +130,7 @@ campaign() {
     run compute build -L campaign -L compute
     build_with_sanitizers
     run tsan build-tsan -R '^(api|process)\.'
-    run asan build-asan -R '^(crash$|api\.|unit\.test_peers)'
+    run asan build-asan -R "^(api\\.|unit\\.test_peers)|$slow_with_asan"
     step build-fuzz build build-fuzz && run fuzz build-fuzz -L campaign -R '^fuzz\.'
     deploy
 }

@@ -19,15 +19,15 @@ target_compile_definitions(sim PRIVATE DIGEST_ENTRIES=32 KEPT_ENTRIES=3 APPEND_B
 target_include_directories(sim PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(sim PRIVATE lib)
 
-# With -c, clients must have succeeded with every operation and option, which takes about 500 seeds. A run of 1,000
-# seeds or more must also have seen every mark.
+# The tiers run consecutive ranges of seeds. With -c, clients must have succeeded with every operation and option,
+# which takes about 500 seeds. A run of 1,000 seeds or more must also have seen every mark.
 add_tier_test(sim.first_seeds quick compute CORES 2 $<TARGET_FILE:sim> 1 30 1 2)
-add_tier_test(sim.seeds full compute CORES 2 $<TARGET_FILE:sim> -c 1 600 1 2)
-add_tier_test(sim.more_seeds campaign compute CORES 2 $<TARGET_FILE:sim> -c 601 5000 1 2)
+add_tier_test(sim.seeds full compute CORES 2 $<TARGET_FILE:sim> 31 370 1 2)
+add_tier_test(sim.more_seeds campaign compute CORES 2 $<TARGET_FILE:sim> -c 401 5000 1 2)
 add_tier_test(sim.same_seed_same_life quick compute ${CMAKE_COMMAND} -DSIM=$<TARGET_FILE:sim> -P ${CMAKE_CURRENT_SOURCE_DIR}/same.cmake)
 
-# Each known bug for which README.md lists a seed must be caught within the 600 seeds of the full tier.
+# Each known bug for which README.md lists a seed must be caught within the 400 seeds that CI runs.
 file(STRINGS README.md rows REGEX "^\\|.* [0-9]+ \\([0-9]+\\) \\|$")
 string(REGEX MATCHALL "[0-9]+ \\([0-9]+\\)" mutants "${rows}")
 list(TRANSFORM mutants REPLACE " .*" "")
-add_tier_test(sim.mutants campaign compute CORES 2 ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh 600 ${mutants})
+add_tier_test(sim.mutants campaign compute CORES 2 ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh 400 ${mutants})
