@@ -35,7 +35,10 @@ def open_many(port, count):
     """So many connections, once nobody else has one: who asked whether the node is ready may not have left it yet."""
     first = Raw(port)
     until(lambda: figure(first, "http_connections") == 1, "the others have left")
-    return [first] + [Raw(port) for _ in range(count - 1)]
+    crowd = [first] + [Raw(port) for _ in range(count - 1)]
+    for each in crowd:  # Several threads accept connections, so a later one could otherwise take the place of this one.
+        assert each.request("GET", "/version").reply().status == 200
+    return crowd
 
 
 def waiting(port, count):
@@ -78,8 +81,6 @@ def is_served(client):
 def test_connections_that_are_not_used_make_room(own_node):
     node = own_node("--connections-max", "8")
     kept = open_many(node.port, 8)
-    for each in kept:
-        assert each.request("GET", "/version").reply().status == 200
     with Raw(node.port) as late:
         refused(late.request("GET", "/version").reply(), "too many connections to this node are open")
 
@@ -120,14 +121,18 @@ def test_an_address_has_a_limit_when_one_is_given(own_node):
             assert late.closed()
         crowd.pop().close()
         until(lambda: figure(probe, "http_requests_waiting") == 3, "one has left")
-        assert probe.request("POST", "/v1/locks/other/acquire").reply().status == 201
+
+    def is_granted():  # The thread that served the client may not have released its place yet.
+        with Raw(node.port) as late:
+            return late.request("POST", "/v1/locks/other/acquire").reply().status == 201
+
+    until(is_granted, "a new connection gets the free place")
 
 
 def test_one_address_may_take_all_connections_of_all_threads(own_node):
     node = own_node("--connections-max", "16", "--api-threads", "4")
     crowd = open_many(node.port, 16)
-    for each in crowd:
-        assert each.request("GET", "/version").reply().status == 200
+    assert figure(crowd[0], "http_connections") == 16
 
 
 # --- bytes in flight
