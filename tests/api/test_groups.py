@@ -409,6 +409,7 @@ def test_history(client, g):
     join(client, g, "a")
     join(client, g, "b", "ttl=1s")
     becomes(client, g, "b", "failed")
+    until(lambda: client.request("GET", f"{g}/history")[2]["members"][1]["ever"]["down_ms"] > 1, "the outage has a length")
     join(client, g, "b", "ttl=5m")
     status, _, history = client.request("GET", f"{g}/history")
     assert status == 200 and [each["id"] for each in history["members"]] == ["a", "b"]

@@ -212,7 +212,11 @@ def memory_kb(node):
 
 def facts(cluster):
     """What strangers must not change."""
-    view = cluster.wait_view()
+    def with_leader():  # A follower learns of a new leader a moment after the election.
+        view = cluster.view()
+        return view if view and view["leader"] else None
+
+    view = until(with_leader, "a view that names the leader", pause_s=0.01)
     return view["cluster_id"], view["leader"], view["term"], [(m["name"], m["id"], m["role"]) for m in view["members"]]
 
 
