@@ -12,6 +12,7 @@ struct wait {
     uint64_t origin;
     struct timer deadline; /* of a waiting one; not in the heap once a cancel was proposed */
     bool gone, cancelling;
+    bool node_stops; /* The client was still connected when the node began to shut down. */
 };
 
 struct pending {
@@ -324,7 +325,8 @@ bool pending_next_cancel(struct pending *pending, uint64_t now_ms, struct wait_c
     struct wait *wait = CONTAINER_OF(first, struct wait, deadline);
     heap_remove(&pending->deadlines, first);
     wait->cancelling = true;
-    *cancel = (struct wait_cancel_args){wait->call->index, wait->gone ? END_CLIENT_GONE : END_TIMEOUT};
+    *cancel = (struct wait_cancel_args){wait->call->index, wait->gone ? END_CLIENT_GONE : END_TIMEOUT,
+                                        wait->node_stops};
     return true;
 }
 
@@ -381,7 +383,9 @@ void pending_break(struct pending *pending)
     pending->breaking = true;
     for (size_t i = 0; i < pending->by_number.capacity; i++) {
         struct wait *wait = pending->by_number.slots[i].value;
-        if (wait) end_wait(pending, wait);
+        if (!wait) continue;
+        wait->node_stops |= !wait->gone;
+        end_wait(pending, wait);
     }
 }
 

@@ -250,7 +250,7 @@ static bool stream_has_open_ones(const struct proposals *proposals)
 /* Something that changes nothing, for the log to tell by it what became of those before it. */
 static void add_marker(struct node *node)
 {
-    struct wait_cancel_args nothing = {node->session >> LEASE_ENTRY_BITS, END_TIMEOUT};
+    struct wait_cancel_args nothing = {node->session >> LEASE_ENTRY_BITS, END_TIMEOUT, false};
     proposals_add_own(node, operation_wait_cancel, &nothing);
 }
 

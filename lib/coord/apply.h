@@ -57,6 +57,7 @@ struct apply {
     struct group *group;                /* in hand while leases end together; else NULL */
     struct on_expire *on_expire;        /* of leases that have expired in this entry: still to be done */
     bool storage_full;                  /* the leader's disk is: schedules pile nothing up */
+    bool node_stops;                    /* the wait that this entry cancels ends because its node stops */
     bool in_txn;                        /* within a transaction: nothing may wait */
     const struct redo *redo;            /* the request waited, and is done again; NULL: it is new */
     struct {

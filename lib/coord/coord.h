@@ -61,6 +61,7 @@ struct timer_args {
 struct wait_cancel_args {
     uint64_t index;  /* the entry whose request waits */
     uint64_t reason; /* END_TIMEOUT or END_CLIENT_GONE */
+    bool node_stops; /* The wait ends because its node shuts down, so the client is probably alive. */
 };
 struct digest_args { /* the leader's digest of the state after entry index: every replica compares its own */
     uint64_t index, digest;

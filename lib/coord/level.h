@@ -21,7 +21,7 @@
 #include "coord/apply.h"
 
 #ifndef COORDD_LEVEL /* tests build a version that knows one more */
-#define COORDD_LEVEL 4
+#define COORDD_LEVEL 5
 #endif
 enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
 

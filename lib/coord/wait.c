@@ -260,6 +260,7 @@ static void apply_cancel(struct apply *apply, const void *arguments)
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
     if (!rows_get(apply->rows, key_slice(&key), &value)) return; /* answered meanwhile */
     const struct primitive *primitive = take_work(apply, key_slice(&key), value, &what);
+    apply->node_stops = args->node_stops;
     primitive->wait_ended(apply, args->index, what, (enum end_reason)args->reason);
     if (!rows_get(apply->rows, key_slice(&key), &value)) wait_forget(apply, args->index); /* it may wait on */
     if (args->reason == END_CLIENT_GONE) retry_forget(apply, args->index);
@@ -284,6 +285,8 @@ static const struct field cancel_fields[] = {
           .about = "entry whose request waits"),
     FIELD(2, CHOICE, wait_cancel_args, reason, "reason", .flags = FIELD_REQUIRED,
           .choices = end_reason_choices, .about = "why it ends"),
+    FIELD(3, BOOL, wait_cancel_args, node_stops, "node_stops", .level = 5,
+          .about = "The wait ends because the node that has the client's connection shuts down."),
 };
 static const struct record cancel_record = RECORD("wait_cancel", wait_cancel_args, cancel_fields);
 

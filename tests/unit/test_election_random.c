@@ -265,7 +265,7 @@ static void cancel(struct world *world)
 {
     const struct office *office = &world->leaderships[draw(world, ELECTIONS)];
     struct wait_cancel_args args = {1 + draw(world, world->index),
-                                    draw(world, 2) ? END_TIMEOUT : END_CLIENT_GONE};
+                                    draw(world, 2) ? END_TIMEOUT : END_CLIENT_GONE, false};
     if (office->count && draw(world, 4)) args.index = office->queue[draw(world, office->count)].answer;
     world->index++;
     expect(world, world->index, OUTCOME_OK);

@@ -383,7 +383,7 @@ static void step(struct world *world)
         expire_some(world);
     else if (dice < 80) {
         struct wait_cancel_args args = {1 + draw(world, world->index),
-                                        draw(world, 2) ? END_TIMEOUT : END_CLIENT_GONE};
+                                        draw(world, 2) ? END_TIMEOUT : END_CLIENT_GONE, false};
         apply_command(world, operation_wait_cancel, &args);
     } else if (dice < 84) {
         snprintf(line, sizeof line, "name=%c token=%llu to=L%llx", name,

@@ -190,7 +190,7 @@ static void break_lock(char lock)
 static void end_wait(struct client *client)
 {
     bool gone = draw(2);
-    struct wait_cancel_args args = {client->index, gone ? END_CLIENT_GONE : END_TIMEOUT};
+    struct wait_cancel_args args = {client->index, gone ? END_CLIENT_GONE : END_TIMEOUT, false};
     if (gone) told_nothing(client);
     apply(operation_wait_cancel, &args, 0);
 }

@@ -257,7 +257,7 @@ static size_t count_of(const char *operation)
 
 static void give_back(struct node *node)
 {
-    struct wait_cancel_args cancel = {7, END_CLIENT_GONE};
+    struct wait_cancel_args cancel = {7, END_CLIENT_GONE, false};
     proposals_add_own(node, operation_wait_cancel, &cancel);
 }
 

@@ -447,7 +447,7 @@ static void open_session(uint64_t node)
 
 static void break_off(void)
 {
-    struct wait_cancel_args args = {0, draw(2) ? END_TIMEOUT : END_CLIENT_GONE};
+    struct wait_cancel_args args = {0, draw(2) ? END_TIMEOUT : END_CLIENT_GONE, false};
     for (uint64_t index = life.world->index; index && !args.index; index--)
         if (life.waits[index] && draw(2)) args.index = index;
     if (!args.index) return;

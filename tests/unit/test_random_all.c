@@ -424,7 +424,7 @@ static void open_session(void)
 
 static void cancel(void)
 {
-    struct wait_cancel_args args = {0, draw(2) ? END_TIMEOUT : END_CLIENT_GONE};
+    struct wait_cancel_args args = {0, draw(2) ? END_TIMEOUT : END_CLIENT_GONE, false};
     for (int try = 0; try < 200 && !(args.index && world->waits[args.index]); try++)
         args.index = 1 + draw(world->index);
     if (args.reason == END_CLIENT_GONE) world->gone[args.index] = true;

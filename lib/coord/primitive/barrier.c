@@ -218,7 +218,8 @@ static void wait_ended(struct apply *apply, uint64_t request, struct slice name,
     struct barrier barrier;
     small_load(apply, &kind, name, &barrier);
     const struct person *gone = find(&barrier, name, request);
-    if (gone) lose(apply, &barrier, gone, reason == END_TIMEOUT);
+    bool returns = reason == END_TIMEOUT || (reason == END_CLIENT_GONE && apply->node_stops);
+    if (gone) lose(apply, &barrier, gone, returns);
 }
 
 SMALL_FUNCTIONS
