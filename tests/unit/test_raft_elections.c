@@ -397,6 +397,31 @@ static void one_way_links_stop_nobody(void **state)
 }
 
 /* 6, 37: a disk that cannot be is not started from. */
+/* A node that cannot vote never campaigns, but its election timeout must still make it forget a leader that
+ * it no longer hears. Otherwise it would keep forwarding requests there instead of reporting that it has no
+ * leader. */
+static void a_non_voter_forgets_an_unreachable_leader(void **state)
+{
+    (void)state;
+    const enum raft_membership memberships[] = {RAFT_LEARNER, RAFT_OBSERVER};
+    for (size_t i = 0; i < sizeof memberships / sizeof *memberships; i++) {
+        struct net *net = elected(3, 1);
+        uint64_t leader = net_leader(net), node = net_add(net);
+        assert_int_equal(net_change(net, leader, node, (int)memberships[i]), RAFT_ACCEPTED);
+        net_pass(net, NET_HEARTBEAT_MS); /* This is too short for the leader to promote the learner. */
+        assert_int_equal(net_status(net, node).leader, leader);
+        net_isolate(net, node, true);
+        net_pass(net, 4 * T);
+        assert_int_equal(net_membership(net, node, node), memberships[i]);
+        assert_int_equal(net_status(net, node).role, RAFT_FOLLOWER);
+        assert_int_equal(net_status(net, node).leader, 0);
+        net_isolate(net, node, false);
+        net_pass(net, T);
+        assert_int_equal(net_status(net, node).leader, leader);
+        net_free(net);
+    }
+}
+
 static void start_first(void *net)
 {
     net_start(net, 1);
@@ -439,6 +464,7 @@ int main(void)
         cmocka_unit_test(the_bridge_is_elected),
         cmocka_unit_test(a_cut_cable_moves_the_leader_at_most_once),
         cmocka_unit_test(one_way_links_stop_nobody),
+        cmocka_unit_test(a_non_voter_forgets_an_unreachable_leader),
         cmocka_unit_test(impossible_disks_are_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
