@@ -29,9 +29,8 @@ foreach(source ${unit_tests})
   endif()
 endforeach()
 
-if(NOT COORDD_SANITIZE AND COORDD_MUTANT EQUAL 0)
-  add_tier_test(unit.raft_mutants full compute CORES 2 ${CMAKE_CURRENT_SOURCE_DIR}/unit/raft_mutants.sh ${CMAKE_C_COMPILER} ${CMAKE_SOURCE_DIR}
-    $<TARGET_FILE:lib> ${CMAKE_CURRENT_BINARY_DIR}/mutants)
+if(NOT COORDD_SANITIZE AND COORDD_MUTANT EQUAL 0 AND CMAKE_GENERATOR STREQUAL Ninja)
+  add_tier_test(unit.mutants full compute ${CMAKE_CURRENT_SOURCE_DIR}/unit/mutants.sh ${CMAKE_BINARY_DIR})
 endif()
 
 # The commit of each release, and where cluster.released.COMMIT builds it.

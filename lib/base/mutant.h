@@ -1,8 +1,8 @@
-/* Known bugs of consensus systems, built in on demand to see that the tests find them: cmake
- * -DCOORDD_MUTANT=N. In every other build MUTANT(n) is a constant 0 and nothing of them is left. Most are
- * real bugs of others; lib/raft/README.md has the rules that they break. Numbers are never used again. 1-39
- * and 200-209: lib/raft; 40-59: storage (tests/crash/mutants.sh); the others: the node and its leases, for
- * the simulator (tests/sim/mutants.sh).
+/* Known bugs of consensus systems. A build can switch one on (cmake -DCOORDD_MUTANT=N) to show that a test
+ * catches it. In every other build MUTANT(n) is the constant 0. Numbers are never reused. 1-39 and 200-209
+ * are in lib/raft, 40-59 in storage, and the others in the node and the state machine. Every bug needs a unit
+ * test in tests/unit/mutants.txt or a seed in tests/sim/README.md, and tests/unit/mutants.sh fails if it has
+ * neither. The storage bugs are the exception: tests/crash/mutants.sh checks them.
  *
  *  1 commits entries of older terms by counting
  *  2 a follower acknowledges entries before they are saved
@@ -64,7 +64,7 @@
  * 64 a follower reads before it has applied what the leader said
  * 65 a leader takes what it was sent twice for something new
  * 67 what a lease has left is counted from the last sending of the question
- * 70 a leader takes commands of sessions that are over
+ * 70 a leader accepts commands of a session that a newer one has replaced
  * 72 commands that were sent are said to have changed nothing
  * 73 a leader sends snapshots only once it leads
  * 74 a refusal is believed in a later term than the one it was given in

@@ -30,4 +30,4 @@ add_tier_test(sim.same_seed_same_life quick compute ${CMAKE_COMMAND} -DSIM=$<TAR
 file(STRINGS README.md rows REGEX "^\\|.* [0-9]+ \\([0-9]+\\) \\|$")
 string(REGEX MATCHALL "[0-9]+ \\([0-9]+\\)" mutants "${rows}")
 list(TRANSFORM mutants REPLACE " .*" "")
-add_tier_test(sim.mutants campaign compute CORES 2 ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh 400 ${mutants})
+add_tier_test(sim.mutants campaign compute CORES 2 env BUILD=${CMAKE_BINARY_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh 400 ${mutants})

@@ -1,40 +1,41 @@
 #!/usr/bin/env bash
-# Builds each known bug of lib/base/mutant.h into the simulator and lives seeds until one catches it:
-#   [JOBS=2] mutants.sh [SEEDS [NUMBER...]]
-# Without numbers: those of the core and of the node; those of storage are for tests/crash/mutants.sh. Only the
-# files that hold a bug are compiled anew. Prints which seed, and what it saw; status 1 when one was not caught.
+# Builds known bugs of lib/base/mutant.h into the simulator, one at a time, and runs seeds until one of them fails:
+#
+#   [BUILD=build] [JOBS=2] mutants.sh [SEEDS [NUMBER...]]
+#
+# The default is 2,000 seeds and every bug except those of storage (40-59), which tests/crash/mutants.sh covers.
+# BUILD is a Ninja build directory. The script prints the failing seed and its message for each bug. The exit status
+# is 1 if a bug was not caught.
 set -u
+build=$(realpath -m "${BUILD:-$(dirname "${BASH_SOURCE[0]}")/../../build}")
 cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit 1
+# shellcheck source=tests/support/mutant.sh
+. tests/support/mutant.sh
 seeds=${1:-2000}
-shift || true
-build=$(mktemp -d)
-trap 'rm -rf "$build"' EXIT
-cmake -G Ninja -B "$build" . >/dev/null && ninja -C "$build" sim >/dev/null || exit 1
-objects=$build/tests/sim/CMakeFiles/sim.dir
-flags=(-std=c11 -O2 -D_GNU_SOURCE -DDIGEST_ENTRIES=32 -DKEPT_ENTRIES=3 -DAPPEND_BYTES_MAX=600 -DRUN_MS=10000 '-DCOORDD_VERSION="0"')
+numbers=("${@:2}")
+[ ${#numbers[@]} -gt 0 ] || mapfile -t numbers < <(known_bugs | grep -vE '^[45][0-9]$')
+work=$(mktemp -d) || exit 1
+trap 'rm -rf "$work"' EXIT
+
+[ -f "$build/build.ninja" ] || cmake -G Ninja -B "$build" . >/dev/null || exit 1
+ninja -C "$build" --quiet sim >&2 || exit 1
+
 missed=0
-for mutant in ${*:-$(grep -oE '^ \* +[0-9]+ ' lib/base/mutant.h | grep -oE '[0-9]+' | grep -vE '^[45][0-9]$')}; do
-    changed=()
-    rest=$(find "$objects" -name '*.o')
-    for file in $(grep -rlE "MUTANT\($mutant\)" --include='*.c' lib coordd storage); do
-        object=$build/$(tr / - <<<"$file").o
-        cc "${flags[@]}" -DCOORDD_MUTANT="$mutant" -I. -Ilib -c "$file" -o "$object" || exit 1
-        changed+=("$object")
-        rest=$(grep -v "/$file\.o$" <<<"$rest")
-    done
-    if [ ${#changed[@]} -eq 0 ]; then
-        echo "mutant $mutant: not in the code"
-        missed=1
+for number in "${numbers[@]}"; do
+    build_mutant "$build" sim "$number" "$work/sim" || exit 1
+    output=$(timeout 600 "$work/sim" 1 "$seeds" 1 "${JOBS:-2}" 2>&1)
+    status=$?
+    seed=$(sed -n 's/^again: sim -v //p' <<<"$output" | head -n 1)
+    if [ -z "$seed" ] && [ $status = 124 ]; then
+        echo "mutant $number: NOT caught within 600 seconds"
+    elif [ -z "$seed" ]; then
+        echo "mutant $number: NOT caught by $seeds seeds"
+    elif ! "$build/tests/sim/sim" "$seed" 1 >/dev/null 2>&1; then
+        echo "mutant $number: NOT caught: seed $seed also fails without the bug"
+    else
+        echo "mutant $number: caught by seed $seed: $(sed -n "s/^seed $seed, at [0-9]* ms: //p" <<<"$output" | head -n 1)"
         continue
     fi
-    # shellcheck disable=SC2086
-    cc -o "$build/mutant" "${changed[@]}" $rest "$build/liblib.a" || exit 1
-    said=$(timeout 600 "$build/mutant" 1 "$seeds" 1 "${JOBS:-2}" 2>&1)
-    if grep -q '^again:' <<<"$said"; then
-        echo "mutant $mutant: caught by seed $(sed -n 's/^again: sim -v //p' <<<"$said" | head -n 1): $(sed -n 's/^seed [0-9]*, at [0-9]* ms: //p' <<<"$said" | head -n 1)"
-    else
-        echo "mutant $mutant: NOT caught by $seeds seeds"
-        missed=1
-    fi
+    missed=1
 done
 exit $missed
