@@ -255,6 +255,34 @@ static void a_silent_lease_keeps_what_it_had_left(void **state)
     assert_int_equal(due(world, 8000 + 5000 + 100 + 100, &(struct lease_expire_item){0}, 1), 1);
 }
 
+static void a_silent_lease_is_checkpointed_after_each_eighth_of_its_ttl(void **state)
+{
+    struct world *world = *state;
+    struct lease_silent_item items[4];
+    make(world, 8000);
+    start_leading(world, 0);
+    for (uint64_t now_ms = 4000; now_ms < 8000; now_ms += 1000) {
+        assert_int_equal(lease_clock_silent(world->clock, now_ms - 1, items, 4), 0);
+        assert_int_equal(lease_clock_silent(world->clock, now_ms, items, 4), 1);
+        assert_int_equal(items[0].left_ms, 8000 - now_ms);
+    }
+}
+
+/* The lease is between the end of its TTL and its deadline, or its expiry is not yet committed. */
+static void a_transfer_also_reports_a_lease_with_no_time_left(void **state)
+{
+    struct world *world = *state;
+    struct lease_silent_item items[4];
+    uint64_t lease = make(world, 8000);
+    start_leading(world, 0);
+    for (uint64_t now_ms = 8050; now_ms < 9000; now_ms += 500) {
+        size_t place = 0;
+        due(world, now_ms, &(struct lease_expire_item){0}, 1);
+        assert_int_equal(lease_clock_lefts(world->clock, &place, now_ms, items, 4), 1);
+        assert_true(items[0].lease == lease && items[0].left_ms == 0);
+    }
+}
+
 /* Whoever leads next must not go by what was written down. */
 static void its_renewal_is_written_down_before_it_is_answered(void **state)
 {
@@ -350,6 +378,8 @@ int main(void)
         TEST(losing_office_forgets_everything),
         TEST(renewals_in_rhythm_are_never_written_down),
         TEST(a_silent_lease_keeps_what_it_had_left),
+        TEST(a_silent_lease_is_checkpointed_after_each_eighth_of_its_ttl),
+        TEST(a_transfer_also_reports_a_lease_with_no_time_left),
         TEST(its_renewal_is_written_down_before_it_is_answered),
         TEST(some_terms_look_early),
         TEST(a_lease_of_a_month_ends_in_time_though_leaders_change_daily),

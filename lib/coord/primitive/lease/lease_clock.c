@@ -260,9 +260,10 @@ size_t lease_clock_silent(struct lease_clock *clock, uint64_t now_ms, struct lea
             look_later(clock, timed, since_ms);
             continue;
         }
+        bool notes = !over && !timed->heard;
+        timed->noted |= notes; /* This shortens the time until the next check. */
         look_later(clock, timed, now_ms);
-        if (over || timed->heard) continue;
-        timed->noted = true;
+        if (!notes) continue;
         items[count++] = (struct lease_silent_item){timed->lease, timed->generation, left_ms};
     }
     return count;
@@ -305,8 +306,9 @@ size_t lease_clock_lefts(const struct lease_clock *clock, size_t *place, uint64_
     size_t count = 0;
     for (; count < max && *place < clock->leases.capacity; ++*place) {
         const struct timed_lease *timed = clock->leases.slots[*place].value;
-        if (!timed || timed->expiring || timed->over_ms <= now_ms) continue;
-        items[count++] = (struct lease_silent_item){timed->lease, timed->generation, timed->over_ms - now_ms};
+        if (!timed) continue;
+        uint64_t left_ms = timed->over_ms > now_ms ? timed->over_ms - now_ms : 0;
+        items[count++] = (struct lease_silent_item){timed->lease, timed->generation, left_ms};
     }
     return count;
 }
