@@ -78,7 +78,7 @@ static enum renewal extend(struct run *run, struct client *client, uint64_t unti
 enum told { TOLD, REFUSED, UNTOLD };
 
 /* How the task ended. A worker that has done it tells that for as long as it takes, also when no node
- * answers: a new leader gives the claim its full time again. TOLD: or it is the task of others by now. */
+ * answers: a claim does not age while there is no leader. TOLD: or it is the task of others by now. */
 static enum told tell(struct run *run, struct client *client, const char *call, struct slice body,
                       char why[1024])
 {

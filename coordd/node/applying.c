@@ -42,7 +42,9 @@ static void answer(struct node *node, const struct apply *apply, const struct co
 {
     proposals_applied(node, command->origin, command->request);
     pending_reached(node->pending, command->origin, command->request, apply->index);
+    contacts_apply(node, apply->lease_changes);
     if (node->leader_term) {
+        lease_clock_set_backlog(node->leases, node->behind_since_ms);
         lease_clock_follow(node->leases, apply->lease_changes, node->now_ms);
         heartbeats_follow(node->heartbeats, node->rows, &node->arena, apply->events, apply->lease_changes,
                           node->now_ms);

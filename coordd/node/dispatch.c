@@ -11,6 +11,7 @@ static void take_raft(struct node *node, const struct peer_frame *frame, struct 
     struct raft_message message;
     if (!raft_message_decode(body, &node->turn, &message) || message.from != frame->from) return;
     if (message.kind == RAFT_PRE_VOTE) members_tell_removed(node, frame->from);
+    contacts_receive_message(node, &message);
     bool full = node->commit_blocked || raftlog_full(node->contents.log, node->now_ms);
     if (message.kind != RAFT_TIMEOUT_NOW || !full) /* who has no room does not take over */
         raft_receive(node->raft, &message, node->now_ms);
@@ -72,6 +73,15 @@ static void take_record(struct node *node, uint64_t from, enum wire_kind kind, c
         break;
     case WIRE_CLOCK:
         wall_clocks_heard(node, from, data);
+        break;
+    case WIRE_RENEWALS:
+        contacts_receive_renewals(node, data);
+        break;
+    case WIRE_CONTACTS_REQUEST:
+        contacts_receive_request(node, from, data);
+        break;
+    case WIRE_CONTACTS:
+        contacts_receive_copy(node, from, data);
         break;
     case WIRE_ABOUT:
     case WIRE_RUN:

@@ -38,6 +38,7 @@ static void take(struct node *node, uint64_t term)
     node->deferred_burst = 1;
     lease_clock_start_leading(node->leases, node->rows, &node->arena, term, node->now_ms);
     handing_over_lead(node);
+    bool known = contacts_start_leading(node);
     arena_reset(&node->arena);
     beats_start_leading(node->heartbeats);
     stamps_lead(node, state_mark(node->contents.state).time_ms);
@@ -45,8 +46,9 @@ static void take(struct node *node, uint64_t term)
     node->observing = (struct observing){0};
     questions_begin_anew(node);
     proposals_leadership(node);
-    LOG(INFO, "became leader: leases count anew", {"term", log_number(term)},
-        {"applied", log_number(node->applied)}, {"leases", log_number(lease_clock_count(node->leases))});
+    LOG(INFO, "became leader", {"term", log_number(term)}, {"applied", log_number(node->applied)},
+        {"leases", log_number(lease_clock_count(node->leases))},
+        {"last_renewals", known ? "known" : "unknown"});
     note_leading(node);
 }
 

@@ -113,6 +113,7 @@ static void send(struct node *node, const struct raft_message *messages, size_t 
 {
     for (size_t i = 0; i < count; i++) {
         if (!runs_may_say(node, &messages[i])) continue;
+        contacts_send_message(node, &messages[i]);
         node->payload.size = 0;
         buffer_add_byte(&node->payload, WIRE_RAFT);
         raft_message_encode(&messages[i], &node->payload);
@@ -428,5 +429,6 @@ void node_close(struct node *node)
     arena_free(&node->turn);
     buffer_free(&node->payload);
     buffer_free(&node->handing_over.lefts);
+    contacts_discard(&node->contacts);
     free(node);
 }

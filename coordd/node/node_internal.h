@@ -13,6 +13,7 @@
 #include "coord/primitive/cluster.h"
 #include "coord/primitive/journal.h"
 #include "coordd/node/clocks.h"
+#include "coordd/node/contacts.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/node.h"
 #include "coordd/peers/peers.h"
@@ -104,6 +105,7 @@ struct question {
     bool renews;
     uint64_t *leases, *lefts_ms; /* asked, told */
     struct slice *notes;         /* that go with the leases */
+    bool *announced;             /* On the leader, whether the round announces the lease (contacts.h). */
     size_t count;
     struct answer *answer; /* of the leader, to a call that only it answers; index: its revision */
     bool told;
@@ -405,6 +407,7 @@ struct node {
     struct disk_health disk;
     struct compacting compacting;
     struct handing_over handing_over;
+    struct contacts contacts;
 
     uint64_t session, session_nonce, session_asked_ms, session_renewed_ms, session_since_ms;
     uint64_t session_until_ms;       /* until then the leader keeps it, as far as this node has heard */

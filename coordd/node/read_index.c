@@ -175,12 +175,20 @@ static uint64_t resend_ms(const struct node *node)
     return 4 * node->settings.heartbeat_ms;
 }
 
+static void open_round(struct node *node, struct question *question)
+{
+    bool renewal = question->kind == ASK_CALL && question->call->operation->kind == OPERATION_RENEWAL;
+    question->round = raft_read(node->raft);
+    if (renewal || question->kind == ASK_SESSION) prepare(node, question);
+    if (question->renews) renewals_announce(node, question);
+}
+
 void questions_begin(struct node *node)
 {
     if (!node_open_term(node)) return;
     for (struct question *question = node->questions.first; question; question = question->next) {
         if (node->leader_term) {
-            if (!question->round) question->round = raft_read(node->raft);
+            if (!question->round) open_round(node, question);
         } else if (!question->told && question->kind != ASK_REMOTE && question->kind != ASK_REMOTE_CALL) {
             if (!question->sent_ms) prepare(node, question);
             if (!question->sent_ms || node->now_ms >= question->sent_ms + resend_ms(node))
@@ -310,6 +318,8 @@ static bool answer_remote(struct node *node, struct question *question)
 {
     bool waits = false;
     for (size_t i = 0; question->renews && i < question->count; i++)
+        if (!renewals_may_renew(node, question, i, question->leases[i])) return false;
+    for (size_t i = 0; question->renews && i < question->count; i++)
         waits |= renewal_waits(node, question->leases[i], question->came_ms);
     if (waits) return false;
     for (size_t i = 0; i < question->count; i++) {
@@ -428,6 +438,7 @@ static bool answer_one(struct node *node, struct question *question)
         answer_remote_call(node, question);
         return true;
     case ASK_SESSION:
+        if (node->leader_term && !renewals_may_renew(node, question, 0, node->session)) return false;
         if (node->leader_term && renewal_waits(node, node->session, question->came_ms)) return false;
         if (node->leader_term && lease_clock_renew(node->leases, node->session, question->came_ms))
             session_renewed(node, node->session, question->came_ms + SESSION_TTL_MS);

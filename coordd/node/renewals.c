@@ -12,6 +12,23 @@ void renewals_asked(const struct node *node, const struct call *call, struct app
         call->operation->renews(apply, call->args);
 }
 
+void renewals_announce(struct node *node, struct question *question)
+{
+    question->announced = arena_alloc(&question->arena, question->count * sizeof *question->announced);
+    for (size_t i = 0; i < question->count; i++)
+        question->announced[i] = contacts_add_renewal(node, question->leases[i]);
+}
+
+bool renewals_may_renew(struct node *node, struct question *question, size_t position, uint64_t lease)
+{
+    bool asked = question->renews && position < question->count && question->leases[position] == lease;
+    if (asked && question->announced[position]) return true;
+    if (lease_clock_standing(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
+    question->round = 0;
+    node->hurry = true;
+    return false;
+}
+
 static bool any_waits(struct node *node, const struct apply *apply, uint64_t came_ms)
 {
     bool waits = false;
@@ -20,11 +37,14 @@ static bool any_waits(struct node *node, const struct apply *apply, uint64_t cam
     return waits;
 }
 
-/* False: it waits for the log. */
-static bool renew_here(struct node *node, struct call *call, struct apply *apply)
+/* False: it waits for the log, or for another round. */
+static bool renew_here(struct node *node, struct question *question, struct apply *apply)
 {
+    struct call *call = question->call;
     renewals_asked(node, call, apply);
     if (apply->answers) return true;
+    for (size_t i = 0; i < apply->renewal_count; i++)
+        if (!renewals_may_renew(node, question, i, apply->renewals[i].lease)) return false;
     if (any_waits(node, apply, call->arrived_ms)) return false;
     for (size_t i = 0; i < apply->renewal_count; i++) {
         struct renewal *renewal = &apply->renewals[i];
@@ -71,5 +91,5 @@ void renewals_reply(struct node *node, struct question *question, const struct a
 
 bool renewals_done(struct node *node, struct question *question, struct apply *apply)
 {
-    return node->leader_term ? renew_here(node, question->call, apply) : renewed_there(node, question, apply);
+    return node->leader_term ? renew_here(node, question, apply) : renewed_there(node, question, apply);
 }

@@ -288,6 +288,7 @@ void snapshot_sender_switch(struct node *node)
     node->view.first_index = place.index + 1;
     node->view.snapshots++;
     forget_requests(node);
+    contacts_discard(&node->contacts);
     watches_switched(node->watches);
     node_see(node);
     reply(node, WIRE_HAS);

@@ -164,6 +164,36 @@ static const struct field lefts_fields[] = {
 };
 static const struct record lefts_record = RECORD("wire_lefts", wire_lefts, lefts_fields);
 
+static const struct field renewals_fields[] = {
+    FIELD(1, UINT, wire_renewals, term, "term"),
+    FIELD(2, UINT, wire_renewals, previous, "previous"),
+    FIELD(3, UINT, wire_renewals, round, "round"),
+    FIELD(4, LEASES, wire_renewals, leases, "leases"),
+};
+static const struct record renewals_record = RECORD("wire_renewals", wire_renewals, renewals_fields);
+
+static const struct field contacts_request_fields[] = {
+    FIELD(1, UINT, wire_contacts_request, nonce, "nonce"),
+};
+static const struct record contacts_request_record =
+    RECORD("wire_contacts_request", wire_contacts_request, contacts_request_fields);
+
+static const struct field contact_fields[] = {
+    FIELD(1, LEASE, wire_contact, lease, "lease"),
+    FIELD(2, UINT, wire_contact, age_ms, "age_ms"),
+};
+static const struct record contact_record = RECORD("wire_contact", wire_contact, contact_fields);
+
+static const struct field contacts_fields[] = {
+    FIELD(1, UINT, wire_contacts, term, "term"),
+    FIELD(2, UINT, wire_contacts, nonce, "nonce"),
+    FIELD(3, UINT, wire_contacts, round, "round"),
+    FIELD(4, UINT, wire_contacts, applied, "applied"),
+    FIELD(5, UINT, wire_contacts, leaderless_ms, "leaderless_ms"),
+    FIELD(6, LIST, wire_contacts, items, "items", .record = &contact_record),
+};
+static const struct record contacts_record = RECORD("wire_contacts", wire_contacts, contacts_fields);
+
 const struct record *wire_record(enum wire_kind kind)
 {
     static const struct record *const records[] = {
@@ -177,6 +207,8 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_DIGEST] = &digest_record,     [WIRE_ADDRESSES] = &addresses_record,
         [WIRE_FOUNDING] = &founding_record, [WIRE_RUN] = &run_record,
         [WIRE_LEFTS] = &lefts_record,       [WIRE_CLOCK] = &clock_record,
+        [WIRE_RENEWALS] = &renewals_record, [WIRE_CONTACTS_REQUEST] = &contacts_request_record,
+        [WIRE_CONTACTS] = &contacts_record,
     };
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;
 }

@@ -33,7 +33,11 @@ enum wire_kind {
     WIRE_FOUNDING,  /* between nodes without a cluster: who is to found it */
     /* from level 3 on: */
     WIRE_LEFTS, /* from a leader that hands over: what leases have left */
-    WIRE_CLOCK  /* what the sender's clocks say */
+    WIRE_CLOCK, /* what the sender's clocks say */
+    /* from level 5 on (contacts.h): */
+    WIRE_RENEWALS,         /* The leader announces the leases that a read round renews. */
+    WIRE_CONTACTS_REQUEST, /* A follower asks the leader when each lease was last renewed. */
+    WIRE_CONTACTS          /* The leader responds with those times, or a voter sends them with its vote. */
 };
 
 struct wire_proposal {
@@ -159,6 +163,26 @@ struct wire_clock {
 struct wire_lefts {
     uint64_t last, last_term; /* the last entry of the sender's log */
     struct list items;        /* struct lease_silent_item */
+};
+
+struct wire_renewals {
+    uint64_t term, previous, round; /* `previous` is the round of the last announcement in this term, or 0. */
+    struct list leases;             /* uint64_t */
+};
+
+struct wire_contacts_request {
+    uint64_t nonce;
+};
+
+struct wire_contact {
+    uint64_t lease, age_ms;
+};
+struct wire_contacts {
+    uint64_t term;
+    uint64_t nonce;          /* The leader repeats the nonce of the request. A voter sends 0. */
+    uint64_t round, applied; /* The newest read round and the newest entry that the times cover. */
+    uint64_t leaderless_ms;  /* How long ago a voter last received an append from a leader. */
+    struct list items;       /* struct wire_contact */
 };
 
 /* The record of a kind; NULL for WIRE_RAFT and what is unknown. */

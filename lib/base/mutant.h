@@ -144,6 +144,9 @@
  * 181 what a leader told of leases is believed whatever came since
  * 182 silent leases are not written down: each leader gives them their full time again
  * 183 a leader that hands over goes on renewing leases
+ * 184 a follower keeps its copy of the renewal times although it has missed an announcement
+ * 185 a new leader ignores the renewal times that its voters have sent
+ * 186 a new leader gives leases their full TTL although a quorum knows when they were renewed
  *
  * 190 schedules go on by the clock as it was before it was set
  *

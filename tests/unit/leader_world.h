@@ -120,6 +120,7 @@ static inline void close_node(struct node *node)
     arena_free(&node->arena);
     arena_free(&node->turn);
     buffer_free(&node->payload);
+    contacts_discard(&node->contacts);
 }
 
 /* Applies the entries that the leader has committed, as applying.c does. */

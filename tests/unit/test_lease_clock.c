@@ -363,6 +363,34 @@ static void what_is_silent_since_before_the_machine_began_is_seen(void **state)
     assert_in_range(seen, 16, 48);
 }
 
+/* --- step 9 --- */
+
+static void a_leader_with_a_backlog_promises_only_what_its_followers_know(void **state)
+{
+    struct world *world = *state;
+    start_leading(world, 0);
+    lease_clock_set_backlog(world->clock, 4000);
+    follow(world, 7, 10000, 1, 5000);
+    assert_int_equal(lease_clock_remaining(world->clock, 7, 5000), 9000);
+    assert_int_equal(lease_clock_next_ms(world->clock), 5000 + 10000 + 100 + 100);
+    assert_true(lease_clock_renew(world->clock, 7, 4500));
+    assert_int_equal(lease_clock_remaining(world->clock, 7, 5000), 9500);
+}
+
+static void a_known_last_contact_shortens_a_lease_and_never_extends_it(void **state)
+{
+    struct world *world = *state;
+    struct lease_silent_item items[4];
+    uint64_t lease = make(world, 10000);
+    start_leading(world, 1000);
+    lease_clock_set_last_contact(world->clock, lease, 5000, 1000);
+    assert_int_equal(lease_clock_remaining(world->clock, lease, 1000), 10000);
+    lease_clock_set_last_contact(world->clock, lease, -3000, 1000);
+    assert_int_equal(lease_clock_remaining(world->clock, lease, 1000), 6000);
+    assert_int_equal(lease_clock_next_ms(world->clock), 7000 + 100 + 100);
+    assert_int_equal(lease_clock_silent(world->clock, 2000, items, 4), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -384,6 +412,8 @@ int main(void)
         TEST(some_terms_look_early),
         TEST(a_lease_of_a_month_ends_in_time_though_leaders_change_daily),
         TEST(what_is_silent_since_before_the_machine_began_is_seen),
+        TEST(a_leader_with_a_backlog_promises_only_what_its_followers_know),
+        TEST(a_known_last_contact_shortens_a_lease_and_never_extends_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

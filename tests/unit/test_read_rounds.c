@@ -106,6 +106,23 @@ static void a_read_does_not_share_a_round_that_began_before_it(void **state)
     assert_int_equal(second->outcome, OUTCOME_OK);
 }
 
+/* The followers would not know of a renewal that its round did not announce (contacts.h). */
+static void a_lease_that_was_unknown_when_the_round_began_needs_another_round(void **state)
+{
+    (void)state;
+    const struct operation *create = operation_by_name(SLICE("lease.create"));
+    uint64_t index = node_propose(&world.leader, create, words_args(&world.arena, create, "ttl=2s"), 0, 0);
+    uint64_t lease = index << LEASE_ENTRY_BITS;
+    questions_receive(&world.leader, follower_id(), &(struct wire_ask){1, true, {&lease, 1}, {NULL, 0}});
+    turn();
+    run_connected(TURN_MS);
+    assert_true(lease_exists(lease));
+    assert_null(take_frame(WIRE_TOLD));
+    run_connected(AMPLE_MS);
+    const struct wire_told *told = take_frame(WIRE_TOLD);
+    assert_true(told && *(const uint64_t *)told->lefts.items > 0);
+}
+
 /* --- expiry --- */
 
 /* The renewal arrives within the TTL, but its round is still unconfirmed when the deadline passes. */
@@ -146,6 +163,7 @@ int main(void)
         TEST(a_deposed_leader_renews_no_lease),
         TEST(a_deposed_leader_gives_a_follower_no_read_index),
         TEST(a_read_does_not_share_a_round_that_began_before_it),
+        TEST(a_lease_that_was_unknown_when_the_round_began_needs_another_round),
         TEST(a_lease_that_was_renewed_in_time_survives_a_slow_quorum),
         TEST(an_expiry_waits_for_a_round_that_began_after_the_deadline),
     };

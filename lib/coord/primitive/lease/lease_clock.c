@@ -22,7 +22,8 @@ enum {
 
 struct timed_lease {
     uint64_t lease, ttl_ms, generation;
-    uint64_t over_ms; /* the last contact, and its TTL */
+    uint64_t over_ms;     /* the last contact, and its TTL */
+    uint64_t promised_ms; /* No client is promised a later time, even if over_ms is later. */
     struct timer deadline, look;
     bool expiring;
     bool noted, heard; /* heard: and renewed since */
@@ -31,6 +32,7 @@ struct timed_lease {
 
 struct lease_clock {
     uint64_t heartbeat_ms;
+    uint64_t backlog_ms; /* See lease_clock_set_backlog. */
     bool leading;
     unsigned haste; /* see silence_of */
     struct map leases;
@@ -105,6 +107,11 @@ static void contact(struct lease_clock *clock, struct timed_lease *timed, uint64
         heap_set(&clock->deadlines, &timed->deadline, deadline_ms);
 }
 
+static void allow_promise(struct timed_lease *timed, uint64_t from_ms)
+{
+    if (from_ms + timed->ttl_ms > timed->promised_ms) timed->promised_ms = from_ms + timed->ttl_ms;
+}
+
 static struct timed_lease *add(struct lease_clock *clock, uint64_t lease)
 {
     struct timed_lease *timed = map_get(&clock->leases, lease);
@@ -125,6 +132,7 @@ static void start(struct lease_clock *clock, uint64_t lease, uint64_t ttl_ms, ui
         false; /* what was said of the generation before is void */
     timed->first = false;
     contact(clock, timed, now_ms);
+    allow_promise(timed, clock->backlog_ms ? clock->backlog_ms : now_ms);
     if (!timed->look.place) look_later(clock, timed, now_ms);
 }
 
@@ -155,6 +163,7 @@ void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, str
     struct lease_row row;
     struct map per_second = {0}; /* second + 1 -> how many fall in it */
     clock->leading = true;
+    clock->backlog_ms = 0;
     for (uint64_t last = 0; lease_next(rows, arena, last, &row); last = row.id) {
         start(clock, row.id, row.ttl_ms, row.generation, MUTANT(62) ? now_ms - row.ttl_ms / 2 : now_ms);
         struct timed_lease *timed = map_get(&clock->leases, row.id);
@@ -170,6 +179,11 @@ void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, str
         heap_set(&clock->deadlines, &timed->deadline, timed->deadline.at_ms + jitter_ms);
     }
     map_free(&per_second);
+}
+
+void lease_clock_set_backlog(struct lease_clock *clock, uint64_t since_ms)
+{
+    clock->backlog_ms = since_ms;
 }
 
 void lease_clock_follow(struct lease_clock *clock, const struct lease_change *changes, uint64_t now_ms)
@@ -195,6 +209,7 @@ bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arriv
     CHECK(!timed->noted || MUTANT(180));
     timed->first = false;
     contact(clock, timed, arrived_ms);
+    allow_promise(timed, arrived_ms);
     return true;
 }
 
@@ -202,7 +217,8 @@ uint64_t lease_clock_remaining(const struct lease_clock *clock, uint64_t lease, 
 {
     const struct timed_lease *timed = lease ? map_get(&clock->leases, lease) : NULL;
     if (!timed || timed->expiring) return 0;
-    return timed->over_ms > now_ms ? timed->over_ms - now_ms : 0;
+    uint64_t until_ms = lesser(timed->over_ms, timed->promised_ms);
+    return until_ms > now_ms ? until_ms - now_ms : 0;
 }
 
 uint64_t lease_clock_next_ms(const struct lease_clock *clock)
@@ -319,6 +335,29 @@ void lease_clock_is_over(struct lease_clock *clock, uint64_t lease, uint64_t gen
     if (!timed || timed->expiring || timed->generation != generation || timed->over_ms <= over_ms) return;
     timed->over_ms = over_ms;
     heap_set(&clock->deadlines, &timed->deadline, deadline_of(clock, timed));
+}
+
+/* --- the times that all nodes keep --- */
+
+void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms)
+{
+    struct timed_lease *timed = map_get(&clock->leases, lease);
+    if (!timed) return;
+    int64_t over_ms = at_ms + (int64_t)timed->ttl_ms,
+            silent_ms = at_ms + (int64_t)(lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2);
+    lease_clock_is_over(clock, lease, timed->generation, over_ms > 0 ? (uint64_t)over_ms : 0);
+    if (!timed->noted && silent_ms < (int64_t)timed->look.at_ms)
+        heap_set(&clock->looks, &timed->look, silent_ms > (int64_t)now_ms ? (uint64_t)silent_ms : now_ms);
+}
+
+void lease_clock_each_contact(const struct lease_clock *clock,
+                              void (*visit)(void *context, uint64_t lease, int64_t at_ms), void *context)
+{
+    for (size_t i = 0; i < clock->deadlines.count; i++) {
+        const struct timed_lease *timed =
+            CONTAINER_OF(clock->deadlines.timers[i], struct timed_lease, deadline);
+        visit(context, timed->lease, (int64_t)timed->over_ms - (int64_t)timed->ttl_ms);
+    }
 }
 
 size_t lease_clock_count(const struct lease_clock *clock)

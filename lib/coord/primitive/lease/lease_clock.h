@@ -72,6 +72,16 @@ size_t lease_clock_lefts(const struct lease_clock *clock, size_t *place, uint64_
                          struct lease_silent_item *items, size_t max);
 void lease_clock_is_over(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms);
 
+/* Step 9. A new leader shortens a lease that it knows was not renewed after at_ms, which may be negative. */
+void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms);
+/* Visits every lease that is not expiring, with the time from which its TTL counts. */
+void lease_clock_each_contact(const struct lease_clock *clock,
+                              void (*visit)(void *context, uint64_t lease, int64_t at_ms), void *context);
+/* The leader has had committed entries to apply since that time, or has none (0). A follower may have applied
+ * them as early as that, so lease_clock_remaining counts from then for the leases that they create or touch.
+ */
+void lease_clock_set_backlog(struct lease_clock *clock, uint64_t since_ms);
+
 size_t lease_clock_count(const struct lease_clock *clock);
 void lease_clock_check(const struct lease_clock *clock);
 

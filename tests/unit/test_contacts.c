@@ -1,0 +1,341 @@
+// links: daemon support -Wl,--allow-multiple-definition
+/* A new leader shortens a lease only if a quorum knows every renewal that an earlier leader may have
+ * confirmed. Node 1 leads term 1, and node 2 is elected for term 2 with the vote of node 3. */
+#include "coordd/node/node_internal.h"
+#include "tests/support/rows_memory.h"
+#include "tests/unit/cmocka_all.h"
+
+enum { NODES = 3, TTL_MS = 60000, CREATED_INDEX = 5, FRAME_KINDS = 256 };
+
+static struct node nodes[NODES + 1];
+static struct node *const old_leader = &nodes[1], *const candidate = &nodes[2], *const voter = &nodes[3];
+static struct raft_config config;
+static uint64_t term, lease;
+static struct rows *rows;
+static struct arena arena;
+static struct slice frames[NODES + 1][FRAME_KINDS]; /* The newest frame of each kind for each receiver. */
+
+/* --- replacements for the Raft core and the network --- */
+
+struct raft_status raft_status(const struct raft *raft)
+{
+    (void)raft;
+    return (struct raft_status){.term = term};
+}
+
+const struct raft_config *raft_config_in_force(const struct raft *raft)
+{
+    (void)raft;
+    return &config;
+}
+
+bool node_is_alone(const struct node *node)
+{
+    (void)node;
+    return false;
+}
+
+bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
+{
+    node->payload.size = 0;
+    record_encode(wire_record(kind), data, &node->payload);
+    frames[to][kind] = arena_copy(&arena, buffer_slice(&node->payload));
+    return true;
+}
+
+/* Returns NULL if no such frame was sent to the node. */
+static const void *take_frame(const struct node *node, enum wire_kind kind)
+{
+    struct slice *frame = &frames[node->identity.node][kind];
+    if (!frame->data) return NULL;
+    void *data = arena_alloc(&arena, wire_record(kind)->size);
+    assert_true(record_decode(wire_record(kind), data, *frame, &arena));
+    *frame = slice_of(NULL, 0);
+    return data;
+}
+
+/* --- steps of the protocol --- */
+
+static void pass(uint64_t ms)
+{
+    for (size_t n = 1; n <= NODES; n++) nodes[n].now_ms += ms;
+}
+
+static void receive_append(struct node *node, const struct node *leader)
+{
+    struct raft_message append = {
+        .kind = RAFT_APPEND, .from = leader->identity.node, .term = term, .round = leader->contacts.round};
+    contacts_receive_message(node, &append);
+}
+
+/* The follower receives a heartbeat and requests a copy. Returns the leader's response. */
+static const struct wire_contacts *request_copy(struct node *node, struct node *leader)
+{
+    receive_append(node, leader);
+    const struct wire_contacts_request *request = take_frame(leader, WIRE_CONTACTS_REQUEST);
+    assert_non_null(request);
+    contacts_receive_request(leader, node->identity.node, request);
+    return take_frame(node, WIRE_CONTACTS);
+}
+
+static void synchronize(struct node *node, struct node *leader)
+{
+    contacts_receive_copy(node, leader->identity.node, request_copy(node, leader));
+    assert_true(node->contacts.complete);
+}
+
+static void open_renewal_round(void)
+{
+    assert_true(contacts_add_renewal(old_leader, lease));
+    struct raft_message append = {.kind = RAFT_APPEND, .term = term, .round = old_leader->contacts.round + 1};
+    contacts_send_message(old_leader, &append);
+}
+
+static void receive_round(struct node *node)
+{
+    contacts_receive_renewals(node, take_frame(node, WIRE_RENEWALS));
+    receive_append(node, old_leader);
+}
+
+static void receive_heartbeats(void)
+{
+    receive_append(candidate, old_leader);
+    receive_append(voter, old_leader);
+}
+
+static void vote(struct node *node, struct node *winner)
+{
+    struct raft_message reply = {.kind = RAFT_VOTE_REPLY, .to = winner->identity.node, .term = term};
+    contacts_send_message(node, &reply);
+    const struct wire_contacts *copy = take_frame(winner, WIRE_CONTACTS);
+    if (copy) contacts_receive_copy(winner, node->identity.node, copy);
+}
+
+/* Returns the time that the new leader gives to the lease. */
+static uint64_t lead(struct node *node)
+{
+    node->leader_term = term;
+    lease_clock_start_leading(node->leases, rows, &node->arena, term, node->now_ms);
+    contacts_start_leading(node);
+    lease_clock_check(node->leases);
+    return lease_clock_remaining(node->leases, lease, node->now_ms);
+}
+
+static uint64_t elect(struct node *winner, struct node *other)
+{
+    term++;
+    for (size_t n = 1; n <= NODES; n++) {
+        nodes[n].leader_term = 0;
+        lease_clock_stop_leading(nodes[n].leases);
+    }
+    vote(other, winner);
+    return lead(winner);
+}
+
+static void restart(struct node *node)
+{
+    contacts_discard(&node->contacts);
+    node->contacts = (struct contacts){0};
+}
+
+/* The clocks of the nodes have different origins, and the candidate's began only a moment ago. */
+static int set_up(void **state)
+{
+    static const uint64_t clocks_ms[] = {0, 7000000, 10, 90000};
+    struct apply apply;
+    (void)state;
+    memset(frames, 0, sizeof frames);
+    config = (struct raft_config){.member_count = NODES};
+    rows = rows_memory_begun();
+    apply_begin(&apply, rows, &arena, CREATED_INDEX, 1, 0);
+    lease = lease_start(&apply, LEASE_NAMED, TTL_MS, slice_of(NULL, 0), slice_of(NULL, 0));
+    for (size_t n = 1; n <= NODES; n++) {
+        config.members[n - 1] = (struct raft_member){.node = n, .membership = RAFT_VOTER};
+        nodes[n] = (struct node){.identity.node = n,
+                                 .settings.heartbeat_ms = 100,
+                                 .now_ms = clocks_ms[n],
+                                 .applied = CREATED_INDEX,
+                                 .leases = lease_clock_new(100)};
+    }
+    term = 1;
+    lead(old_leader);
+    old_leader->now_ms += 5000;
+    synchronize(candidate, old_leader);
+    synchronize(voter, old_leader);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    for (size_t n = 1; n <= NODES; n++) {
+        contacts_discard(&nodes[n].contacts);
+        lease_clock_free(nodes[n].leases);
+        arena_free(&nodes[n].arena);
+        arena_free(&nodes[n].turn);
+        buffer_free(&nodes[n].payload);
+    }
+    rows_memory_free(rows);
+    arena_free(&arena);
+    return 0;
+}
+
+/* --- tests; when each begins, the lease has not been renewed for 5 seconds --- */
+
+static void a_lease_keeps_the_time_that_it_had_when_the_leader_failed(void **state)
+{
+    (void)state;
+    pass(10000);
+    receive_heartbeats();
+    pass(2000);
+    assert_int_equal(elect(candidate, voter), TTL_MS - 15000);
+    synchronize(old_leader, candidate);
+    synchronize(voter, candidate);
+    pass(1000);
+    receive_append(voter, candidate);
+    pass(300);
+    assert_int_equal(elect(old_leader, voter), TTL_MS - 16000);
+}
+
+static void a_renewal_counts_if_only_a_voter_witnessed_it(void **state)
+{
+    (void)state;
+    open_renewal_round();
+    receive_round(voter);
+    pass(1000);
+    receive_append(voter, old_leader);
+    assert_int_equal(elect(candidate, voter), TTL_MS - 1000);
+}
+
+static void a_voter_witnesses_a_lease_whose_creation_it_has_not_applied(void **state)
+{
+    (void)state;
+    voter->applied = CREATED_INDEX - 1;
+    map_remove(&voter->contacts.times, lease);
+    open_renewal_round();
+    receive_round(voter);
+    assert_int_equal(elect(candidate, voter), TTL_MS);
+}
+
+static void a_follower_that_missed_an_announcement_vouches_for_nothing(void **state)
+{
+    (void)state;
+    open_renewal_round();
+    receive_append(voter, old_leader);
+    assert_int_equal(elect(candidate, voter), TTL_MS);
+}
+
+static void a_later_announcement_does_not_hide_a_missed_one(void **state)
+{
+    (void)state;
+    open_renewal_round();
+    contacts_send_message(old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = term, .round = 2});
+    receive_round(voter);
+    assert_int_equal(elect(candidate, voter), TTL_MS);
+}
+
+/* That leader may have given every lease its full TTL. */
+static void an_append_of_a_new_leader_invalidates_the_copy(void **state)
+{
+    (void)state;
+    term++;
+    receive_append(voter, old_leader);
+    assert_int_equal(elect(candidate, voter), TTL_MS);
+}
+
+static void a_restarted_node_rejects_a_copy_made_for_its_former_process(void **state)
+{
+    (void)state;
+    restart(voter);
+    const struct wire_contacts *delayed = request_copy(voter, old_leader);
+    restart(voter);
+    receive_append(voter, old_leader);
+    contacts_receive_copy(voter, 1, delayed);
+    assert_int_equal(elect(candidate, voter), TTL_MS);
+}
+
+static void a_follower_rejects_a_copy_that_is_older_than_a_round_or_an_entry(void **state)
+{
+    (void)state;
+    restart(voter);
+    const struct wire_contacts *delayed = request_copy(voter, old_leader);
+    voter->applied++;
+    contacts_receive_copy(voter, 1, delayed);
+    assert_false(voter->contacts.complete);
+    voter->applied--;
+    open_renewal_round();
+    receive_round(voter);
+    contacts_receive_copy(voter, 1, delayed);
+    assert_false(voter->contacts.complete);
+    pass(200);
+    synchronize(voter, old_leader);
+    assert_int_equal(elect(candidate, voter), TTL_MS - 200);
+}
+
+static void two_copies_are_no_quorum_of_five_voters(void **state)
+{
+    (void)state;
+    for (uint64_t id = NODES + 1; id <= 5; id++)
+        config.members[config.member_count++] = (struct raft_member){.node = id, .membership = RAFT_VOTER};
+    term++;
+    vote(voter, candidate);
+    vote(voter, candidate);
+    assert_int_equal(lead(candidate), TTL_MS);
+}
+
+static void the_copy_of_a_learner_does_not_count(void **state)
+{
+    (void)state;
+    config.members[2].membership = RAFT_LEARNER;
+    assert_int_equal(elect(candidate, voter), TTL_MS);
+}
+
+static void the_copy_of_an_earlier_election_does_not_count(void **state)
+{
+    (void)state;
+    term++;
+    vote(voter, candidate);
+    term++;
+    assert_int_equal(lead(candidate), TTL_MS);
+}
+
+static void an_entry_that_touches_a_lease_counts_as_a_renewal(void **state)
+{
+    (void)state;
+    contacts_apply(candidate, &(struct lease_change){.lease = lease, .ttl_ms = TTL_MS});
+    pass(1000);
+    receive_heartbeats();
+    assert_int_equal(elect(candidate, voter), TTL_MS - 1000);
+}
+
+static void an_ended_lease_leaves_the_copy_and_does_not_return(void **state)
+{
+    (void)state;
+    contacts_apply(voter, &(struct lease_change){.lease = lease});
+    open_renewal_round();
+    receive_round(voter);
+    assert_true(voter->contacts.complete && voter->contacts.times.count == 0);
+    assert_false(contacts_add_renewal(old_leader, lease + 1));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_lease_keeps_the_time_that_it_had_when_the_leader_failed),
+        TEST(a_renewal_counts_if_only_a_voter_witnessed_it),
+        TEST(a_voter_witnesses_a_lease_whose_creation_it_has_not_applied),
+        TEST(a_follower_that_missed_an_announcement_vouches_for_nothing),
+        TEST(a_later_announcement_does_not_hide_a_missed_one),
+        TEST(an_append_of_a_new_leader_invalidates_the_copy),
+        TEST(a_restarted_node_rejects_a_copy_made_for_its_former_process),
+        TEST(a_follower_rejects_a_copy_that_is_older_than_a_round_or_an_entry),
+        TEST(two_copies_are_no_quorum_of_five_voters),
+        TEST(the_copy_of_a_learner_does_not_count),
+        TEST(the_copy_of_an_earlier_election_does_not_count),
+        TEST(an_entry_that_touches_a_lease_counts_as_a_renewal),
+        TEST(an_ended_lease_leaves_the_copy_and_does_not_return),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
