@@ -312,6 +312,7 @@ void faults_draw(void)
     schemes_draw(faults);
     hasty_draw(faults);
     if (!faults->sluggish_ms) faults->slow_disk = slow_disk();
+    faults->in_order |= world.seed % 3 == 0;
     faults->moves = world.seed % 2;
     faults->flaps = flapping_links();
     if (faults->slow_disk) sim_trace("-- the disk of n%llu is slow", (unsigned long long)faults->slow_disk);

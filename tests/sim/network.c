@@ -15,6 +15,8 @@ enum greeting { NO_GREETING, GREETING, GREETING_BACK, ENDED, FLAPPED };
 
 struct packet {
     struct timer at;
+    struct packet *next; /* The next packet on the same link, if packets arrive in order. */
+    uint64_t due_ms;
     unsigned from, to;
     enum greeting greeting;
     uint64_t cluster, id, process, to_id; /* to_id 0: whoever is there */
@@ -23,7 +25,9 @@ struct packet {
     uint8_t bytes[];
 };
 
+/* If packets arrive in order, only the first packet of each link is in the heap. */
 static struct heap packets;
+static struct packet *last_packets[NODES_MAX + 1][NODES_MAX + 1];
 
 static struct sim_node *of_peers(const struct peers *peers)
 {
@@ -162,7 +166,13 @@ static void post_once(const struct sim_node *from, unsigned to, uint64_t to_id, 
         mark(MARK_LINK_CLOGGED);
         at_ms = from->clogged_until_ms[to];
     }
-    heap_set(&packets, &packet->at, at_ms);
+    struct packet **last = &last_packets[from->number][to];
+    packet->due_ms = at_ms;
+    if (*last)
+        (*last)->next = packet;
+    else
+        heap_set(&packets, &packet->at, at_ms);
+    if (world.faults.in_order) *last = packet;
 }
 
 static void post(const struct sim_node *from, unsigned to, uint64_t to_id, enum greeting greeting,
@@ -298,6 +308,9 @@ void network_step(void)
     for (struct timer *first; (first = heap_first(&packets)) && first->at_ms <= world.now_ms;) {
         struct packet *packet = CONTAINER_OF(first, struct packet, at);
         heap_remove(&packets, first);
+        struct packet **last = &last_packets[packet->from][packet->to];
+        if (*last == packet) *last = NULL;
+        if (packet->next) heap_set(&packets, &packet->next->at, packet->next->due_ms);
         deliver(packet);
         free(packet);
     }

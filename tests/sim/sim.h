@@ -23,6 +23,7 @@ struct faults {                      /* of this seed; chances are in 10,000 */
     bool partitions, pauses, full_disks, crashes, changes, wall_jumps, drift, rot;
     uint64_t flaps;       /* number of the node whose links end and are refused now and then; 0: none */
     uint64_t slow_disk;   /* number of the node whose disk is slow until the calm; 0: none */
+    bool in_order;        /* Packets do not overtake each other on a link, as in TCP. */
     bool moves;           /* nodes come back at other addresses */
     uint64_t sluggish_ms; /* each flush takes that long, and up to three times as long, in the calm too */
     bool wild_clocks;     /* beyond the bound that the promise of leases rests on: only the rest must hold */
@@ -192,6 +193,7 @@ extern const char *const fault_names[FAULT_KINDS];
     X(FENCED_ANEW)                                                                                           \
     X(SHRUNK_MEANWHILE)                                                                                      \
     X(CLOCK_SET)                                                                                             \
+    X(LEASE_END_CHECKED)                                                                                     \
     X(HASTY_LEADERS)                                                                                         \
     X(TOKEN_USED)                                                                                            \
     X(TOKEN_REFUSED)                                                                                         \
