@@ -31,6 +31,18 @@ bool next_state_begin(struct next_state *next, struct datadir *directory, uint64
     return next->state;
 }
 
+bool next_state_commit(struct next_state *next)
+{
+    return state_commit(next->state) == 0 && !state_space(next->state).map_exhausted;
+}
+
+bool next_state_commit_is_due(const struct next_state *next)
+{
+    enum { CHANGES = 8192, PAGE_BYTES = 4096 };
+    uint64_t changes = state_dirty(next->state);
+    return changes >= CHANGES || changes * PAGE_BYTES >= state_space(next->state).map_bytes / 32;
+}
+
 void next_state_sync(struct next_state *next)
 {
     state_sync(next->state);

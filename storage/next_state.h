@@ -17,6 +17,11 @@ struct next_state {
 /* Makes an empty one, of that cluster. False with why in error. */
 bool next_state_begin(struct next_state *next, struct datadir *directory, uint64_t cluster, char *error,
                       size_t error_size);
+/* Commits the rows that were added. False if there is no space for more, on the disk or in the memory map. */
+bool next_state_commit(struct next_state *next);
+/* Whether enough rows were added for a commit. The map grows only at commits, so one transaction must stay
+ * small compared with the map. */
+bool next_state_commit_is_due(const struct next_state *next);
 /* What was committed, and its name, are on the device when it returns. */
 void next_state_sync(struct next_state *next);
 /* The log begins anew with it, as `beginning` says but for the name of the state; the one in use is closed

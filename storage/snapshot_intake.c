@@ -10,8 +10,6 @@
 
 #include <stdlib.h>
 
-enum { COMMIT_ROWS = 8192 };
-
 struct snapshot_intake {
     struct next_state next_state;
     struct snapshot_place place;
@@ -69,7 +67,7 @@ static enum intake_result take_rows(struct snapshot_intake *intake, struct slice
     }
     intake->last.size = 0;
     buffer_add_slice(&intake->last, key);
-    if (state_dirty(intake->next_state.state) >= COMMIT_ROWS && state_commit(intake->next_state.state))
+    if (next_state_commit_is_due(&intake->next_state) && !next_state_commit(&intake->next_state))
         return INTAKE_NO_ROOM;
     return INTAKE_MORE;
 }

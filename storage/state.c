@@ -24,6 +24,7 @@
 #include "coord/level.h"
 #include "storage/ballast.h"
 #include "storage/disk.h"
+#include "storage/state_map.h"
 #include "storage/state_pages.h"
 
 #include <errno.h>
@@ -46,17 +47,6 @@ enum {
     HELD_MAX = 8 * 1024 * 1024, /* an entry that changes more than that stores it itself */
 };
 
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define MAP_BYTES ((size_t)4 << 30)
-#elif defined(__has_feature)
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-#define MAP_BYTES ((size_t)4 << 30)
-#endif
-#endif
-#ifndef MAP_BYTES
-#define MAP_BYTES ((size_t)64 << 30)
-#endif
-
 struct state {
     struct stored stored;
     struct rows *rows;
@@ -69,6 +59,10 @@ struct state {
 
 void state_must(int error, const char *what)
 {
+    if (error == MDB_MAP_FULL)
+        fatal("the state has outgrown its memory map (%s: %s); no data is lost: raise or remove the limit on "
+              "address space (ulimit -v) if there is one, and start the node again",
+              what, mdb_strerror(error));
     if (error)
         fatal(
             "the state cannot be used (%s: %s); check the disk and start again; when it comes back, " REMEDY,
@@ -239,11 +233,18 @@ static int open_tables(struct stored *stored, unsigned flags)
     return error;
 }
 
+static uint64_t file_size(const struct state *state)
+{
+    char path[PATH_SIZE];
+    snprintf(path, sizeof path, "%s/data.mdb", state->dir);
+    int64_t size = disk_size_at(path);
+    return size < 0 ? 0 : (uint64_t)size;
+}
+
 /* LMDB does not say how many pages are free, but how many each table has: 0 and 1 are its own. */
 static void measure(struct state *state)
 {
     const MDB_dbi tables[] = {0, 1, state->stored.dbi, state->stored.about};
-    char path[PATH_SIZE];
     MDB_txn *txn;
     MDB_stat facts = {0};
     size_t used = 2;
@@ -254,19 +255,18 @@ static void measure(struct state *state)
         used += facts.ms_branch_pages + facts.ms_leaf_pages + facts.ms_overflow_pages;
     }
     mdb_txn_abort(txn);
-    snprintf(path, sizeof path, "%s/data.mdb", state->dir);
-    int64_t size = disk_size_at(path);
-    uint64_t used_bytes = (uint64_t)used * facts.ms_psize, file_bytes = size < 0 ? 0 : (uint64_t)size;
+    uint64_t used_bytes = (uint64_t)used * facts.ms_psize, file_bytes = file_size(state);
     if (file_bytes < used_bytes) file_bytes = used_bytes;
-    state->space = (struct state_space){file_bytes, file_bytes - used_bytes};
+    state->space = (struct state_space){.file_bytes = file_bytes, .free_bytes = file_bytes - used_bytes};
+    state_map_fit(&state->stored, &state->space);
 }
 
 static bool open_checked(struct state *state, size_t map_bytes, char *error, size_t error_size)
 {
     if (!look_first(state->dir, error, error_size)) return false;
     if (provide_lock_file(state->dir) == ENOSPC) ballast_drop(state->dir);
-    int failed =
-        open_environment(state->dir, map_bytes ? map_bytes : MAP_BYTES, MDB_NOMETASYNC, &state->stored.env);
+    int failed = open_environment(state->dir, state_map_initial(map_bytes, file_size(state)), MDB_NOMETASYNC,
+                                  &state->stored.env);
     if (failed == ENOSPC)
         return refuse(error, error_size, "there is no room to open %s; make room on its disk", state->dir);
     if (failed == ENOMEM)
@@ -430,6 +430,7 @@ int state_commit(struct state *state)
     struct stored *stored = &state->stored;
     if (!state_dirty(state)) {
         finish(stored, false);
+        state_map_fit(stored, &state->space);
         return 0;
     }
     rows_store(state->rows);

@@ -25,8 +25,8 @@ struct state_mark {
  * reason in error. */
 int state_create(const char *dir, uint64_t cluster, uint64_t node, char *error, size_t error_size);
 /* Opens it; what it holds is on the device when it returns. NULL with a line for the operator in error when
- * it is damaged, of another version, or of another node. map_bytes reserves address space, nothing else; 0:
- * 64 GiB (4 GiB under sanitizers). */
+ * it is damaged, of another version, or of another node. map_bytes is the initial size of the memory map
+ * (state_map.h); 0: 64 GiB (4 GiB under sanitizers). */
 struct state *state_open(const char *dir, uint64_t cluster, uint64_t node, size_t map_bytes, char *error,
                          size_t error_size);
 void state_close(struct state *state); /* without committing */
@@ -53,11 +53,14 @@ size_t state_pages(const struct state *state);
  * commit. */
 struct state_space {
     uint64_t file_bytes, free_bytes;
+    uint64_t map_bytes; /* the file cannot exceed this size; commits raise it when they can (state_map.h) */
+    bool map_full;      /* the rest of the map is reserved for deletes, releases and renewals */
+    bool map_exhausted; /* the file has nearly reached the end of the map; implies map_full */
 };
 struct state_space state_space(const struct state *state);
 /* Commits everything so far and flushes it; the next use of the rows opens the next transaction. -ENOSPC: the
  * disk was full; the rows and state_mark are back at the last commit, the ballast (ballast.h) is given away,
- * and the caller replays the log from state_mark. */
+ * and the caller replays the log from state_mark. The map may grow even if there is nothing to commit. */
 int state_commit(struct state *state);
 
 /* For a state that is made of another one's rows: a row beyond all that it has, which leaves no page half

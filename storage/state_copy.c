@@ -48,7 +48,7 @@ static bool fill(struct state_copy *copy)
         if (atomic_load_explicit(&copy->given_up, memory_order_relaxed)) return false;
         state_append(copy->next.state, key, value);
         if (state_pages(copy->next.state) < PAGES_AT_ONCE) continue;
-        if (state_commit(copy->next.state)) return false;
+        if (!next_state_commit(&copy->next)) return false;
         worker_rest(&copy->given_up);
     }
     CHECK(rows_digest(state_rows(copy->next.state)) == copy->mark.digest);

@@ -8,12 +8,14 @@
 
 #include <lmdb.h>
 #include <pthread.h>
+#include <stdatomic.h>
 
 enum { TOUCHED_PAGES = 1 << 16 };
 
 struct stored {
     MDB_env *env;
     MDB_dbi dbi, about;
+    atomic_uint views;                    /* open read transactions, which point into the map */
     MDB_txn *txn;                         /* NULL between a commit and the next use */
     MDB_cursor *cursor;                   /* on dbi, as long as txn is open */
     struct slice key, value;              /* of the row on which it stands; no key: it is not known */

@@ -4,6 +4,7 @@
 #include "storage/state_internal.h"
 
 struct state_view {
+    struct stored *stored;
     MDB_txn *txn;
     MDB_cursor *cursor;
 };
@@ -12,6 +13,8 @@ struct state_view *state_view_open(struct state *state)
 {
     struct stored *stored = state_stored(state);
     struct state_view *view = memory_new(sizeof *view);
+    view->stored = stored;
+    atomic_fetch_add(&stored->views, 1);
     state_must(mdb_txn_begin(stored->env, NULL, MDB_RDONLY, &view->txn), "view");
     state_must(mdb_cursor_open(view->txn, stored->dbi, &view->cursor), "view");
     return view;
@@ -32,5 +35,6 @@ void state_view_close(struct state_view *view)
 {
     mdb_cursor_close(view->cursor);
     mdb_txn_abort(view->txn);
+    atomic_fetch_sub(&view->stored->views, 1);
     free(view);
 }

@@ -42,6 +42,9 @@ void disk_text(const struct node_disk *disk, struct buffer *out)
     gauge(out, "state_bytes", "Size of the state's file.", disk->state_bytes);
     gauge(out, "state_free_bytes", "Of those, bytes that hold nothing and are written to again.",
           disk->state_free_bytes);
+    gauge(out, "state_map_bytes",
+          "Size of the memory map that limits the state file. It doubles when the file fills half of it.",
+          disk->state_map_bytes);
     histogram(out, "log_flush_duration_seconds", "Writing a batch of entries to the log and flushing it.",
               &disk->flushes);
     histogram(out, "state_commit_duration_seconds", "Committing the state to its file.", &disk->commits);

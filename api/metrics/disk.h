@@ -15,7 +15,7 @@ struct disk_times {
 
 struct node_disk {
     struct disk_times flushes, commits; /* of the log, of the state */
-    uint64_t free_bytes, state_bytes, state_free_bytes;
+    uint64_t free_bytes, state_bytes, state_free_bytes, state_map_bytes;
     bool slow;
 };
 

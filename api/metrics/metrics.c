@@ -235,7 +235,8 @@ static void roles(struct buffer *out, const struct node_view *view)
 static void node_gauges(struct buffer *out, const struct node_view *view)
 {
     one(out, "ready", "gauge", "1 when linearizable requests can be served.", view->ready);
-    one(out, "storage_full", "gauge", "1 when the disk has no room.", view->storage_full);
+    one(out, "storage_full", "gauge", "1 when the disk or the memory map of the state is full.",
+        view->storage_full);
     one(out, "open_access", "gauge",
         "1 while everybody who reaches this node over the network may do everything.", view->open);
     roles(out, view);

@@ -23,6 +23,11 @@ static bool is_coming(const struct node *node)
     return node->settings.admin && !node->admission.begun && levels_coming(node, ACCESS_LEVEL);
 }
 
+bool admission_is_open(const struct node *node)
+{
+    return !is_coming(node);
+}
+
 bool admission_holds(struct node *node, struct call *call)
 {
     if (!is_coming(node)) return false;

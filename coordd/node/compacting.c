@@ -45,7 +45,7 @@ static void catch_up(struct node *node, struct state *copy)
     }
     arena_free(&arena);
     if (next <= node->applied) node->hurry = true;
-    if (state_pages(copy) >= PAGES && state_commit(copy)) {
+    if (state_pages(copy) >= PAGES && (state_commit(copy) || state_space(copy).map_exhausted)) {
         LOG_FACT(WARN, "the disk is full: the state keeps its file for now");
         end(node);
     }

@@ -58,13 +58,32 @@ uint64_t disk_health_told(const struct node *node)
     return node->disk.flushes < FLUSHES_KEPT ? 0 : node->disk.median_ms + 1;
 }
 
+/* A full map rejects the writes whose commits would grow it, so an idle node tries by itself. */
+static struct state_space look_at_map(struct node *node)
+{
+    struct state *state = node->contents.state;
+    if (node->disk.map_full && !state_dirty(state)) state_commit(state);
+    struct state_space space = state_space(state);
+    if (space.map_full && !node->disk.map_full)
+        LOG(WARN, "the memory map of the state is full and cannot grow: writes that need space are rejected",
+            {"state_bytes", log_number(space.file_bytes - space.free_bytes)},
+            {"map_bytes", log_number(space.map_bytes)},
+            {"do", "delete data, or raise the limit on address space (ulimit -v, LimitAS); the map also does "
+                   "not grow while a backup or a snapshot is being written"});
+    node->disk.map_full = space.map_full;
+    return space;
+}
+
 void disk_health_look(struct node *node)
 {
     struct disk_health *disk = &node->disk;
     struct node_disk *view = &node->view.disk;
-    struct state_space space = state_space(node->contents.state);
+    struct state_space space = look_at_map(node);
     raftlog_state_free(node->contents.log, space.free_bytes);
-    bool full = node->save_blocked || node->commit_blocked || raftlog_full(node->contents.log, node->now_ms);
+    bool disk_full =
+        node->save_blocked || node->commit_blocked || raftlog_full(node->contents.log, node->now_ms);
+    bool full = disk_full || space.map_full;
+    view->state_map_bytes = space.map_bytes;
     view->state_bytes = space.file_bytes;
     view->state_free_bytes = space.free_bytes;
     view->free_bytes = raftlog_disk_free(node->contents.log);
@@ -73,11 +92,13 @@ void disk_health_look(struct node *node)
     disk->full = full;
     disk->full_ms = node->now_ms;
     notes_add(node, JOURNAL_DISK, full ? "disk_full" : "disk_room",
-              arena_printf(&node->turn, "%llu bytes are free", (unsigned long long)view->free_bytes));
-    if (full)
+              full && !disk_full
+                  ? SLICE("the memory map of the state is full")
+                  : arena_printf(&node->turn, "%llu bytes are free", (unsigned long long)view->free_bytes));
+    if (disk_full)
         LOG(WARN, "the disk is full: only what frees something is taken",
             {"free_bytes", log_number(view->free_bytes)});
-    else
+    else if (!full)
         LOG(INFO, "the disk has room: all is taken again", {"free_bytes", log_number(view->free_bytes)});
 }
 

@@ -358,9 +358,6 @@ void node_show(struct node *node)
     show_watches(node, view);
     node->status = raft_status(node->raft);
     const struct raft_status *status = &node->status;
-    uint64_t heard_ago_ms = node->now_ms - status->heard_ms;
-    bool follows =
-        status->leader && status->leader != node->identity.node && heard_ago_ms < node->settings.election_ms;
     view->phase = node->stopping                 ? NODE_STOPPING
                   : node->session || view->ready ? NODE_RUNNING
                   : view->phase == NODE_RUNNING  ? NODE_RUNNING
@@ -376,9 +373,7 @@ void node_show(struct node *node)
     view->waiters = pending_waiting(node->pending);
     view->log_bytes = raftlog_bytes(node->contents.log);
     view->state_rows_dirty = state_dirty(node->contents.state);
-    bool behind = node->behind_since_ms && node->now_ms - node->behind_since_ms >= node_hold_ms(node);
-    view->ready =
-        (node->leader_term || follows) && node->session && !node->stopping && !node->save_blocked && !behind;
+    view->ready = readiness_check(node);
     view->storage_full = node->disk.full;
     view->open = node->settings.open && !node->admission.on;
     view->access_on = node->admission.on;

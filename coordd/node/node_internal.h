@@ -19,6 +19,7 @@
 #include "coordd/peers/peers.h"
 #include "coordd/node/pending.h"
 #include "coordd/node/proposals.h"
+#include "coordd/node/readiness.h"
 #include "coordd/node/saving.h"
 #include "coordd/node/snapshot_transfer.h"
 #include "coordd/watch/watch.h"
@@ -334,8 +335,8 @@ enum { FLUSHES_KEPT = 15 };
 struct disk_health {
     uint64_t took_us[FLUSHES_KEPT], flushes; /* the newest ones; how many there were */
     uint64_t median_ms;
-    uint64_t turned_ms; /* since then the median speaks against `slow`; 0: it does not */
-    bool slow, full;
+    uint64_t turned_ms;           /* since then the median speaks against `slow`; 0: it does not */
+    bool slow, full, map_full;    /* `full` includes a full memory map of the state */
     uint64_t full_ms;             /* since then `full` is what it is */
     uint64_t handed_ms, given_ms; /* when it last tried to hand over for that; was asked to lead; 0: never */
 };
@@ -406,6 +407,7 @@ struct node {
     struct saving saving;
     struct disk_health disk;
     struct compacting compacting;
+    struct readiness readiness;
     struct handing_over handing_over;
     struct contacts contacts;
 
@@ -480,6 +482,7 @@ bool admission_holds(struct node *node, struct call *call);
 /* Is the call to be refused, by what this node knows, or too grave to rely on that? The state of now decides
  * it, without an entry: who asks in vain costs no write, and who has just got a right is known. */
 bool admission_doubts(struct node *node, const struct call *call);
+bool admission_is_open(const struct node *node); /* admission_holds lets all calls pass */
 void admission_tend(struct node *node);
 void admission_look(struct node *node); /* what somebody may do has changed, perhaps */
 

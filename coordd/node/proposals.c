@@ -148,7 +148,7 @@ static bool no_room(struct node *node, const struct operation *operation, const 
 {
     if (operation == operation_guarded) operation = guarded_operation(args);
     return (operation->flags & OPERATION_GROWS) &&
-           (raftlog_full(node->contents.log, node->now_ms) || node->commit_blocked);
+           (raftlog_full(node->contents.log, node->now_ms) || node->commit_blocked || node->disk.map_full);
 }
 
 #define NO_ROOM_DETAIL "make room on the disk of the data directory; no restart is needed"

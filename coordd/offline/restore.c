@@ -78,7 +78,8 @@ static bool take(void *context, uint64_t number, struct slice chunk)
     enum intake_result result = snapshot_intake_chunk(restore->intake, number, chunk);
     if (result == INTAKE_NO_ROOM)
         snprintf(restore->error, sizeof restore->error,
-                 "the disk is full; make room, or name another directory");
+                 "the disk is full, or the process is out of address space (ulimit -v); make room, or name "
+                 "another directory");
     if (result == INTAKE_BAD)
         snprintf(restore->error, sizeof restore->error, "%s has changed meanwhile; try again", restore->file);
     return result == INTAKE_MORE || result == INTAKE_WHOLE;

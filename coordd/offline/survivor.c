@@ -9,8 +9,6 @@
 
 #include <stdio.h>
 
-enum { COMMIT_PAGES = 8192 };
-
 struct survivor {
     struct datadir_contents *contents;
     struct next_state next;
@@ -20,10 +18,16 @@ struct survivor {
 
 static bool no_room(struct survivor *survivor)
 {
-    snprintf(
-        survivor->error, OFFLINE_ERROR,
-        "the disk is full; make room for a second copy of the state, then try again: nothing has changed");
+    snprintf(survivor->error, OFFLINE_ERROR,
+             "the disk is full, or the process is out of address space (ulimit -v); make room for a second "
+             "copy of the state, then try again: nothing has changed");
     return false;
+}
+
+static bool commit_if_due(struct survivor *survivor)
+{
+    struct next_state *next = &survivor->next;
+    return !next_state_commit_is_due(next) || next_state_commit(next) || no_room(survivor);
 }
 
 static bool copy_rows(struct survivor *survivor)
@@ -32,14 +36,14 @@ static bool copy_rows(struct survivor *survivor)
     struct state_view *view = state_view_open(survivor->contents->state);
     struct state *state = survivor->next.state;
     struct slice key, value;
-    int full = 0;
-    while (!full && state_view_next(view, &key, &value)) {
+    bool good = true;
+    while (good && state_view_next(view, &key, &value)) {
         state_append(state, key, value);
-        if (state_pages(state) >= COMMIT_PAGES) full = state_commit(state);
+        good = commit_if_due(survivor);
     }
     state_view_close(view);
     state_adopt_mark(state, &mark);
-    return !full || no_room(survivor);
+    return good;
 }
 
 static bool apply_entry(struct survivor *survivor, const struct raft_entry *entry)
@@ -71,9 +75,8 @@ static bool apply_log(struct survivor *survivor)
     bool good = true;
     for (uint64_t index = state_mark(state).applied + 1; good; index++) {
         if (raftlog_read(survivor->contents->log, index, &survivor->arena, &entry)) break;
-        good = apply_entry(survivor, &entry);
+        good = apply_entry(survivor, &entry) && commit_if_due(survivor);
         arena_reset(&survivor->arena);
-        if (good && state_pages(state) >= COMMIT_PAGES && state_commit(state)) return no_room(survivor);
     }
     return good;
 }

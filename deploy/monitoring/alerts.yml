@@ -38,7 +38,24 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: the disk of {{ $labels.instance }} is full
-          description: Requests that need room get 507; reads, releases and deletes go on.
+          description: Requests that need space get 507; reads, renewals, releases and deletes continue. If CoorddStateMapFilling fires too, the cause is the memory map of the state, not the disk.
+
+      - alert: CoorddStateMapFilling
+        expr: (coordd_state_bytes - coordd_state_free_bytes) / coordd_state_map_bytes > 0.6
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: the state of {{ $labels.instance }} fills {{ $value | humanizePercentage }} of a memory map that does not grow
+          description: Writes that need space get 507 at 75%. Delete data, or raise the limit on address space (ulimit -v, LimitAS).
+
+      # A restore starts at 32,000 revisions for each second since 2026-01-01.
+      - alert: CoorddRevisionsAheadOfClock
+        expr: max by (job) (coordd_raft_last_index) / 32000 + 1767225600 - time() > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: the revisions of {{ $labels.job }} are {{ $value | humanizeDuration }} ahead of the clock
+          description: A restore within that time could repeat fencing tokens. See "Fencing tokens after a restore" in api/guide/backup.md.
 
       - alert: CoorddDiskFilling
         expr: coordd_disk_free_bytes < 1e9 or coordd_disk_free_bytes and predict_linear(coordd_disk_free_bytes[2h], 86400) < 0

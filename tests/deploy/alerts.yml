@@ -115,3 +115,41 @@ tests:
             exp_annotations:
               summary: the certificate that n2:7400 shows to clients expires in 10d 0h 0m 0s
               description: "Put a new one in its place and send SIGHUP. The service of systemd needs a restart: it reads copies that are made at its start."
+
+  - name: only a state that fills a map which does not grow is reported
+    interval: 30s
+    input_series:
+      - {series: 'coordd_state_bytes{job="coordd", instance="stuck"}', values: 700x40}
+      - {series: 'coordd_state_free_bytes{job="coordd", instance="stuck"}', values: 0x40}
+      - {series: 'coordd_state_map_bytes{job="coordd", instance="stuck"}', values: 1000x40}
+      - {series: 'coordd_state_bytes{job="coordd", instance="grew after a backup"}', values: 700x40}
+      - {series: 'coordd_state_free_bytes{job="coordd", instance="grew after a backup"}', values: 0x40}
+      - {series: 'coordd_state_map_bytes{job="coordd", instance="grew after a backup"}', values: 1000x10 2000x30}
+      - {series: 'coordd_state_bytes{job="coordd", instance="emptied"}', values: 700x40}
+      - {series: 'coordd_state_free_bytes{job="coordd", instance="emptied"}', values: 300x40}
+      - {series: 'coordd_state_map_bytes{job="coordd", instance="emptied"}', values: 1000x40}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoorddStateMapFilling, exp_alerts: []}
+      - eval_time: 15m
+        alertname: CoorddStateMapFilling
+        exp_alerts:
+          - exp_labels: {severity: warning, job: coordd, instance: stuck}
+            exp_annotations:
+              summary: the state of stuck fills 70% of a memory map that does not grow
+              description: Writes that need space get 507 at 75%. Delete data, or raise the limit on address space (ulimit -v, LimitAS).
+
+  # The clock of promtool begins in 1970, so the indexes are negative: -56551219200000 corresponds to time 0.
+  - name: revisions that outrun the clock are reported until the clock has caught up
+    interval: 30s
+    input_series:
+      - {series: 'coordd_raft_last_index{job="fast", instance="n1:7400"}', values: -56551200000000+0x40}
+      - {series: 'coordd_raft_last_index{job="usual", instance="n1:7400"}', values: -56551219200000+900000x40}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CoorddRevisionsAheadOfClock
+        exp_alerts:
+          - exp_labels: {severity: warning, job: fast}
+            exp_annotations:
+              summary: the revisions of fast are 5m 0s ahead of the clock
+              description: A restore within that time could repeat fencing tokens. See "Fencing tokens after a restore" in api/guide/backup.md.
+      - {eval_time: 11m, alertname: CoorddRevisionsAheadOfClock, exp_alerts: []}

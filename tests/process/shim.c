@@ -2,7 +2,8 @@
  * named by SHIM_HANG exists, it does not return. It takes as many milliseconds longer as stand in the file
  * named by SHIM_SLOW. The wall clock is ahead by as many seconds as stand in the file named by SHIM_AHEAD.
  * With SHIM_KILL the process is killed after that many changes of directories, and flushes. With
- * SHIM_LOCKLESS no file system knows locks. */
+ * SHIM_LOCKLESS no file system knows locks. SHIM_MAP is the initial size of LMDB's map in MiB. While the file
+ * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -11,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -97,4 +99,24 @@ int flock(int file, int how)
     if (!getenv("SHIM_LOCKLESS")) return (int)syscall(SYS_flock, file, how);
     errno = ENOLCK;
     return -1;
+}
+
+int mdb_env_set_mapsize(void *env, size_t size);
+int mdb_env_set_mapsize(void *env, size_t size)
+{
+    int (*real)(void *, size_t);
+    void *symbol = dlsym(RTLD_NEXT, "mdb_env_set_mapsize");
+    const char *initial = getenv("SHIM_MAP");
+    memcpy(&real, &symbol, sizeof real);
+    return real(env, initial && size == (size_t)64 << 30 ? (size_t)atoi(initial) << 20 : size);
+}
+
+void *mmap(void *address, size_t size, int protection, int flags, int file, off_t offset)
+{
+    const char *path = getenv("SHIM_NO_ADDRESS_SPACE");
+    if (path && protection == PROT_NONE && access(path, F_OK) == 0) {
+        errno = ENOMEM;
+        return MAP_FAILED;
+    }
+    return mmap64(address, size, protection, flags, file, offset);
 }

@@ -122,7 +122,8 @@ struct state_space state_space(const struct state *state)
 {
     bool empty = (world.seed * 0x9e3779b97f4a7c15u >> 40) % 8 == 0 && sim_local_ms(sim_current) / 3000 % 2;
     (void)state;
-    return (struct state_space){256 << 20, empty ? 200 << 20 : 0};
+    return (struct state_space){
+        .file_bytes = 256 << 20, .free_bytes = empty ? 200 << 20 : 0, .map_bytes = 1 << 30};
 }
 
 size_t state_dirty(const struct state *state)

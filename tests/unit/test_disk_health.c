@@ -16,7 +16,7 @@ static struct raft_config members;
 static struct ability told[MEMBERS + 1];
 static struct raft_peer_status peers[2];
 static uint64_t handed_to, handed, left_bytes, inside_bytes;
-static bool full;
+static bool full, map_full, map_can_grow;
 static char said[4][200];
 static size_t lines;
 
@@ -107,7 +107,20 @@ void disk_time_add(struct disk_times *times, uint64_t took_us)
 struct state_space state_space(const struct state *state)
 {
     (void)state;
-    return (struct state_space){1000, 700};
+    return (struct state_space){.file_bytes = 1000, .free_bytes = 700, .map_full = map_full};
+}
+
+size_t state_dirty(const struct state *state)
+{
+    (void)state;
+    return 0;
+}
+
+int state_commit(struct state *state)
+{
+    (void)state;
+    map_full &= !map_can_grow;
+    return 0;
 }
 
 /* --- the leader of three --- */
@@ -119,7 +132,7 @@ static int open_node(void **state)
     node->now_ms = 100000;
     members.member_count = MEMBERS;
     handed = handed_to = lines = notes = 0;
-    full = false;
+    full = map_full = map_can_grow = false;
     memset(said, 0, sizeof said);
     for (uint64_t id = 2; id <= MEMBERS; id++) {
         told[id] = (struct ability){.node = id, .level = 2, .flush_ms = 2};
@@ -253,6 +266,18 @@ static void a_full_one_hands_over_to_who_has_room(void **state)
 }
 
 /* The leader takes nothing while it waits for another one to stand. */
+static void a_full_map_counts_as_a_full_disk_until_it_grows(void **state)
+{
+    struct node *node = *state;
+    map_full = true;
+    flush(node, 20, 1);
+    assert_true(node->disk.full && node->disk.map_full && handed == 1);
+    assert_non_null(strstr(said[0], "WARN the memory map of the state is full"));
+    map_can_grow = true;
+    flush(node, 1, 1);
+    assert_false(node->disk.full || node->disk.map_full);
+}
+
 static void where_all_are_full_leadership_stays(void **state)
 {
     struct node *node = *state;
@@ -271,6 +296,8 @@ int main(void)
                                         close_node),
         cmocka_unit_test_setup_teardown(only_one_that_is_twice_as_quick_is_better, open_node, close_node),
         cmocka_unit_test_setup_teardown(a_full_one_hands_over_to_who_has_room, open_node, close_node),
+        cmocka_unit_test_setup_teardown(a_full_map_counts_as_a_full_disk_until_it_grows, open_node,
+                                        close_node),
         cmocka_unit_test_setup_teardown(where_all_are_full_leadership_stays, open_node, close_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

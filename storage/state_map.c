@@ -1,0 +1,54 @@
+#include "storage/state_map.h"
+
+#include <sys/mman.h>
+
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+#define MAP_BYTES ((size_t)4 << 30)
+#elif defined(__has_feature)
+#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
+#define MAP_BYTES ((size_t)4 << 30)
+#endif
+#endif
+#ifndef MAP_BYTES
+#define MAP_BYTES ((size_t)64 << 30)
+#endif
+
+/* A file that has filled its map gets space for deletes even if the map cannot be doubled. */
+size_t state_map_initial(size_t wanted, uint64_t file_bytes)
+{
+    enum { UNIT = 1024 * 1024 };
+    size_t least = (size_t)(file_bytes + file_bytes / 8 + UNIT - 1) / UNIT * UNIT;
+    if (!wanted) wanted = MAP_BYTES;
+    return wanted > least ? wanted : least;
+}
+
+/* LMDB removes the old map before it creates the new one, and is unusable if that fails. Testing while the
+ * old map still exists also leaves as much address space as the old map for the rest of the process. */
+static bool has_address_space(size_t bytes)
+{
+    void *probe = mmap(NULL, bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (probe == MAP_FAILED) return false;
+    munmap(probe, bytes);
+    return true;
+}
+
+static size_t map_size(const struct stored *stored)
+{
+    MDB_envinfo info;
+    state_must(mdb_env_info(stored->env, &info), "map size");
+    return info.me_mapsize;
+}
+
+void state_map_fit(struct stored *stored, struct state_space *space)
+{
+    size_t size = map_size(stored);
+    while (space->file_bytes > size / 2 && !atomic_load(&stored->views) && has_address_space(2 * size)) {
+        size *= 2;
+        state_must(mdb_env_set_mapsize(stored->env, size), "growing the map");
+    }
+    space->map_bytes = size;
+    /* Free pages normally count as space, so that writes resume after deletes. The file can still grow while
+     * an open view pins those pages, or when they are too fragmented for large values. */
+    space->map_exhausted = space->file_bytes > size - size / 16;
+    space->map_full = space->map_exhausted || space->file_bytes - space->free_bytes > size - size / 4;
+}

@@ -1,0 +1,95 @@
+"""The memory map of the state grows, and a map that cannot grow is treated like a full disk.
+
+The shim replaces the initial 64 GiB with a few MiB, and can deny the address space for a larger map.
+"""
+
+import itertools
+import os
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from tests.cluster.conftest import hold
+from tests.cluster.test_backup import back_up, put
+from tests.support.cluster import STEADY, Cluster
+from tests.support.node import binary, preloading, until
+
+SHIM = os.environ.get("TEST_SHIM")
+pytestmark = pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim needs the plain build")
+MIB = 1 << 20
+VALUE = "x" * 250_000
+
+
+def small_map(directory, mib):
+    return preloading(SHIM) | {"SHIM_MAP": str(mib), "SHIM_NO_ADDRESS_SPACE": str(directory / "no address space")}
+
+
+def metric(node, name):
+    return int(re.search(rf"^coordd_{name} (\d+)$", node.request("GET", "/metrics")[2], re.M).group(1))
+
+
+def fill(node, prefix):
+    """Writes until the node responds with 507, and returns the number of keys."""
+    with node.client() as client:
+        for number in itertools.count():
+            status, _, problem = client.request("PUT", f"/v1/kv/{prefix}{number}", VALUE)
+            if status != 201:
+                assert status == 507 and problem["code"] == "storage_full", problem
+                return number
+
+
+def test_the_map_grows_on_every_member_and_in_offline_commands(tmp_path):
+    environment = small_map(tmp_path, 16)
+    with Cluster(tmp_path, 3, *STEADY, environment=environment) as cluster:
+        with cluster["n1"].client() as client:
+            for number in range(80):
+                put(client, f"k{number}", VALUE)
+        for node in cluster.nodes.values():
+            until(lambda node=node: metric(node, "state_map_bytes") >= 64 * MIB, "the map has grown", pause_s=0.02)
+        back_up(cluster, "n2", tmp_path / "file")
+        cluster.kill9("n1", "n2", "n3")
+        shutil.rmtree(cluster["n2"].data)
+        restore = [binary(), "restore", tmp_path / "file", "--data-dir", cluster["n2"].data]
+        (tmp_path / "no address space").touch()
+        failed = subprocess.run(restore, env=environment, capture_output=True, text=True, timeout=120, check=False)
+        assert failed.returncode == 1 and "out of address space" in failed.stderr, failed.stderr
+        (tmp_path / "no address space").unlink()
+        for command in (restore, [binary(), "recover", "--data-dir", cluster["n1"].data]):
+            subprocess.run(command, env=environment, capture_output=True, timeout=120, check=True)
+        shutil.rmtree(cluster["n3"].data)
+        cluster.launch("n1", "n3").wait_ready()
+        assert "a received snapshot" in cluster["n3"].log_text()
+        assert cluster["n3"].request("GET", "/v1/kv/k79")[2] == VALUE
+
+
+def test_a_map_that_cannot_grow_rejects_only_writes_that_need_space(tmp_path):
+    (tmp_path / "no address space").touch()
+    with Cluster(tmp_path, 1, environment=small_map(tmp_path, 24)) as cluster:
+        node = cluster["n1"]
+        token = hold(cluster, "n1", "job")
+        assert fill(node, "k") > 40
+        assert "the memory map of the state is full" in node.log_text()
+        assert metric(node, "storage_full") == 1 and metric(node, "state_map_bytes") == 24 * MIB
+        assert node.request("GET", "/readyz")[0] == 200
+        assert node.request("POST", f"/v1/locks/job/renew?token={token}")[0] == 200
+        assert node.request("POST", f"/v1/locks/job/release?token={token}")[0] == 200
+        assert node.request("DELETE", "/v1/kv/k0")[0] == 200
+        (tmp_path / "no address space").unlink()
+        until(lambda: metric(node, "storage_full") == 0, "the idle node grows its map", pause_s=0.02)
+        put(node, "more", VALUE)
+
+
+@pytest.mark.campaign
+def test_writes_resume_after_deletes(tmp_path):
+    """The map is larger here, because the history for watches keeps the newest 64 MiB of deleted values."""
+    (tmp_path / "no address space").touch()
+    with Cluster(tmp_path, 3, *STEADY, environment=small_map(tmp_path, 160)) as cluster:
+        leader, follower, _ = cluster.roles()
+        count = fill(cluster[follower], "k")
+        with cluster[leader].client() as client:
+            for number in range(count):
+                assert client.request("DELETE", f"/v1/kv/k{number}")[0] == 200
+        until(lambda: cluster[follower].request("PUT", "/v1/kv/more", VALUE)[0] == 201, "writes resume", pause_s=0.05)
+        assert len(cluster.running()) == 3
