@@ -216,7 +216,7 @@ static int serve_node(const struct config *config, const struct secret *admin, s
                       struct mailbox *mailbox, const sigset_t *signals)
 {
     struct watched watched = {.seen_ms = 0};
-    bool alone = node_is_alone(node);
+    bool alone = node_serves_at_once(node);
     if (pthread_create(&watched.thread, NULL, run_node, node)) {
         LOG(ERROR, "refused to start", {"why", "no thread could be made"});
         node_close(node);

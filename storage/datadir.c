@@ -302,7 +302,8 @@ static bool make_log_and_state(struct datadir *directory, const struct datadir_s
     return raftlog_create(path, &creation, directory->error, directory->error_size) == 0;
 }
 
-static bool first_start(struct datadir *directory, const struct datadir_settings *settings)
+/* Marks the directory as fresh, then removes any log and state from it. */
+static bool clear(struct datadir *directory)
 {
     char marker[PATH_SIZE];
     struct listing listing = {.directory = directory};
@@ -312,11 +313,24 @@ static bool first_start(struct datadir *directory, const struct datadir_settings
         if (file < 0) return refuse_system(directory, "cannot be used", -file);
         disk_close(file);
     }
+    directory->fresh = directory->first_start = true;
     int error = disk_sync_directory(directory->path);
     if (!error) error = disk_list(directory->path, remove_half_made, &listing);
-    if (error) return refuse_system(directory, "cannot be used", -error);
-    if (!make_log_and_state(directory, settings)) return false;
-    error = disk_sync_directory(directory->path);
+    return error == 0 || refuse_system(directory, "cannot be used", -error);
+}
+
+bool datadir_discard(struct datadir *directory, char *error, size_t error_size)
+{
+    borrow_error(directory, error, error_size);
+    return write_id(directory, directory->node) && clear(directory);
+}
+
+static bool first_start(struct datadir *directory, const struct datadir_settings *settings)
+{
+    char marker[PATH_SIZE];
+    datadir_inside(directory, FIRST_START, marker);
+    if (!clear(directory) || !make_log_and_state(directory, settings)) return false;
+    int error = disk_sync_directory(directory->path);
     if (!error) error = disk_remove(marker);
     if (!error) error = disk_sync_directory(directory->path);
     return error == 0 || refuse_system(directory, "cannot be used", -error);

@@ -27,6 +27,9 @@ struct datadir *datadir_take(const char *path, char *error, size_t error_size);
 struct datadir *datadir_take_to_restore(const char *path, char *error, size_t error_size);
 bool datadir_restored(struct datadir *directory, char *error, size_t error_size);
 void datadir_not_restored(struct datadir *directory); /* it is empty again; nothing in it is open */
+/* Deletes the log and the state, which must be closed. The directory is fresh afterwards and keeps its node
+ * id. A crash leaves it unchanged or fresh. */
+bool datadir_discard(struct datadir *directory, char *error, size_t error_size);
 /* The file system, when it passes flushes on to one that is not seen from here; else "". */
 const char *datadir_passed_on_by(const struct datadir *directory);
 /* It has never held a log: this node belongs to no cluster yet. */

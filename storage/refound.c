@@ -2,6 +2,7 @@
 
 #include "base/mutant.h"
 #include "coord/coord.h"
+#include "coord/event.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -68,4 +69,19 @@ bool refound(struct next_state *next, struct datadir_contents *contents, uint64_
     if (full)
         snprintf(error, error_size, "%s has no room for it; make room on its disk", next->directory->path);
     return !full;
+}
+
+/* There is no marker file, so this also recognizes what older versions restored. A recovered member differs
+ * from a restored one in that it keeps its peer address. */
+bool refound_is_unused_restore(const struct datadir_contents *contents, struct refound_origin *origin)
+{
+    const struct raftlog_found *found = &contents->found;
+    struct state_mark mark = state_mark(contents->state);
+    if (found->entry_count || found->config.member_count != 1 || found->config.members[0].address[0])
+        return false;
+    *origin = (struct refound_origin){.first_index = mark.applied,
+                                      .index = events_last_before(state_rows(contents->state), mark.applied),
+                                      .term = mark.term,
+                                      .time_ms = mark.time_ms};
+    return origin->index != 0;
 }

@@ -6,7 +6,7 @@
  * other cluster, or by new ones that other backups or survivors became. So the index that a new cluster
  * begins with comes from the time alone: REFOUND_PER_MS for each ms since 2026 began. Whatever began earlier
  * is below it, as long as it took fewer entries than that on average; 46,000 a second are the most that was
- * measured, for seconds.
+ * measured, for seconds. The alert CoorddRevisionsAheadOfClock reports a cluster that has outrun the clock.
  *
  * The id of a lease is the index << 20, of 64 bits: that is enough until 2043, when there must be another
  * rule. */
@@ -28,5 +28,13 @@
  * that for which `next` was made. `self` is the only member. now_ms: since 1970. */
 bool refound(struct next_state *next, struct datadir_contents *contents, uint64_t cluster,
              const struct raft_member *self, uint64_t now_ms, char *error, size_t error_size);
+
+/* Identifies a restored copy of a backup. */
+struct refound_origin {
+    uint64_t first_index;          /* with which the new cluster begins; it differs between restores */
+    uint64_t index, term, time_ms; /* of the last entry in the backup */
+};
+/* True if `contents`, just opened, were created by a restore and have no log entry yet. */
+bool refound_is_unused_restore(const struct datadir_contents *contents, struct refound_origin *origin);
 
 #endif

@@ -12,17 +12,26 @@ enum { TELL_MS = 1000 };
 
 /* --- the command line --- */
 
+#define BLANKS " \t\r\n"
+
+static struct slice trimmed(const char *from, const char *to)
+{
+    while (from < to && strchr(BLANKS, *from)) from++;
+    while (to > from && strchr(BLANKS, to[-1])) to--;
+    return slice_of(from, (size_t)(to - from));
+}
+
 static bool take_member(struct raft_config *config, const char *text, size_t size)
 {
     const char *equals = memchr(text, '=', size);
     if (!equals || config->member_count == RAFT_VOTERS_MAX) return false;
-    size_t name = (size_t)(equals - text), address = size - name - 1;
-    if (!name || name >= RAFT_NAME_SIZE || !address || address >= RAFT_ADDRESS_SIZE ||
-        !memchr(equals, ':', address + 1))
+    struct slice name = trimmed(text, equals), address = trimmed(equals + 1, text + size);
+    if (!name.size || name.size >= RAFT_NAME_SIZE || !address.size || address.size >= RAFT_ADDRESS_SIZE ||
+        !memchr(address.data, ':', address.size))
         return false;
     struct raft_member member = {.membership = RAFT_VOTER};
-    memcpy(member.name, text, name);
-    memcpy(member.address, equals + 1, address);
+    memcpy(member.name, name.data, name.size);
+    memcpy(member.address, address.data, address.size);
     for (size_t i = 0; i < config->member_count; i++)
         if (strcmp(config->members[i].name, member.name) == 0 ||
             strcmp(config->members[i].address, member.address) == 0)
@@ -33,7 +42,7 @@ static bool take_member(struct raft_config *config, const char *text, size_t siz
 
 static bool parse(struct raft_config *config, const char *text)
 {
-    for (size_t size; *text; text += size + (text[size] == ',')) {
+    for (size_t size; text[strspn(text, BLANKS)]; text += size + (text[size] == ',')) {
         size = strcspn(text, ",");
         if (!take_member(config, text, size)) return false;
     }
@@ -208,7 +217,8 @@ static size_t add_named(const struct node *node, struct peers_target *targets)
 size_t addresses_all(const struct node *node, struct peers_target targets[PEERS_TARGETS_MAX])
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    size_t count = config->member_count ? 0 : add_named(node, targets);
+    bool probes = foreign_peers_wanted(node);
+    size_t count = config->member_count && !probes ? 0 : add_named(node, targets);
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         const struct known_address *heard = known(node, member->node);
@@ -219,5 +229,5 @@ size_t addresses_all(const struct node *node, struct peers_target targets[PEERS_
         count = add(targets, count, member->node, heard->said);
         count = add(targets, count, member->node, heard->told);
     }
-    return node->addresses.seeks ? add(targets, count, 0, node->settings.join) : count;
+    return node->addresses.seeks || probes ? add(targets, count, 0, node->settings.join) : count;
 }

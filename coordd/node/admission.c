@@ -25,11 +25,12 @@ static bool is_coming(const struct node *node)
 
 bool admission_is_open(const struct node *node)
 {
-    return !is_coming(node);
+    return !is_coming(node) && foreign_peers_allow_serving(node);
 }
 
 bool admission_holds(struct node *node, struct call *call)
 {
+    if (foreign_peers_hold(node, call)) return true;
     if (!is_coming(node)) return false;
     if (members_removed(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, MEMBERS_REMOVED);
@@ -103,6 +104,7 @@ void admission_look(struct node *node)
 
 void admission_tend(struct node *node)
 {
+    foreign_peers_tend(node);
     admission_look(node);
     begin(node);
 }

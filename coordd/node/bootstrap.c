@@ -24,6 +24,7 @@
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
+#include "coordd/node/restored.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -48,6 +49,7 @@ struct founder {    /* one of --initial-cluster, as it greeted */
 };
 
 struct bootstrap {
+    struct restored *restored;                /* NULL: the data directory is empty */
     struct founder founders[RAFT_VOTERS_MAX]; /* as in addresses.named */
     uint64_t listened_ms;                     /* for how long members of a cluster could call this node */
     struct raft_config cluster;               /* which is there already; no members: none is known */
@@ -71,21 +73,31 @@ bool bootstrap_wanted(const struct node_settings *settings)
     return settings->initial_cluster || settings->join;
 }
 
-struct bootstrap *bootstrap_open(const struct node *node, char *error, size_t error_size)
+struct bootstrap *bootstrap_open(const struct node *node, const struct refound_origin *origin, char *error,
+                                 size_t error_size)
 {
-    if (node->settings.initial_cluster && node->settings.join)
+    if (origin && node->settings.join)
+        snprintf(
+            error, error_size,
+            "the data directory holds a restored backup, which starts a new cluster, but --join enters an "
+            "existing one: remove --join to use the backup, or empty the directory to join");
+    else if (node->settings.initial_cluster && node->settings.join)
         snprintf(error, error_size,
                  "--initial-cluster founds a cluster, --join enters one: give one of them");
     else if (node->settings.initial_cluster && !addresses_named(node, node->identity.name))
         snprintf(error, error_size, "--initial-cluster does not name this node, %s (--name)",
                  node->identity.name);
-    else
-        return memory_new(sizeof(struct bootstrap));
+    else {
+        struct bootstrap *bootstrap = memory_new(sizeof *bootstrap);
+        if (origin) bootstrap->restored = restored_new(origin);
+        return bootstrap;
+    }
     return NULL;
 }
 
 void bootstrap_free(struct bootstrap *bootstrap)
 {
+    free(bootstrap->restored);
     free(bootstrap);
 }
 
@@ -278,7 +290,9 @@ static void say_missing(const struct node *node, struct buffer *text)
 {
     const struct bootstrap *bootstrap = node->bootstrap;
     const struct raft_member *old = namesake(node);
-    if (old)
+    if (bootstrap->restored)
+        buffer_printf(text, "this node was restored from a backup: %s", restored_reason(bootstrap->restored));
+    else if (old)
         buffer_printf(text,
                       "the cluster has a member of this name with another id, %016llx: this node takes its "
                       "place when the leader does not hear that one any more",
@@ -322,6 +336,7 @@ static void take_notices(struct node *node, struct notice *notices)
 static void log_waiting(struct node *node)
 {
     struct buffer text = {0};
+    if (node->bootstrap->restored) return;
     if (node->bootstrap->told_ms && node->now_ms < node->bootstrap->told_ms + LOG_MS) return;
     node->bootstrap->told_ms = node->now_ms;
     say_missing(node, &text);
@@ -343,7 +358,7 @@ static void enter(struct node *node, uint64_t cluster, const struct raft_config 
     }
     bootstrap_free(node->bootstrap);
     node->bootstrap = NULL;
-    peers_identify(node->peers, cluster);
+    peers_identify(node->peers, node->identity.cluster);
 }
 
 static void found(struct node *node)
@@ -441,8 +456,14 @@ static void take_frame(struct node *node, const struct peer_frame *frame)
 {
     struct slice body = frame->body;
     enum wire_kind kind = wire_take_kind(&body);
-    if (frame->greeting) {
+    char names[NAMES_SIZE];
+    list_names(&node->addresses.named, names);
+    if (node->bootstrap->restored) {
+        restored_take(node, node->bootstrap->restored, frame, names);
+    } else if (frame->greeting) {
         take_greeting(node, frame);
+    } else if (kind == WIRE_RESTORED) {
+        restored_answer(node, frame, names);
     } else if (frame->cluster ? kind == WIRE_FOUNDED : kind == WIRE_FOUNDING) {
         void *data = arena_alloc(&node->turn, wire_record(kind)->size);
         if (!record_decode(wire_record(kind), data, body, &node->turn)) return;
@@ -491,6 +512,23 @@ static void ask_to_join(struct node *node)
     node_send(node, member, WIRE_JOIN, &join);
 }
 
+/* A node that discards its copy reconnects, so that it learns about the others as any empty node does. */
+static void tend_restored(struct node *node, uint64_t elapsed_ms)
+{
+    char names[NAMES_SIZE], error[512] = "";
+    list_names(&node->addresses.named, names);
+    enum restored_step step = restored_turn(node, node->bootstrap->restored, names, elapsed_ms);
+    if (step == RESTORED_START) enter(node, 0, NULL);
+    if (step != RESTORED_DISCARD) return;
+    if (!datadir_discard(node->directory, error, sizeof error)) {
+        LOG(ERROR, "refused to start", {"why", error});
+        _exit(1);
+    }
+    free(node->bootstrap->restored);
+    node->bootstrap->restored = NULL;
+    peers_identify(node->peers, 0);
+}
+
 /* Not while the process was stopped. */
 static void listen(struct node *node, uint64_t now_ms)
 {
@@ -505,11 +543,14 @@ bool bootstrap_turn(struct node *node)
     follow(node);
     log_waiting(node);
     peers_wait(node->peers, node->now_ms + TURN_MS);
+    uint64_t listened_ms = node->bootstrap->listened_ms;
     listen(node, boottime_ms());
     arena_reset(&node->turn);
     for (const struct peer_frame *frame = peers_take(node->peers); frame && node->bootstrap;
          frame = frame->next)
         take_frame(node, frame);
+    if (node->bootstrap && node->bootstrap->restored)
+        tend_restored(node, node->bootstrap->listened_ms - listened_ms);
     if (node->bootstrap && node->bootstrap->founded && is_alone(node))
         enter(node, node->bootstrap->founded, &node->bootstrap->founding);
     struct mail mail = mailbox_take(node->settings.mailbox, PROPOSED_BYTES_MAX);

@@ -89,6 +89,7 @@ static void take_record(struct node *node, uint64_t from, enum wire_kind kind, c
     case WIRE_JOIN:
     case WIRE_FOUNDED:
     case WIRE_FOUNDING:
+    case WIRE_RESTORED:
         break;
     }
 }

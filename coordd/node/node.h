@@ -31,8 +31,10 @@ struct node;
  * in error. */
 struct node *node_open(const struct node_settings *settings, char *error, size_t error_size);
 const char *node_name(const struct node *node);
-/* It is the only voter: ready as soon as it has turned a few times. */
+/* It is the only member of its cluster. */
 bool node_is_alone(const struct node *node);
+/* Before the first turn: it depends on no other node, and is ready after a few turns. */
+bool node_serves_at_once(const struct node *node);
 
 /* Reads the secret and the certificates for the other nodes again; any thread, while it turns. False with one
  * line for the operator in error: it keeps those that it has. */

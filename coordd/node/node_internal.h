@@ -15,6 +15,7 @@
 #include "coordd/node/clocks.h"
 #include "coordd/node/contacts.h"
 #include "coordd/node/digests.h"
+#include "coordd/node/foreign_peers.h"
 #include "coordd/node/node.h"
 #include "coordd/peers/peers.h"
 #include "coordd/node/pending.h"
@@ -359,6 +360,7 @@ struct stood {                  /* for election, last */
 /* --- the node --- */
 
 struct bootstrap;
+struct refound_origin;
 
 struct node {
     struct node_settings settings;
@@ -408,6 +410,7 @@ struct node {
     struct disk_health disk;
     struct compacting compacting;
     struct readiness readiness;
+    struct foreign_peers foreign_peers;
     struct handing_over handing_over;
     struct contacts contacts;
 
@@ -555,7 +558,9 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
 
 /* bootstrap.c */
 bool bootstrap_wanted(const struct node_settings *settings);
-struct bootstrap *bootstrap_open(const struct node *node, char *error, size_t error_size);
+/* `origin` is NULL for an empty data directory, and describes a restored one otherwise (restored.h). */
+struct bootstrap *bootstrap_open(const struct node *node, const struct refound_origin *origin, char *error,
+                                 size_t error_size);
 bool bootstrap_turn(struct node *node);
 void bootstrap_free(struct bootstrap *bootstrap);
 

@@ -6,6 +6,7 @@
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
+#include "storage/refound.h"
 
 #include <stdio.h>
 
@@ -46,10 +47,32 @@ static void start_raft(struct node *node, const struct raftlog_found *found)
     node->view.first_index = found->base_index + 1;
 }
 
+static bool names_other_nodes(const struct node *node)
+{
+    size_t self = addresses_named(node, node->contents.found.identity.name) != NULL;
+    return node->settings.join || node->addresses.named.member_count > self;
+}
+
+/* The node stays without a cluster until it knows what the others hold (restored.h). */
+static bool postpone_restored(struct node *node, const struct refound_origin *origin, char *error,
+                              size_t error_size)
+{
+    bool fits = levels_fit(node, NULL, error, error_size);
+    memcpy(node->identity.name, node->contents.found.identity.name, sizeof node->identity.name);
+    state_close(node->contents.state);
+    raftlog_close(node->contents.log);
+    node->contents = (struct datadir_contents){0};
+    node->rows = NULL;
+    if (fits) node->bootstrap = bootstrap_open(node, origin, error, error_size);
+    return node->bootstrap != NULL;
+}
+
 bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, char *error, size_t error_size)
 {
     struct arena arena = {0};
-    struct datadir_settings where = {.name = node->settings.name, .bootstrap = bootstrap};
+    struct refound_origin origin;
+    struct datadir_settings where = {.name = bootstrap ? node->identity.name : node->settings.name,
+                                     .bootstrap = bootstrap};
     if (!datadir_open(node->directory, &where, &arena, &node->contents, error, error_size)) {
         arena_free(&arena);
         return false;
@@ -57,6 +80,10 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     struct raftlog_found *found = &node->contents.found;
     struct state_mark mark = state_mark(node->contents.state);
     node->rows = state_rows(node->contents.state);
+    if (!bootstrap && names_other_nodes(node) && refound_is_unused_restore(&node->contents, &origin)) {
+        arena_free(&arena);
+        return postpone_restored(node, &origin, error, error_size);
+    }
     node->identity.cluster = found->identity.cluster;
     node->identity.node = found->identity.node;
     if (strcmp(node->identity.name, found->identity.name) != 0) /* else others may be reading it: node_name */
@@ -128,12 +155,14 @@ static bool open_all(struct node *node, char *error, size_t error_size)
     if (!node->identity.node || !addresses_read(node, error, error_size)) return false;
     snprintf(node->identity.name, sizeof node->identity.name, "%s", settings->name ? settings->name : "n1");
     if (datadir_fresh(node->directory) && bootstrap_wanted(settings)) {
-        node->bootstrap = bootstrap_open(node, error, error_size);
+        node->bootstrap = bootstrap_open(node, NULL, error, error_size);
         if (!node->bootstrap) return false;
     } else if (!node_enter(node, NULL, error, error_size)) {
         return false;
     }
-    return open_peers(node, error, error_size);
+    if (!open_peers(node, error, error_size)) return false;
+    foreign_peers_begin(node);
+    return true;
 }
 
 struct node *node_open(const struct node_settings *settings, char *error, size_t error_size)
@@ -157,6 +186,11 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
     if (open_all(node, error, error_size)) return node;
     node_close(node);
     return NULL;
+}
+
+bool node_serves_at_once(const struct node *node)
+{
+    return node_is_alone(node) && foreign_peers_allow_serving(node);
 }
 
 /* In small commits, as long as there is room and time: each lets the log be shorter by as much as the state

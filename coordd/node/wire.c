@@ -150,6 +150,15 @@ static const struct field founding_fields[] = {
 };
 static const struct record founding_record = RECORD("wire_founding", wire_founding, founding_fields);
 
+static const struct field restored_fields[] = {
+    FIELD(1, UINT, wire_restored, first_index, "first_index"),
+    FIELD(2, UINT, wire_restored, index, "index"),
+    FIELD(3, UINT, wire_restored, term, "term"),
+    FIELD(4, UINT, wire_restored, time_ms, "time_ms"),
+    FIELD(5, TEXT, wire_restored, names, "names"),
+};
+static const struct record restored_record = RECORD("wire_restored", wire_restored, restored_fields);
+
 static const struct field left_fields[] = {
     FIELD(1, LEASE, lease_silent_item, lease, "lease"),
     FIELD(2, UINT, lease_silent_item, generation, "generation"),
@@ -208,7 +217,7 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_FOUNDING] = &founding_record, [WIRE_RUN] = &run_record,
         [WIRE_LEFTS] = &lefts_record,       [WIRE_CLOCK] = &clock_record,
         [WIRE_RENEWALS] = &renewals_record, [WIRE_CONTACTS_REQUEST] = &contacts_request_record,
-        [WIRE_CONTACTS] = &contacts_record,
+        [WIRE_CONTACTS] = &contacts_record, [WIRE_RESTORED] = &restored_record,
     };
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;
 }

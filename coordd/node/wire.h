@@ -34,10 +34,11 @@ enum wire_kind {
     /* from level 3 on: */
     WIRE_LEFTS, /* from a leader that hands over: what leases have left */
     WIRE_CLOCK, /* what the sender's clocks say */
-    /* from level 5 on (contacts.h): */
+    /* from level 5 on (the first three: contacts.h): */
     WIRE_RENEWALS,         /* The leader announces the leases that a read round renews. */
     WIRE_CONTACTS_REQUEST, /* A follower asks the leader when each lease was last renewed. */
-    WIRE_CONTACTS          /* The leader responds with those times, or a voter sends them with its vote. */
+    WIRE_CONTACTS,         /* The leader responds with those times, or a voter sends them with its vote. */
+    WIRE_RESTORED          /* A node without a cluster reports which backup it holds (restored.h). */
 };
 
 struct wire_proposal {
@@ -153,6 +154,12 @@ struct wire_founding {
     struct slice names;   /* of all founding members, in their order, with a comma behind each */
     struct slice founder; /* by whom the cluster is to be made; empty: not by the sender, whoever it is */
     bool alone;           /* no member of a cluster has called the sender for long enough */
+};
+
+struct wire_restored {
+    uint64_t first_index, index, term,
+        time_ms;        /* struct refound_origin; all 0: the data directory is empty */
+    struct slice names; /* as in struct wire_founding; empty without --initial-cluster */
 };
 
 struct wire_clock {

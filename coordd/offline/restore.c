@@ -24,13 +24,16 @@ struct restore {
 
 static int usage(FILE *out)
 {
-    fputs("usage: coordd restore FILE --data-dir DIR [--name NAME]\n\n"
-          "Makes a new cluster of one node from the backup FILE, in DIR, which must be empty or not exist.\n"
-          "Start it with coordd serve --data-dir DIR; further nodes enter with --join. Locks, leases, keys,\n"
-          "queues and groups are as in the backup; leases count anew; tokens go on above all that were ever\n"
-          "given.\n"
-          "The settings of coordd serve are taken, too, so that its flags can stay as they are.\n",
-          out);
+    fputs(
+        "usage: coordd restore FILE --data-dir DIR [--name NAME]\n\n"
+        "Restores the backup FILE into DIR, which must be empty or not exist. Stop the old cluster first.\n"
+        "Restore the same backup on one member or on all of them, each with its own --name, then start\n"
+        "all members with their usual --initial-cluster: they form one new cluster. Without that flag,\n"
+        "coordd serve --data-dir DIR starts a cluster of one, and further nodes enter with --join.\n"
+        "Locks, leases, keys, queues and groups are as in the backup. Each lease starts with its full TTL,\n"
+        "and new fencing tokens are higher than all earlier ones.\n"
+        "The settings of coordd serve are taken, too, so that its flags can stay as they are.\n",
+        out);
     return out == stdout ? 0 : 2;
 }
 
@@ -77,9 +80,10 @@ static bool take(void *context, uint64_t number, struct slice chunk)
     struct restore *restore = context;
     enum intake_result result = snapshot_intake_chunk(restore->intake, number, chunk);
     if (result == INTAKE_NO_ROOM)
-        snprintf(restore->error, sizeof restore->error,
-                 "the disk is full, or the process is out of address space (ulimit -v); make room, or name "
-                 "another directory");
+        snprintf(
+            restore->error, sizeof restore->error,
+            "the disk is full, or the process is out of address space (ulimit -v); free some space, or name "
+            "another directory");
     if (result == INTAKE_BAD)
         snprintf(restore->error, sizeof restore->error, "%s has changed meanwhile; try again", restore->file);
     return result == INTAKE_MORE || result == INTAKE_WHOLE;
@@ -108,7 +112,9 @@ static void report(const struct restore *restore, const char *data_dir)
 {
     const struct raftlog_identity *identity = &restore->contents.found.identity;
     printf("restored %s into %s: node %s, a new cluster of one (%016llx), goes on from revision %llu\n"
-           "start it: coordd serve --data-dir %s\n",
+           "start it: coordd serve --data-dir %s\n"
+           "with --initial-cluster it serves once all members have started, restored from this backup or "
+           "empty\n",
            restore->file, data_dir, identity->name, (unsigned long long)identity->cluster,
            (unsigned long long)state_mark(restore->contents.state).applied, data_dir);
     offline_say_more(restore->contents.state, restore->last, restore->user);

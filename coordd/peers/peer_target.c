@@ -30,7 +30,7 @@ void target_drop(struct target *target)
 /* A reason is logged when it is news, however often it comes. */
 static void set_error(struct target *target, const char *why)
 {
-    target->twin = false;
+    target->twin = target->foreign = false;
     if (strncmp(target->error, why, sizeof target->error - 1) == 0) return;
     snprintf(target->error, sizeof target->error, "%s", why);
     LOG(INFO, "no link: trying again", {"peer", target->address}, {"why", why});
@@ -126,7 +126,7 @@ void target_up(struct peers *peers, struct peer_link *link)
     if (!target) return;
     target->backoff_ms = BACKOFF_MIN_MS;
     target->found.count = target->tried = 0;
-    target->twin = false;
+    target->twin = target->foreign = false;
     if (is_newcomer(target, link)) {
         set_error(target, "a node with an empty data directory lives at this address");
         return;
@@ -185,6 +185,7 @@ bool target_down(struct peers *peers, struct peer_link *link)
         if (link->refused) note_refusal(peers, target, link->from);
     }
     target->twin = link->session.code == PEER_REFUSES_TWIN;
+    target->foreign = link->session.code == PEER_REFUSES_CLUSTER;
     if (!more_addresses(target)) back_off(target);
     return true;
 }
@@ -234,6 +235,7 @@ struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
         if (target->changed_ms > state.since_ms) state.since_ms = target->changed_ms;
         if (!state.error[0] || target->twin) memcpy(state.error, target->error, sizeof state.error);
         state.twin |= target->twin;
+        state.foreign += target->foreign;
     }
     for (size_t i = 0; i < peers->link_count; i++) {
         const struct peer_link *link = peers->links[i];

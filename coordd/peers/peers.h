@@ -106,6 +106,7 @@ static inline uint64_t peers_patience_ms(uint64_t heartbeat_ms)
 struct peer_link_state {
     bool up;
     bool twin;         /* refused there: another process that is this node is linked, `error` says where */
+    size_t foreign;    /* the number of its addresses at which a node of another cluster responds */
     uint64_t since_ms; /* CLOCK_BOOTTIME of the last change; 0: never connected */
     char error[128];   /* why it is down: "connection refused" */
 };

@@ -33,7 +33,7 @@ struct target {
     bool former;  /* the secret was refused: try the former one */
     uint64_t dial_at_ms, backoff_ms, changed_ms;
     char error[128];
-    bool twin; /* see struct peer_link_state */
+    bool twin, foreign; /* see struct peer_link_state */
     /* Of the node, when it was linked last by whatever target; zeroes: never, or it is gone since. */
     uint64_t process;
     char reached[64]; /* the numeric address at which it was dialled */

@@ -267,6 +267,13 @@ void events_begin_anew(struct apply *apply, uint64_t last)
     put_row(apply, &row, (struct slice){0});
 }
 
+uint64_t events_last_before(struct rows *rows, uint64_t index)
+{
+    struct key lost = key_of(KEY_LOST);
+    key_number(&lost, index);
+    return rows_number(rows, key_slice(&lost));
+}
+
 bool events_lost(struct rows *rows, uint64_t revision)
 {
     struct key from = key_of(KEY_LOST);

@@ -65,6 +65,8 @@ uint64_t events_floor(struct rows *rows);
 void events_begin_anew(struct apply *apply, uint64_t last);
 /* Only another cluster gave that revision, after what this one began with was saved. */
 bool events_lost(struct rows *rows, uint64_t revision);
+/* The `last` of the events_begin_anew at that index; 0 if there was none. */
+uint64_t events_last_before(struct rows *rows, uint64_t index);
 void events_check(struct rows *rows, struct arena *arena);
 
 #endif

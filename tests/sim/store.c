@@ -322,6 +322,14 @@ bool datadir_fresh(const struct datadir *directory)
     return directory->fresh;
 }
 
+bool datadir_discard(struct datadir *directory, char *error, size_t error_size)
+{
+    (void)error, (void)error_size;
+    disk_wipe(sim_current);
+    store_wipe(sim_current);
+    return directory->fresh = true;
+}
+
 uint64_t datadir_node(struct datadir *directory, char *error, size_t error_size)
 {
     (void)error, (void)error_size;

@@ -241,6 +241,31 @@ static void a_first_start_that_dies_keeps_the_id(void **state)
     assert_true(met > 8);
 }
 
+static void an_interrupted_discard_leaves_the_directory_unchanged_or_fresh(void **state)
+{
+    struct fixture *f = *state;
+    bool discarded = false;
+    for (int at = 1; !discarded; at++) {
+        take(f);
+        assert_true(open_contents(f));
+        struct raftlog_identity before = f->contents.found.identity;
+        let_go(f);
+        take(f);
+        assert_true(node_of(f) == before.node);
+        faults.sync = (struct fault){.countdown = at, .error = EIO};
+        discarded = datadir_discard(f->directory, f->error, sizeof f->error);
+        faults_clear();
+        assert_true(discarded ? at > 1 && !exists(f->path, "log") : exists(f->path, "log"));
+        let_go(f);
+        take(f);
+        bool fresh = datadir_fresh(f->directory);
+        assert_true((fresh || !discarded) && node_of(f) == before.node && open_contents(f));
+        assert_true(fresh == (f->contents.found.identity.cluster != before.cluster));
+        let_go(f);
+        remove_tree(f->path);
+    }
+}
+
 static void a_directory_that_was_opened_in_vain_is_still_taken(void **state)
 {
     struct fixture *f = *state;
@@ -282,6 +307,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(what_is_left_of_an_id_beside_a_log_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_half_written_id_is_written_again, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_disk_that_fails_gives_no_id, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_interrupted_discard_leaves_the_directory_unchanged_or_fresh,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_first_start_that_dies_keeps_the_id, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_directory_that_was_opened_in_vain_is_still_taken, set_up,
                                         tear_down),
