@@ -38,6 +38,13 @@ bool renewal_waits(struct node *node, uint64_t lease, uint64_t came_ms)
     return lease_clock_standing(node->leases, lease) == LEASE_EXPIRING;
 }
 
+bool contacts_add_renewal(struct node *node, uint64_t lease)
+{
+    (void)node, (void)lease;
+    fail_msg("only a leader announces renewals");
+    return false;
+}
+
 uint64_t node_open_term(const struct node *node)
 {
     return node->status.term;
