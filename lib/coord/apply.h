@@ -33,6 +33,7 @@ struct identity;
 struct caller;
 struct redo;
 struct on_expire;
+struct redo_pass;
 
 struct apply {
     struct rows *rows;
@@ -60,6 +61,7 @@ struct apply {
     bool node_stops;                    /* the wait that this entry cancels ends because its node stops */
     bool in_txn;                        /* within a transaction: nothing may wait */
     const struct redo *redo;            /* the request waited, and is done again; NULL: it is new */
+    struct redo_pass **redo_passes; /* where redo.c queues passes over lines; NULL: they run immediately */
     struct {
         struct slice lock;     /* as given; empty: none was */
         struct slice election; /* whose present term the token is; empty: the lock's */

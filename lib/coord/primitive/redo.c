@@ -146,15 +146,10 @@ static void end(const struct standing *standing, enum outcome outcome)
         primitive->wait_ended(standing->apply, standing->request, standing->name, reason);
 }
 
-/* False: it goes on waiting. */
+/* Runs the request of a live waiter again. Returns false if the request continues to wait. */
 static bool do_again(const struct standing *standing, bool over)
 {
     struct apply *apply = standing->apply;
-    enum outcome ended = waiter_ended(apply, waiter_of(standing));
-    if (ended) {
-        end(standing, ended);
-        return true;
-    }
     struct redo redo = {standing->request, over};
     struct operation_result result;
     struct apply now = *apply; /* who asks in this entry is somebody else */
@@ -176,22 +171,51 @@ static bool do_again(const struct standing *standing, bool over)
     return true;
 }
 
+/* One pass over a line. When a pass ends a dead waiter, the waiter's primitive may change its object and call
+ * redo_line. Those new passes run before the interrupted pass continues. They are kept on an explicit stack,
+ * because recursion would go one level deeper for every dead waiter. */
+struct redo_pass {
+    struct slice line, place; /* place: of the last waiter that the pass visited */
+    int done;
+    struct redo_pass *next;
+};
+
+/* Loads the next waiter of the pass. Returns false if there is none, or if the rest had to be deferred. */
+static bool next_standing(struct apply *apply, struct redo_pass *pass, struct standing *standing)
+{
+    struct key key = key_with(KEY_REDO, pass->line);
+    struct redo_row row;
+    if (!waiters_next(apply, key_slice(&key), &pass->place, &row_record, &row)) return false;
+    if (apply->in_txn || apply->redo || pass->done++ == REDONE_MAX) {
+        work_defer(apply, REDO_CODE, pass->line);
+        return false;
+    }
+    key_bytes(&key, pass->place);
+    CHECK(load(standing, apply, slice_skip(key_slice(&key), 1)));
+    return true;
+}
+
 static void go_on(struct apply *apply, struct slice line)
 {
-    struct key key = key_of(KEY_REDO);
-    struct slice place = {0};
-    struct redo_row row;
-    key_bytes(&key, line);
-    for (int done = 0; waiters_next(apply, key_slice(&key), &place, &row_record, &row); done++) {
-        struct key one = key;
+    struct redo_pass *top = arena_alloc(apply->arena, sizeof *top);
+    top->line = arena_copy(apply->arena, line);
+    if (apply->redo_passes) {
+        top->next = *apply->redo_passes;
+        *apply->redo_passes = top;
+        apply->redo_passes = &top->next;
+        return;
+    }
+    while (top) {
         struct standing standing;
-        key_bytes(&one, place);
-        if (apply->in_txn || apply->redo || done == REDONE_MAX) {
-            work_defer(apply, REDO_CODE, line);
-            return;
+        bool found = next_standing(apply, top, &standing);
+        enum outcome ended = found ? waiter_ended(apply, waiter_of(&standing)) : (enum outcome)0;
+        if (ended) {
+            apply->redo_passes = &top;
+            end(&standing, ended);
+            apply->redo_passes = NULL;
+        } else if (!found || !do_again(&standing, false)) {
+            top = top->next;
         }
-        CHECK(load(&standing, apply, slice_skip(key_slice(&one), 1)));
-        if (!do_again(&standing, false)) return;
     }
 }
 
@@ -221,8 +245,10 @@ static void wait_ended(struct apply *apply, uint64_t index, struct slice what, e
 {
     struct standing standing;
     CHECK(load(&standing, apply, what) && standing.request == index);
-    if (reason == END_CLIENT_GONE)
-        end(&standing, OUTCOME_NOTHING);
+    enum outcome ended =
+        reason == END_CLIENT_GONE ? OUTCOME_NOTHING : waiter_ended(apply, waiter_of(&standing));
+    if (ended)
+        end(&standing, ended);
     else
         CHECK(do_again(&standing, true));
     go_on_behind(&standing);

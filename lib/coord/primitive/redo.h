@@ -21,7 +21,8 @@ struct redo {
  * it is refused, with facts that are its operation's `refusal`. Before anything is changed. */
 bool redo_later(struct apply *apply, const struct operation *operation, struct slice name, const void *args,
                 enum outcome refusal, const void *facts);
-/* The object has changed: whatever waits for that operation on it may be done by now. */
+/* The object has changed: whatever waits for that operation on it may be done by now. A primitive's
+ * wait_ended must call this last, because the line may be served only after wait_ended has returned. */
 void redo_line(struct apply *apply, const struct operation *operation, struct slice name);
 /* The request of that entry, if there is one, leaves the line: it is told that another took its place. */
 void redo_replace(struct apply *apply, const struct operation *operation, struct slice name,
