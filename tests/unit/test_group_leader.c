@@ -332,6 +332,22 @@ static void a_large_fleet_that_drains_does_not_either(void **state)
     coord_check(world->rows, &world->arena);
 }
 
+/* Its leadership began and ended in one entry, so the former leader has the group's current token. */
+static void a_leader_may_be_appointed_and_retired_in_one_transaction(void **state)
+{
+    struct coord_world *world = *state;
+    GROUP_DO(world, "group.put", "{'group':'g','leader':true}");
+    assert_int_equal(GROUP_DO(world, "txn",
+                              "{'then':[{'op':'group.join','group':'g','id':'a'},"
+                              "{'op':'group.patch','group':'g','leader':false}]}"),
+                     OUTCOME_OK);
+    unsigned long long token = world->index;
+    GROUP_DO(world, "group.patch", "{'group':'g','leader':false}");
+    assert_true(coord_world_says(world, "\"former_leader\":\"a\""));
+    assert_int_equal(GROUP_DO(world, "group.leader_ack", "{'group':'g','token':%llu}", token), OUTCOME_OK);
+    assert_true(coord_world_says(world, "\"former_leader\":null"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -339,6 +355,7 @@ int main(void)
         COORD_TEST(the_order_of_the_ends_does_not_matter),
         COORD_TEST(all_at_once_leave_nobody),
         COORD_TEST(one_token_is_one_leader),
+        COORD_TEST(a_leader_may_be_appointed_and_retired_in_one_transaction),
         COORD_TEST(a_group_that_is_to_have_another_leader_may_be_deleted),
         COORD_TEST(nor_does_it_have_one_when_it_wants_none),
         COORD_TEST(who_drains_leads_until_its_time_is_over),

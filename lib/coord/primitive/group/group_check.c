@@ -132,7 +132,8 @@ static void check_former(struct group *group, struct group_totals *totals)
     struct slice value;
     CHECK((row->former.size != 0) == (row->former_lease != 0));
     if (!row->former_lease) return;
-    CHECK(!row->leader.size && row->former_token < row->leader_token);
+    /* The tokens are equal if one transaction appointed the leader and retired it. */
+    CHECK(!row->leader.size && row->former_token <= row->leader_token);
     CHECK(member_get(group, row->former, &former) && former.lease);
     key_number(&key, row->former_lease);
     key_byte(&key, GROUP_CODE);
