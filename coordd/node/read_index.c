@@ -13,7 +13,7 @@
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
 
-enum { LEASES_MAX = 16384 /* in one question of another node */ };
+_Static_assert(FORWARDED_RESULT_MAX + 64 * 1024 <= PEERS_FRAME_MAX, "a result must fit into a frame");
 #define PASSED_ON (UINT64_C(1) << 62) /* in the numbers of calls, apart from those of cluster_admin.c */
 
 void questions_open(struct questions *questions)
@@ -262,9 +262,11 @@ static void age_lefts(const struct node *node, struct question *question)
 
 /* --- the leader's side --- */
 
+/* There is no limit on the leases, since a transaction's response can name a hundred thousand. They take less
+ * room in the question than in that response, so the question fits into a frame. */
 void questions_receive(struct node *node, uint64_t from, const struct wire_ask *wire)
 {
-    if (!node->leader_term || wire->leases.count > LEASES_MAX) return;
+    if (!node->leader_term) return;
     struct question *question = add(node, ASK_REMOTE);
     question->from = from;
     question->remote_number = wire->number;

@@ -8,6 +8,17 @@
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"
 
+bool command_fits(const struct operation *operation, const void *args, const struct arena *arena)
+{
+    enum { GROWTH_MAX = 8 }; /* A boolean grows the most when it is encoded, from one byte to three. */
+    if (arena_size(arena) <= COMMAND_ARGS_MAX / GROWTH_MAX) return true;
+    struct buffer bytes = {0};
+    record_encode(operation->args, args, &bytes);
+    bool fits = bytes.size <= COMMAND_ARGS_MAX;
+    buffer_free(&bytes);
+    return fits;
+}
+
 void command_encode_at(const struct command *command, uint64_t level, struct buffer *out)
 {
     buffer_add_varint(out, command->time_ms);

@@ -23,6 +23,13 @@ struct command {
  * request, because a time zone's name is replaced by its rules. The limit leaves room for a batch of other
  * entries in the same message between nodes. */
 enum { COMMAND_ARGS_MAX = 2 * 1024 * 1024 };
+/* Returns true if the encoded arguments are within that limit. Everything that they point to must be in
+ * `arena`: its size lets small commands pass without being encoded. */
+bool command_fits(const struct operation *operation, const void *args, const struct arena *arena);
+
+/* The limit on the encoded result of an OPERATION_AT_LEADER query, which a follower receives in one message.
+ */
+enum { FORWARDED_RESULT_MAX = 5 * 1024 * 1024 - 64 * 1024 };
 
 void command_encode(const struct command *command, struct buffer *out);
 /* For the log of a cluster at that level: without what came later. */

@@ -1,5 +1,6 @@
 /* Groups and members as they are shown. */
 #include "base/check.h"
+#include "coord/coord.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/page.h"
 #include "coord/primitive/watch.h"
@@ -234,6 +235,21 @@ static bool is_wanted(const struct members_args *args, const struct member *memb
     return has_tag(member, args->tag) && (!args->eligible || member_is_eligible(member, now_ms));
 }
 
+/* Members differ in size, so a page also ends when the next member might not fit into the result. */
+enum { MEMBERS_PAGE_BYTES = FORWARDED_RESULT_MAX - 64 * 1024 };
+
+/* Returns an upper bound on the encoded size of the view. */
+static size_t size_of(const struct member_view *view)
+{
+    enum { NUMBERS_BYTES = 384, TAG_BYTES = 2 };
+    const struct member *member = &view->member;
+    const struct slice *tags = member->tags.items;
+    size_t size = NUMBERS_BYTES + member->id.size + member->address.size + member->zone.size +
+                  member->version.size + member->meta.size + view->said.metrics.size;
+    for (size_t i = 0; i < member->tags.count; i++) size += TAG_BYTES + tags[i].size;
+    return size;
+}
+
 void group_members(struct apply *apply, const void *arguments)
 {
     const struct members_args *args = arguments;
@@ -252,9 +268,11 @@ void group_members(struct apply *apply, const void *arguments)
                                 .version = group.row.version};
     struct page *page = &members->page;
     struct member_view *views = page->items.items;
-    while (page_next(page, &id)) {
-        if (member_find(&group, id, &member) && is_wanted(args, &member, apply->time_ms))
-            views[page->items.count++] = view_member(&group, &member);
+    for (size_t bytes = 0; page_next(page, &id);) {
+        if (!member_find(&group, id, &member) || !is_wanted(args, &member, apply->time_ms)) continue;
+        views[page->items.count] = view_member(&group, &member);
+        bytes += size_of(&views[page->items.count++]);
+        if (bytes > MEMBERS_PAGE_BYTES) page->limit = page->items.count;
     }
     apply_answer(apply, OUTCOME_OK, &member_list_record, members);
 }
