@@ -23,6 +23,15 @@
 
 enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, REST_MS = 2 };
 
+/* A follower has at most this much, and one more command, in flight to the leader. The rest stays queued.
+ * Without the limit, a backlog would overflow the link's send queue and be encoded again for every resend. */
+enum { STREAM_BYTES_MAX = 4 * 1024 * 1024 };
+
+/* A message is filled up to its batch size, and then takes one more command. */
+_Static_assert(COMMAND_ARGS_MAX + PROPOSAL_OVERHEAD <= RAFT_PAYLOAD_MAX, "a command must fit into an entry");
+_Static_assert(FRAME_BYTES + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "proposals must fit into a frame");
+_Static_assert(APPEND_BYTES_MAX + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "entries must fit into a frame");
+
 static void ring_open(struct proposal *head)
 {
     head->next = head->previous = head;
@@ -79,9 +88,7 @@ void proposals_add_call(struct node *node, struct call *call)
                                   .args = guard ? guard : call->args,
                                   .call = call,
                                   .number = call->number};
-    node->payload.size = 0;
-    record_encode(proposal->operation->args, proposal->args, &node->payload);
-    if (node->payload.size > COMMAND_ARGS_MAX) {
+    if (!command_fits(proposal->operation, proposal->args, &call->arena)) {
         pending_refuse(node->pending, call, OUTCOME_BODY_TOO_LARGE,
                        "the request is too large for one log entry; split it into smaller requests");
         return;
@@ -104,6 +111,7 @@ static void drop(struct node *node, struct proposal *proposal)
 {
     ring_remove(proposal);
     node->proposals.count--;
+    node->proposals.stream_bytes -= proposal->bytes;
     if (proposal->term) map_remove(&node->proposals.by_number, proposal->number);
     if (proposal->call) return;
     arena_free(&proposal->arena);
@@ -114,7 +122,8 @@ static void queue_again(struct node *node, struct proposal *proposal, struct pro
 {
     ring_remove(proposal);
     map_remove(&node->proposals.by_number, proposal->number);
-    proposal->term = 0;
+    node->proposals.stream_bytes -= proposal->bytes;
+    proposal->term = proposal->bytes = 0;
     ring_add(before, proposal);
 }
 
@@ -206,9 +215,26 @@ static void propose_here(struct node *node)
     }
 }
 
+/* The node's own commands pass a full stream, because a marker may be needed to empty it. */
+static bool stream_takes_next(const struct proposals *proposals)
+{
+    const struct proposal *next = proposals->queued.next;
+    return next != &proposals->queued && (proposals->stream_bytes < STREAM_BYTES_MAX || !next->call);
+}
+
+/* Moves the next queued proposal to the stream and returns it. Returns the head of `sent` if none can move.
+ */
+static struct proposal *extend_stream(struct node *node)
+{
+    struct proposals *proposals = &node->proposals;
+    if (!stream_takes_next(proposals)) return &proposals->sent;
+    mark_sent(node, proposals->queued.next, proposals->term, proposals->next++);
+    return proposals->sent.previous;
+}
+
 /* One frame: the proposals from `from` on that belong to the own stream and lie side by side in it. Returns
- * the one after the last. */
-static struct proposal *tell(struct node *node, struct proposal *from)
+ * the one after the last. With `first_time`, queued proposals join the stream as they are needed. */
+static struct proposal *tell(struct node *node, struct proposal *from, bool first_time)
 {
     struct proposals *proposals = &node->proposals;
     struct wire_proposal items[FRAME_PROPOSALS];
@@ -224,7 +250,11 @@ static struct proposal *tell(struct node *node, struct proposal *from)
         struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
         items[propose.proposals.count++] = (struct wire_proposal){from->operation->code, from->number, args};
         bytes += args.size + PROPOSAL_OVERHEAD;
-        from = from->next;
+        if (first_time) {
+            from->bytes = args.size + PROPOSAL_OVERHEAD;
+            proposals->stream_bytes += from->bytes;
+        }
+        from = first_time ? extend_stream(node) : from->next;
     }
     node_send(node, node->status.leader, WIRE_PROPOSE, &propose);
     return from;
@@ -237,7 +267,7 @@ static void tell_from(struct node *node, uint64_t place)
     while (at != &proposals->sent &&
            (at->term != proposals->term || at->session != proposals->session || at->place < place))
         at = at->next;
-    while (at != &proposals->sent) at = tell(node, at);
+    while (at != &proposals->sent) at = tell(node, at, false);
     proposals->moved_ms = node->now_ms;
 }
 
@@ -252,6 +282,9 @@ static void add_marker(struct node *node)
 {
     struct wait_cancel_args nothing = {node->session >> LEASE_ENTRY_BITS, END_TIMEOUT, false};
     proposals_add_own(node, operation_wait_cancel, &nothing);
+    struct proposal *queued = &node->proposals.queued, *marker = queued->previous;
+    ring_remove(marker);
+    ring_add(queued->next, marker); /* before the commands that wait for room in the stream */
 }
 
 /* Nothing was heard for a while: a frame may be lost. Asks where the leader is; the answer tells what to send
@@ -278,10 +311,8 @@ static void send_to_leader(struct node *node)
         proposals->session = node->session;
         proposals->next = 1;
     }
-    uint64_t first = proposals->next;
-    while (proposals->queued.next != &proposals->queued)
-        mark_sent(node, proposals->queued.next, proposals->term, proposals->next++);
-    if (proposals->next > first) tell_from(node, first);
+    if (stream_takes_next(proposals)) proposals->moved_ms = node->now_ms;
+    for (struct proposal *at = extend_stream(node); at != &proposals->sent;) at = tell(node, at, true);
 }
 
 /* The leader takes nothing more that goes under a session before the present one; what it took before may
@@ -313,9 +344,10 @@ void proposals_send(struct node *node)
 
 bool proposals_idle(const struct node *node)
 {
-    return node->proposals.queued.next == &node->proposals.queued || !node->session ||
-           !node_open_term(node) || raft_transferring(node->raft) || node->proposals.rest_until_ms ||
-           is_enough(node);
+    bool has_next = node->leader_term ? node->proposals.queued.next != &node->proposals.queued
+                                      : stream_takes_next(&node->proposals);
+    return !has_next || !node->session || !node_open_term(node) || raft_transferring(node->raft) ||
+           node->proposals.rest_until_ms || is_enough(node);
 }
 
 uint64_t proposals_next_ms(const struct node *node)

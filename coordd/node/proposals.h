@@ -22,6 +22,7 @@ struct proposal {
     uint64_t session;  /* under which it was sent */
     uint64_t term;     /* in which it was sent, 0: not yet */
     uint64_t place;    /* in the stream; 0: this node was leader */
+    size_t bytes;      /* that it adds to stream_bytes */
     struct arena arena;
 };
 
@@ -36,6 +37,7 @@ struct proposals {
     size_t count;                 /* of both */
     uint64_t own_number;          /* last given to a command of the node itself */
     uint64_t term, session, next; /* the own stream */
+    size_t stream_bytes;          /* of the proposals that were sent to a leader and are still in `sent` */
     uint64_t moved_ms;            /* when it was last heard to move, or asked about */
     uint64_t rest_until_ms;       /* what is queued waits for more until then; 0: it does not */
     struct follower_stream streams[RAFT_MEMBERS_MAX];

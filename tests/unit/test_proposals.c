@@ -102,6 +102,56 @@ static void the_leader_refuses_an_oversized_command_of_an_older_follower(void **
     is_answered_with(world, call, OUTCOME_CREATED);
 }
 
+enum { BACKLOG = 24, MIB = 1024 * 1024 };
+
+/* Submits commands of 1 MiB each. Together they exceed the send queue of a link. */
+static void submit_backlog(struct node *node)
+{
+    for (int i = 0; i < BACKLOG; i++) {
+        struct call *call = submit(node, "lease.create");
+        struct slice owner = slice_of(arena_alloc(&call->arena, MIB), MIB);
+        size_t offset = record_field(call->operation->args, SLICE("owner"))->offset;
+        memcpy((char *)call->args + offset, &owner, sizeof owner);
+    }
+}
+
+static size_t take_answers(struct node *node, enum outcome outcome)
+{
+    size_t count = 0;
+    pending_deliver(node->pending);
+    for (struct call *next; answered; answered = next, count++) {
+        next = answered->next;
+        assert_int_equal(answered->outcome, outcome);
+        call_free(answered);
+    }
+    return count;
+}
+
+static void a_backlog_is_sent_as_the_log_takes_it(void **state)
+{
+    struct world *world = *state;
+    size_t bytes = 0;
+    go_on(world, 1000, 0);
+    submit_backlog(&world->follower);
+    turn(&world->follower);
+    for (size_t i = 0; i < frame_count; i++) bytes += frames[i].body.size;
+    assert_in_range(bytes, MIB, PEERS_QUEUE_MAX / 2);
+    assert_true(proposals_idle(&world->follower));
+    go_on(world, 1000, 0);
+    assert_int_equal(take_answers(&world->follower, OUTCOME_CREATED), BACKLOG);
+    assert_int_equal(count_of("lease.create"), BACKLOG);
+}
+
+static void lost_refusals_do_not_block_a_backlog(void **state)
+{
+    struct world *world = *state;
+    go_on(world, 1000, 0);
+    full = true;
+    submit_backlog(&world->follower);
+    go_on(world, 5000, WIRE_REFUSE);
+    assert_int_equal(take_answers(&world->follower, OUTCOME_STORAGE_FULL), BACKLOG);
+}
+
 static void a_lost_refusal_is_seen_by_what_came_after(void **state)
 {
     struct world *world = *state;
@@ -324,6 +374,8 @@ int main(void)
         TEST(own_commands_outlive_the_session),
         TEST(a_refusal_is_told),
         TEST(the_leader_refuses_an_oversized_command_of_an_older_follower),
+        TEST(a_backlog_is_sent_as_the_log_takes_it),
+        TEST(lost_refusals_do_not_block_a_backlog),
         TEST(a_lost_refusal_is_seen_by_what_came_after),
         TEST(a_lost_refusal_is_seen_when_nothing_came_after),
         TEST(without_a_session_a_command_is_refused_in_time),
