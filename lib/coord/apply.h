@@ -61,7 +61,7 @@ struct apply {
     bool node_stops;                    /* the wait that this entry cancels ends because its node stops */
     bool in_txn;                        /* within a transaction: nothing may wait */
     const struct redo *redo;            /* the request waited, and is done again; NULL: it is new */
-    struct redo_pass **redo_passes; /* where redo.c queues passes over lines; NULL: they run immediately */
+    struct redo_pass **redo_passes;     /* where redo.c queues its next passes; NULL: they run immediately */
     struct {
         struct slice lock;     /* as given; empty: none was */
         struct slice election; /* whose present term the token is; empty: the lock's */

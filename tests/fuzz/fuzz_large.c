@@ -95,6 +95,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buffer request = {0};
     struct arena arena = {0};
     struct operation_item item;
+    buffer_reserve(&request, INPUT_MAX); /* As in a real request, an empty path is not a null pointer. */
     expand(&text, 0, &request);
     if (read_request(buffer_slice(&request), &arena, &item) && operation_in_txn(item.operation) &&
         item.operation->kind == OPERATION_COMMAND && command_fits(item.operation, item.args, &arena))

@@ -171,9 +171,9 @@ static bool do_again(const struct standing *standing, bool over)
     return true;
 }
 
-/* One pass over a line. When a pass ends a dead waiter, the waiter's primitive may change its object and call
- * redo_line. Those new passes run before the interrupted pass continues. They are kept on an explicit stack,
- * because recursion would go one level deeper for every dead waiter. */
+/* One pass through a line. When a pass ends a dead waiter, the waiter's primitive may change its object and
+ * call redo_line. Those new passes run before the interrupted pass continues. They are kept on an explicit
+ * stack, because recursion would go one level deeper for every dead waiter. */
 struct redo_pass {
     struct slice line, place; /* place: of the last waiter that the pass visited */
     int done;
