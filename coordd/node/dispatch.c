@@ -83,6 +83,9 @@ static void take_record(struct node *node, uint64_t from, enum wire_kind kind, c
     case WIRE_CONTACTS:
         contacts_receive_copy(node, from, data);
         break;
+    case WIRE_RELAYED_RUN:
+        runs_relayed(node, from, data);
+        break;
     case WIRE_ABOUT:
     case WIRE_RUN:
     case WIRE_RAFT:

@@ -327,6 +327,7 @@ struct running {
     struct voters voters;            /* as the others were told last */
     uint64_t told_ms;                /* when; 0: not yet, or it is time again */
     uint64_t began_ms;               /* the newest of this process's runs; 0: none yet */
+    uint64_t nonce;                  /* of this process, in relayed requests; 0: none was sent yet */
     uint64_t refused_ms;             /* since then, because another process is this node; 0: it is not */
 };
 
@@ -515,6 +516,7 @@ bool levels_fit(const struct node *node, const struct raft_entry *entry, char *e
 /* runs.c */
 void runs_greeted(struct node *node, const struct peer_frame *frame);
 void runs_heard(struct node *node, const struct peer_frame *frame, const struct wire_run *said);
+void runs_relayed(struct node *node, uint64_t via, const struct wire_relayed_run *relayed);
 bool runs_may_ask(const struct node *node); /* for votes */
 bool runs_may_say(const struct node *node, const struct raft_message *message);
 void runs_tend(struct node *node);

@@ -15,11 +15,16 @@
  * the members it has missed, and which ones are under way, does not matter:
  *
  *   - Nobody is kept silent. A node that can be elected is linked with a quorum of its own configuration. The
- *     members of that quorum vouch for each other once they are linked, and then all of them may vote for it.
+ *     members of that quorum vouch for each other, directly or through that node, and then all of them may
+ *     vote for it.
  *   - No node counts whose data went back, when every quorum that it could be part of has another member that
  *     knows a run which is not in the copy. That is so when as many of the others as make a quorum know one,
  *     on disks that did not go back, and there were as many voters when the copy was made. Then nothing is
  *     lost, and no term has two leaders.
+ *
+ * Two voters that have no link exchange the same information through a third node. A relayed response counts
+ * only if it repeats the nonce of the process that asked. So, like a frame on a direct link, it was written
+ * after that process started, and cannot hide a run that its sender had learned of by then.
  *
  * Nobody can notice it when the copy has the newest run that the others know, or when all who are there never
  * knew a later one. Nodes of version 0.1.0 know no runs: they vouch for everybody, and everybody answers
@@ -35,7 +40,7 @@
 
 #include <unistd.h>
 
-enum { TELL_MS = 1000, TWIN_MS = 4000 };
+enum { TELL_MS = 1000, TWIN_MS = 4000, RELAY_LEVEL = 5 };
 
 static const struct run_word *word_of(const struct node *node, uint64_t id)
 {
@@ -113,14 +118,18 @@ bool runs_may_say(const struct node *node, const struct raft_message *message)
 
 /* --- this node's own runs --- */
 
+static struct wire_run word_for(struct running *running, size_t place)
+{
+    return (struct wire_run){.newest = running->began_ms ? running->runs.own[0] : (struct node_run){0},
+                             .past = running->words[place].known,
+                             .known = running->runs.met[place].newest,
+                             .voters = {running->voters.ids, running->voters.count}};
+}
+
 static void tell(struct node *node, size_t place)
 {
-    struct running *running = &node->running;
-    struct wire_run wire = {.newest = running->began_ms ? running->runs.own[0] : (struct node_run){0},
-                            .past = running->words[place].known,
-                            .known = running->runs.met[place].newest,
-                            .voters = {running->voters.ids, running->voters.count}};
-    node_send(node, running->runs.met[place].node, WIRE_RUN, &wire);
+    struct wire_run wire = word_for(&node->running, place);
+    node_send(node, node->running.runs.met[place].node, WIRE_RUN, &wire);
 }
 
 /* An older copy that is started again and again must not come to have so many runs that nobody can tell any
@@ -178,11 +187,11 @@ void runs_greeted(struct node *node, const struct peer_frame *frame)
     if (!old) tell(node, place);
 }
 
-void runs_heard(struct node *node, const struct peer_frame *frame, const struct wire_run *said)
+static void hear(struct node *node, uint64_t from, const struct wire_run *said)
 {
     struct running *running = &node->running;
-    size_t place = place_of(node, frame->from);
-    if (!runs_have(&running->runs, said->known) && !MUTANT(160)) stop_back(node, frame->from, said->known);
+    size_t place = place_of(node, from);
+    if (!runs_have(&running->runs, said->known) && !MUTANT(160)) stop_back(node, from, said->known);
     struct run_word word = {.heard = true, .known = said->known};
     for (size_t i = 0; i < said->voters.count && i < RAFT_VOTERS_MAX; i++)
         word.voters.ids[word.voters.count++] = ((const uint64_t *)said->voters.items)[i];
@@ -190,6 +199,58 @@ void runs_heard(struct node *node, const struct peer_frame *frame, const struct 
     if (!before->heard || before->known.id != word.known.id) running->told_ms = 0;
     *before = word;
     keep(node, place, said);
+}
+
+void runs_heard(struct node *node, const struct peer_frame *frame, const struct wire_run *said)
+{
+    hear(node, frame->from, said);
+}
+
+/* --- voters that have no link with each other --- */
+
+static bool is_linked(const struct node *node, uint64_t id)
+{
+    return peers_state(node->peers, id).up;
+}
+
+static void relay(struct node *node, uint64_t via, const struct wire_relayed_run *relayed)
+{
+    if (levels_read_by(node, via) >= RELAY_LEVEL) node_send(node, via, WIRE_RELAYED_RUN, relayed);
+}
+
+/* The node at `place` may become leader, and then needs its voters to vouch for this node. */
+static void ask_through(struct node *node, size_t place)
+{
+    struct running *running = &node->running;
+    const struct voters *voters = &running->words[place].voters;
+    uint64_t self = node->identity.node, via = running->runs.met[place].node;
+    if (!has(voters, self) || !is_linked(node, via)) return;
+    for (size_t i = 0; i < voters->count; i++) {
+        uint64_t voter = voters->ids[i];
+        if (voter == self || is_linked(node, voter)) continue;
+        if (!running->nonce) running->nonce = random_number() | 1;
+        relay(node, via, &(struct wire_relayed_run){.from = self, .to = voter, .nonce = running->nonce});
+    }
+}
+
+/* A node that is linked with the other end ignores the frame. It may come from a second process with the same
+ * identity, which the link would have refused. */
+void runs_relayed(struct node *node, uint64_t via, const struct wire_relayed_run *relayed)
+{
+    uint64_t self = node->identity.node, from = relayed->from;
+    if (relayed->to != self) {
+        if (from == via) relay(node, relayed->to, relayed);
+        return;
+    }
+    if (!from || from == self || is_linked(node, from)) return;
+    if (!relayed->response) {
+        struct wire_relayed_run response = {
+            .from = self, .to = from, .nonce = relayed->nonce, .response = true};
+        response.run = word_for(&node->running, place_of(node, from));
+        relay(node, via, &response);
+    } else if (relayed->nonce && relayed->nonce == node->running.nonce) {
+        hear(node, from, &relayed->run);
+    }
 }
 
 /* --- two processes that are one node --- */
@@ -225,6 +286,9 @@ void runs_tend(struct node *node)
     running->told_ms = node->now_ms;
     look_for_twin(node);
     if ((!running->began_ms || node->now_ms >= running->began_ms + RUN_MS) && may_begin(node)) begin(node);
-    for (size_t i = 0; i < RUNS_MET; i++)
-        if (running->runs.met[i].node && !running->words[i].old) tell(node, i);
+    for (size_t i = 0; i < RUNS_MET; i++) {
+        if (!running->runs.met[i].node || running->words[i].old) continue;
+        tell(node, i);
+        ask_through(node, i);
+    }
 }

@@ -132,6 +132,22 @@ static const struct field run_fields[] = {
 };
 static const struct record run_record = RECORD("wire_run", wire_run, run_fields);
 
+static const struct field relayed_run_fields[] = {
+    FIELD(1, UINT, wire_relayed_run, from, "from"),
+    FIELD(2, UINT, wire_relayed_run, to, "to"),
+    FIELD(3, UINT, wire_relayed_run, nonce, "nonce"),
+    FIELD(4, BOOL, wire_relayed_run, response, "response"),
+    FIELD(5, UINT, wire_relayed_run, run.newest.number, "newest"),
+    FIELD(6, UINT, wire_relayed_run, run.newest.id, "newest_id"),
+    FIELD(7, UINT, wire_relayed_run, run.past.number, "past"),
+    FIELD(8, UINT, wire_relayed_run, run.past.id, "past_id"),
+    FIELD(9, UINT, wire_relayed_run, run.known.number, "known"),
+    FIELD(10, UINT, wire_relayed_run, run.known.id, "known_id"),
+    FIELD(11, LEASES, wire_relayed_run, run.voters, "voters"),
+};
+static const struct record relayed_run_record =
+    RECORD("wire_relayed_run", wire_relayed_run, relayed_run_fields);
+
 static const struct field address_fields[] = {
     FIELD(1, UINT, wire_address, node, "node"),
     FIELD(2, TEXT, wire_address, address, "address"),
@@ -206,18 +222,31 @@ static const struct record contacts_record = RECORD("wire_contacts", wire_contac
 const struct record *wire_record(enum wire_kind kind)
 {
     static const struct record *const records[] = {
-        [WIRE_PROPOSE] = &propose_record,   [WIRE_EXPECT] = &expect_record,
-        [WIRE_REFUSE] = &refuse_record,     [WIRE_SESSION] = &session_record,
-        [WIRE_ASK] = &ask_record,           [WIRE_TOLD] = &told_record,
-        [WIRE_CALL] = &call_record,         [WIRE_ANSWER] = &answer_record,
-        [WIRE_JOIN] = &join_record,         [WIRE_FOUNDED] = &founded_record,
-        [WIRE_CHUNK] = &chunk_record,       [WIRE_CHUNK_TAKEN] = &chunk_taken_record,
-        [WIRE_REMOVED] = &removed_record,   [WIRE_ABOUT] = &about_record,
-        [WIRE_DIGEST] = &digest_record,     [WIRE_ADDRESSES] = &addresses_record,
-        [WIRE_FOUNDING] = &founding_record, [WIRE_RUN] = &run_record,
-        [WIRE_LEFTS] = &lefts_record,       [WIRE_CLOCK] = &clock_record,
-        [WIRE_RENEWALS] = &renewals_record, [WIRE_CONTACTS_REQUEST] = &contacts_request_record,
-        [WIRE_CONTACTS] = &contacts_record, [WIRE_RESTORED] = &restored_record,
+        [WIRE_PROPOSE] = &propose_record,
+        [WIRE_EXPECT] = &expect_record,
+        [WIRE_REFUSE] = &refuse_record,
+        [WIRE_SESSION] = &session_record,
+        [WIRE_ASK] = &ask_record,
+        [WIRE_TOLD] = &told_record,
+        [WIRE_CALL] = &call_record,
+        [WIRE_ANSWER] = &answer_record,
+        [WIRE_JOIN] = &join_record,
+        [WIRE_FOUNDED] = &founded_record,
+        [WIRE_CHUNK] = &chunk_record,
+        [WIRE_CHUNK_TAKEN] = &chunk_taken_record,
+        [WIRE_REMOVED] = &removed_record,
+        [WIRE_ABOUT] = &about_record,
+        [WIRE_DIGEST] = &digest_record,
+        [WIRE_ADDRESSES] = &addresses_record,
+        [WIRE_FOUNDING] = &founding_record,
+        [WIRE_RUN] = &run_record,
+        [WIRE_LEFTS] = &lefts_record,
+        [WIRE_CLOCK] = &clock_record,
+        [WIRE_RENEWALS] = &renewals_record,
+        [WIRE_CONTACTS_REQUEST] = &contacts_request_record,
+        [WIRE_CONTACTS] = &contacts_record,
+        [WIRE_RESTORED] = &restored_record,
+        [WIRE_RELAYED_RUN] = &relayed_run_record,
     };
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;
 }

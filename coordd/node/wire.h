@@ -38,7 +38,9 @@ enum wire_kind {
     WIRE_RENEWALS,         /* The leader announces the leases that a read round renews. */
     WIRE_CONTACTS_REQUEST, /* A follower asks the leader when each lease was last renewed. */
     WIRE_CONTACTS,         /* The leader responds with those times, or a voter sends them with its vote. */
-    WIRE_RESTORED          /* A node without a cluster reports which backup it holds (restored.h). */
+    WIRE_RESTORED,         /* A node without a cluster reports which backup it holds (restored.h). */
+    /* from level 5 on (runs.c): */
+    WIRE_RELAYED_RUN /* A third node forwards a request for a WIRE_RUN, or the response. */
 };
 
 struct wire_proposal {
@@ -190,6 +192,14 @@ struct wire_contacts {
     uint64_t round, applied; /* The newest read round and the newest entry that the times cover. */
     uint64_t leaderless_ms;  /* How long ago a voter last received an append from a leader. */
     struct list items;       /* struct wire_contact */
+};
+
+/* A request for a WIRE_RUN, or the response, between two nodes that have no link with each other. */
+struct wire_relayed_run {
+    uint64_t from, to; /* the two ends; a third node forwards the frame */
+    uint64_t nonce;    /* of the process that asks; the response repeats it */
+    bool response;
+    struct wire_run run; /* only in a response */
 };
 
 /* The record of a kind; NULL for WIRE_RAFT and what is unknown. */

@@ -8,17 +8,19 @@
 
 #include <setjmp.h>
 
-enum { NODES = 7, FRAMES_MAX = 512, FILE_BYTES = 8192 };
+enum { NODES = 7, FRAMES_MAX = 2048, FILE_BYTES = 8192 };
 
 struct party {
     struct node *node; /* NULL: down */
     uint64_t process;
     char *directory;
-    bool stopped; /* by itself: its data went back */
+    bool previous_version; /* it does not know WIRE_RELAYED_RUN */
+    bool stopped;          /* by itself: its data went back */
 };
 struct frame {
     uint64_t from, to, process;
     struct slice body;
+    enum wire_kind kind;
 };
 
 static struct party members[NODES + 1];
@@ -36,20 +38,27 @@ static jmp_buf end;
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     struct buffer body = {0};
-    assert_int_equal(kind, WIRE_RUN);
+    assert_true(kind == WIRE_RUN || (kind == WIRE_RELAYED_RUN && levels_read_by(node, to) >= 5));
     if (to > NODES || !linked[node->identity.node][to]) return false;
     record_encode(wire_record(kind), data, &body);
     assert_true(frame_count < FRAMES_MAX);
     frames[frame_count++] = (struct frame){node->identity.node, to, members[node->identity.node].process,
-                                           arena_copy(&kept, buffer_slice(&body))};
+                                           arena_copy(&kept, buffer_slice(&body)), kind};
     buffer_free(&body);
     return true;
 }
 
 struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
 {
-    (void)peers, (void)node;
-    return (struct peer_link_state){.twin = twin, .error = "it runs already, at there:1"};
+    const struct party *party = (const void *)peers;
+    bool up = node <= NODES && linked[party - members][node];
+    return (struct peer_link_state){.up = up, .twin = twin, .error = "it runs already, at there:1"};
+}
+
+uint64_t levels_read_by(const struct node *node, uint64_t to)
+{
+    (void)node;
+    return to > NODES || members[to].previous_version ? 4 : 5;
 }
 
 const char *members_name(const struct node *node, uint64_t id)
@@ -99,9 +108,13 @@ static void hear(struct node *node, const void *what)
 {
     const struct frame *frame = what;
     struct peer_frame from = {.from = frame->from, .process = frame->process, .cluster = 1};
-    struct wire_run said = {0};
-    assert_true(record_decode(wire_record(WIRE_RUN), &said, frame->body, &node->turn));
-    runs_heard(node, &from, &said);
+    const struct record *record = wire_record(frame->kind);
+    void *said = arena_alloc(&node->turn, record->size);
+    assert_true(record_decode(record, said, frame->body, &node->turn));
+    if (frame->kind == WIRE_RUN)
+        runs_heard(node, &from, said);
+    else
+        runs_relayed(node, frame->from, said);
     runs_tend(node);
 }
 
@@ -138,6 +151,7 @@ static void begin_with(uint64_t number, const struct raft_config *known)
     member->stopped = false;
     node->settings.heartbeat_ms = 100;
     node->identity.node = number;
+    node->peers = (void *)member;
     node->now_ms = now_ms;
     node->raft = raft_new(&settings, &(struct raft_restored){.config = *known}, now_ms);
     assert_true(runs_open(&node->running.file, member->directory, &node->running.runs, error, sizeof error));
@@ -259,6 +273,7 @@ static void who_starts_says_nothing_before_a_quorum_vouches_for_it(void **state)
     stop(1);
     begin_with(1, &config);
     assert_false(answers(1, 2));
+    members[2].previous_version = members[3].previous_version = true; /* they relay nothing */
     connect(1, 2);
     assert_false(asks(1) || answers(1, 2)); /* two of five */
     connect(1, 3);
@@ -418,6 +433,7 @@ static void whoever_does_not_know_it_cannot_let_an_older_copy_speak(void **state
     start(1);
     for (int i = 0; i < 2 * RUNS_KEPT; i++) {
         begin_with(2, &config);
+        members[1].previous_version = true; /* it relays nothing */
         connect(2, 1);
         pass(1000);
         assert_true(members[2].node && !asks(2) && !answers(2, 1));
@@ -473,6 +489,96 @@ static void who_is_refused_as_a_second_process_is_silent_and_ends(void **state)
     assert_true(members[1].stopped && members[3].stopped);
 }
 
+/* --- through a third node --- */
+
+/* Of five voters, 4 and 5 are down, and node 2 restarts with a link to node 1 alone. */
+static void restart_behind_one_link(void)
+{
+    if (members[4].node) stop(4);
+    if (members[5].node) stop(5);
+    if (members[2].node) stop(2);
+    begin_with(2, &config);
+    connect(2, 1);
+    pass(1000);
+}
+
+static void a_voter_without_a_link_vouches_through_a_third_node(void **state)
+{
+    (void)state;
+    found(5);
+    restart_behind_one_link();
+    assert_true(is_electable(1, &config));
+}
+
+static void nothing_is_relayed_by_or_to_the_previous_version(void **state)
+{
+    (void)state;
+    found(5);
+    for (uint64_t previous = 1; previous <= 3; previous += 2) {
+        members[previous].previous_version = true;
+        restart_behind_one_link();
+        assert_false(answers(2, 1));
+        members[previous].previous_version = false;
+    }
+}
+
+static void a_relayed_response_stops_an_older_copy(void **state)
+{
+    (void)state;
+    found(5);
+    struct copy copy = copy_of(2);
+    stop(1); /* it does not hear of the next run */
+    again(2);
+    put_back(2, &copy);
+    start(1);
+    restart_behind_one_link();
+    assert_true(members[2].stopped);
+}
+
+static void new_runs_are_learned_through_a_third_node(void **state)
+{
+    (void)state;
+    found(5);
+    struct copy copy = copy_of(2);
+    restart_behind_one_link();
+    pass(1000);
+    put_back(2, &copy);
+    stop(1);
+    start(2);
+    assert_true(members[2].stopped);
+}
+
+static void a_response_to_an_earlier_process_does_not_count(void **state)
+{
+    (void)state;
+    found(5);
+    restart_behind_one_link();
+    struct wire_relayed_run late = {
+        .from = 3, .to = 2, .nonce = members[2].node->running.nonce, .response = true};
+    stop(3);
+    restart_behind_one_link();
+    runs_relayed(members[2].node, 1, &late);
+    assert_false(answers(2, 1));
+    late.nonce = members[2].node->running.nonce;
+    runs_relayed(members[2].node, 1, &late);
+    assert_true(answers(2, 1));
+}
+
+static void a_voter_that_is_linked_with_one_process_does_not_vouch_for_another(void **state)
+{
+    (void)state;
+    found(5);
+    for (uint64_t i = 4; i <= 5; i++) stop(i);
+    stop(2);
+    begin_with(2, &config);
+    runs_relayed(members[3].node, 1, &(struct wire_relayed_run){.from = 2, .to = 3, .nonce = 1});
+    assert_int_equal(frame_count, 1);
+    frame_count = 0;
+    linked[3][2] = true;
+    runs_relayed(members[3].node, 1, &(struct wire_relayed_run){.from = 2, .to = 3, .nonce = 1});
+    assert_int_equal(frame_count, 0);
+}
+
 #define RULE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -493,6 +599,12 @@ int main(void)
         RULE(data_of_the_time_before_are_an_older_copy),
         RULE(a_copy_of_a_running_node_is_known_after_a_while),
         RULE(who_is_refused_as_a_second_process_is_silent_and_ends),
+        RULE(a_voter_without_a_link_vouches_through_a_third_node),
+        RULE(nothing_is_relayed_by_or_to_the_previous_version),
+        RULE(a_relayed_response_stops_an_older_copy),
+        RULE(new_runs_are_learned_through_a_third_node),
+        RULE(a_response_to_an_earlier_process_does_not_count),
+        RULE(a_voter_that_is_linked_with_one_process_does_not_vouch_for_another),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
