@@ -40,10 +40,11 @@ static enum renewal renew(struct run *run, struct client *client, uint64_t until
 static bool finish(struct run *run, struct client *client, const struct ending *ending)
 {
     struct held *held = run->context;
+    const char *what = held->hold->what, *name = run->line->operands[0];
     struct buffer target = {0};
     struct answer answer = {0};
-    bool failed = ending->status || ending->error || ending->lost || ending->orphaned;
-    failed &= held->hold->failed != NULL;
+    bool failed = held->hold->failed && (ending->status || ending->error || ending->lost);
+    bool completes = held->hold->failed && !failed;
     if (failed && !ending->error && line_option(held->line, "at-most-once")) {
         client_lease_end(&run->lease, client); /* it was begun, and is not done: nobody does it any more */
         return true;
@@ -52,15 +53,22 @@ static bool finish(struct run *run, struct client *client, const struct ending *
     target_add(&target, "?token=%s", held->token);
     struct request request = {.method = "POST", .target = target_text(&target), .repeatable = true};
     client_lease_limit(&run->lease, &request);
-    bool answered = client_ask(client, &request, &answer) || answer.status;
-    if (answered)
-        client_lease_end(&run->lease, client);
-    else
-        line_say(run->line, "%s; %s %s is free when its lease has ended", answer.why, held->hold->what,
-                 run->line->operands[0]);
+    /* No lease expires while the cluster has no leader, so a completion can succeed after the TTL. */
+    if (completes) request.until_ms = boot_ms() + CLIENT_PATIENCE_MS;
+    bool done = client_ask(client, &request, &answer);
+    bool over = answer.status == 409 || answer.status == 410; /* the grant had ended already */
+    if (!done && completes)
+        line_say(run->line,
+                 "%s; the command succeeded, but %s %s may not be recorded as done and may run again",
+                 answer.why, what, name);
+    else if (!done && !over)
+        line_say(run->line, "%s; %s %s is free when its lease has ended", answer.why, what, name);
+    else if (!done && !ending->lost)
+        line_say(run->line, "%s; %s %s had already ended when the command exited", answer.why, what, name);
+    if (done || over) client_lease_end(&run->lease, client);
     answer_free(&answer);
     buffer_free(&target);
-    return answered;
+    return done;
 }
 
 static int run_held(struct waiting *waiting, struct held *held, const struct answer *answer)
@@ -76,7 +84,8 @@ static int run_held(struct waiting *waiting, struct held *held, const struct ans
     setenv("COORD_LEASE", run.lease.id, 1);
     waiting_close(waiting);
     struct ending ending = run_command(&run);
-    return run_exit_code(&run, &ending, waiting->what);
+    int code = run_exit_code(&run, &ending, waiting->what);
+    return code == EXIT_DONE && held->hold->failed && ending.kept ? EXIT_UNRECORDED : code;
 }
 
 int hold_command(const struct hold *hold, int argc, char **argv)

@@ -11,11 +11,12 @@ enum exit_code {
     EXIT_DONE = 0,
     EXIT_REFUSED = 1, /* an answer that says no */
     EXIT_USAGE = 2,
-    EXIT_NO_ANSWER = 3, /* of any node */
-    EXIT_LOST = 120,    /* what was held; the command was stopped */
-    EXIT_TIME = 124,    /* --wait is over */
-    EXIT_FAILED = 125,  /* wrong use, refused or no answer: nothing was run */
-    EXIT_NOT_RUN = 126, /* the command is there, but cannot be run */
+    EXIT_NO_ANSWER = 3,    /* of any node */
+    EXIT_LOST = 120,       /* what was held; the command was stopped */
+    EXIT_UNRECORDED = 121, /* the command of `once` succeeded, but the cluster has not confirmed that */
+    EXIT_TIME = 124,       /* --wait is over */
+    EXIT_FAILED = 125,     /* wrong use, refused or no answer: nothing was run */
+    EXIT_NOT_RUN = 126,    /* the command is there, but cannot be run */
     EXIT_NOT_FOUND = 127
 };
 

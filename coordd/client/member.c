@@ -76,6 +76,7 @@ static bool leave(struct run *run, struct client *client, const struct ending *e
     struct request request = {.method = "DELETE", .target = target_text(&target)};
     client_lease_limit(&run->lease, &request);
     bool left = !ending->lost && client_ask(client, &request, &answer);
+    if (!left && !ending->lost) line_say(run->line, "could not leave the group: %s", answer.why);
     answer_free(&answer);
     buffer_free(&target);
     return left;
