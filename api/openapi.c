@@ -389,12 +389,19 @@ static void event_schema(struct json *json)
     json_key(json, "event");
     json_raw(
         json,
-        SLICE("{\"type\":\"object\",\"required\":[\"revision\",\"more\",\"type\"],\"properties\":{"
-              "\"revision\":{\"type\":\"integer\"},\"more\":{\"type\":\"boolean\",\"description\":"
-              "\"further events of the same revision follow: go on since an earlier one\"},"
-              "\"type\":{\"type\":\"string\"},\"path\":{\"description\":\"of the object; absent of what the "
-              "stream says of itself\"},\"time\":{\"type\":\"string\",\"format\":\"date-time\"},"
-              "\"data\":{},\"detail\":{\"type\":\"string\"}}}"));
+        SLICE(
+            "{\"type\":\"object\",\"required\":[\"revision\",\"more\",\"type\"],\"properties\":{"
+            "\"revision\":{\"type\":\"integer\"},\"more\":{\"type\":\"boolean\",\"description\":"
+            "\"further events of the same revision follow: go on since an earlier one\"},"
+            "\"type\":{\"type\":\"string\"},\"path\":{\"description\":\"of the object; absent of what the "
+            "stream says of itself\"},\"time\":{\"type\":\"string\",\"format\":\"date-time\"},"
+            "\"data\":{},\"detail\":{\"type\":\"string\"},"
+            "\"expires_in_ms\":{\"type\":\"integer\",\"description\":\"In keepalive events of hold streams: "
+            "how long the holder may continue if no further keepalive arrives, counted from when the node "
+            "wrote the event.\"},"
+            "\"elapsed_ms\":{\"type\":\"integer\",\"description\":\"In keepalive events of hold streams: "
+            "the time from the arrival of the request until the node wrote the event. Use it to detect "
+            "events that were delayed.\"}}}"));
 }
 
 /* NULL: there are no transactions. */

@@ -123,8 +123,8 @@ void stream_event(const struct event *event, const char *type, bool more, enum s
     close_message(form, out);
 }
 
-void stream_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
-                    enum stream_form form, struct buffer *out)
+static struct json open_control(const char *type, uint64_t revision, bool resumable, enum stream_form form,
+                                struct buffer *out)
 {
     struct json json = {out, false};
     open_message(form, type, revision, resumable, out);
@@ -135,10 +135,29 @@ void stream_control(const char *type, uint64_t revision, bool resumable, struct 
     json_bool(&json, !resumable);
     json_key(&json, "type");
     json_text(&json, slice_text(type));
+    return json;
+}
+
+void stream_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
+                    enum stream_form form, struct buffer *out)
+{
+    struct json json = open_control(type, revision, resumable, form, out);
     if (detail.size) {
         json_key(&json, "detail");
         json_text(&json, detail);
     }
+    json_close(&json, '}');
+    close_message(form, out);
+}
+
+void stream_keepalive(uint64_t revision, uint64_t expires_in_ms, uint64_t elapsed_ms, enum stream_form form,
+                      struct buffer *out)
+{
+    struct json json = open_control("keepalive", revision, false, form, out);
+    json_key(&json, "expires_in_ms");
+    json_uint(&json, expires_in_ms);
+    json_key(&json, "elapsed_ms");
+    json_uint(&json, elapsed_ms);
     json_close(&json, '}');
     close_message(form, out);
 }

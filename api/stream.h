@@ -58,6 +58,10 @@ void stream_event(const struct event *event, const char *type, bool more, enum s
  * "lost" with a sentence why. `resumable`: in SSE the revision becomes the id. */
 void stream_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
                     enum stream_form form, struct buffer *out);
+/* The "keepalive" event of a hold stream. The grant does not expire for `expires_in_ms`, counted from
+ * `elapsed_ms` after the node received the request. */
+void stream_keepalive(uint64_t revision, uint64_t expires_in_ms, uint64_t elapsed_ms, enum stream_form form,
+                      struct buffer *out);
 /* An SSE message that no page sees: a browser that is cut off behind it comes back with this id, and begins
  * anew. */
 #define STREAM_NOTHING_YET "id: 0\n\n"

@@ -340,6 +340,7 @@ void node_see(struct node *node)
                                                       .time_ms = mark.time_ms,
                                                       .ahead_ms = ahead_ms,
                                                       .now_ms = node->now_ms,
+                                                      .latest_ms = node->saved_ms,
                                                       .unable_since_ms = node->unable_since_ms});
 }
 

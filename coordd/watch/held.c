@@ -40,6 +40,7 @@ struct held *held_new(struct call *call)
     const void *args = undo_args(&call->arena, held->undo, call->shape, call->result, 0);
     held->undo_args = record_copy(held->undo->args, args, &held->arena, NULL, NULL);
     held->token = record_number(call->shape, call->result, "token");
+    held->arrived_ms = call->arrived_ms;
     held->request.scope_count = 1;
     *scope = (struct watch_scope){arena_copy(&held->arena, request->scopes[0].path), false};
     struct slice *ends = arena_alloc(&held->arena, request->ends.count * sizeof *ends);

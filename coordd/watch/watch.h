@@ -20,6 +20,7 @@
 
 enum {
     WATCH_HEARTBEAT_MS = 5000,
+    WATCH_KEEPALIVE_LEVEL = 5,       /* hold streams carry keepalive events from this cluster feature level */
     WATCH_WINDOW = 256 * 1024,       /* unsent bytes of a watcher beyond which it waits */
     WATCH_NARROW_WINDOW = 16 * 1024, /* while all watchers together have more than the budget */
     WATCH_BUDGET = 64 * 1024 * 1024,
@@ -38,6 +39,7 @@ struct watches_view {
     uint64_t applied, term, time_ms; /* of the last entry applied */
     uint64_t ahead_ms;               /* of entries' times: the time of day */
     uint64_t now_ms;
+    uint64_t latest_ms;       /* the latest clock reading of this turn: after now_ms if a flush took long */
     uint64_t unable_since_ms; /* no leader is known since then; 0: one is */
 };
 void watches_see(struct watches *watches, const struct watches_view *view);

@@ -1,6 +1,33 @@
-/* Streams that hold something: from the grant to the end of what they hold, or of them. */
+/* Streams that hold something: from the grant to the end of what they hold, or of them.
+ *
+ * A frozen or disconnected node cannot tell its clients to stop. So each stream gets a keepalive event with
+ * the grant, and another one whenever a leader has confirmed a renewal of the node's session. A client stops
+ * when the time in its last keepalive has passed (api/guide/clients.md has the rule). */
 #include "base/mutant.h"
+#include "coord/level.h"
 #include "coordd/watch/watch_internal.h"
+
+/* Subtracted from the time in a keepalive. It covers clock drift, and the error of the client's estimate of
+ * when the event was written. */
+enum { KEEPALIVE_MARGIN_MS = 500 };
+
+static void add_keepalive(const struct watches *watches, struct held *held, uint64_t revision,
+                          enum stream_form form, struct buffer *text)
+{
+    const struct watches_view *view = &watches->view;
+    uint64_t now_ms = view->latest_ms > view->now_ms ? view->latest_ms : view->now_ms;
+    uint64_t until_ms = watches->session_until_ms, from_ms = now_ms + KEEPALIVE_MARGIN_MS;
+    uint64_t elapsed_ms = now_ms > held->arrived_ms ? now_ms - held->arrived_ms : 0;
+    uint64_t expires_in_ms = until_ms > from_ms ? until_ms - from_ms : 0;
+    if (MUTANT(148)) expires_in_ms += 3000;
+    stream_keepalive(revision, expires_in_ms, elapsed_ms, form, text);
+    held->told_until_ms = until_ms;
+}
+
+static bool sends_keepalives(const struct watches *watches)
+{
+    return level_of(watches->view.rows) >= WATCH_KEEPALIVE_LEVEL;
+}
 
 static void add_ended(struct watches *watches, struct held *held)
 {
@@ -25,6 +52,7 @@ static void begin(struct watches *watches, struct call *call, struct held *held)
                           .data = call->result};
     struct buffer text = {0};
     send_text(watches, &call->arena, &event, "held", false, call->form, &text);
+    if (sends_keepalives(watches)) add_keepalive(watches, held, event.revision, call->form, &text);
     struct chunk *chunk = chunk_new(buffer_slice(&text));
     buffer_free(&text);
     struct watcher *watcher = watcher_new(watches, call, &held->request);
@@ -108,13 +136,36 @@ static bool lose_all(struct watches *watches)
 bool watches_session(struct watches *watches, uint64_t session, uint64_t until_ms)
 {
     bool other = session != watches->session && !MUTANT(141);
+    watches->keepalives_due |= until_ms > watches->session_until_ms;
     watches->session = session;
     watches->session_until_ms = until_ms;
     return other && lose_all(watches);
+}
+
+/* A stream that is behind may not have reached the event that ended its grant, so its keepalive waits until
+ * it has caught up. A client that does not read its stream gets no keepalive. */
+static void send_keepalives(struct watches *watches)
+{
+    watches->keepalives_due = false;
+    if (link_is_empty(&watches->holders) || !sends_keepalives(watches)) return;
+    struct buffer text = {0};
+    for (struct link *link = watches->holders.next; link != &watches->holders; link = link->next) {
+        struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_holders);
+        if (watcher->held->told_until_ms >= watches->session_until_ms) continue;
+        watches->keepalives_due |= watcher->state == WATCHER_WAITING || watcher->state == WATCHER_CONVOY;
+        if (watcher->state != WATCHER_LIVE || watcher->unsent >= WATCH_NARROW_WINDOW) continue;
+        text.size = 0;
+        add_keepalive(watches, watcher->held, watches->view.applied, watcher->form, &text);
+        struct chunk *chunk = chunk_new(buffer_slice(&text));
+        send_chunk(watches, watcher, chunk, false);
+        chunk_release(chunk);
+    }
+    buffer_free(&text);
 }
 
 void holds_step(struct watches *watches)
 {
     while (!link_is_empty(&watches->over)) watcher_end(watches, first_of(&watches->over), NULL);
     if (watches->view.now_ms >= watches->session_until_ms) lose_all(watches);
+    if (watches->keepalives_due) send_keepalives(watches);
 }

@@ -169,6 +169,7 @@ struct watches {
     uint64_t resets;
     struct link holders, over; /* watchers that hold something; those of them for which that has ended */
     uint64_t session, session_until_ms;
+    bool keepalives_due; /* the session was renewed, and not every holder has been told yet */
     struct held *ended;
     bool stopped;
 };
@@ -203,7 +204,7 @@ bool snapshot_sender_has_work(const struct watches *watches);
 
 /* watch_hold.c */
 void holds_begin(struct watches *watches); /* streams whose first command was granted */
-void holds_step(struct watches *watches);  /* those that are lost, or over */
+void holds_step(struct watches *watches);  /* ends those that are lost or over, and sends keepalives */
 bool hold_wants(const struct watcher *watcher, const struct event *event);
 void hold_seen(struct watches *watches, struct watcher *watcher, const struct event *event);
 void hold_let_go(struct watches *watches, struct watcher *watcher); /* it is about to be freed */

@@ -131,6 +131,8 @@
  * 144 a leader opens another session for a node whose present one lives
  * 145 a refusal that was lost is not told again
  * 146 the api is not told when streams that hold something must end by themselves
+ * 147 the new session of a restarted node ends the grants of its hold streams before their deadline
+ * 148 a keepalive promises more time than the node's session has left
  *
  * 150 a node stops although a quorum has the state that it has
  * 151 a new rule is followed before all members know it

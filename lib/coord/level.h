@@ -65,6 +65,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(SUSPECTS_PASSED, 4, "who may take no task on its last loss gets others, however many such are first")  \
     X(SUSPECTS_AS_SET, 4, "fewer losses allowed: what is claimed may be on its last one at once")            \
     X(DEAR_OFFERED, 4, "a grant after a wait is also an offer if its end would cost more than its ttl")      \
+    X(HOLDS_EXPIRE, 5, "a node's old session that holds a grant expires, and is not ended by the new one")   \
     X(PAUSED_PACES, 4, "a paused schedule whose end has passed has no pace left when the clock is set")
 
 enum rule {

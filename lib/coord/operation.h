@@ -169,6 +169,8 @@ struct primitive {
     uint64_t (*waiters)(struct apply *apply, struct slice what);
     /* Of what it attached to a lease: a request that its holder give it up, NULL: none. May be NULL. */
     const struct yield_request *(*yield)(struct apply *apply, struct slice what);
+    /* Whether an attachment is a grant, as opposed to a wait. Needed only by primitives with hold streams. */
+    bool (*is_grant)(struct slice what);
     /* Kinds of events it tells (event.h); codes are for ever. */
     const struct event_kind *events;
     size_t event_count;

@@ -4,7 +4,7 @@ import pytest
 
 from conftest import Raw
 from tests.support.node import until
-from tests.support.stream import Stream
+from tests.support.stream import PERIODIC, Stream
 from test_statuses import acquire, problem
 
 
@@ -41,6 +41,9 @@ def test_a_lock_is_held_as_long_as_the_connection_is_open(client, hold, name, fo
     assert (first["type"], first["path"], first["revision"]) == ("held", f"/locks/{name}", grant["token"])
     assert (grant["name"], grant["owner"], grant["mode"]) == (name, "me", "exclusive")
     assert 0 < grant["expires_in_ms"] <= 10000
+    keepalive = stream.any()
+    assert keepalive["type"] == "keepalive" and keepalive["expires_in_ms"] <= 9000 and keepalive["elapsed_ms"] >= 0
+    assert form != "sse" or (keepalive["event"], keepalive["id"]) == ("keepalive", None)
     holder = look(client, name)["holders"][0]
     assert (holder["owner"], holder["token"], holder["meta"]) == ("me", grant["token"], '{"a":1}')
     assert client.request("GET", f"/v1/locks/{name}/check?token={grant['token']}")[0] == 200
@@ -93,7 +96,7 @@ def test_the_stream_ends_when_the_hold_does(client, hold, name, what, type_):
     token = stream.event()["data"]["token"]
     assert client.request("POST", f"/v1/locks/{name}/" + what.format(token=token))[0] == 200
     events, clean = stream.rest()
-    last = [e for e in events if e["type"] != "bookmark"]
+    last = [e for e in events if e["type"] not in PERIODIC]
     assert clean and [(e["type"], e["data"]["token"]) for e in last] == [(type_, token)]
     assert len(look(client, name)["history"]) == 1  # nothing was given back a second time
 
@@ -147,17 +150,18 @@ def test_a_node_that_stops_gives_back_what_its_connections_hold(own_node, hold):
     assert [past["reason"] for past in history] == ["client_gone"]
 
 
-def test_a_node_that_dies_loses_what_its_connections_hold(own_node, hold):
+def test_a_restart_does_not_end_a_hold_before_its_deadline(own_node, hold):
+    """After a power cut, the holder has not seen its connection close."""
     node = own_node()
-    stream = hold("?owner=me&delay=1s", at=node, lock="a")
+    stream = hold("?owner=me", at=node, lock="a")
     token = stream.event()["data"]["token"]
     node.kill9()
     assert not stream.rest()[1]
     node.start()
     with node.client() as client:
-        past = free(client, "a")["history"][0]
-        assert (past["token"], past["reason"]) == (token, "client_gone")
-        assert acquire(client, "a", "wait=10m")["token"] > token  # after the delay
+        acquire(client, "other")  # the node has its new session
+        lock = look(client, "a")
+    assert [holder["token"] for holder in lock["holders"]] == [token] or lock["history"][0]["reason"] == "expired"
 
 
 def test_many_connections_hold_and_close(client, node, hold, name):

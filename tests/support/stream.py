@@ -1,7 +1,7 @@
 """A reader of streams of events, in either form, that shows every byte's fate: what came, how it ended.
 
     with Stream(port, "/v1/watch?prefix=/kv/") as stream:
-        stream.event()            # the next one that is no bookmark and no heartbeat
+        stream.event()            # the next one that is no bookmark, keepalive or heartbeat
         stream.until_revision(17) # everything up to it, bookmarks included
 
 An event is the dict of its JSON; `id` of SSE is under "id" (None without one), `event:` under "event".
@@ -13,6 +13,7 @@ import time
 
 
 BROWSER = {"User-Agent": "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36", "Cache-Control": "no-cache"}  # of its EventSource
+PERIODIC = ("bookmark", "keepalive")
 
 
 class Ended(Exception):
@@ -131,7 +132,7 @@ class Stream:
     def event(self):
         """The next event of an object."""
         end = time.monotonic() + self.socket.gettimeout()
-        while (event := self.any())["type"] == "bookmark":
+        while (event := self.any())["type"] in PERIODIC:
             assert time.monotonic() < end, "nothing but bookmarks"
         return event
 

@@ -1,6 +1,7 @@
 // links: daemon support
 /* Streams that hold a lock, and the session by which they do. */
 #include "coord/coord.h"
+#include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
 #include "coordd/watch/watch.h"
 #include "tests/support/rows_memory.h"
@@ -120,6 +121,7 @@ static struct call *hold(struct world *world, const char *name, struct stream *s
     assert_true(setting_done(&setting));
     call->stream = stream;
     call->form = STREAM_NDJSON;
+    call->arrived_ms = world->view.now_ms;
     assert_true(held_prepare(call));
     pending_reply(world->pending, call, run(world, call->operation, call->args), world->view.applied);
     return call;
@@ -206,11 +208,101 @@ static void what_is_granted_when_the_session_may_be_over_begins_no_stream(void *
     is_given_back(world);
 }
 
+static void says_nothing_of(struct stream *stream, const char *type)
+{
+    buffer_add_byte(&stream->text, 0);
+    if (strstr((const char *)stream->text.data, type)) fail_msg("%s in: %s", type, stream->text.data);
+    buffer_free(&stream->text);
+}
+
+static void begin_holding(struct world *world, struct stream *stream)
+{
+    struct call *call = hold(world, "a", stream);
+    turn(world, 1010);
+    is_answered(call, OUTCOME_OK);
+}
+
+static void a_keepalive_comes_with_the_grant_and_with_each_renewal(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    begin_holding(world, &stream);
+    says(&stream, "\"type\":\"keepalive\",\"expires_in_ms\":7490,\"elapsed_ms\":10}\n");
+    watches_session(world->watches, world->session, 9000);
+    turn(world, 3000);
+    says_nothing_of(&stream, "keepalive");
+    watches_session(world->watches, world->session, 13000);
+    turn(world, 3500);
+    says(&stream, "\"expires_in_ms\":9000,\"elapsed_ms\":2500}");
+}
+
+static void a_keepalive_does_not_promise_the_time_that_a_flush_took(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    world->view.latest_ms = 8800;
+    begin_holding(world, &stream);
+    says(&stream, "\"expires_in_ms\":0,\"elapsed_ms\":7800}");
+}
+
+static void a_grant_that_has_ended_gets_no_keepalive(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    begin_holding(world, &stream);
+    says(&stream, "keepalive");
+    const struct operation *operation = operation_by_name(SLICE("lock.break"));
+    void *args = arena_alloc(&world->arena, operation->args->size);
+    struct setting setting = {.record = operation->args, .data = args, .arena = &world->arena};
+    assert_true(setting_text(&setting, record_field(operation->args, SLICE("name")), SLICE("a")));
+    assert_true(setting_text(&setting, record_field(operation->args, SLICE("reason")), SLICE("stuck")));
+    assert_true(setting_done(&setting));
+    watches_switched(world->watches); /* the stream has to find the event in the history */
+    run(world, operation, args);
+    watches_session(world->watches, world->session, 13000);
+    turn(world, 3500);
+    assert_true(stream.last);
+    says_nothing_of(&stream, "keepalive");
+}
+
+static void a_client_that_does_not_read_gets_no_more_keepalives(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    begin_holding(world, &stream);
+    for (uint64_t now_ms = 2000; now_ms < 2000000; now_ms += 2500) {
+        watches_session(world->watches, world->session, now_ms + 9500);
+        turn(world, now_ms);
+    }
+    assert_in_range(stream.text.size, WATCH_NARROW_WINDOW, WATCH_NARROW_WINDOW + 200);
+    buffer_free(&stream.text);
+}
+
+static void keepalives_begin_when_the_level_rises(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    level_begin(world->rows, WATCH_KEEPALIVE_LEVEL - 1);
+    begin_holding(world, &stream);
+    watches_session(world->watches, world->session, 11000);
+    turn(world, 2000);
+    says_nothing_of(&stream, "keepalive");
+    level_begin(world->rows, WATCH_KEEPALIVE_LEVEL);
+    watches_session(world->watches, world->session, 13000);
+    turn(world, 3500);
+    says(&stream, "keepalive");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_keepalive_comes_with_the_grant_and_with_each_renewal),
+        TEST(a_keepalive_does_not_promise_the_time_that_a_flush_took),
+        TEST(a_grant_that_has_ended_gets_no_keepalive),
+        TEST(a_client_that_does_not_read_gets_no_more_keepalives),
+        TEST(keepalives_begin_when_the_level_rises),
         TEST(a_stream_ends_before_the_session_may_be_over),
         TEST(a_stream_ends_with_the_session_it_holds_by),
         TEST(what_another_session_was_granted_begins_no_stream),

@@ -453,7 +453,8 @@ static const struct operation operations[] = {
      .args = &election_hold_record,
      .refusal = &election_held_record,
      .watch = election_hold,
-     .about = "Stands for election, and leads as long as the connection is open."},
+     .about = "Campaigns, and leads while the connection is open. The leader must stop when the "
+              "expires_in_ms of the last keepalive event has passed."},
     {.code = 91,
      .name = "election.take",
      .may = MAY_USE,
@@ -496,6 +497,13 @@ static const struct condition_kind conditions[] = {
     {.type = NULL},
 };
 
+static bool is_grant(struct slice what)
+{
+    struct slice name, rest;
+    char kind;
+    return object_parse_what(what, &name, &kind, &rest) && kind == 't';
+}
+
 const struct primitive election_primitive = {
     .name = "election",
     .code = ELECTION_CODE,
@@ -506,6 +514,7 @@ const struct primitive election_primitive = {
     .path = election_path,
     .waiters = election_waiters,
     .yield = election_asked,
+    .is_grant = is_grant,
     .events = election_events,
     .event_count = ELECTION_EVENTS,
     .deferred = election_deferred,

@@ -2,9 +2,11 @@
 #include "coord/primitive/lease/lease.h"
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "coord/access.h"
 #include "coord/budget.h"
 #include "coord/key.h"
+#include "coord/level.h"
 #include "coord/primitive/txn.h"
 
 enum { HOLDS_MAX = 100 /* looked at in one answer */, SCANNED_MAX = 10000 };
@@ -296,6 +298,23 @@ uint64_t lease_session_of(struct rows *rows, uint64_t node)
     return rows_number(rows, key_slice(&key));
 }
 
+static void find_grant(struct apply *apply, uint8_t code, struct slice what, void *found)
+{
+    const struct primitive *primitive = primitive_by_code(code);
+    (void)apply;
+    *(bool *)found |= primitive->is_grant && primitive->is_grant(what);
+}
+
+/* After a power cut, the clients of the old process have not seen their connections close. They may rely on
+ * their last keepalive event until the old session expires. */
+static bool must_expire(struct apply *apply, uint64_t session)
+{
+    bool found = false;
+    if (rule_holds(apply, RULE_HOLDS_EXPIRE) && !MUTANT(147))
+        lease_each_attachment(apply, session, SIZE_MAX, find_grant, &found);
+    return found;
+}
+
 static void open_session(struct apply *apply, const void *arguments)
 {
     const struct lease_session_args *args = arguments;
@@ -310,7 +329,7 @@ static void open_session(struct apply *apply, const void *arguments)
                                 slice_of(NULL, 0));
     rows_set_number(apply->rows, key_slice(&key), result->lease);
     apply_answer(apply, OUTCOME_OK, &session_result_record, result);
-    if (lease_get(apply, old, &before)) lease_end(apply, old, END_CLIENT_GONE);
+    if (lease_get(apply, old, &before) && !must_expire(apply, old)) lease_end(apply, old, END_CLIENT_GONE);
 }
 
 /* --- tables --- */
@@ -395,7 +414,7 @@ static const struct operation operations[] = {
      .args = &session_record,
      .result = &session_result_record,
      .apply = open_session,
-     .about = "Opens the session of a node process and ends the one before."},
+     .about = "Opens the session of a node process and ends the one before, unless that one holds a grant."},
     {.code = 9,
      .name = "lease.silent",
      .kind = OPERATION_COMMAND,

@@ -210,7 +210,8 @@ static const struct operation operations[] = {
      .args = &lock_hold_record,
      .refusal = &lock_held_record,
      .watch = lock_hold,
-     .about = "Takes a lock, or waits for it, and holds it as long as the connection is open."},
+     .about = "Acquires a lock, or waits for it, and holds it while the connection is open. The holder must "
+              "stop when the expires_in_ms of the last keepalive event has passed."},
     {.code = 52,
      .name = "lock.take",
      .may = MAY_USE,
@@ -277,6 +278,13 @@ static const struct condition_kind conditions[] = {
     {.type = NULL},
 };
 
+static bool is_grant(struct slice what)
+{
+    struct slice name, rest;
+    char kind;
+    return object_parse_what(what, &name, &kind, &rest) && kind == 'h';
+}
+
 const struct primitive lock_primitive = {
     .name = "lock",
     .code = LOCK_CODE,
@@ -289,6 +297,7 @@ const struct primitive lock_primitive = {
     .path = lock_path,
     .waiters = lock_waiters,
     .yield = lock_asked,
+    .is_grant = is_grant,
     .events = lock_events,
     .event_count = LOCK_EVENTS,
     .conditions = conditions,
