@@ -3,6 +3,7 @@
 #include "coord/time_text.h"
 #include "coordd/client/describe.h"
 #include "coordd/client/events.h"
+#include "coordd/client/hold_deadline.h"
 #include "coordd/client/line.h"
 #include "coordd/commands.h"
 
@@ -35,6 +36,8 @@ struct call {
     bool json;                /* some arguments are JSON: others are members beside them */
     bool whole;               /* the body is that of a file */
     uint64_t wait_ms;
+    const struct answer *answer; /* of a stream, while it is read */
+    struct hold_deadline deadline;
 };
 
 /* --- the request --- */
@@ -242,7 +245,10 @@ static void show(struct call *call, const struct answer *answer)
 
 static bool take_event(void *context, struct json_t *event)
 {
-    const char *field = context;
+    struct call *call = context;
+    const char *field = line_option(call->line, "field");
+    bool holds = call->operation->flags & OPERATION_WAITS;
+    if (holds && !hold_deadline_event(&call->deadline, call->answer->sent_ms, event)) return true;
     table_write_value(stdout, field ? table_value(event, field) : event);
     return !fflush(stdout) && !ferror(stdout);
 }
@@ -251,7 +257,8 @@ static bool take_event(void *context, struct json_t *event)
 static bool stream(struct client *client, struct call *call, struct request *request, struct answer *answer)
 {
     client_attend(client, NULL, events_attend, NULL);
-    bool ended = events_read(client, request, take_event, (void *)line_option(call->line, "field"), answer);
+    call->answer = answer;
+    bool ended = events_read(client, request, take_event, call, answer);
     if (!ended && answer->status == 200 && !answer->whole) answer->status = 0;
     if (answer->status == 200) snprintf(answer->why, sizeof answer->why, "the node has ended it");
     return ended;

@@ -1,0 +1,73 @@
+#include "coordd/client/hold_deadline.h"
+
+#include "base/check.h"
+#include "coordd/client/line.h"
+
+#include <errno.h>
+#include <jansson.h>
+#include <poll.h>
+#include <signal.h>
+#include <time.h>
+#include <unistd.h>
+
+static bool would_block(int file)
+{
+    return poll(&(struct pollfd){.fd = file, .events = POLLOUT}, 1, 0) == 0;
+}
+
+static void expire(int signal)
+{
+    static const char message[] =
+        "coordd call: no keepalive arrived in time; another client may hold the lock or lead by now\n";
+    (void)signal;
+    ssize_t written = would_block(STDERR_FILENO) ? 0 : write(STDERR_FILENO, message, sizeof message - 1);
+    (void)written;
+    _exit(EXIT_REFUSED);
+}
+
+/* A signal also interrupts a blocked write. After the process was paused, it arrives before any buffered
+ * event is read. */
+static void expire_at(uint64_t at_ms)
+{
+    static timer_t timer;
+    static bool created;
+    if (!created) {
+        sigset_t alarm;
+        sigemptyset(&alarm);
+        sigaddset(&alarm, SIGALRM);
+        sigaction(SIGALRM, &(struct sigaction){.sa_handler = expire}, NULL);
+        sigprocmask(SIG_UNBLOCK, &alarm, NULL);
+        struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGALRM};
+        if (timer_create(CLOCK_BOOTTIME, &event, &timer)) fatal("cannot create a timer: %s", strerror(errno));
+        created = true;
+    }
+    if (at_ms <= boot_ms()) expire(SIGALRM);
+    struct itimerspec at = {.it_value = {(time_t)(at_ms / 1000), (long)(at_ms % 1000) * 1000000}};
+    timer_settime(timer, TIMER_ABSTIME, &at, NULL);
+}
+
+static uint64_t number_in(const json_t *event, const char *name)
+{
+    json_int_t number = json_integer_value(json_object_get(event, name));
+    return number > 0 ? (uint64_t)number : 0;
+}
+
+static bool has_type(const json_t *event, const char *type)
+{
+    const char *found = json_string_value(json_object_get(event, "type"));
+    return found && strcmp(found, type) == 0;
+}
+
+bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, const json_t *event)
+{
+    bool keepalive = has_type(event, "keepalive");
+    if (keepalive) {
+        uint64_t elapsed_ms = number_in(event, "elapsed_ms");
+        uint64_t step_ms = elapsed_ms > deadline->elapsed_ms ? elapsed_ms - deadline->elapsed_ms : 0;
+        uint64_t previous_ms = deadline->written_ms ? deadline->written_ms : sent_ms;
+        deadline->written_ms = least(boot_ms(), previous_ms + step_ms + step_ms / 1000);
+        deadline->elapsed_ms = elapsed_ms;
+        expire_at(deadline->written_ms + number_in(event, "expires_in_ms"));
+    }
+    return !(keepalive || has_type(event, "bookmark")) || !would_block(STDOUT_FILENO);
+}
