@@ -24,6 +24,7 @@ struct belief {
     uint64_t times;     /* it was told so of that grant, and has not given it back since */
     uint64_t stream;    /* number of the call whose stream holds it; 0: it is attached to a lease */
     uint64_t unsaid_ms; /* a stream's: for so long it could have been told that it was taken */
+    bool has_deadline;  /* a stream's: it has received a keepalive */
 };
 
 static struct belief *beliefs;
@@ -94,7 +95,7 @@ static void believe(struct grant *grant, void *context)
             return;
         }
     struct belief *belief = memory_new(sizeof *belief);
-    *belief = (struct belief){beliefs, believing->who, grant, 1, believing->stream, 0};
+    *belief = (struct belief){beliefs, believing->who, grant, 1, believing->stream, 0, false};
     beliefs = belief;
     if (grant->over && !belief->stream) judge_taken(belief);
 }
@@ -172,6 +173,11 @@ void believers_heard(unsigned who, const struct call *call, const char *type, ui
     struct believing believing = {who, call->number};
     struct asked *asked = ledger_asked(call->number);
     if (strcmp(type, "yield") == 0 || strcmp(type, "bookmark") == 0) return;
+    if (strcmp(type, "keepalive") == 0) {
+        for (struct belief *belief = beliefs; belief; belief = belief->next)
+            belief->has_deadline |= belief->stream == call->number;
+        return;
+    }
     if (strcmp(type, "held") != 0) {
         forget(is_of_stream, call->number);
         return;
@@ -183,6 +189,13 @@ void believers_heard(unsigned who, const struct call *call, const char *type, ui
                  believers_root(call->operation), SLICE_ARGS(name), (number)token);
     if (asked) asked->told = true;
     believe(grant, &believing);
+}
+
+bool believers_has_deadline(const struct call *call)
+{
+    for (const struct belief *belief = beliefs; belief; belief = belief->next)
+        if (belief->stream == call->number && belief->has_deadline) return true;
+    return false;
 }
 
 void believers_left(unsigned who, const struct call *call)
@@ -216,7 +229,8 @@ static bool is_frozen(const struct sim_node *sim)
     return !sim || !sim->node || world.now_ms < sim->paused_until_ms;
 }
 
-/* A stream that goes on although what it held was taken, while its node or the api could have said so. */
+/* A stream that goes on although what it held was taken. A frozen or dead node excuses that only below the
+ * level that has keepalives. */
 static void judge_streams(void)
 {
     static uint64_t last_ms;
@@ -224,8 +238,8 @@ static void judge_streams(void)
     last_ms = world.now_ms;
     for (struct belief *belief = beliefs; belief; belief = belief->next) {
         const struct grant *grant = belief->grant;
-        if (!belief->stream || !grant->over || grant->ordered || is_frozen(ledger_node(grant->lease)))
-            continue;
+        if (!belief->stream || !grant->over || grant->ordered) continue;
+        if (!belief->has_deadline && is_frozen(ledger_node(grant->lease))) continue;
         belief->unsaid_ms += passed_ms;
         if (belief->unsaid_ms > TELL_MS) judge_taken(belief);
     }

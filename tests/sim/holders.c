@@ -1,8 +1,11 @@
 /* Clients that hold locks and terms of office by their connection (lock.hold, election.hold), let go, are cut
- * off, or die. */
+ * off, or die. They follow the rule in api/guide/clients.md and know nothing else: they stop at an event that
+ * ends the grant, at the end of the stream, or at the deadline that the last keepalive sets. */
 #include "tests/sim/clients.h"
 
 #include "base/check.h"
+#include "coord/level.h"
+#include "coordd/watch/watch.h"
 #include "tests/sim/believers.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/schemes.h"
@@ -14,7 +17,10 @@ enum { HOLDERS = 4, HOLD_MS = 9000 };
 
 struct holder {
     struct listener listener;
-    uint64_t next_ms; /* asks then, or lets go */
+    uint64_t next_ms;                /* asks then, or lets go */
+    uint64_t written_ms, elapsed_ms; /* of the last keepalive; before the first one, of the request */
+    uint64_t deadline_ms;            /* UINT64_MAX: there was no keepalive yet */
+    bool expects_keepalive, held;
 };
 
 static struct holder holders[HOLDERS];
@@ -23,13 +29,31 @@ static size_t holder_count;
 static void ended(struct listener *listener)
 {
     struct holder *holder = (struct holder *)(void *)listener;
+    holder->deadline_ms = UINT64_MAX;
+    holder->held = false;
     holder->next_ms = world.now_ms + draw(schemes_hold() ? 150 : 1500);
+}
+
+static uint64_t number_after(struct slice line, const char *key)
+{
+    const uint8_t *at = memmem(line.data, line.size, key, strlen(key));
+    return at ? strtoull((const char *)at + strlen(key), NULL, 10) : 0;
 }
 
 static uint64_t token_in(struct slice line)
 {
-    const uint8_t *at = memmem(line.data, line.size, "\"token\":", 8);
-    return at ? strtoull((const char *)at + 8, NULL, 10) : 0;
+    return number_after(line, "\"token\":");
+}
+
+static void take_keepalive(struct holder *holder, struct slice line)
+{
+    if (world.now_ms >= holder->deadline_ms) return;
+    uint64_t elapsed_ms = number_after(line, "\"elapsed_ms\":"), step_ms = elapsed_ms - holder->elapsed_ms;
+    if (elapsed_ms < holder->elapsed_ms) sim_fail("the elapsed_ms of a keepalive has decreased");
+    holder->written_ms += step_ms + step_ms / 1000;
+    if (holder->written_ms > world.now_ms) holder->written_ms = world.now_ms;
+    holder->elapsed_ms = elapsed_ms;
+    holder->deadline_ms = holder->written_ms + number_after(line, "\"expires_in_ms\":");
 }
 
 /* There for long, elsewhere for a short time. */
@@ -48,9 +72,11 @@ static void take_line(struct listener *listener, struct slice line)
     CHECK(at && sscanf(at + 8, "%23[a-z_]", type) == 1);
     sim_trace("c%u is told: %s", listener->who, text);
     believers_heard(listener->who, listener->asked, type, token_in(line));
+    if (strcmp(type, "keepalive") == 0) take_keepalive(holder, line);
     if (strcmp(type, "lost") == 0) mark(MARK_HOLD_LOST);
     if (strcmp(type, "held") != 0) return;
     mark(MARK_HOLD_GRANTED);
+    holder->held = true;
     holder->next_ms = world.now_ms + draw(hold_ms(listener));
 }
 
@@ -88,6 +114,9 @@ static void question(struct holder *holder)
     uint64_t wait_ms = call ? call->wait_ms : 0;
     holder->next_ms = world.now_ms + 100;
     if (!call || !listener_open(&holder->listener, call)) return;
+    holder->written_ms = world.now_ms;
+    holder->elapsed_ms = 0;
+    holder->expects_keepalive = level_of(judge_rows()) >= WATCH_KEEPALIVE_LEVEL;
     holder->next_ms = world.now_ms + (draw(5) ? wait_ms + PATIENCE_MS : draw(wait_ms + 100));
 }
 
@@ -106,7 +135,8 @@ void holders_open(void)
     if (schemes_hold()) holder_count = HOLDERS;
     for (size_t i = 0; i < holder_count; i++) {
         holders[i] = (struct holder){.listener = {.who = new_name(), .line = take_line, .ended = ended},
-                                     .next_ms = 1000 + draw(3000)};
+                                     .next_ms = 1000 + draw(3000),
+                                     .deadline_ms = UINT64_MAX};
         listener_add(&holders[i].listener);
     }
 }
@@ -114,9 +144,11 @@ void holders_open(void)
 uint64_t holders_next_ms(void)
 {
     uint64_t next_ms = UINT64_MAX;
-    for (size_t i = 0; i < holder_count; i++)
+    for (size_t i = 0; i < holder_count; i++) {
         if ((holders[i].listener.reading || !clients_stopped()) && holders[i].next_ms < next_ms)
             next_ms = holders[i].next_ms;
+        if (holders[i].deadline_ms < next_ms) next_ms = holders[i].deadline_ms;
+    }
     return next_ms;
 }
 
@@ -124,6 +156,13 @@ void holders_step(void)
 {
     for (size_t i = 0; i < holder_count; i++) {
         struct holder *holder = &holders[i];
+        if (holder->held && holder->expects_keepalive && holder->deadline_ms == UINT64_MAX)
+            sim_fail("c%u received a grant without a keepalive", holder->listener.who);
+        if (world.now_ms >= holder->deadline_ms) {
+            sim_trace("c%u stops: its deadline has passed", holder->listener.who);
+            mark(MARK_HOLD_DEADLINE_PASSED);
+            listener_close(&holder->listener);
+        }
         if (world.now_ms < holder->next_ms) continue;
         if (holder->listener.reading)
             let_go(holder);

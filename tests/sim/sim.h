@@ -182,6 +182,8 @@ extern const char *const fault_names[FAULT_KINDS];
     X(CLAIM_REPLAYED)                                                                                        \
     X(SCHEDULE_FIRED)                                                                                        \
     X(HOLD_GRANTED)                                                                                          \
+    X(HOLD_DEADLINE_PASSED)                                                                                  \
+    X(HOLD_NODE_DIED_SILENTLY)                                                                               \
     X(HOLD_LOST)                                                                                             \
     X(HOLD_ENDED_BY_API)                                                                                     \
     X(INITIAL_STATE_TOLD)                                                                                    \

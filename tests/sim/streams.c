@@ -19,6 +19,7 @@ struct reading {
     struct sim_node *at;
     uint64_t number, uncredited;
     bool holds, last;
+    bool silent; /* its node has died, and the client has not seen the connection close */
 };
 
 struct piece { /* on its way */
@@ -96,8 +97,10 @@ static void part(struct listener *listener)
 void listener_close(struct listener *listener)
 {
     if (!listener->reading) return;
-    notify(listener->reading, NOTICE_GONE, 0);
+    struct reading *reading = listener->reading;
+    if (!reading->silent) notify(reading, NOTICE_GONE, 0);
     part(listener);
+    if (reading->silent) free(reading);
 }
 
 void readers_answer(struct call *call)
@@ -183,11 +186,31 @@ static void arrive(size_t n)
     free(piece);
 }
 
+static bool has_ended(const struct reading *reading)
+{
+    for (const struct piece *piece = ways[reading->at->number].first; piece; piece = piece->next)
+        if (piece->reading == reading && piece->last) return true;
+    return false;
+}
+
+/* A power cut closes no connection. The deadline promises nothing for a stream that the node ended on
+ * purpose, or below the level that has keepalives, so those clients always see the connection close. */
+static void break_connection(struct listener *listener)
+{
+    struct reading *reading = listener->reading;
+    if (reading->silent) return;
+    reading->silent = believers_has_deadline(listener->asked) && !has_ended(reading) && draw(4);
+    if (reading->silent)
+        mark(MARK_HOLD_NODE_DIED_SILENTLY);
+    else
+        part(listener);
+}
+
 /* What was under way is lost with its connections. */
 void streams_node_died(struct sim_node *sim)
 {
     for (size_t i = 0; i < listener_count; i++)
-        if (listeners[i]->reading && listeners[i]->reading->at == sim) part(listeners[i]);
+        if (listeners[i]->reading && listeners[i]->reading->at == sim) break_connection(listeners[i]);
     for (struct piece *piece = ways[sim->number].first, *next; piece; piece = next) {
         next = piece->next;
         if (piece->chunk) chunk_release(piece->chunk);
@@ -218,7 +241,7 @@ void streams_step(void)
         while (ways[n].first && ways[n].first->at_ms <= world.now_ms && !is_frozen(&nodes[n])) arrive(n);
     for (size_t i = 0; i < listener_count; i++) {
         struct reading *reading = listeners[i]->reading;
-        if (!reading || is_frozen(reading->at)) continue;
+        if (!reading || reading->silent || is_frozen(reading->at)) continue;
         if (reading->holds && node_clock_ms(reading->at) >= ways[reading->at->number].held_until_ms) {
             lose(listeners[i]);
         } else if (reading->uncredited && draw(CREDIT_IN) == 0) {
@@ -248,7 +271,7 @@ uint64_t streams_next_ms(void)
     }
     for (size_t i = 0; i < listener_count; i++) {
         const struct reading *reading = listeners[i]->reading;
-        uint64_t at_ms = reading && reading->holds ? alarm_ms(reading->at) : UINT64_MAX;
+        uint64_t at_ms = reading && reading->holds && !reading->silent ? alarm_ms(reading->at) : UINT64_MAX;
         if (at_ms < next_ms) next_ms = at_ms;
     }
     return next_ms;
