@@ -326,7 +326,7 @@ static void give_sign(struct watches *watches, struct watcher *watcher, struct c
 {
     uint64_t known = watcher->state == WATCHER_LIVE ? watches->view.applied : watcher->seen;
     if (watcher->state == WATCHER_CONVOY && watches->convoy_at > known) known = watches->convoy_at;
-    if (watcher->unsent >= WATCH_NARROW_WINDOW) return;
+    if (watcher->unsent >= WATCH_NARROW_WINDOW || hold_heartbeat(watches, watcher)) return;
     if (watcher->form == STREAM_SSE) send_chunk(watches, watcher, comment, false);
     if (watcher->initial) return;
     if (watcher->form == STREAM_NDJSON || watcher->told < known) send_bookmark(watches, watcher, known);

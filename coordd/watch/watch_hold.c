@@ -1,8 +1,8 @@
 /* Streams that hold something: from the grant to the end of what they hold, or of them.
  *
  * A frozen or disconnected node cannot tell its clients to stop. So each stream gets a keepalive event with
- * the grant, and another one whenever a leader has confirmed a renewal of the node's session. A client stops
- * when the time in its last keepalive has passed (api/guide/clients.md has the rule). */
+ * the grant, with each heartbeat, and whenever a leader has confirmed a renewal of the node's session. A
+ * client stops when the time in its last keepalive has passed (api/guide/clients.md has the rule). */
 #include "base/mutant.h"
 #include "coord/level.h"
 #include "coordd/watch/watch_internal.h"
@@ -142,25 +142,37 @@ bool watches_session(struct watches *watches, uint64_t session, uint64_t until_m
     return other && lose_all(watches);
 }
 
+static void send_keepalive(struct watches *watches, struct watcher *watcher, struct buffer *text)
+{
+    add_keepalive(watches, watcher->held, watches->view.applied, watcher->form, text);
+    struct chunk *chunk = chunk_new(buffer_slice(text));
+    buffer_free(text);
+    send_chunk(watches, watcher, chunk, false);
+    chunk_release(chunk);
+}
+
+bool hold_heartbeat(struct watches *watches, struct watcher *watcher)
+{
+    if (!watcher->held || watcher->state != WATCHER_LIVE || !sends_keepalives(watches)) return false;
+    struct buffer text = {0};
+    stream_heartbeat(watches->view.applied, watcher->form, &text);
+    send_keepalive(watches, watcher, &text);
+    return true;
+}
+
 /* A stream that is behind may not have reached the event that ended its grant, so its keepalive waits until
  * it has caught up. A client that does not read its stream gets no keepalive. */
 static void send_keepalives(struct watches *watches)
 {
     watches->keepalives_due = false;
     if (link_is_empty(&watches->holders) || !sends_keepalives(watches)) return;
-    struct buffer text = {0};
     for (struct link *link = watches->holders.next; link != &watches->holders; link = link->next) {
         struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_holders);
         if (watcher->held->told_until_ms >= watches->session_until_ms) continue;
         watches->keepalives_due |= watcher->state == WATCHER_WAITING || watcher->state == WATCHER_CONVOY;
-        if (watcher->state != WATCHER_LIVE || watcher->unsent >= WATCH_NARROW_WINDOW) continue;
-        text.size = 0;
-        add_keepalive(watches, watcher->held, watches->view.applied, watcher->form, &text);
-        struct chunk *chunk = chunk_new(buffer_slice(&text));
-        send_chunk(watches, watcher, chunk, false);
-        chunk_release(chunk);
+        if (watcher->state == WATCHER_LIVE && watcher->unsent < WATCH_NARROW_WINDOW)
+            send_keepalive(watches, watcher, &(struct buffer){0});
     }
-    buffer_free(&text);
 }
 
 void holds_step(struct watches *watches)

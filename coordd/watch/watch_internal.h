@@ -205,6 +205,8 @@ bool snapshot_sender_has_work(const struct watches *watches);
 /* watch_hold.c */
 void holds_begin(struct watches *watches); /* streams whose first command was granted */
 void holds_step(struct watches *watches);  /* ends those that are lost or over, and sends keepalives */
+/* Sends the periodic heartbeat together with a keepalive. False: this stream gets no keepalives now. */
+bool hold_heartbeat(struct watches *watches, struct watcher *watcher);
 bool hold_wants(const struct watcher *watcher, const struct event *event);
 void hold_seen(struct watches *watches, struct watcher *watcher, const struct event *event);
 void hold_let_go(struct watches *watches, struct watcher *watcher); /* it is about to be freed */

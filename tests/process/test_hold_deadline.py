@@ -95,7 +95,7 @@ def test_the_command_exits_before_the_session_of_a_frozen_node_expires(node, cli
     node.process.send_signal(signal.SIGSTOP)
     try:
         assert_expired(process)
-        assert 6 < time.monotonic() - renewed < 10
+        assert 5 < time.monotonic() - renewed < 10
     finally:
         node.process.send_signal(signal.SIGCONT)
 

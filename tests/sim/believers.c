@@ -24,7 +24,7 @@ struct belief {
     uint64_t times;     /* it was told so of that grant, and has not given it back since */
     uint64_t stream;    /* number of the call whose stream holds it; 0: it is attached to a lease */
     uint64_t unsaid_ms; /* a stream's: for so long it could have been told that it was taken */
-    bool has_deadline;  /* a stream's: it has received a keepalive */
+    bool has_deadline;  /* a stream's: the client relies on a keepalive */
 };
 
 static struct belief *beliefs;
@@ -172,12 +172,7 @@ void believers_heard(unsigned who, const struct call *call, const char *type, ui
 {
     struct believing believing = {who, call->number};
     struct asked *asked = ledger_asked(call->number);
-    if (strcmp(type, "yield") == 0 || strcmp(type, "bookmark") == 0) return;
-    if (strcmp(type, "keepalive") == 0) {
-        for (struct belief *belief = beliefs; belief; belief = belief->next)
-            belief->has_deadline |= belief->stream == call->number;
-        return;
-    }
+    if (strcmp(type, "yield") == 0 || strcmp(type, "bookmark") == 0 || strcmp(type, "keepalive") == 0) return;
     if (strcmp(type, "held") != 0) {
         forget(is_of_stream, call->number);
         return;
@@ -189,6 +184,12 @@ void believers_heard(unsigned who, const struct call *call, const char *type, ui
                  believers_root(call->operation), SLICE_ARGS(name), (number)token);
     if (asked) asked->told = true;
     believe(grant, &believing);
+}
+
+void believers_set_deadline(const struct call *call, bool pending)
+{
+    for (struct belief *belief = beliefs; belief; belief = belief->next)
+        if (belief->stream == call->number) belief->has_deadline = pending;
 }
 
 bool believers_has_deadline(const struct call *call)
@@ -229,8 +230,8 @@ static bool is_frozen(const struct sim_node *sim)
     return !sim || !sim->node || world.now_ms < sim->paused_until_ms;
 }
 
-/* A stream that goes on although what it held was taken. A frozen or dead node excuses that only below the
- * level that has keepalives. */
+/* A stream that goes on although what it held was taken. A frozen or dead node excuses that only if the
+ * client does not rely on a keepalive: its deadline has passed, or the cluster's level has no keepalives. */
 static void judge_streams(void)
 {
     static uint64_t last_ms;

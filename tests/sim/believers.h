@@ -10,7 +10,9 @@ void believers_ask(unsigned who, const struct call *call); /* sent, at world.now
 void believers_told(unsigned who, const struct call *call, uint64_t sent_ms);
 /* A line of a stream that holds something: "held", "released", "lost" ... */
 void believers_heard(unsigned who, const struct call *call, const char *type, uint64_t token);
-bool believers_has_deadline(const struct call *call); /* its stream has delivered a keepalive */
+/* Whether the client of that stream has a deadline from a keepalive that has not passed yet. */
+void believers_set_deadline(const struct call *call, bool pending);
+bool believers_has_deadline(const struct call *call);
 /* It waits for that answer no more: it left, or its connection broke. It still lives, and may ask again. */
 void believers_left(unsigned who, const struct call *call);
 /* The same, but its node cannot see it: the connection stays as it was, and what is sent there is lost. */

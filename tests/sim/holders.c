@@ -20,7 +20,9 @@ struct holder {
     uint64_t next_ms;                /* asks then, or lets go */
     uint64_t written_ms, elapsed_ms; /* of the last keepalive; before the first one, of the request */
     uint64_t deadline_ms;            /* UINT64_MAX: there was no keepalive yet */
+    uint64_t session;                /* the lease to which its grant is attached */
     bool expects_keepalive, held;
+    bool stopped; /* its deadline has passed, but it has not closed the connection yet */
 };
 
 static struct holder holders[HOLDERS];
@@ -30,7 +32,7 @@ static void ended(struct listener *listener)
 {
     struct holder *holder = (struct holder *)(void *)listener;
     holder->deadline_ms = UINT64_MAX;
-    holder->held = false;
+    holder->held = holder->stopped = false;
     holder->next_ms = world.now_ms + draw(schemes_hold() ? 150 : 1500);
 }
 
@@ -47,13 +49,15 @@ static uint64_t token_in(struct slice line)
 
 static void take_keepalive(struct holder *holder, struct slice line)
 {
-    if (world.now_ms >= holder->deadline_ms) return;
+    if (holder->stopped || world.now_ms >= holder->deadline_ms) return;
+    believers_set_deadline(holder->listener.asked, true);
     uint64_t elapsed_ms = number_after(line, "\"elapsed_ms\":"), step_ms = elapsed_ms - holder->elapsed_ms;
     if (elapsed_ms < holder->elapsed_ms) sim_fail("the elapsed_ms of a keepalive has decreased");
     holder->written_ms += step_ms + step_ms / 1000;
     if (holder->written_ms > world.now_ms) holder->written_ms = world.now_ms;
     holder->elapsed_ms = elapsed_ms;
     holder->deadline_ms = holder->written_ms + number_after(line, "\"expires_in_ms\":");
+    judge_promise(holder->session, holder->deadline_ms);
 }
 
 /* There for long, elsewhere for a short time. */
@@ -77,6 +81,7 @@ static void take_line(struct listener *listener, struct slice line)
     if (strcmp(type, "held") != 0) return;
     mark(MARK_HOLD_GRANTED);
     holder->held = true;
+    holder->session = ledger_asked(listener->asked->number)->session;
     holder->next_ms = world.now_ms + draw(hold_ms(listener));
 }
 
@@ -129,6 +134,18 @@ static void let_go(struct holder *holder)
     holder->listener.who = new_name();
 }
 
+/* Most clients close the connection later, so that the node's own `lost` event is checked too. */
+static void stop(struct holder *holder)
+{
+    sim_trace("c%u stops: its deadline has passed", holder->listener.who);
+    mark(MARK_HOLD_DEADLINE_PASSED);
+    believers_set_deadline(holder->listener.asked, false);
+    holder->stopped = true;
+    holder->held = false;
+    holder->deadline_ms = UINT64_MAX;
+    if (draw(4) == 0) listener_close(&holder->listener);
+}
+
 void holders_open(void)
 {
     holder_count = draw(2) ? draw(HOLDERS + 1) : 0;
@@ -158,11 +175,7 @@ void holders_step(void)
         struct holder *holder = &holders[i];
         if (holder->held && holder->expects_keepalive && holder->deadline_ms == UINT64_MAX)
             sim_fail("c%u received a grant without a keepalive", holder->listener.who);
-        if (world.now_ms >= holder->deadline_ms) {
-            sim_trace("c%u stops: its deadline has passed", holder->listener.who);
-            mark(MARK_HOLD_DEADLINE_PASSED);
-            listener_close(&holder->listener);
-        }
+        if (world.now_ms >= holder->deadline_ms) stop(holder);
         if (world.now_ms < holder->next_ms) continue;
         if (holder->listener.reading)
             let_go(holder);

@@ -241,6 +241,10 @@ void streams_step(void)
         while (ways[n].first && ways[n].first->at_ms <= world.now_ms && !is_frozen(&nodes[n])) arrive(n);
     for (size_t i = 0; i < listener_count; i++) {
         struct reading *reading = listeners[i]->reading;
+        if (reading && reading->silent && !believers_has_deadline(listeners[i]->asked)) {
+            listener_close(listeners[i]);
+            continue;
+        }
         if (!reading || reading->silent || is_frozen(reading->at)) continue;
         if (reading->holds && node_clock_ms(reading->at) >= ways[reading->at->number].held_until_ms) {
             lose(listeners[i]);

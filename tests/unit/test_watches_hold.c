@@ -229,11 +229,24 @@ static void a_keepalive_comes_with_the_grant_and_with_each_renewal(void **state)
     begin_holding(world, &stream);
     says(&stream, "\"type\":\"keepalive\",\"expires_in_ms\":7490,\"elapsed_ms\":10}\n");
     watches_session(world->watches, world->session, 9000);
-    turn(world, 3000);
+    turn(world, 1020);
     says_nothing_of(&stream, "keepalive");
     watches_session(world->watches, world->session, 13000);
     turn(world, 3500);
     says(&stream, "\"expires_in_ms\":9000,\"elapsed_ms\":2500}");
+}
+
+static void the_heartbeat_of_a_partitioned_node_does_not_extend_the_deadline(void **state)
+{
+    struct world *world = *state;
+    struct stream stream = {0};
+    begin_holding(world, &stream);
+    says(&stream, "keepalive");
+    uint64_t now_ms = 1010;
+    while (!stream.text.size) turn(world, now_ms += 250);
+    struct slice expected = arena_printf(&world->arena, "\"expires_in_ms\":%d,", 8500 - (int)now_ms);
+    assert_non_null(memmem(stream.text.data, stream.text.size, expected.data, expected.size));
+    says(&stream, "\"bookmark\"");
 }
 
 static void a_keepalive_does_not_promise_the_time_that_a_flush_took(void **state)
@@ -299,6 +312,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_keepalive_comes_with_the_grant_and_with_each_renewal),
+        TEST(the_heartbeat_of_a_partitioned_node_does_not_extend_the_deadline),
         TEST(a_keepalive_does_not_promise_the_time_that_a_flush_took),
         TEST(a_grant_that_has_ended_gets_no_keepalive),
         TEST(a_client_that_does_not_read_gets_no_more_keepalives),
