@@ -502,14 +502,6 @@ static void restart_behind_one_link(void)
     pass(1000);
 }
 
-static void a_voter_without_a_link_vouches_through_a_third_node(void **state)
-{
-    (void)state;
-    found(5);
-    restart_behind_one_link();
-    assert_true(is_electable(1, &config));
-}
-
 static void nothing_is_relayed_by_or_to_the_previous_version(void **state)
 {
     (void)state;
@@ -535,12 +527,13 @@ static void a_relayed_response_stops_an_older_copy(void **state)
     assert_true(members[2].stopped);
 }
 
-static void new_runs_are_learned_through_a_third_node(void **state)
+static void a_voter_vouches_and_learns_new_runs_through_a_third_node(void **state)
 {
     (void)state;
     found(5);
     struct copy copy = copy_of(2);
     restart_behind_one_link();
+    assert_true(is_electable(1, &config));
     pass(1000);
     put_back(2, &copy);
     stop(1);
@@ -568,9 +561,7 @@ static void a_voter_that_is_linked_with_one_process_does_not_vouch_for_another(v
 {
     (void)state;
     found(5);
-    for (uint64_t i = 4; i <= 5; i++) stop(i);
-    stop(2);
-    begin_with(2, &config);
+    linked[3][2] = false;
     runs_relayed(members[3].node, 1, &(struct wire_relayed_run){.from = 2, .to = 3, .nonce = 1});
     assert_int_equal(frame_count, 1);
     frame_count = 0;
@@ -599,10 +590,9 @@ int main(void)
         RULE(data_of_the_time_before_are_an_older_copy),
         RULE(a_copy_of_a_running_node_is_known_after_a_while),
         RULE(who_is_refused_as_a_second_process_is_silent_and_ends),
-        RULE(a_voter_without_a_link_vouches_through_a_third_node),
         RULE(nothing_is_relayed_by_or_to_the_previous_version),
         RULE(a_relayed_response_stops_an_older_copy),
-        RULE(new_runs_are_learned_through_a_third_node),
+        RULE(a_voter_vouches_and_learns_new_runs_through_a_third_node),
         RULE(a_response_to_an_earlier_process_does_not_count),
         RULE(a_voter_that_is_linked_with_one_process_does_not_vouch_for_another),
     };
