@@ -6,8 +6,6 @@
 #include <poll.h>
 #include <unistd.h>
 
-enum { SILENCE_MS = 15000 /* a node says something every 5 s */ };
-
 struct stream {
     struct buffer line; /* that is not whole yet */
     bool (*take)(void *context, json_t *event);
@@ -42,7 +40,7 @@ bool events_read(struct client *client, struct request *request, bool (*take)(vo
 {
     struct stream stream = {.take = take, .context = context};
     request->accept = "application/x-ndjson";
-    request->try_ms = SILENCE_MS;
+    request->try_ms = EVENTS_SILENCE_MS + request->wait_ms; /* a hold stream is silent until its grant */
     request->take = take_piece;
     request->context = &stream;
     client_ask(client, request, answer);

@@ -4,6 +4,8 @@
 
 #include "coordd/client/client.h"
 
+enum { EVENTS_SILENCE_MS = 15000 /* a node says something every 5 s */ };
+
 /* Gives each event to `take` until that returns false: true. Or until the stream ends: false, and the answer
  * says how. */
 bool events_read(struct client *client, struct request *request,

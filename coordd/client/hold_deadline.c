@@ -1,6 +1,7 @@
 #include "coordd/client/hold_deadline.h"
 
 #include "base/check.h"
+#include "coordd/client/events.h"
 #include "coordd/client/line.h"
 
 #include <errno.h>
@@ -68,6 +69,8 @@ bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, const
         deadline->written_ms = least(boot_ms(), previous_ms + step_ms + step_ms / 1000);
         deadline->elapsed_ms = elapsed_ms;
         expire_at(deadline->written_ms + number_in(event, "expires_in_ms"));
+    } else if (!deadline->written_ms) {
+        expire_at(boot_ms() + EVENTS_SILENCE_MS); /* a cluster below level 5 sends no keepalives */
     }
     return !(keepalive || has_type(event, "bookmark")) || !would_block(STDOUT_FILENO);
 }

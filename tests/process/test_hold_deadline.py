@@ -100,6 +100,17 @@ def test_the_command_exits_before_the_session_of_a_frozen_node_expires(node, cli
         node.process.send_signal(signal.SIGCONT)
 
 
+@pytest.mark.campaign
+def test_a_long_wait_and_a_stream_without_keepalives(node, client, hold):
+    """A waiting request outlasts the timeout for silent streams, which still applies after a grant below level 5."""
+    token = node.request("POST", "/v1/locks/job/acquire?ttl=1h")[2]["token"]
+    waiter = client("call", "lock.hold", "job", "wait=5m", "--field", "type")
+    assert assert_expired(hold([HELD])) == ["held"]
+    time.sleep(35)
+    node.request("POST", f"/v1/locks/job/release?token={token}")
+    assert waiter.stdout.readline() == "held\n"
+
+
 def test_closing_the_output_releases_the_lock(node, client):
     process = client("call", "lock.hold", "job", "--field", "type")
     assert [process.stdout.readline() for _ in range(2)] == ["held\n", "keepalive\n"]
