@@ -494,9 +494,8 @@ static void who_is_refused_as_a_second_process_is_silent_and_ends(void **state)
 /* Of five voters, 4 and 5 are down, and node 2 restarts with a link to node 1 alone. */
 static void restart_behind_one_link(void)
 {
-    if (members[4].node) stop(4);
-    if (members[5].node) stop(5);
     if (members[2].node) stop(2);
+    for (uint64_t i = 4; i <= 5 && members[i].node; i++) stop(i);
     begin_with(2, &config);
     connect(2, 1);
     pass(1000);
