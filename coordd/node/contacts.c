@@ -32,6 +32,12 @@ static int64_t time_before(const struct node *node, uint64_t age_ms)
     return (int64_t)node->now_ms - (age_ms < TIME_OFFSET_MS ? (int64_t)age_ms : TIME_OFFSET_MS);
 }
 
+static void advance_heard(const struct node *node, uint64_t *heard_ms, uint64_t age_ms)
+{
+    int64_t at_ms = time_before(node, age_ms);
+    if (at_ms > (int64_t)*heard_ms) *heard_ms = (uint64_t)at_ms;
+}
+
 /* A lease is missing from a complete copy if it has ended, or if this node has not yet applied its creation.
  */
 static void record_unless_ended(struct node *node, uint64_t lease, int64_t at_ms)
@@ -45,16 +51,17 @@ void contacts_discard(struct contacts *contacts)
     map_free(&contacts->times);
     buffer_free(&contacts->renewed);
     contacts->complete = false;
+    contacts->applied = 0;
     contacts->election.term = 0;
 }
 
 void contacts_apply(struct node *node, const struct lease_change *changes)
 {
     for (; changes && node->contacts.complete; changes = changes->next) {
-        if (changes->ttl_ms)
-            record(&node->contacts, changes->lease, (int64_t)node->now_ms);
-        else
+        if (!changes->ttl_ms)
             map_remove(&node->contacts.times, changes->lease);
+        else if (changes->generation > node->contacts.applied) /* The generation is the entry's index. */
+            record(&node->contacts, changes->lease, (int64_t)node->now_ms);
     }
 }
 
@@ -91,25 +98,35 @@ bool contacts_add_renewal(struct node *node, uint64_t lease)
     return true;
 }
 
-/* If the renewals do not fit into a frame, the followers notice the gap and discard their copies. */
+/* The leader also announces once per heartbeat when there is no new round, so that the followers know until
+ * when it could confirm renewals. If the renewals do not fit into a frame, the followers notice the gap. */
 static void announce(struct node *node, uint64_t round)
 {
     struct contacts *contacts = &node->contacts;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    size_t count = contacts->renewed.size / sizeof(uint64_t);
-    struct wire_renewals renewals = {contacts->term, contacts->round, round, {contacts->renewed.data, count}};
+    size_t count = round > contacts->round ? contacts->renewed.size / sizeof(uint64_t) : 0;
+    contacts->heard_ms = node->status.heard_ms < node->now_ms ? node->status.heard_ms : node->now_ms;
+    contacts->announced_ms = node->now_ms;
+    struct wire_renewals renewals = {contacts->term,
+                                     contacts->round,
+                                     round,
+                                     {contacts->renewed.data, count},
+                                     node->now_ms - contacts->heard_ms};
     for (size_t i = 0; count <= RENEWALS_MAX && i < config->member_count; i++)
         if (config->members[i].node != node->identity.node)
             node_send(node, config->members[i].node, WIRE_RENEWALS, &renewals);
     contacts->round = round;
-    contacts->renewed.size = 0;
+    if (count) contacts->renewed.size = 0;
 }
 
 void contacts_send_message(struct node *node, const struct raft_message *message)
 {
+    const struct contacts *contacts = &node->contacts;
     bool leads = message->term == node->leader_term;
-    if (message->kind == RAFT_APPEND && leads && message->round > node->contacts.round)
-        announce(node, message->round);
+    bool is_new = message->round > contacts->round;
+    bool is_due = node->now_ms >= contacts->announced_ms + node->settings.heartbeat_ms / 2;
+    if (message->kind == RAFT_APPEND && leads && (is_new || is_due))
+        announce(node, is_new ? message->round : contacts->round);
     if (message->kind == RAFT_VOTE_REPLY && !message->reject) send_copy(node, message->to, message->term, 0);
 }
 
@@ -138,7 +155,6 @@ void contacts_receive_message(struct node *node, const struct raft_message *mess
     struct contacts *contacts = &node->contacts;
     if (message->kind != RAFT_APPEND || message->term < raft_status(node->raft).term) return;
     reach(contacts, message->term, message->round);
-    contacts->heard_ms = node->now_ms;
     if (contacts->complete || node->now_ms < contacts->next_ms) return;
     if (!contacts->nonce) contacts->nonce = random_number() | 1;
     contacts->next_ms = node->now_ms + REQUEST_HEARTBEATS * node->settings.heartbeat_ms;
@@ -150,8 +166,9 @@ void contacts_receive_renewals(struct node *node, const struct wire_renewals *re
     struct contacts *contacts = &node->contacts;
     const uint64_t *leases = renewals->leases.items;
     if (!contacts->complete || renewals->term != contacts->term || renewals->previous != contacts->round ||
-        renewals->round <= contacts->round)
+        renewals->round < contacts->round)
         return;
+    advance_heard(node, &contacts->heard_ms, renewals->leaderless_ms);
     for (size_t i = 0; i < renewals->leases.count; i++)
         record_unless_ended(node, leases[i], (int64_t)node->now_ms);
     contacts->round = renewals->round;
@@ -167,7 +184,9 @@ static void adopt_leader_copy(struct node *node, const struct wire_contacts *cop
         return;
     for (size_t i = 0; i < copy->items.count; i++)
         if (items[i].lease) record(contacts, items[i].lease, time_before(node, items[i].age_ms));
+    advance_heard(node, &contacts->heard_ms, copy->leaderless_ms);
     contacts->round = copy->round;
+    contacts->applied = copy->applied;
     contacts->complete = true;
 }
 
@@ -189,8 +208,7 @@ static void merge_voter_copy(struct node *node, uint64_t from, const struct wire
     contacts->election.voters[contacts->election.count++] = from;
     for (size_t i = 0; i < copy->items.count && !MUTANT(185); i++)
         record_unless_ended(node, items[i].lease, time_before(node, items[i].age_ms));
-    int64_t heard_ms = time_before(node, copy->leaderless_ms);
-    if (heard_ms > (int64_t)contacts->election.heard_ms) contacts->election.heard_ms = (uint64_t)heard_ms;
+    advance_heard(node, &contacts->election.heard_ms, copy->leaderless_ms);
 }
 
 void contacts_receive_copy(struct node *node, uint64_t from, const struct wire_contacts *copy)
@@ -240,5 +258,6 @@ bool contacts_start_leading(struct node *node)
     contacts->complete = true;
     contacts->term = node->leader_term;
     contacts->round = contacts->next_ms = 0;
+    contacts->heard_ms = node->now_ms;
     return known;
 }

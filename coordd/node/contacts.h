@@ -16,15 +16,17 @@
 enum { CONTACTS_MAX = 200000 /* The most leases whose times fit into one frame. */ };
 
 struct contacts {
-    struct map times;      /* Maps a lease to a time that is not before its last renewal. */
-    bool complete;         /* `times` covers every renewal of the read rounds up to `round` of `term`. */
-    uint64_t term, round;  /* The newest that this node has received or, as the leader, announced. */
-    uint64_t heard_ms;     /* When this node last received an append from a leader. */
+    struct map times;     /* Maps a lease to a time that is not before its last renewal. */
+    bool complete;        /* `times` covers every renewal of the read rounds up to `round` of `term`. */
+    uint64_t term, round; /* The newest that this node has received or, as the leader, announced. */
+    uint64_t applied;  /* `times` covers the entries up to this index, even before they are applied here. */
+    uint64_t heard_ms; /* When a leader last heard from a quorum, and so could last confirm a renewal. */
+    uint64_t announced_ms; /* On the leader, the time of the last announcement. */
     uint64_t nonce;        /* Identifies this process's requests for a copy. */
     uint64_t next_ms;      /* The earliest time for the next request or, on the leader, the next response. */
     struct buffer renewed; /* On the leader, the leases (uint64_t) to announce with the next read round. */
     struct {
-        uint64_t term, heard_ms; /* `heard_ms` is when a voter last received an append from a leader. */
+        uint64_t term, heard_ms; /* `heard_ms` is the latest among the merged copies. */
         uint64_t voters[RAFT_VOTERS_MAX];
         size_t count;
     } election; /* On a candidate, the other voters whose copies it has merged into its own. */

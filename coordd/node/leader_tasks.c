@@ -174,11 +174,18 @@ static uint64_t observing_next_ms(struct node *node)
     return next_ms > observing->after_ms ? next_ms : observing->after_ms;
 }
 
+static void date_member(void *heartbeats, uint64_t lease, int64_t at_ms)
+{
+    heartbeats_set_last_contact(heartbeats, lease, at_ms);
+}
+
 static void step_observing(struct node *node)
 {
     struct observing *observing = &node->observing;
+    bool was_loaded = heartbeats_ready(node->heartbeats);
     bool loaded = heartbeats_load(node->heartbeats, node->rows, &node->arena, node->now_ms, LOAD_BATCH);
     arena_reset(&node->arena);
+    if (loaded && !was_loaded) lease_clock_each_contact(node->leases, date_member, node->heartbeats);
     if (!loaded || observing_next_ms(node) > node->now_ms) return;
     if (observing->round) {
         propose_observations(node);

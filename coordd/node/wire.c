@@ -194,6 +194,7 @@ static const struct field renewals_fields[] = {
     FIELD(2, UINT, wire_renewals, previous, "previous"),
     FIELD(3, UINT, wire_renewals, round, "round"),
     FIELD(4, LEASES, wire_renewals, leases, "leases"),
+    FIELD(5, UINT, wire_renewals, leaderless_ms, "leaderless_ms"),
 };
 static const struct record renewals_record = RECORD("wire_renewals", wire_renewals, renewals_fields);
 

@@ -177,6 +177,7 @@ struct wire_lefts {
 struct wire_renewals {
     uint64_t term, previous, round; /* `previous` is the round of the last announcement in this term, or 0. */
     struct list leases;             /* uint64_t */
+    uint64_t leaderless_ms;         /* How long ago the leader last heard from a quorum. */
 };
 
 struct wire_contacts_request {
@@ -190,7 +191,7 @@ struct wire_contacts {
     uint64_t term;
     uint64_t nonce;          /* The leader repeats the nonce of the request. A voter sends 0. */
     uint64_t round, applied; /* The newest read round and the newest entry that the times cover. */
-    uint64_t leaderless_ms;  /* How long ago a voter last received an append from a leader. */
+    uint64_t leaderless_ms;  /* How long ago a leader last heard from a quorum. */
     struct list items;       /* struct wire_contact */
 };
 

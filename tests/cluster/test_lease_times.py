@@ -38,3 +38,21 @@ def test_a_failover_neither_restarts_nor_shortens_a_lease(tmp_path):
         alive_ms = remaining_ms(node, alive)
         # The follower subtracts the duration of the request from what the leader reports.
         assert alive_ms > TTL_MS - 1000 * (2 * time.monotonic() - sent - renewed) - 10
+
+
+@pytest.mark.timing
+def test_a_silent_member_becomes_suspect_before_its_lease_ends_despite_a_failover(tmp_path):
+    """The mass-failure guard counts suspects, so a member must not fail without having been one."""
+    with Cluster(tmp_path, 3) as cluster:
+        leader, follower, _ = cluster.roles()
+        node = cluster[follower]
+        lease = node.request("PUT", "/v1/groups/g/members/m?ttl=9s")[2]["lease"]
+        until(lambda: remaining_ms(node, lease) < 5500, "the member has been silent for a while", pause_s=0.1)
+
+        cluster.kill9(leader)
+
+        def changed_state():
+            status, _, body = node.request("GET", "/v1/groups/g/members/m")
+            return status == 200 and body["state"] != "alive" and body["state"]
+
+        assert until(changed_state, "the member's silence is noticed", pause_s=0.05) == "suspect"

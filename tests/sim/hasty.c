@@ -20,7 +20,7 @@ enum {
     TTL_MAX_MS = 4000,
     TIMES = 4, /* its time, until it must have ended */
     HEARTBEAT_MS = 100,
-    EXPIRY_MS = 200, /* The time to confirm a round and commit the expiry, without the flushes. */
+    EXPIRY_MS = 600, /* A new leader waits five heartbeats for renewals, and then commits the expiry. */
     TICK_MS = 10
 };
 
@@ -45,7 +45,8 @@ static struct sim_node *leader(void)
 }
 
 /* For each tick, how long the cluster has had no working leader so far. The followers can date the start of
- * an election only to their last heartbeat, so each change of leader counts one heartbeat interval more. */
+ * an election only to the last heartbeat that a quorum acknowledged, so each change of leader counts two
+ * heartbeat intervals more. */
 static uint64_t leaderless_ms[UNTIL_MS / TICK_MS + 1];
 
 static void count_leaderless_time(const struct sim_node *sim, bool changed)
@@ -53,7 +54,7 @@ static void count_leaderless_time(const struct sim_node *sim, bool changed)
     static size_t tick;
     static bool worked;
     static uint64_t total_ms;
-    total_ms += changed ? HEARTBEAT_MS : 0;
+    total_ms += changed ? 2 * HEARTBEAT_MS : 0;
     while (tick < world.now_ms / TICK_MS) {
         total_ms += worked ? 0 : TICK_MS;
         leaderless_ms[++tick] = total_ms;

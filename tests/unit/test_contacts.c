@@ -58,7 +58,7 @@ static const void *take_frame(const struct node *node, enum wire_kind kind)
 
 static void pass(uint64_t ms)
 {
-    for (size_t n = 1; n <= NODES; n++) nodes[n].now_ms += ms;
+    for (size_t n = 1; n <= NODES; n++) nodes[n].status.heard_ms = nodes[n].now_ms += ms;
 }
 
 static void receive_append(struct node *node, const struct node *leader)
@@ -99,8 +99,10 @@ static void receive_round(struct node *node)
 
 static void receive_heartbeats(void)
 {
-    receive_append(candidate, old_leader);
-    receive_append(voter, old_leader);
+    struct raft_message append = {.kind = RAFT_APPEND, .term = term, .round = old_leader->contacts.round};
+    contacts_send_message(old_leader, &append);
+    receive_round(candidate);
+    receive_round(voter);
 }
 
 static void vote(struct node *node, struct node *winner)
@@ -159,7 +161,7 @@ static int set_up(void **state)
     }
     term = 1;
     lead(old_leader);
-    old_leader->now_ms += 5000;
+    old_leader->contacts.heard_ms = old_leader->status.heard_ms = old_leader->now_ms += 5000;
     synchronize(candidate, old_leader);
     synchronize(voter, old_leader);
     return 0;
@@ -192,7 +194,8 @@ static void a_lease_keeps_the_time_that_it_had_when_the_leader_failed(void **sta
     synchronize(old_leader, candidate);
     synchronize(voter, candidate);
     pass(1000);
-    receive_append(voter, candidate);
+    contacts_send_message(candidate, &(struct raft_message){.kind = RAFT_APPEND, .term = term});
+    contacts_receive_renewals(voter, take_frame(voter, WIRE_RENEWALS));
     pass(300);
     assert_int_equal(elect(old_leader, voter), TTL_MS - 16000);
 }
@@ -203,7 +206,8 @@ static void a_renewal_counts_if_only_a_voter_witnessed_it(void **state)
     open_renewal_round();
     receive_round(voter);
     pass(1000);
-    receive_append(voter, old_leader);
+    contacts_send_message(old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = term, .round = 1});
+    receive_round(voter);
     assert_int_equal(elect(candidate, voter), TTL_MS - 1000);
 }
 
@@ -268,6 +272,7 @@ static void a_follower_rejects_a_copy_that_is_older_than_a_round_or_an_entry(voi
     contacts_receive_copy(voter, 1, delayed);
     assert_false(voter->contacts.complete);
     pass(200);
+    old_leader->contacts.heard_ms = old_leader->now_ms;
     synchronize(voter, old_leader);
     assert_int_equal(elect(candidate, voter), TTL_MS - 200);
 }
@@ -302,10 +307,30 @@ static void the_copy_of_an_earlier_election_does_not_count(void **state)
 static void an_entry_that_touches_a_lease_counts_as_a_renewal(void **state)
 {
     (void)state;
-    contacts_apply(candidate, &(struct lease_change){.lease = lease, .ttl_ms = TTL_MS});
+    contacts_apply(candidate,
+                   &(struct lease_change){.lease = lease, .ttl_ms = TTL_MS, .generation = CREATED_INDEX + 1});
     pass(1000);
     receive_heartbeats();
     assert_int_equal(elect(candidate, voter), TTL_MS - 1000);
+}
+
+static void replaying_an_entry_that_the_copy_covers_is_no_renewal(void **state)
+{
+    (void)state;
+    contacts_apply(candidate,
+                   &(struct lease_change){.lease = lease, .ttl_ms = TTL_MS, .generation = CREATED_INDEX});
+    assert_int_equal(elect(candidate, voter), TTL_MS - 5000);
+}
+
+/* The leader still sends heartbeats, but it receives nothing and can confirm no renewal. */
+static void the_time_without_a_quorum_does_not_count(void **state)
+{
+    (void)state;
+    uint64_t heard_ms = old_leader->status.heard_ms;
+    pass(2000);
+    old_leader->status.heard_ms = heard_ms;
+    receive_heartbeats();
+    assert_int_equal(elect(candidate, voter), TTL_MS - 5000);
 }
 
 static void an_ended_lease_leaves_the_copy_and_does_not_return(void **state)
@@ -335,6 +360,8 @@ int main(void)
         TEST(the_copy_of_a_learner_does_not_count),
         TEST(the_copy_of_an_earlier_election_does_not_count),
         TEST(an_entry_that_touches_a_lease_counts_as_a_renewal),
+        TEST(replaying_an_entry_that_the_copy_covers_is_no_renewal),
+        TEST(the_time_without_a_quorum_does_not_count),
         TEST(an_ended_lease_leaves_the_copy_and_does_not_return),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -389,6 +389,9 @@ static void a_known_last_contact_shortens_a_lease_and_never_extends_it(void **st
     assert_int_equal(lease_clock_remaining(world->clock, lease, 1000), 6000);
     assert_int_equal(lease_clock_next_ms(world->clock), 7000 + 100 + 100);
     assert_int_equal(lease_clock_silent(world->clock, 2000, items, 4), 1);
+    lease_clock_set_last_contact(world->clock, lease, -9000, 1000);
+    assert_int_equal(lease_clock_remaining(world->clock, lease, 1000), 0);
+    assert_int_equal(lease_clock_next_ms(world->clock), 1000 + 5 * 100);
 }
 
 int main(void)

@@ -70,6 +70,14 @@ bool heartbeats_load(struct heartbeats *heartbeats, struct rows *rows, struct ar
     return heartbeats->ready;
 }
 
+void heartbeats_set_last_contact(struct heartbeats *heartbeats, uint64_t lease, int64_t at_ms)
+{
+    struct heartbeat *heartbeat = map_get(&heartbeats->by_lease, lease);
+    if (!heartbeat || heartbeat->heard_ms || at_ms >= (int64_t)heartbeat->contact_ms) return;
+    heartbeat->contact_ms = at_ms > 0 ? (uint64_t)at_ms : 0;
+    heartbeat_schedule(heartbeats, heartbeat);
+}
+
 bool heartbeats_ready(const struct heartbeats *heartbeats)
 {
     return heartbeats->ready;

@@ -21,6 +21,9 @@ void beats_start_leading(struct heartbeats *heartbeats);
 /* Loads up to `max` members more. True when all are. */
 bool heartbeats_load(struct heartbeats *heartbeats, struct rows *rows, struct arena *arena, uint64_t now_ms,
                      size_t max);
+/* A loaded member that this leader has not heard from has been silent since at_ms, which may be negative. Its
+ * lease counts from that time, and the member must become suspect before the lease ends. */
+void heartbeats_set_last_contact(struct heartbeats *heartbeats, uint64_t lease, int64_t at_ms);
 bool heartbeats_ready(const struct heartbeats *heartbeats); /* as leader, and all are loaded */
 void beats_stop_leading(struct heartbeats *heartbeats);
 /* Which time it is, for seat->said_ms: once a turn. time_ms: ms since 1970. */

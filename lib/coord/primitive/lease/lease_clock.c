@@ -17,6 +17,7 @@ enum {
     STORM = 500, /* leases due within a second of the clock, from which on they are spread */
     SPREAD_MAX_MS = 60 * 1000,
     HASTE_MAX = 7,
+    TAKEOVER_HEARTBEATS = 5, /* Followers need this long to resend their renewals to a new leader. */
     AGAIN_HASTE = 2 /* who is silent is written down again after that: its time runs on, whoever leads */
 };
 
@@ -345,7 +346,9 @@ void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int
     if (!timed) return;
     int64_t over_ms = at_ms + (int64_t)timed->ttl_ms,
             silent_ms = at_ms + (int64_t)(lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2);
+    uint64_t earliest_ms = lesser(timed->deadline.at_ms, now_ms + TAKEOVER_HEARTBEATS * clock->heartbeat_ms);
     lease_clock_is_over(clock, lease, timed->generation, over_ms > 0 ? (uint64_t)over_ms : 0);
+    if (timed->deadline.at_ms < earliest_ms) heap_set(&clock->deadlines, &timed->deadline, earliest_ms);
     if (!timed->noted && silent_ms < (int64_t)timed->look.at_ms)
         heap_set(&clock->looks, &timed->look, silent_ms > (int64_t)now_ms ? (uint64_t)silent_ms : now_ms);
 }
