@@ -51,6 +51,16 @@ static bool is_admin(struct admin *admin, const uint8_t *digest)
     return is;
 }
 
+struct admin_ids admin_ids(struct admin *admin)
+{
+    struct admin_ids ids = {.size = 0};
+    pthread_rwlock_rdlock(&admin->lock);
+    memcpy(ids.bytes, admin->digest, ADMIN_ID_SIZE);
+    ids.size = admin->given ? ADMIN_ID_SIZE : 0;
+    pthread_rwlock_unlock(&admin->lock);
+    return ids;
+}
+
 static struct slice digest_of(struct slice token, struct arena *arena)
 {
     uint8_t *digest = arena_alloc(arena, SHA256_DIGEST_LENGTH);
@@ -71,8 +81,9 @@ const struct caller *caller_of(const struct request_head *head, struct slice cer
     while (token.size && token.data[0] != ' ') token = slice_skip(token, 1);
     while (token.size && token.data[0] == ' ') token = slice_skip(token, 1);
     struct slice digest = digest_of(token, arena);
-    *caller = is_admin(admin, digest.data) ? (struct caller){.kind = CALLER_ADMIN}
-                                           : (struct caller){.kind = CALLER_TOKEN, .key = digest};
+    *caller = is_admin(admin, digest.data)
+                  ? (struct caller){.kind = CALLER_ADMIN, .key = slice_of(digest.data, ADMIN_ID_SIZE)}
+                  : (struct caller){.kind = CALLER_TOKEN, .key = digest};
     return caller;
 }
 

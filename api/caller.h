@@ -4,12 +4,13 @@
 #define COORDD_API_CALLER_H
 
 #include "api/gate.h"
-#include "coord/access.h"
+#include "coord/access_admins.h"
 
 /* The admin's token, or none: read anew while requests come. */
 struct admin;
 struct admin *admin_new(void);
 void admin_free(struct admin *admin);
+struct admin_ids admin_ids(struct admin *admin);
 /* Empty: there is none. True: it had another one before. */
 bool admin_set(struct admin *admin, struct slice token);
 

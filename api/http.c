@@ -326,6 +326,14 @@ static void make_loop(struct api *api, struct loop *loop, const struct api_setti
     if (!loop->streams_max) loop->streams_max = settings->streams_max ? 1 : HTTP_STREAMS_MAX;
 }
 
+static void notify_admins(struct api *api)
+{
+    struct notice *notice = memory_new(sizeof *notice);
+    notice->kind = NOTICE_ADMIN;
+    notice->admins = admin_ids(api->admin);
+    mailbox_notify(api->mailbox, notice);
+}
+
 static struct api *make_api(const struct api_settings *settings)
 {
     struct api *api = memory_new(sizeof *api);
@@ -335,6 +343,7 @@ static struct api *make_api(const struct api_settings *settings)
     api->gate = gate_new(settings->listen, settings->node, settings->hosts);
     api->admin = admin_new();
     admin_set(api->admin, settings->admin);
+    if (admin_ids(api->admin).size) notify_admins(api);
     api->routes = all_routes();
     openapi_json(api->routes, &api->openapi);
     api->loop_count = settings->threads ? settings->threads : 1;
@@ -419,10 +428,8 @@ const char *api_worst_client(struct api *api, char text[ROOM_ADDRESS_TEXT])
 
 void api_admin(struct api *api, struct slice token)
 {
-    if (!admin_set(api->admin, token)) return;
-    struct notice *notice = memory_new(sizeof *notice);
-    notice->kind = NOTICE_ADMIN;
-    mailbox_notify(api->mailbox, notice);
+    admin_set(api->admin, token);
+    notify_admins(api);
 }
 
 struct api_tls_trouble api_tls_trouble(struct api *api)

@@ -8,6 +8,7 @@
 
 #include "api/metrics/disk.h"
 #include "api/stream.h"
+#include "coord/access_admins.h"
 #include "coord/operation.h"
 
 struct api_loop; /* an api thread (api/http.c) */
@@ -83,7 +84,7 @@ enum notice_kind {
                        has been submitted */
     NOTICE_STOP,    /* a signal asks for the end */
     NOTICE_CREDIT,  /* the client of stream `number` has taken so many bytes more */
-    NOTICE_ADMIN,   /* the admin has another token now: streams that the old one opened end */
+    NOTICE_ADMIN,   /* the admin tokens were loaded: `admins` are the ones that this node now accepts */
 };
 
 struct notice {
@@ -92,6 +93,7 @@ struct notice {
     uint64_t number; /* GONE, CREDIT: of the call; BARRIER: the one asked */
     uint64_t bytes;  /* CREDIT */
     struct call *call;
+    struct admin_ids admins; /* ADMIN */
 };
 
 struct call *call_new(void); /* zeroed, with its number */

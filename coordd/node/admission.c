@@ -88,6 +88,31 @@ static void begin(struct node *node)
     }
 }
 
+void admission_admins(struct node *node, const struct admin_ids *admins)
+{
+    node->admission.admins = *admins;
+    node->admission.compared_session = 0;
+    watches_admins(node->watches, admins);
+}
+
+/* Keeps the state informed of this node's admin tokens (coord/access_admins.h). */
+static void report_admins(struct node *node)
+{
+    struct admission *admission = &node->admission;
+    struct node_admins report = {node->identity.node,
+                                 slice_of(admission->admins.bytes, admission->admins.size)};
+    struct apply apply;
+    bool loaded = !node->settings.admin || report.ids.size;
+    if (!loaded || !node->session || node->session == admission->compared_session ||
+        node->levels.cluster < ACCESS_ADMINS_LEVEL)
+        return;
+    admission->compared_session = node->session;
+    apply_begin(&apply, node->rows, &node->arena, node->applied, 0, 0);
+    bool reported = access_admins_reported(&apply, &report);
+    arena_reset(&node->arena);
+    if (!reported) proposals_add_own(node, operation_by_code(AUTH_ADMINS_CODE), &report);
+}
+
 void admission_look(struct node *node)
 {
     struct admission *admission = &node->admission;
@@ -99,6 +124,7 @@ void admission_look(struct node *node)
             {"revision", log_number(changed)});
     admission->on = on;
     admission->changed = changed;
+    admission->compared_session = 0;
     watches_access(node->watches);
 }
 
@@ -106,5 +132,6 @@ void admission_tend(struct node *node)
 {
     foreign_peers_tend(node);
     admission_look(node);
+    report_admins(node);
     begin(node);
 }

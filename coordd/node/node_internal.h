@@ -277,6 +277,8 @@ struct admission {
     bool on;
     uint64_t changed;             /* the newest entry that changed what somebody may do */
     bool begun, proposed, warned; /* since this start, for this node's admin token */
+    struct admin_ids admins;      /* The admin tokens that this node accepts. */
+    uint64_t compared_session;    /* The session in which they were last compared with the state, or 0. */
 };
 
 /* --- what each node can do, and the cluster with it (levels.c) --- */
@@ -487,6 +489,7 @@ bool admission_holds(struct node *node, struct call *call);
  * it, without an entry: who asks in vain costs no write, and who has just got a right is known. */
 bool admission_doubts(struct node *node, const struct call *call);
 bool admission_is_open(const struct node *node); /* admission_holds lets all calls pass */
+void admission_admins(struct node *node, const struct admin_ids *admins);
 void admission_tend(struct node *node);
 void admission_look(struct node *node); /* what somebody may do has changed, perhaps */
 

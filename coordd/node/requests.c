@@ -276,7 +276,7 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
             if (notice->number == node->expiry.number && node->expiry.awaited) node->expiry.awaited--;
             break;
         case NOTICE_ADMIN:
-            watches_of_admin(node->watches);
+            admission_admins(node, &notice->admins);
             break;
         case NOTICE_STOP:
             stop(node);

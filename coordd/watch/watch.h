@@ -65,8 +65,8 @@ void watches_switched(struct watches *watches);
 
 /* What somebody may do has changed: streams of those who may not read on end, and waits look again. */
 void watches_access(struct watches *watches);
-/* The admin has another token. */
-void watches_of_admin(struct watches *watches);
+/* The node now accepts these admin tokens. The streams and long polls of any other admin token end. */
+void watches_admins(struct watches *watches, const struct admin_ids *admins);
 
 void watches_gone(struct watches *watches, uint64_t number);
 void watches_credit(struct watches *watches, uint64_t number, uint64_t bytes);

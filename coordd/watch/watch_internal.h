@@ -51,6 +51,11 @@ struct reader {
     struct arena arena;
     const struct identity *identity; /* NULL: access control is off */
 };
+/* Returns the caller, or an unknown one if it used an admin token that has been removed since. */
+const struct caller *watch_caller(const struct watches *watches, const struct caller *caller);
+/* Such a caller is kept as a stored one, so that its stream or long poll outlives the rotation of its token.
+ */
+bool is_admitted_token(const struct watches *watches, const struct caller *caller);
 struct reader *reader_of(struct watches *watches, const struct caller *caller);
 void reader_drop(struct watches *watches, struct reader *reader); /* by one of its watchers */
 bool reader_sees(const struct reader *reader, struct slice path);
@@ -148,7 +153,8 @@ struct watches {
     struct pending *pending;
     const struct lease_clock *leases;
     struct watches_view view;
-    struct arena arena; /* one piece of work's */
+    struct arena arena;                      /* one piece of work's */
+    struct admin_ids admins, removed_admins; /* The admin tokens accepted now, and the last ones removed. */
     struct topics topics;
     struct map readers;  /* chains, by hash */
     struct map watchers; /* by number */

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/mutant.h"
+#include "coord/access_later.h"
 #include "coordd/watch/watch_internal.h"
 
 enum { RUNS_PER_TURN = 256, ROWS_LOOKED_AT = 256, LOOKS_MAX = 100 /* pages passed over for one call */ };
@@ -78,6 +79,8 @@ static struct waiter *park(struct watches *watches, struct call *call, const str
 {
     struct waiter *waiter =
         arena_alloc(&call->arena, sizeof *waiter + request->scope_count * sizeof waiter->interests[0]);
+    if (is_admitted_token(watches, call->caller))
+        call->caller = access_stored_caller(&call->arena, call->caller);
     waiter->call = call;
     waiter->interest_count = request->scope_count;
     for (size_t i = 0; i < request->scope_count; i++) {
@@ -228,6 +231,7 @@ static void run(struct watches *watches, struct waiter *waiter)
     struct call *call = waiter->call;
     const struct watches_view *view = &watches->view;
     link_remove(&waiter->of_woken);
+    call->caller = watch_caller(watches, call->caller);
     if (call->operation->kind == OPERATION_STREAM) {
         let_go(watches, waiter);
         watches_open(watches, call);
@@ -254,6 +258,7 @@ static void end_wait(struct watches *watches, struct waiter *waiter)
     struct call *call = waiter->call;
     bool woken = waiter->of_woken.next;
     let_go(watches, waiter);
+    call->caller = watch_caller(watches, call->caller);
     if (call->event_source && !watches->view.unable_since_ms) {
         watches_open_anew(watches, call); /* the cluster was made anew, and counts from the beginning */
         return;

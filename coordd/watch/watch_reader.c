@@ -3,6 +3,27 @@
 #include "coord/coord.h"
 #include "coordd/watch/watch_internal.h"
 
+static struct slice ids_of(const struct admin_ids *admins)
+{
+    return slice_of(admins->bytes, admins->size);
+}
+
+/* This looks for removed tokens rather than accepted ones, because a request with a new token can arrive
+ * before the notice of that token. */
+const struct caller *watch_caller(const struct watches *watches, const struct caller *caller)
+{
+    static const struct caller unknown = {.kind = CALLER_TOKEN};
+    bool removed = caller && caller->kind == CALLER_ADMIN &&
+                   admin_ids_contain(ids_of(&watches->removed_admins), caller->key);
+    return removed ? &unknown : caller;
+}
+
+/* While access control is off, no request is authenticated. */
+bool is_admitted_token(const struct watches *watches, const struct caller *caller)
+{
+    return caller && caller->kind == CALLER_TOKEN && access_is_on(watches->view.rows);
+}
+
 static uint64_t hash_of(const struct caller *caller)
 {
     uint64_t hash = row_hash(caller->key, slice_of(&caller->kind, sizeof caller->kind));
@@ -15,23 +36,31 @@ static void identify(const struct watches *watches, struct reader *reader)
     const struct watches_view *view = &watches->view;
     arena_reset(&reader->arena);
     apply_begin(&apply, view->rows, &reader->arena, view->applied, view->term, view->time_ms);
-    apply.caller = &reader->caller;
+    apply.caller = watch_caller(watches, &reader->caller);
     reader->identity = access_is_on(view->rows) ? access_identity(&apply) : NULL;
+}
+
+static bool is_same(const struct caller *a, const struct caller *b)
+{
+    return a->kind == b->kind && a->stored == b->stored && slice_equal(a->key, b->key);
 }
 
 struct reader *reader_of(struct watches *watches, const struct caller *caller)
 {
     static const struct caller nobody;
     if (!caller) caller = &nobody;
+    struct caller kept = *caller;
+    kept.stored = is_admitted_token(watches, caller);
+    caller = &kept;
     uint64_t hash = hash_of(caller);
     struct reader *first = map_get(&watches->readers, hash), *reader = first;
-    while (reader && !(reader->caller.kind == caller->kind && slice_equal(reader->caller.key, caller->key)))
-        reader = reader->next;
+    while (reader && !is_same(&reader->caller, caller)) reader = reader->next;
     if (reader) return reader;
     reader = memory_new(sizeof *reader + caller->key.size);
     uint8_t *key = (uint8_t *)(reader + 1);
     if (caller->key.size) memcpy(key, caller->key.data, caller->key.size);
-    reader->caller = (struct caller){.kind = caller->kind, .key = slice_of(key, caller->key.size)};
+    reader->caller = (struct caller){
+        .kind = caller->kind, .key = slice_of(key, caller->key.size), .stored = caller->stored};
     reader->hash = hash;
     reader->next = first;
     map_put(&watches->readers, hash, reader);
@@ -68,12 +97,6 @@ static bool may_not_go_on(const struct watcher *watcher)
                                                 : identity_may(identity, MAY_READ, topic->path, false));
 }
 
-static bool is_of_admin(const struct watcher *watcher)
-{
-    const struct reader *reader = watcher->topic->reader;
-    return reader->identity && reader->caller.kind == CALLER_ADMIN;
-}
-
 static void end_those(struct watches *watches, bool (*ends)(const struct watcher *watcher))
 {
     for (size_t i = 0; i < WATCH_SLOTS; i++)
@@ -89,9 +112,24 @@ static void end_those(struct watches *watches, bool (*ends)(const struct watcher
         }
 }
 
-void watches_of_admin(struct watches *watches)
+static void add_missing(struct admin_ids *to, const struct admin_ids *from, const struct admin_ids *accepted)
 {
-    end_those(watches, is_of_admin);
+    for (size_t at = 0; at < from->size && to->size < sizeof to->bytes; at += ADMIN_ID_SIZE) {
+        if (admin_ids_contain(ids_of(accepted), slice_of(from->bytes + at, ADMIN_ID_SIZE))) continue;
+        memcpy(to->bytes + to->size, from->bytes + at, ADMIN_ID_SIZE);
+        to->size += ADMIN_ID_SIZE;
+    }
+}
+
+void watches_admins(struct watches *watches, const struct admin_ids *admins)
+{
+    struct admin_ids removed = {.size = 0};
+    add_missing(&removed, &watches->admins, admins);
+    bool any = removed.size > 0;
+    add_missing(&removed, &watches->removed_admins, admins);
+    watches->admins = *admins;
+    watches->removed_admins = removed;
+    if (any) watches_access(watches);
 }
 
 void watches_access(struct watches *watches)

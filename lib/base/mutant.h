@@ -154,7 +154,12 @@
  *
  * 200 what is being flushed counts as durable
  * 201 a leader commits what it has not saved itself
- * 202 entries that were cut beside a flush are durable when it ends */
+ * 202 entries that were cut beside a flush are durable when it ends
+ *
+ * 220 a waiting request is granted without checking its rights again
+ * 221 the old secret of a rotated token stays valid after its grace period
+ * 222 a manager of policies can grant rights that it does not have
+ * 223 all identities share their idempotency keys */
 #ifndef COORDD_BASE_MUTANT_H
 #define COORDD_BASE_MUTANT_H
 

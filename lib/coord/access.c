@@ -1,6 +1,10 @@
 #include "coord/access.h"
 
 #include "base/check.h"
+#include "base/mutant.h"
+#include "coord/access_admins.h"
+#include "coord/level.h"
+#include "coord/primitive/lease/lease.h"
 #include "coord/primitive/watch.h"
 
 static const struct field caller_fields[] = {
@@ -33,12 +37,22 @@ static const struct field policy_fields[] = {
     FIELD(2, UINT, policy_row, revision, "revision"),
 };
 const struct record policy_row_record = RECORD("policy_row", policy_row, policy_fields);
+static const struct field secret_fields[] = {
+    FIELD(1, BYTES, token_secret, digest, "digest"),
+    FIELD(2, UINT, token_secret, until_ms, "until_ms"),
+    FIELD(3, BOOL, token_secret, retired, "retired"),
+};
+static const struct record secret_record = RECORD("token_secret", token_secret, secret_fields);
 static const struct field token_fields[] = {
     FIELD(1, BYTES, token_row, digest, "digest"),
     FIELD(2, TEXTS, token_row, policies, "policies"),
     FIELD(3, UINT, token_row, created_ms, "created_ms"),
     FIELD(4, UINT, token_row, expires_ms, "expires_ms"),
     FIELD(5, TEXT, token_row, by, "by"),
+    FIELD(6, UINT, token_row, created, "created", .level = 5),
+    FIELD(7, UINT, token_row, rotated_ms, "rotated_ms", .level = 5),
+    FIELD(8, UINT, token_row, retire_ms, "retire_ms", .level = 5),
+    FIELD(9, LIST, token_row, secrets, "secrets", .record = &secret_record, .level = 5),
 };
 const struct record token_row_record = RECORD("token_row", token_row, token_fields);
 
@@ -101,6 +115,14 @@ static void add_own_policy(struct apply *apply, struct identity *identity)
     if (add_policy(apply, identity, *name)) identity->policies = (struct list){name, 1};
 }
 
+static bool is_retired(const struct token_row *row, struct slice digest)
+{
+    const struct token_secret *secrets = row->secrets.items;
+    for (size_t i = 0; i < row->secrets.count; i++)
+        if (slice_equal(secrets[i].digest, digest)) return secrets[i].retired && !MUTANT(221);
+    return false;
+}
+
 static void identify_token(struct apply *apply, struct identity *identity)
 {
     struct key key = key_with(KEY_CREDENTIAL, apply->caller->key);
@@ -109,9 +131,14 @@ static void identify_token(struct apply *apply, struct identity *identity)
     identity->unknown =
         apply->caller->key.size != ACCESS_DIGEST_SIZE || !rows_get(apply->rows, key_slice(&key), &name);
     if (identity->unknown) return;
-    identity->name = arena_copy(apply->arena, name);
-    key = key_with(KEY_TOKEN, identity->name);
+    key = key_with(KEY_TOKEN, name);
     CHECK(row_get(apply, key_slice(&key), &token_row_record, &row));
+    identity->unknown = !apply->caller->stored && is_retired(&row, apply->caller->key);
+    if (identity->unknown) return;
+    identity->name = arena_copy(apply->arena, slice_skip(key_slice(&key), 1));
+    identity->expires_ms = row.expires_ms;
+    identity->created = row.created;
+    identity->digest = row.digest;
     identity->policies = row.policies;
     const struct slice *policies = row.policies.items;
     for (size_t i = 0; i < row.policies.count; i++) add_policy(apply, identity, policies[i]);
@@ -129,7 +156,8 @@ const struct identity *access_identity(struct apply *apply)
         break;
     case CALLER_ADMIN:
         identity->name = SLICE(ACCESS_ADMIN);
-        identity->all = true;
+        identity->unknown = apply->caller->stored && !access_admin_is_accepted(apply, apply->caller->key);
+        identity->all = !identity->unknown;
         break;
     case CALLER_TOKEN:
         identify_token(apply, identity);
@@ -160,19 +188,28 @@ bool access_is_known(struct apply *apply, struct slice name)
 
 /* --- what it may do --- */
 
-static bool says(const struct access_rule *rule, const char *verb)
+bool access_rule_grants(const struct access_rule *rule, enum may may)
 {
-    const struct slice *may = rule->may.items;
+    const struct slice *verbs = rule->may.items;
     for (size_t i = 0; i < rule->may.count; i++)
-        if (slice_is(may[i], verb)) return true;
+        if (slice_is(verbs[i], may_verb(may))) return true;
     return false;
+}
+
+/* An open rule covers every path that begins with its stem. */
+static bool is_open(struct slice rule)
+{
+    return rule.size && (rule.data[rule.size - 1] == '*' || rule.data[rule.size - 1] == '/');
+}
+
+static struct slice stem_of(struct slice rule)
+{
+    return slice_of(rule.data, rule.size - (rule.size && rule.data[rule.size - 1] == '*'));
 }
 
 static bool covers(struct slice rule, struct slice path, bool prefix)
 {
-    bool open = rule.size && (rule.data[rule.size - 1] == '*' || rule.data[rule.size - 1] == '/');
-    if (open)
-        return slice_starts_with(path, slice_of(rule.data, rule.size - (rule.data[rule.size - 1] == '*')));
+    if (is_open(rule)) return slice_starts_with(path, stem_of(rule));
     if (!slice_starts_with(path, rule)) return false;
     return path.size == rule.size ? !prefix : path.data[rule.size] == '/';
 }
@@ -180,8 +217,7 @@ static bool covers(struct slice rule, struct slice path, bool prefix)
 /* May something of what begins so be covered? */
 static bool touches(struct slice rule, struct slice path)
 {
-    if (rule.size && rule.data[rule.size - 1] == '*') rule.size--;
-    return slice_starts_with(rule, path);
+    return slice_starts_with(stem_of(rule), path);
 }
 
 static bool allows(const struct identity *identity, enum may may, struct slice path, bool prefix, bool some)
@@ -189,7 +225,7 @@ static bool allows(const struct identity *identity, enum may may, struct slice p
     const struct access_rule *rules = identity->rules.items;
     if (identity->all) return true;
     for (size_t i = 0; i < identity->rules.count; i++)
-        if (says(&rules[i], may_verb(may)) &&
+        if (access_rule_grants(&rules[i], may) &&
             (covers(rules[i].path, path, prefix) || (some && touches(rules[i].path, path))))
             return true;
     return false;
@@ -203,6 +239,30 @@ bool identity_may(const struct identity *identity, enum may may, struct slice pa
 bool identity_may_some(const struct identity *identity, enum may may, struct slice path)
 {
     return allows(identity, may, path, true, true);
+}
+
+/* Every path begins with a slash, so a star alone covers the same as a slash and a star. */
+bool identity_covers(const struct identity *identity, enum may may, struct slice rule_path)
+{
+    struct slice stem = stem_of(rule_path);
+    return identity_may(identity, may, stem.size ? stem : SLICE("/"), is_open(rule_path));
+}
+
+bool identity_may_write(const struct identity *identity)
+{
+    for (enum may may = MAY_USE; may <= MAY_OPERATE; may++)
+        if (identity_may_some(identity, may, SLICE(""))) return true;
+    return false;
+}
+
+struct slice access_path(struct arena *arena, const char *parent, struct slice name)
+{
+    struct buffer path = {0};
+    buffer_add_text(&path, parent);
+    buffer_add_slice(&path, name);
+    struct slice joined = arena_copy(arena, buffer_slice(&path));
+    buffer_free(&path);
+    return joined;
 }
 
 struct access_refusal {
@@ -262,15 +322,33 @@ static bool admits_parts(struct apply *apply, const struct operation *operation,
     return true;
 }
 
+/* A read-only identity has nothing to attach to a lease, so it does not create one. */
+static bool admits_own(struct apply *apply, const struct operation *operation)
+{
+    bool stores = operation == operation_lease_create && rule_holds(apply, RULE_RIGHTS_NARROWED);
+    bool may = stores ? identity_may_write(apply->identity) : apply->identity->rules.count > 0;
+    if (!may) refuse(apply, MAY_USE, SLICE("/leases/"), false);
+    return may;
+}
+
+/* An identity that may renew a lease may also read it, and may learn that a lease has ended. */
+static bool reads_own_lease(struct apply *apply, const struct operation *operation, const void *args)
+{
+    struct lease_row row;
+    if (operation != operation_lease_get || !apply->identity->rules.count ||
+        !rule_holds(apply, RULE_RIGHTS_NARROWED))
+        return false;
+    uint64_t lease = ((const struct lease_id_args *)args)->id, created = lease >> LEASE_ENTRY_BITS;
+    if (!lease_get(apply, lease, &row)) return created < apply->index;
+    return row.by.size && access_owns(apply, row.by, created);
+}
+
 static bool admits(struct apply *apply, const struct operation *operation, const void *args)
 {
     struct buffer path = {0};
     bool prefix, may = true;
-    if (operation->may == MAY_ANYBODY) return true;
-    if (operation->may == MAY_OWN) {
-        if (!apply->identity->rules.count) refuse(apply, MAY_USE, SLICE("/leases/"), false);
-        return apply->identity->rules.count > 0;
-    }
+    if (operation->may == MAY_ANYBODY || reads_own_lease(apply, operation, args)) return true;
+    if (operation->may == MAY_OWN) return admits_own(apply, operation);
     if (operation->may == MAY_PARTS) return admits_parts(apply, operation, args);
     CHECK(operation->may && operation->on);
     for (size_t i = 0; may && operation_object(operation, operation->on, args, i, &path, &prefix); i++) {
@@ -283,6 +361,17 @@ static bool admits(struct apply *apply, const struct operation *operation, const
     return may;
 }
 
+/* An empty transaction or a wait for a revision names no object, but it still takes a log entry or a
+ * connection. */
+static bool admits_without_objects(struct apply *apply, const struct operation *operation)
+{
+    if (operation->may != MAY_PARTS || apply->identity->rules.count) return true;
+    bool command = operation->kind == OPERATION_COMMAND;
+    if (command && !rule_holds(apply, RULE_RIGHTS_NARROWED)) return true;
+    refuse(apply, command ? MAY_USE : MAY_READ, SLICE("/"), false);
+    return false;
+}
+
 bool access_admits(struct apply *apply, const struct operation *operation, const void *args)
 {
     if (!apply->caller || !access_is_on(apply->rows)) return true;
@@ -293,7 +382,7 @@ bool access_admits(struct apply *apply, const struct operation *operation, const
     }
     apply->checked = true;
     apply->restricted = !identity->all;
-    return !apply->restricted || admits(apply, operation, args);
+    return !apply->restricted || (admits(apply, operation, args) && admits_without_objects(apply, operation));
 }
 
 bool access_allows(struct apply *apply, enum may may, struct slice path)
@@ -303,14 +392,22 @@ bool access_allows(struct apply *apply, enum may may, struct slice path)
     return allowed;
 }
 
-bool access_owns(const struct apply *apply, struct slice by)
+bool access_allows_prefix(struct apply *apply, enum may may, struct slice prefix)
 {
-    return !apply->restricted || !by.size || slice_equal(by, apply->identity->name);
+    bool allowed = !apply->restricted || identity_may(apply->identity, may, prefix, true);
+    if (!allowed) refuse(apply, may, prefix, true);
+    return allowed;
 }
 
-bool access_is_own(struct apply *apply, struct slice by)
+bool access_owns(const struct apply *apply, struct slice by, uint64_t taken)
 {
-    bool own = access_owns(apply, by);
+    if (!apply->restricted || !by.size) return true;
+    return slice_equal(by, apply->identity->name) && taken >= apply->identity->created;
+}
+
+bool access_is_own(struct apply *apply, struct slice by, uint64_t taken)
+{
+    bool own = access_owns(apply, by, taken);
     if (!own)
         apply_answer_detail(apply, OUTCOME_FORBIDDEN, NULL, NULL, SLICE("it belongs to another identity"));
     return own;
@@ -334,6 +431,30 @@ bool access_shows(const struct apply *apply, struct slice name)
     return shows;
 }
 
+bool access_skips_hidden(const struct apply *apply)
+{
+    return apply->restricted && apply->listed.size &&
+           (!apply->in_txn || rule_holds(apply, RULE_RIGHTS_NARROWED));
+}
+
+/* Each rule covers at most two ranges of names: one begins at its stem, and one at the stem and a slash. */
+bool access_next_shown(struct apply *apply, struct slice name, struct slice *next)
+{
+    const struct access_rule *rules = apply->identity->rules.items;
+    struct key best = {.size = 0};
+    for (size_t i = 0; i < apply->identity->rules.count; i++) {
+        struct slice stem = stem_of(rules[i].path);
+        if (!access_rule_grants(&rules[i], MAY_READ) || !slice_starts_with(stem, apply->listed)) continue;
+        struct key start = {.size = 0};
+        key_bytes(&start, slice_skip(stem, apply->listed.size));
+        if (slice_compare(key_slice(&start), name) <= 0 && !is_open(rules[i].path)) key_byte(&start, '/');
+        if (slice_compare(key_slice(&start), name) <= 0) continue;
+        if (!best.size || slice_compare(key_slice(&start), key_slice(&best)) < 0) best = start;
+    }
+    *next = arena_copy(apply->arena, key_slice(&best));
+    return best.size > 0;
+}
+
 /* --- rules --- */
 
 /* The objects of some operation have such paths. */
@@ -348,11 +469,16 @@ static bool is_path(struct slice path)
     return false;
 }
 
-struct slice access_rule_complaint(const struct access_rule *rule, struct arena *arena)
+struct slice access_rule_complaint(struct apply *apply, const struct access_rule *rule)
 {
     static const char *const verbs[] = {"read", "use", "manage", "operate"};
     const struct slice *may = rule->may.items;
-    if (!is_path(rule->path))
+    struct slice stem = stem_of(rule->path);
+    bool narrowed = rule_holds(apply, RULE_RIGHTS_NARROWED);
+    if (narrowed && stem.size && memchr(stem.data, '*', stem.size))
+        return SLICE("* is allowed only at the end of a rule's path, as in /queues/mail-*; "
+                     "write one rule for each prefix");
+    if (!is_path(rule->path) && !(narrowed && covers(rule->path, SLICE("/metrics"), false)))
         return SLICE(
             "a rule's path is of no object: there are /locks/NAME, /kv/KEY, /queues/NAME, /cluster and "
             "others; * stands for all of them");
@@ -360,7 +486,7 @@ struct slice access_rule_complaint(const struct access_rule *rule, struct arena 
         bool known = false;
         for (size_t v = 0; v < sizeof verbs / sizeof *verbs; v++) known |= slice_is(may[i], verbs[v]);
         if (!known)
-            return arena_printf(arena, "may holds read, use, manage or operate, and no %.*s",
+            return arena_printf(apply->arena, "may holds read, use, manage or operate, and no %.*s",
                                 SLICE_ARGS(may[i]));
     }
     return (struct slice){0};

@@ -8,8 +8,11 @@
  * Access control is off until a node starts with an admin token: then everybody may do everything. Each
  * operation says what it needs by `may` and `on` (operation.h).
  *
+ * Waits, on_expire actions and schedules act long after their request. They store the caller and check its
+ * rights again at that time (access_later.h).
+ *
  * Rows: KEY_ACCESS -> access_row; KEY_POLICY name -> policy_row; KEY_TOKEN name -> token_row;
- * KEY_CREDENTIAL digest -> the token's name. */
+ * KEY_CREDENTIAL digest -> the token's name, for each secret that its token_row lists. */
 #ifndef COORDD_COORD_ACCESS_H
 #define COORDD_COORD_ACCESS_H
 
@@ -31,10 +34,13 @@ enum caller_kind { CALLER_NOBODY, CALLER_ADMIN, CALLER_TOKEN, CALLER_CERTIFICATE
 /* A client, as the node that has its connection knows it. */
 struct caller {
     uint64_t kind;
-    struct slice key;     /* TOKEN: its digest; CERTIFICATE: its name */
+    struct slice key;     /* TOKEN: its digest; CERTIFICATE: its name; ADMIN: its id (access_admins.h) */
     struct slice address; /* for the journal, as the rest; empty: not known */
     struct slice request; /* an id that logs of others may have, too */
     struct slice reason;
+    /* This caller was authenticated earlier and stored. It stands for the identity, so it outlives the
+     * rotation of an access token, but not the replacement of an admin token. The flag is never encoded. */
+    bool stored;
 };
 extern const struct record caller_record;
 
@@ -51,6 +57,9 @@ struct identity {
     bool all;             /* may do everything */
     struct list policies; /* struct slice */
     struct list rules;    /* struct access_rule */
+    uint64_t expires_ms;  /* When its credential expires, in entry time; 0 means never. */
+    uint64_t created;     /* The entry that created its token; 0 if that is unknown or it has no token. */
+    struct slice digest;  /* The first digest of its token, which identifies the token permanently. */
 };
 
 bool access_is_on(struct rows *rows);
@@ -59,41 +68,69 @@ uint64_t access_revision(struct rows *rows);
 void access_turn(struct apply *apply, bool on);
 void access_changed(struct apply *apply); /* policies or tokens have */
 
-/* Of apply->caller; NULL: the node itself. In the arena. */
+/* Resolves apply->caller, in the arena; NULL means the node itself. This is the only function that turns a
+ * caller into an identity, for new requests and for stored callers alike. */
 const struct identity *access_identity(struct apply *apply);
 /* What follows in this entry is asked by nobody: the node itself, or somebody else's request. */
 void access_forget(struct apply *apply);
-/* Not of a token that is over. */
+/* Returns false for the name of a token that no longer exists. Only waits from before level 5 need it. */
 bool access_is_known(struct apply *apply, struct slice name);
 /* `prefix`: all objects whose paths begin so. */
 bool identity_may(const struct identity *identity, enum may may, struct slice path, bool prefix);
 /* With something whose path begins so. */
 bool identity_may_some(const struct identity *identity, enum may may, struct slice path);
+/* Whether the identity has the right on every path that a rule with this path would cover. */
+bool identity_covers(const struct identity *identity, enum may may, struct slice rule_path);
+/* Whether the identity has any right other than read. */
+bool identity_may_write(const struct identity *identity);
+bool access_rule_grants(const struct access_rule *rule, enum may may);
+
+/* Joins a parent path such as "/kv/" and a name, which may contain any bytes. */
+struct slice access_path(struct arena *arena, const char *parent, struct slice name);
 
 /* apply->caller may have the operation done; else the request is answered. */
 bool access_admits(struct apply *apply, const struct operation *operation, const void *args);
 /* The same for what an operation's row cannot say. */
 bool access_allows(struct apply *apply, enum may may, struct slice path);
-/* Who asks may change what that identity has taken. Empty: anybody may, access control was off. */
-bool access_owns(const struct apply *apply, struct slice by);
-bool access_is_own(struct apply *apply, struct slice by); /* the same; else the request is answered */
+/* The same for all objects whose paths begin with `prefix`. */
+bool access_allows_prefix(struct apply *apply, enum may may, struct slice prefix);
+/* Whether the caller may change what the identity `by` took in entry `taken`. A token that was created later
+ * under the same name is a different identity. An empty `by` means that access control was off, so every
+ * caller may. */
+bool access_owns(const struct apply *apply, struct slice by, uint64_t taken);
+/* The same, but responds with an error if the caller may not. */
+bool access_is_own(struct apply *apply, struct slice by, uint64_t taken);
 /* The operation that runs next, within a transaction, too: what lists show depends on it. */
 void access_begin(struct apply *apply, const struct operation *operation);
 /* May it be shown in the list that is being made? By the rest of its path. */
 bool access_shows(const struct apply *apply, struct slice name);
+/* Whether the list that is being made seeks past hidden names, so that no cursor reveals one. Transactions
+ * below level 5 inspect every name instead. */
+bool access_skips_hidden(const struct apply *apply);
+/* Finds the first name after the hidden `name` that the list could show. Returns false if there is none. */
+bool access_next_shown(struct apply *apply, struct slice name, struct slice *next);
 
-/* Empty: there can be such a rule; else a sentence. */
-struct slice access_rule_complaint(const struct access_rule *rule, struct arena *arena);
+/* Returns why the rule is invalid, or an empty string if it is valid. */
+struct slice access_rule_complaint(struct apply *apply, const struct access_rule *rule);
 
 struct policy_row {
     struct list rules; /* struct access_rule */
     uint64_t revision;
 };
-struct token_row {
+struct token_secret {
     struct slice digest;
+    uint64_t until_ms; /* The end of its grace period; 0 for the current secret. */
+    bool retired;      /* It no longer authenticates requests, but stored callers may still name it. */
+};
+struct token_row {
+    struct slice digest;             /* The digest of its first secret. */
     struct list policies;            /* struct slice */
     uint64_t created_ms, expires_ms; /* of entries; 0: never */
     struct slice by;                 /* who made it */
+    uint64_t created;                /* The index of the entry that created it; 0 before level 5. */
+    uint64_t rotated_ms;             /* The time of the last rotation; 0 if there was none. */
+    uint64_t retire_ms;              /* The time of its timer for the next grace period that ends, or 0. */
+    struct list secrets;             /* struct token_secret, oldest first; empty until the first rotation. */
 };
 extern const struct record policy_row_record, token_row_record;
 

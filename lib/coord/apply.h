@@ -68,13 +68,14 @@ struct apply {
         uint64_t token;
     } fence; /* Coord-Fence of the request: the token was current when the entry was applied */
     /* access.h: */
-    const struct caller *caller;     /* who asks; NULL: the node itself */
-    const struct identity *identity; /* the same, once somebody wanted to know */
-    bool rights_changed;             /* out: what somebody may do is another */
-    bool checked;                    /* access control is on, and it may do this */
-    bool restricted;                 /* checked: it may not do everything */
-    struct slice listed;             /* restricted: where the paths of the list begin that is being made */
-    struct renewal *renewals;        /* RENEWAL */
+    const struct caller *caller;            /* who asks; NULL: the node itself */
+    const struct identity *identity;        /* the same, once somebody wanted to know */
+    const struct operation_item *requested; /* the command that the caller was admitted for */
+    bool rights_changed;                    /* out: what somebody may do is another */
+    bool checked;                           /* access control is on, and it may do this */
+    bool restricted;                        /* checked: it may not do everything */
+    struct slice listed;      /* restricted: where the paths of the list begin that is being made */
+    struct renewal *renewals; /* RENEWAL */
     size_t renewal_count;
     const struct heartbeats
         *heartbeats; /* OPERATION_AT_LEADER, unless stale: what heartbeats said; else NULL */

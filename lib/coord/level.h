@@ -60,6 +60,10 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(FENCED_BY_TERMS, 3, "a fence may be the term of office of an election")                                \
     X(LEASE_ROOM, 3, "at most so much is attached to a lease, keys and all else together")                   \
     X(KEYS_ANEW, 3, "a key that went with its lease may be put again in the same entry")                     \
+    X(RIGHTS_DELEGATED, 5, "a caller grants only rights that it has, and for no longer than it has them")    \
+    X(RIGHTS_RECHECKED, 5, "waits, on_expire and schedules check their caller's rights when they act")       \
+    X(RIGHTS_NARROWED, 5, "transactions, leases, prev, guards and lists keep strictly to the policy")        \
+    X(RETRY_KEYS_SCOPED, 5, "each identity has its own idempotency keys, and its own limits for them")       \
     X(BREAKERS_TURNED, 4, "a new breaker that is turned by hand keeps the settings that come with it")       \
     X(REPLACED_TOLD, 4, "a task that is replaced, and stays in its state, tells an event of it")             \
     X(SUSPECTS_PASSED, 4, "who may take no task on its last loss gets others, however many such are first")  \

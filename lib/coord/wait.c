@@ -2,10 +2,10 @@
  *
  * A wait is a request whose answer a later entry brings: row KEY_WAIT, entry index -> primitive code, what;
  * and, when it came with a fence, KEY_WAIT, entry index, 'f' -> primitive code, token, lock; while access
- * control is on, KEY_WAIT, entry index, 'b' -> primitive code, who asked.
- * It ends by that answer, or by wait.cancel, which the node that has the client proposes when the deadline
- * passed or the client went away. The answer may be an offer first (offer.h), which the node takes by
- * wait.take.
+ * control is on, KEY_WAIT, entry index, 'b' -> primitive code, who asked, and the rights that the request
+ * needs (access_later.h). It ends by that answer, or by wait.cancel, which the node that has the client
+ * proposes when the deadline passed or the client went away. The answer may be an offer first (offer.h),
+ * which the node takes by wait.take.
  *
  * Deferred work is done in an entry of its own: row KEY_DEFERRED, entry index, number -> primitive code,
  * what. While there is some, the leader proposes entries with the command `pulse`; each does the oldest
@@ -20,7 +20,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
-#include "coord/access.h"
+#include "coord/access_later.h"
 #include "coord/coord.h"
 #include "coord/daytime.h"
 #include "coord/key.h"
@@ -76,8 +76,10 @@ static struct key caller_key(uint64_t index)
 void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struct slice what)
 {
     put_work(apply->rows, wait_key(index), primitive, what);
-    if (apply->checked && index == apply->index)
+    if (apply->checked && index == apply->index) {
         put_work(apply->rows, caller_key(index), wait_primitive.code, apply->identity->name);
+        access_wait_begins(apply);
+    }
     if (!apply->fence.lock.size || index != apply->index || MUTANT(123)) return;
     if (!rule_holds(apply, RULE_FENCED_WAITS)) return;
     struct key fence = {.size = 0};
@@ -112,7 +114,7 @@ void wait_forget(struct apply *apply, uint64_t index)
     struct key key = wait_key(index), fence = fence_key(index), caller = caller_key(index);
     struct slice value;
     rows_delete(apply->rows, key_slice(&fence));
-    rows_delete(apply->rows, key_slice(&caller));
+    if (rows_delete(apply->rows, key_slice(&caller))) access_wait_ends(apply, index);
     if (rows_get(apply->rows, key_slice(&key), &value) && value.data[0] != wait_primitive.code)
         rows_delete(apply->rows, key_slice(&key));
 }
@@ -261,7 +263,9 @@ static void apply_cancel(struct apply *apply, const void *arguments)
     if (!rows_get(apply->rows, key_slice(&key), &value)) return; /* answered meanwhile */
     const struct primitive *primitive = take_work(apply, key_slice(&key), value, &what);
     apply->node_stops = args->node_stops;
+    enum outcome refusal = access_wait_refusal(apply, args->index);
     primitive->wait_ended(apply, args->index, what, (enum end_reason)args->reason);
+    if (refusal) access_wait_conceal(apply, args->index, refusal);
     if (!rows_get(apply->rows, key_slice(&key), &value)) wait_forget(apply, args->index); /* it may wait on */
     if (args->reason == END_CLIENT_GONE) retry_forget(apply, args->index);
 }

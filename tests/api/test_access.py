@@ -128,6 +128,63 @@ def test_a_new_admin_token(guarded, tmp_path):
         stream.close()
 
 
+def test_a_replaced_admin_token_gets_nothing_by_waiting(guarded, tmp_path):
+    new = "another-admin-token"
+    with guarded.client() as claims, guarded.client() as polls:
+        polls.send("GET", "/v1/wait?until=key:later:exists&wait=2m", headers=bearer(ADMIN))
+        claims.send("POST", "/v1/queues/pay/claim?wait=2m", headers=bearer(ADMIN))
+        until(lambda: ask(guarded, ADMIN, "GET", "/v1/queues/pay")[2].get("waiting_claims") == 1, "the claim waits")
+        (tmp_path / "admin").write_text(new)
+        guarded.signal(signal.SIGHUP)
+        assert read_answer(polls.connection)[0] == 401
+        until(lambda: ask(guarded, new, "PUT", "/v1/kv/later", "x")[0] < 300, "the new token is accepted")
+        assert ask(guarded, new, "POST", "/v1/queues/pay/tasks?payload=1")[0] == 201
+        assert read_answer(claims.connection)[0] == 401
+
+
+@pytest.mark.timing
+def test_on_expire_ends_with_an_admin_token_that_a_restart_replaces(guarded, tmp_path):
+    def put_on_expire(token, key, ttl):
+        return ask(guarded, token, "POST", "/v1/leases", {"ttl": ttl, "on_expire": [{"op": "kv.put", "key": key}]})[2]["lease"]
+
+    new = "another-admin-token"
+    lease = put_on_expire(ADMIN, "planted", "3s")
+    (tmp_path / "admin").write_text(new)
+    assert guarded.stop() == 0
+    guarded.start()
+    shown = ask(guarded, new, "GET", f"/v1/leases/{lease}")[2]
+    assert (shown["by"], shown["on_expire"]) == ("admin", [{"op": "kv.put", "path": "/kv/planted"}])
+    put_on_expire(new, "cleaned", "500ms")
+    assert ask(guarded, new, "GET", "/v1/wait?until=key:cleaned:exists&wait=1m")[0] == 200
+    until(lambda: ask(guarded, new, "GET", f"/v1/leases/{lease}")[0] == 410, "the old lease expires")
+    assert ask(guarded, new, "GET", "/v1/kv/planted")[0] == 404
+
+
+def test_rotation_keeps_streams_holds_and_long_polls(guarded):
+    old = make_token(guarded, "app", ("/locks/a", "read use"), ("/kv/app", "read"))
+    hold = Stream(guarded.port, "/v1/locks/a/hold?owner=a", method="POST", headers=bearer(old))
+    held = hold.event()["data"]
+    watch = Stream(guarded.port, "/v1/watch?path=/kv/app", headers=bearer(old))
+    assert watch.head()[0] == 200
+    status, _, rotated = ask(guarded, ADMIN, "POST", "/v1/auth/tokens/app/rotate")
+    assert status == 200 and rotated["grace_ends"]
+    with guarded.client() as polls:
+        polls.send("GET", "/v1/wait?until=key:app:exists&wait=2m", headers=bearer(old))
+        until(lambda: "\ncoordd_requests_kept 1\n" in ask(guarded, ADMIN, "GET", "/metrics")[2], "the long poll waits")
+        assert ask(guarded, rotated["token"], "GET", "/v1/auth/me")[2]["identity"] == "app"
+        new = ask(guarded, ADMIN, "POST", "/v1/auth/tokens/app/rotate?grace=500ms")[2]["token"]
+        until(lambda: ask(guarded, old, "GET", "/v1/auth/me")[0] == 401, "the grace period ends")
+        assert ask(guarded, ADMIN, "PUT", "/v1/kv/app", "x")[0] == 201
+        assert read_answer(polls.connection)[0] == 200
+    assert watch.event()["path"] == "/kv/app"
+    assert ask(guarded, new, "POST", f"/v1/locks/a/release?token={held['token']}")[0] == 200
+    assert hold.event()["type"] == "released"
+    assert ask(guarded, ADMIN, "DELETE", "/v1/auth/tokens/app")[0] == 204
+    assert watch.rest()[0][-1]["type"] == "end"
+    hold.close()
+    watch.close()
+
+
 def test_what_is_managed_is_noted(guarded):
     trace = "0af7651916cd43dd8448eb211c80319c"
     headers = {"traceparent": f"00-{trace}-b7ad6b7169203331-01", "Coord-Reason": "a drill"}

@@ -29,6 +29,7 @@ struct coord_world {
     size_t others;        /* answers to earlier requests */
     uint64_t other_index; /* the last of them */
     enum outcome other_outcome;
+    void (*on_other)(const struct answer *answer); /* If set, it is called for each of them. */
 };
 
 static inline struct coord_world *coord_world_new(void)
@@ -106,6 +107,7 @@ static inline void note_all(struct coord_world *world, const struct answer *answ
             note(world, answer);
             continue;
         }
+        if (world->on_other) world->on_other(answer);
         world->others++;
         world->other_index = answer->to_index;
         world->other_outcome = answer->outcome;

@@ -445,7 +445,7 @@ static void a_deadlock_names_no_other_locks(void **state)
     assert_false(coord_world_says(world, "secret"));
 }
 
-/* The answer to a request is for who asked. */
+/* Another identity that sends the same key has its own request executed. */
 static void a_key_for_retries_is_ones_own(void **state)
 {
     struct coord_world *world = *state;
@@ -458,7 +458,7 @@ static void a_key_for_retries_is_ones_own(void **state)
     }
     world->caller = &lost;
     assert_int_equal(coord_world_guarded(world, "k", NULL, 0, "lock.acquire", "{\"name\":\"a\"}"),
-                     OUTCOME_RETRY_MISMATCH);
+                     OUTCOME_LOCK_HELD);
 }
 
 /* Who manages one thing writes into no other by it, and reads none. */

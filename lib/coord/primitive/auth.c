@@ -3,10 +3,14 @@
 #include "coord/primitive/auth.h"
 
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access_admins.h"
+#include "coord/level.h"
+#include "coord/primitive/auth_delegation.h"
+#include "coord/primitive/auth_secrets.h"
 #include "coord/primitive/page.h"
 
 #define TTL_MAX_MS (3660ull * 24 * 3600 * 1000)
+enum { GRACE_DEFAULT_MS = 3600 * 1000 };
 
 static void senseless(struct apply *apply, struct slice why)
 {
@@ -106,11 +110,12 @@ static void policy_put(struct apply *apply, const void *arguments)
     struct key key = key_with(KEY_POLICY, args->name);
     struct policy_row row = {args->rules, apply->index};
     for (size_t i = 0; i < args->rules.count; i++) {
-        struct slice complaint = access_rule_complaint(&rules[i], apply->arena);
+        struct slice complaint = access_rule_complaint(apply, &rules[i]);
         if (!complaint.size) continue;
         senseless(apply, complaint);
         return;
     }
+    if (!auth_may_grant_rules(apply, args->rules)) return;
     row_put(apply, key_slice(&key), &policy_row_record, &row);
     access_changed(apply);
     answer_policy(apply, args->name);
@@ -144,30 +149,47 @@ struct token {
     struct slice name;
     struct slice token; /* in arguments its digest */
     struct list policies;
-    uint64_t ttl_ms, created_ms, expires_ms;
+    uint64_t ttl_ms, grace_ms, created_ms, expires_ms, rotated_ms, grace_ends_ms;
     struct slice by;
 };
 static const struct field token_args_fields[] = {
     FIELD(1, NAME, token, name, "name", .flags = FIELD_REQUIRED, .max = 255,
           .about = "by which others know who uses it"),
     FIELD(2, TEXTS, token, policies, "policies", .max = ACCESS_POLICIES_MAX, .about = "what it may do"),
-    FIELD(3, DURATION, token, ttl_ms, "ttl", .max = TTL_MAX_MS, .about = "then it expires; absent: never"),
+    FIELD(3, DURATION, token, ttl_ms, "ttl", .max = TTL_MAX_MS,
+          .about = "The lifetime of the token (default: as long as the caller's own token, or unlimited)."),
     FIELD(4, BYTES, token, token, "token", .flags = FIELD_HIDDEN | FIELD_SECRET),
 };
 static const struct record token_args_record = RECORD("token_args", token, token_args_fields);
 static const struct record token_name_record = {"token_name", sizeof(struct token), token_args_fields, 1};
+static const struct field rotate_fields[] = {
+    FIELD(1, NAME, token, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "The name of the token."),
+    FIELD(2, DURATION, token, grace_ms, "grace", .max = TTL_MAX_MS, .initial = GRACE_DEFAULT_MS,
+          .about = "How long the old secret stays valid; 0 rejects it immediately."),
+    FIELD(3, DURATION, token, ttl_ms, "ttl", .max = TTL_MAX_MS,
+          .about = "The lifetime of the token from now on (default: its previous lifetime starts again)."),
+    FIELD(4, BYTES, token, token, "token", .flags = FIELD_HIDDEN | FIELD_SECRET),
+};
+static const struct record rotate_record = RECORD("token_rotate", token, rotate_fields);
+#define ROTATION_FIELDS                                                                                      \
+    FIELD(7, TIME, token, rotated_ms, "rotated", .level = 5,                                                 \
+          .about = "When its secret was last rotated; null if it never was."),                               \
+        FIELD(8, TIME, token, grace_ends_ms, "grace_ends", .level = 5,                                       \
+              .about = "When the last old secret stops being valid; null if none is valid.")
 #define TOKEN_FIELDS                                                                                         \
     FIELD(1, NAME, token, name, "name", .about = "of the token"),                                            \
         FIELD(2, TEXTS, token, policies, "policies", .about = "what it may do"),                             \
         FIELD(3, TIME, token, created_ms, "created", .about = "when it was made"),                           \
         FIELD(4, TIME, token, expires_ms, "expires", .about = "when it expires; null: never"),               \
         FIELD(5, TEXT, token, by, "by", .about = "who made it")
-static const struct field token_fields[] = {TOKEN_FIELDS};
+static const struct field token_fields[] = {TOKEN_FIELDS, ROTATION_FIELDS};
 static const struct record token_record = RECORD("token", token, token_fields);
 static const struct field made_fields[] = {
     TOKEN_FIELDS,
     FIELD(6, TEXT, token, token, "token", .flags = FIELD_NULL | FIELD_SECRET,
           .about = "for Authorization: Bearer TOKEN; shown this once"),
+    ROTATION_FIELDS,
 };
 static const struct record made_record = RECORD("token_made", token, made_fields);
 static const struct field tokens_fields[] = {
@@ -184,22 +206,10 @@ static bool get_token(struct apply *apply, struct slice name, struct token *toke
                             .policies = row.policies,
                             .created_ms = row.created_ms,
                             .expires_ms = row.expires_ms,
+                            .rotated_ms = row.rotated_ms,
+                            .grace_ends_ms = secrets_grace_end_ms(&row),
                             .by = row.by};
     return true;
-}
-
-/* Nobody gives others what it neither has nor manages. */
-static bool may_give(struct apply *apply, struct slice policy)
-{
-    struct slice path = arena_printf(apply->arena, "/auth/policies/%.*s", SLICE_ARGS(policy));
-    if (!apply->restricted || identity_may(apply->identity, MAY_MANAGE, path, false)) return true;
-    const struct slice *own = apply->identity->policies.items;
-    for (size_t i = 0; i < apply->identity->policies.count; i++)
-        if (slice_equal(own[i], policy)) return true;
-    apply_answer_detail(apply, OUTCOME_FORBIDDEN, NULL, NULL,
-                        arena_printf(apply->arena, "%.*s neither has the policy %.*s nor may manage it",
-                                     SLICE_ARGS(apply->identity->name), SLICE_ARGS(policy)));
-    return false;
 }
 
 static bool may_make(struct apply *apply, const struct token *args)
@@ -228,37 +238,85 @@ static bool may_make(struct apply *apply, const struct token *args)
                 arena_printf(apply->arena, "there is no policy %.*s", SLICE_ARGS(policies[i])));
             return false;
         }
-        if (!may_give(apply, policies[i])) return false;
+        if (!auth_may_grant_policy(apply, policies[i])) return false;
     }
     return true;
+}
+
+/* The node that has the client's connection adds the secret to the response. */
+static void answer_with_secret(struct apply *apply, enum outcome outcome, struct slice name)
+{
+    struct token *made = arena_alloc(apply->arena, sizeof *made);
+    CHECK(get_token(apply, name, made));
+    apply_answer(apply, outcome, &made_record, made);
 }
 
 static void token_create(struct apply *apply, const void *arguments)
 {
     const struct token *args = arguments;
-    if (!may_make(apply, args)) return;
+    uint64_t expires_ms = args->ttl_ms ? apply->time_ms + args->ttl_ms : auth_latest_expiry_ms(apply);
+    if (!may_make(apply, args) || !auth_may_grant_until(apply, expires_ms)) return;
     struct key key = key_with(KEY_TOKEN, args->name), credential = key_with(KEY_CREDENTIAL, args->token);
     const struct identity *maker = access_identity(apply);
     struct token_row row = {.digest = args->token,
                             .policies = args->policies,
                             .created_ms = apply->time_ms,
-                            .expires_ms = args->ttl_ms ? apply->time_ms + args->ttl_ms : 0,
+                            .expires_ms = expires_ms,
+                            .created = apply->index,
                             .by = maker ? maker->name : (struct slice){0}};
     row_put(apply, key_slice(&key), &token_row_record, &row);
     rows_put(apply->rows, key_slice(&credential), args->name);
     if (row.expires_ms) timer_set(apply, row.expires_ms, AUTH_CODE, args->name);
-    struct token *made = arena_alloc(apply->arena, sizeof *made);
-    CHECK(get_token(apply, args->name, made));
-    apply_answer(apply, OUTCOME_CREATED, &made_record, made);
+    answer_with_secret(apply, OUTCOME_CREATED, args->name);
+}
+
+/* Without a ttl the previous lifetime starts again. It ends with the caller's own token at the latest, unless
+ * that would shorten the token's life: such a request is rejected. */
+static uint64_t expiry_after_rotation(struct apply *apply, const struct token *args,
+                                      const struct token_row *row)
+{
+    uint64_t latest_ms = auth_latest_expiry_ms(apply);
+    uint64_t began_ms = row->rotated_ms ? row->rotated_ms : row->created_ms;
+    if (args->ttl_ms) return apply->time_ms + args->ttl_ms;
+    if (!row->expires_ms) return 0;
+    uint64_t expires_ms = apply->time_ms + (row->expires_ms - began_ms);
+    return latest_ms >= row->expires_ms && latest_ms < expires_ms ? latest_ms : expires_ms;
+}
+
+/* The caller receives the new secret, so it needs the same rights as for creating the token. */
+static void token_rotate(struct apply *apply, const void *arguments)
+{
+    const struct token *args = arguments;
+    struct key key = key_with(KEY_TOKEN, args->name);
+    struct token_row row;
+    if (!row_get(apply, key_slice(&key), &token_row_record, &row)) {
+        apply_answer(apply, OUTCOME_TOKEN_NOT_FOUND, NULL, NULL);
+        return;
+    }
+    const struct slice *policies = row.policies.items;
+    for (size_t i = 0; i < row.policies.count; i++)
+        if (!auth_may_grant_policy(apply, policies[i])) return;
+    uint64_t expires_ms = expiry_after_rotation(apply, args, &row);
+    if (!auth_may_grant_until(apply, expires_ms)) return;
+    struct slice complaint = secrets_rotate(apply, args->name, &row, args->token, args->grace_ms);
+    if (complaint.size) {
+        senseless(apply, complaint);
+        return;
+    }
+    row.rotated_ms = apply->time_ms;
+    timer_move(apply, &row.expires_ms, expires_ms, AUTH_CODE, args->name);
+    row_put(apply, key_slice(&key), &token_row_record, &row);
+    access_changed(apply);
+    answer_with_secret(apply, OUTCOME_OK, args->name);
 }
 
 static bool revoke(struct apply *apply, struct slice name)
 {
-    struct key key = key_with(KEY_TOKEN, name), credential;
+    struct key key = key_with(KEY_TOKEN, name);
     struct token_row row;
     if (!row_get(apply, key_slice(&key), &token_row_record, &row)) return false;
-    credential = key_with(KEY_CREDENTIAL, row.digest);
-    CHECK(rows_delete(apply->rows, key_slice(&key)) && rows_delete(apply->rows, key_slice(&credential)));
+    CHECK(rows_delete(apply->rows, key_slice(&key)));
+    secrets_delete(apply, name, &row);
     access_changed(apply);
     return true;
 }
@@ -272,10 +330,9 @@ static void token_delete(struct apply *apply, const void *args)
     apply_answer(apply, there && revoke(apply, name) ? OUTCOME_NOTHING : OUTCOME_TOKEN_NOT_FOUND, NULL, NULL);
 }
 
-static void expires(struct apply *apply, uint64_t at_ms, struct slice name)
+static void timer(struct apply *apply, uint64_t at_ms, struct slice what)
 {
-    (void)at_ms;
-    CHECK(revoke(apply, name));
+    if (!secrets_timer(apply, at_ms, what)) CHECK(revoke(apply, what));
 }
 
 static void token_get(struct apply *apply, const void *args)
@@ -428,6 +485,26 @@ static const struct operation operations[] = {
      .result = &tokens_record,
      .apply = token_list,
      .about = "The tokens, without what is secret."},
+    {.code = 418,
+     .name = "token.rotate",
+     .may = MAY_MANAGE,
+     .on = "/auth/tokens/{name}",
+     .method = "POST",
+     .path = "/v1/auth/tokens/{name}/rotate",
+     .kind = OPERATION_COMMAND,
+     .level = 5,
+     .args = &rotate_record,
+     .result = &made_record,
+     .apply = token_rotate,
+     .about = "Gives a token a new secret and shows it once. The identity stays the same, and the old secret "
+              "stays valid for a grace period."},
+    {.code = AUTH_ADMINS_CODE,
+     .name = "auth.admins",
+     .kind = OPERATION_COMMAND,
+     .level = ACCESS_ADMINS_LEVEL,
+     .args = &node_admins_record,
+     .apply = access_admins_report,
+     .about = "Records which admin tokens a node accepts."},
 };
 const struct operation *const operation_auth_begin = &operations[0];
 
@@ -436,14 +513,17 @@ static void check(struct rows *rows, struct arena *arena)
     struct apply apply = {.rows = rows, .arena = arena};
     struct key from = key_of(KEY_TOKEN);
     struct slice key, value;
+    size_t secrets = 0, credentials = 0;
     while (rows_next(rows, &from, 1, &key, &value)) {
         struct slice name = arena_copy(arena, slice_skip(key, 1));
         struct key own = key_with(KEY_TOKEN, name);
         struct token_row row;
         CHECK(row_get(&apply, key_slice(&own), &token_row_record, &row));
-        struct key credential = key_with(KEY_CREDENTIAL, row.digest);
-        CHECK(rows_get(rows, key_slice(&credential), &value) && slice_equal(value, name));
+        secrets += secrets_check(rows, name, &row);
     }
+    from = key_of(KEY_CREDENTIAL);
+    while (rows_next(rows, &from, 1, &key, &value)) credentials++;
+    CHECK(credentials <= secrets);
 }
 
 const struct primitive auth_primitive = {
@@ -451,6 +531,6 @@ const struct primitive auth_primitive = {
     .code = AUTH_CODE,
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
-    .timer = expires,
+    .timer = timer,
     .check = check,
 };

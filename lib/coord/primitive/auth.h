@@ -5,7 +5,7 @@
 
 #include "coord/operation.h"
 
-enum { AUTH_CODE = 13 };
+enum { AUTH_CODE = 13, AUTH_ADMINS_CODE = 419 /* the operation auth.admins */ };
 
 /* A node that was started with an admin token proposes it. */
 struct auth_begin_args {

@@ -56,6 +56,13 @@ SMALL_KEPT(KEY_BARRIER, KEY_BARRIER_KEPT, BARRIER_KEPT_MAX, is_idle);
 SMALL_KIND(barrier, "/barriers/", "barriers", state_record, KEY_BARRIER, .kept = &kept);
 static const struct operation operations[4];
 
+/* A party that is inside has a lease, and one that waits has a request. */
+static bool is_own(struct apply *apply, const struct person *person)
+{
+    return access_is_own(apply, person->by,
+                         person->request ? person->request : person->lease >> LEASE_ENTRY_BITS);
+}
+
 /* The one of that name; with `request` the one who waits by it. */
 static struct person *find(const struct barrier *barrier, struct slice id, uint64_t request)
 {
@@ -116,7 +123,7 @@ static void leave(struct apply *apply, const void *arguments)
     small_load(apply, &kind, args->name, &barrier);
     const struct person *me = find(&barrier, args->id, 0);
     bool current = args->token == barrier.token, inside = current && me && me->inside;
-    if (inside && !access_is_own(apply, me->by)) return;
+    if (inside && !is_own(apply, me)) return;
     if (inside) change(apply, &barrier, me, NULL);
     bool over = args->token == barrier.ended, broken = !over && (!current || args->token == barrier.broken);
     if (over || broken || (!args->wait_ms && !apply->redo))
@@ -146,7 +153,7 @@ static bool come(struct apply *apply, const struct barrier_args *args)
     if (!object_lease_admits(apply, args->lease, args->ttl_ms)) return false;
     small_load(apply, &kind, args->name, &barrier);
     struct person *before = find(&barrier, args->id, 0);
-    if (before && !access_is_own(apply, before->by)) return false;
+    if (before && !is_own(apply, before)) return false;
     if (before && before->inside && barrier.token == barrier.broken) { /* it has still to be told */
         leave(apply, &(struct barrier_args){.name = args->name, .id = args->id, .token = barrier.token});
         return false;

@@ -8,6 +8,7 @@
  * when it comes: who would wait in vain is refused, nobody overtakes, and an entry that comes late costs
  * nobody anything. What is attached, waits and has a timer is: name 0 time, entry index, session. */
 #include "base/check.h"
+#include "coord/access_later.h"
 #include "coord/primitive/small.h"
 #include "coord/primitive/waiters.h"
 
@@ -84,12 +85,14 @@ static void end_wait(struct apply *apply, struct slice what, enum outcome outcom
     uint64_t at_ms;
     CHECK(take_u64be(&rest, &at_ms) && take_u64be(&rest, &waiter.request) &&
           take_u64be(&rest, &waiter.session));
+    enum outcome refusal = access_wait_refusal(apply, waiter.request);
     if (outcome == OUTCOME_OK && waiter_ended(apply, waiter)) outcome = waiter_ended(apply, waiter);
     timer_clear(apply, at_ms, LIMIT_CODE, what);
     waiter_detach(apply, waiter, LIMIT_CODE, what);
     small_load(apply, &kind, name, &limit);
     if (outcome != OUTCOME_NOTHING)
         apply_answer_to(apply, waiter.request, outcome, &limit_record, small_copy(apply, &kind, &limit));
+    if (refusal) access_wait_conceal(apply, waiter.request, refusal);
 }
 
 static void timer(struct apply *apply, uint64_t at_ms, struct slice what)

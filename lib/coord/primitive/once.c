@@ -144,7 +144,7 @@ static void end_work(struct apply *apply, const struct end_args *args, enum once
     struct once once;
     small_load(apply, &kind, args->name, &once);
     bool current = once.token == args->token;
-    if (current && !access_is_own(apply, once.by)) return;
+    if (current && !access_is_own(apply, once.by, once.token)) return;
     if (current && (once.state == ONCE_RUNNING || (once.state == ONCE_LOST && state == ONCE_DONE))) {
         once.result = args->result;
         end(apply, &once, state, event);

@@ -31,12 +31,27 @@ struct page *page_new(struct apply *apply, const struct page_args *args, struct 
     return page;
 }
 
+/* Finds the next row. Hidden names count neither as items nor as looks, so the cursor is never one of them.
+ */
+static bool seek(struct page *page, struct slice *key)
+{
+    struct apply *apply = page->apply;
+    struct slice value, next;
+    while (rows_seek(apply->rows, key_slice(&page->next), key, &value) &&
+           slice_starts_with(*key, key_slice(&page->prefix))) {
+        struct slice name = slice_skip(*key, page->head);
+        if (!access_skips_hidden(apply) || access_shows(apply, name)) return true;
+        if (!access_next_shown(apply, name, &next)) return false;
+        page->next.size = page->head;
+        add(&page->next, next);
+    }
+    return false;
+}
+
 static bool look(struct page *page, struct slice *name)
 {
-    struct slice key, value;
-    if (!rows_seek(page->apply->rows, key_slice(&page->next), &key, &value) ||
-        !slice_starts_with(key, key_slice(&page->prefix)))
-        return false;
+    struct slice key;
+    if (!seek(page, &key)) return false;
     if (page->items.count == page->limit || page->looks++ >= LOOKS_MAX) {
         page->cursor = page->last;
         return false;

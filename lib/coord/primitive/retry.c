@@ -1,10 +1,10 @@
 /* Safe retries and fences: the command "guarded" around another command.
  *
  * Rows:
- *     KEY_RETRY key          -> retry_row: what was asked under the key, and the first answer to it
- *     KEY_RETRY              -> how many there are
- *     KEY_RETRY_WAIT index   -> the key of the request of that entry, which still waits for its answer
- *     KEY_RETRY_WAIT         -> how many bytes the large answers have together
+ *     KEY_RETRY name         -> retry_row: what was asked under the key, and the first answer to it
+ *     KEY_RETRY_WAIT index   -> the name of the request of that entry, which still waits for its answer
+ *
+ * A name is an idempotency key within its scope (retry_scope.h).
  *
  * Invariants:
  *
@@ -12,8 +12,8 @@
  * 2. A refusal changed nothing: it is not kept, and a wait that ends without an answer leaves no row. The
  * next request with the key is done anew. (At level 1 a refusal is kept unless it invites a retry.)
  * 3. A kept answer outlives RETRY_KEPT_MS, counted from when it was given.
- * 4. Large answers have RETRY_LARGE_BYTES together. Of one more is kept that it was given, not what it said.
- * (Those since level 1 do not count.) */
+ * 4. The large responses of one scope take at most RETRY_LARGE_BYTES. Above that, only the outcome of a
+ * response is stored. Responses stored at level 1 do not count. */
 #include "coord/primitive/txn.h"
 
 #include "base/check.h"
@@ -24,8 +24,9 @@
 #include "coord/offer.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/lock/lock.h"
+#include "coord/primitive/retry_scope.h"
 
-enum { WAITS_LONGER_MS = 60 * 1000 };
+enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100 };
 
 static const struct field guarded_fields[] = {
     FIELD(1, TEXT, guarded_args, retry_key, "retry_key", .max = RETRY_KEY_MAX, .about = "Idempotency-Key"),
@@ -45,6 +46,8 @@ struct retry_row {
     struct list answer; /* one struct operation_result; none: it waits */
     uint64_t large;     /* bytes of it, if it is a large one */
     struct slice by;    /* who asked; empty: access control was off */
+    bool scoped;        /* It belongs to the scope of `by`, not to the common scope. */
+    uint64_t created;   /* Of that scope, as in struct identity. */
 };
 static const struct field row_fields[] = {
     FIELD(1, UINT, retry_row, asked, "asked", .about = "digest of what was asked"),
@@ -53,6 +56,8 @@ static const struct field row_fields[] = {
     FIELD(4, RESULTS, retry_row, answer, "answer", .among = primitives, .about = "to the first entry"),
     FIELD(5, UINT, retry_row, large, "large", .level = 2, .about = "bytes of a large answer"),
     FIELD(6, TEXT, retry_row, by, "by", .level = 3, .about = "who asked"),
+    FIELD(7, BOOL, retry_row, scoped, "scoped", .level = 5),
+    FIELD(8, UINT, retry_row, created, "created", .level = 5),
 };
 static const struct record row_record = RECORD("retry_row", retry_row, row_fields);
 
@@ -65,28 +70,9 @@ static struct key numbered(enum key_kind kind, uint64_t index)
     return key;
 }
 
-static uint64_t kept_count(struct rows *rows)
+static struct retry_scope scope_of(struct apply *apply, const struct retry_row *row)
 {
-    struct key key = key_of(KEY_RETRY);
-    return rows_number(rows, key_slice(&key));
-}
-
-static void set_kept_count(struct rows *rows, uint64_t count)
-{
-    struct key key = key_of(KEY_RETRY);
-    rows_set_number(rows, key_slice(&key), count);
-}
-
-static uint64_t large_bytes(struct rows *rows)
-{
-    struct key key = key_of(KEY_RETRY_WAIT);
-    return rows_number(rows, key_slice(&key));
-}
-
-static void set_large_bytes(struct rows *rows, uint64_t bytes)
-{
-    struct key key = key_of(KEY_RETRY_WAIT);
-    rows_set_number(rows, key_slice(&key), bytes);
+    return retry_scope_load(apply, row->scoped ? row->by : (struct slice){0}, row->created);
 }
 
 static void begin(struct apply *apply, struct slice name, const struct retry_row *row)
@@ -94,7 +80,9 @@ static void begin(struct apply *apply, struct slice name, const struct retry_row
     struct key key = key_with(KEY_RETRY, name);
     row_put(apply, key_slice(&key), &row_record, row);
     timer_set(apply, row->forget_ms, TXN_CODE, name);
-    set_kept_count(apply->rows, kept_count(apply->rows) + 1);
+    struct retry_scope scope = scope_of(apply, row);
+    scope.keys++;
+    retry_scope_save(apply, &scope);
 }
 
 static void forget(struct apply *apply, struct slice name, const struct retry_row *row)
@@ -103,8 +91,10 @@ static void forget(struct apply *apply, struct slice name, const struct retry_ro
     CHECK(rows_delete(apply->rows, key_slice(&key)));
     rows_delete(apply->rows, key_slice(&wait));
     timer_clear(apply, row->forget_ms, TXN_CODE, name);
-    set_kept_count(apply->rows, kept_count(apply->rows) - 1);
-    if (row->large) set_large_bytes(apply->rows, large_bytes(apply->rows) - row->large);
+    struct retry_scope scope = scope_of(apply, row);
+    scope.keys--;
+    scope.large_bytes -= row->large;
+    retry_scope_save(apply, &scope);
 }
 
 /* Its time is over; one that still waits stays. */
@@ -135,9 +125,10 @@ static bool has_room(struct apply *apply, struct retry_row *row, size_t size)
 {
     if (size > RETRY_ANSWER_MAX) return false;
     if (size <= RETRY_SMALL_MAX || !rule_holds(apply, RULE_RETRY_KEYS)) return true;
-    uint64_t bytes = large_bytes(apply->rows) + size;
-    if (bytes > RETRY_LARGE_BYTES) return false;
-    set_large_bytes(apply->rows, bytes);
+    struct retry_scope scope = scope_of(apply, row);
+    scope.large_bytes += size;
+    if (scope.large_bytes > RETRY_LARGE_BYTES) return false;
+    retry_scope_save(apply, &scope);
     row->large = size;
     return true;
 }
@@ -251,6 +242,36 @@ static bool asked_before(struct apply *apply, struct slice name, const struct re
     return true;
 }
 
+/* After access control is turned off, a retry no longer says whose key it is. The same request in any scope
+ * is then the first attempt. */
+static struct slice name_in_any_scope(struct apply *apply, struct slice key, const struct retry_row *asks)
+{
+    struct key from = key_of(KEY_RETRY);
+    struct retry_row row;
+    struct slice found;
+    key_name(&from, key);
+    const size_t head = from.size;
+    for (int i = 0; i < SCOPES_SEARCHED_MAX && row_next(apply, &from, head, &found, &row_record, &row); i++)
+        if (row.asked == asks->asked) return arena_copy(apply->arena, slice_skip(found, 1));
+    return key;
+}
+
+/* Where an earlier attempt of the request is stored, if there was one. That may be in the common scope: the
+ * first attempt may have come before the level rose or before access control was turned on. */
+static struct slice earlier_name(struct apply *apply, struct slice key, const struct retry_row *asks)
+{
+    struct key common = key_with(KEY_RETRY, key);
+    struct retry_row row;
+    if (!rule_holds(apply, RULE_RETRY_KEYS_SCOPED)) return key;
+    bool in_common = row_get(apply, key_slice(&common), &row_record, &row);
+    if (!asks->scoped)
+        return in_common && row.asked == asks->asked ? key : name_in_any_scope(apply, key, asks);
+    if (in_common && !row.by.size && row.asked == asks->asked) return key;
+    if (in_common && slice_equal(row.by, asks->by) && row.index >= asks->created) return key;
+    struct retry_scope scope = scope_of(apply, asks);
+    return retry_scope_name(apply->arena, &scope, key);
+}
+
 /* The election whose present term the token is; empty: it is none. */
 static struct slice term_of(struct apply *apply, struct slice name, uint64_t token)
 {
@@ -289,23 +310,27 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
                             .by = wait_by(apply, apply->index)};
     struct operation_result result;
     bool replayed;
-    if (asked_before(apply, args->retry_key, &row)) return;
-    if (kept_count(apply->rows) >= RETRY_KEPT_MAX) {
+    row.scoped = row.by.size && rule_holds(apply, RULE_RETRY_KEYS_SCOPED) && !MUTANT(223);
+    if (row.scoped) row.created = apply->identity->created;
+    if (asked_before(apply, earlier_name(apply, args->retry_key, &row), &row)) return;
+    struct retry_scope scope = scope_of(apply, &row);
+    struct slice name = retry_scope_name(apply->arena, &scope, args->retry_key);
+    if (scope.keys >= RETRY_KEPT_MAX) {
         apply_answer(apply, OUTCOME_RETRY_FULL, NULL, NULL);
         return;
     }
     if (!fence_holds(apply, args)) return;
-    begin(apply, args->retry_key, &row);
+    begin(apply, name, &row);
     if (txn_run(apply, item, &result, &replayed)) {
         struct operation_result kept = result;
-        keep(apply, args->retry_key, &row, &kept);
+        keep(apply, name, &row, &kept);
         answer_as(apply, &result, false);
         return;
     }
     struct key wait = numbered(KEY_RETRY_WAIT, apply->index);
     struct buffer value = {0};
     buffer_add_varint(&value, item->operation->code);
-    buffer_add_slice(&value, args->retry_key);
+    buffer_add_slice(&value, name);
     rows_put(apply->rows, key_slice(&wait), buffer_slice(&value));
     buffer_free(&value);
 }
@@ -324,6 +349,14 @@ static void run_noted(struct apply *apply, const struct operation_item *item)
         if (answer->to_index == apply->index) txn_note(apply, item, answer->outcome);
 }
 
+/* The transactions of a read-only identity are safe to repeat. Storing their responses would only let it fill
+ * the disks. */
+static bool only_reads(const struct apply *apply, const struct operation_item *item)
+{
+    return apply->restricted && item->operation->may == MAY_PARTS &&
+           rule_holds(apply, RULE_RIGHTS_NARROWED) && !identity_may_write(apply->identity);
+}
+
 void guarded_apply(struct apply *apply, const void *arguments)
 {
     const struct guarded_args *args = arguments;
@@ -338,7 +371,8 @@ void guarded_apply(struct apply *apply, const void *arguments)
     apply->caller = args->by;
     if (!access_admits(apply, item->operation, item->args)) return;
     access_begin(apply, item->operation);
-    if (args->retry_key.size)
+    apply->requested = item;
+    if (args->retry_key.size && !only_reads(apply, item))
         run_once(apply, args, item);
     else if (fence_holds(apply, args))
         run_noted(apply, item);
@@ -381,5 +415,6 @@ void retry_check(struct rows *rows, struct arena *arena)
         count++;
     }
     for (struct slice key; (key = next_key(rows, &wait, arena)).size;) waits += key.size > 1;
-    CHECK(count == kept_count(rows) && waits <= count && large == large_bytes(rows));
+    struct retry_scope totals = retry_scope_totals(&apply);
+    CHECK(count == totals.keys && waits <= count && large == totals.large_bytes);
 }

@@ -12,7 +12,7 @@ enum {
     FENCE_MAX = 264,              /* bytes: "election/" and a name */
     RETRY_KEY_MAX = 255,
     RETRY_KEPT_MS = 10 * 60 * 1000, /* how long a first answer is kept */
-    RETRY_KEPT_MAX = 1000 * 1000,   /* how many */
+    RETRY_KEPT_MAX = 1000 * 1000,   /* how many, for each identity */
     RETRY_ANSWER_MAX = 1792 * 1024, /* bytes of one */
     RETRY_SMALL_MAX = 1024,         /* larger ones are large, and have together: */
     RETRY_LARGE_BYTES = 64 * 1024 * 1024

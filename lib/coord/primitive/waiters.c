@@ -1,7 +1,7 @@
 #include "coord/primitive/waiters.h"
 
 #include "base/mutant.h"
-#include "coord/access.h"
+#include "coord/access_later.h"
 #include "coord/key.h"
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
@@ -43,6 +43,8 @@ enum outcome waiter_ended(struct apply *apply, struct waiter waiter)
     if (!waiter_is_heard(apply, waiter)) return OUTCOME_SESSION_OVER;
     if (!rule_holds(apply, RULE_WAITS_ATTENDED)) return (enum outcome)0;
     if (!waiter.request) return MUTANT(121) || MUTANT(129) ? (enum outcome)0 : OUTCOME_NOTHING;
+    enum outcome refusal = access_wait_refusal(apply, waiter.request);
+    if (refusal) return refusal;
     if (!access_is_known(apply, wait_by(apply, waiter.request))) return OUTCOME_UNAUTHENTICATED;
     return wait_is_fenced(apply, waiter.request) ? OUTCOME_FENCED : (enum outcome)0;
 }

@@ -88,7 +88,7 @@ static bool led_before(const struct election *election, const struct candidacy *
 {
     const struct term *leader = election->row.leader;
     return candidacy->takes_over && leader && slice_equal(leader->candidate, candidacy->candidate) &&
-           access_owns(election->apply, election_by(election));
+           access_owns(election->apply, election_by(election), leader->token);
 }
 
 /* There is a leader, and it gives way. */

@@ -2,6 +2,7 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
+#include "coord/access.h"
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/object.h"
@@ -67,6 +68,13 @@ static bool sensible(struct apply *apply, const struct put_args *args)
     return true;
 }
 
+/* Returning the previous value is a read. */
+static bool may_return_prev(struct apply *apply, struct slice key)
+{
+    if (!apply->restricted || !rule_holds(apply, RULE_RIGHTS_NARROWED)) return true;
+    return access_allows(apply, MAY_READ, access_path(apply->arena, "/kv/", key));
+}
+
 /* A transaction changes a key once, since a version is named by the entry that made it. */
 static bool changed_already(struct apply *apply, const struct kv_version *newest)
 {
@@ -124,6 +132,7 @@ static void put(struct apply *apply, const void *arguments)
     struct kv_version newest, made;
     const struct kv_version *old = kv_newest(apply, args->key, &newest) ? &newest : NULL;
     const struct kv_version *live = old && !old->deleted ? old : NULL;
+    if (args->prev && !may_return_prev(apply, args->key)) return;
     if (!sensible(apply, args) || (args->lease && !object_lease_lives(apply, args->lease)) ||
         kv_guarded(apply, args->key))
         return;
@@ -192,6 +201,7 @@ static void delete_one(struct apply *apply, const void *arguments)
     const struct delete_args *args = arguments;
     struct kv_version newest;
     const struct kv_version *live = kv_newest(apply, args->key, &newest) && !newest.deleted ? &newest : NULL;
+    if (args->prev && !may_return_prev(apply, args->key)) return;
     if (kv_guarded(apply, args->key)) return;
     if (changed_already(apply, live)) {
         refuse(apply, "duplicate key: a transaction changes a key once");

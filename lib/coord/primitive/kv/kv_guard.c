@@ -3,6 +3,8 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
+#include "coord/access.h"
+#include "coord/level.h"
 #include "coord/primitive/object.h"
 #include "coord/primitive/page.h"
 
@@ -152,11 +154,19 @@ static void answer(struct apply *apply, enum outcome outcome, struct slice prefi
     apply_answer(apply, outcome, &kv_guard_record, guard);
 }
 
+/* The guard "app" also applies to the key "apple", so the right must cover the whole prefix. */
+static bool may_change(struct apply *apply, struct slice prefix)
+{
+    if (!apply->restricted || !rule_holds(apply, RULE_RIGHTS_NARROWED)) return true;
+    return access_allows_prefix(apply, MAY_MANAGE, access_path(apply->arena, "/guards/", prefix));
+}
+
 void kv_guard_put(struct apply *apply, const void *arguments)
 {
     const struct put_args *args = arguments;
     struct key key = key_with(KEY_GUARD, args->prefix);
     struct guard_row row;
+    if (!may_change(apply, args->prefix)) return;
     bool there = load(apply, args->prefix, &row);
     if (!there || !slice_equal(row.lock, args->lock) || !slice_equal(row.election, args->election)) {
         row = (struct guard_row){args->lock, args->election, apply->index, apply->time_ms};
@@ -182,6 +192,7 @@ void kv_guard_delete(struct apply *apply, const void *arguments)
     struct unguarded *result = arena_alloc(apply->arena, sizeof *result);
     struct key key = key_with(KEY_GUARD, args->prefix);
     struct guard_row row;
+    if (!may_change(apply, args->prefix)) return;
     *result = (struct unguarded){args->prefix, load(apply, args->prefix, &row)};
     if (result->deleted) {
         rows_delete(apply->rows, key_slice(&key));

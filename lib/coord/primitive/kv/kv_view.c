@@ -186,9 +186,32 @@ static void end_page(struct list_result *result, struct apply *apply, const stru
     result->cursor = arena_copy(apply->arena, kv_scan_last(scan));
 }
 
+/* Inspects one row at a time and seeks past hidden keys, deleted ones included. Those do not count as looks,
+ * so a page always ends at a key that the caller may read. */
+static bool next_readable(struct apply *apply, struct kv_scan *scan, uint64_t *looks, struct slice *key,
+                          struct kv_version *version)
+{
+    while (*looks) {
+        uint64_t one = 1;
+        struct slice next;
+        bool found = kv_scan_next(apply, scan, &one, key, version);
+        if (one) return false;
+        if (access_shows(apply, kv_scan_last(scan))) {
+            --*looks;
+            if (found) return true;
+        } else if (access_next_shown(apply, kv_scan_last(scan), &next)) {
+            scan->next = key_with(KEY_KEY, next);
+        } else {
+            return false;
+        }
+    }
+    return false;
+}
+
 static bool next_shown(struct apply *apply, struct kv_scan *scan, uint64_t *looks, struct slice *key,
                        struct kv_version *version)
 {
+    if (access_skips_hidden(apply)) return next_readable(apply, scan, looks, key, version);
     do {
         if (!kv_scan_next(apply, scan, looks, key, version)) return false;
     } while (!access_shows(apply, *key));

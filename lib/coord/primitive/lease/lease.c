@@ -154,12 +154,12 @@ struct slice lease_by(struct apply *apply, uint64_t lease)
 
 bool lease_belongs(struct apply *apply, uint64_t lease)
 {
-    return !apply->restricted || access_owns(apply, lease_by(apply, lease));
+    return !apply->restricted || access_owns(apply, lease_by(apply, lease), lease >> LEASE_ENTRY_BITS);
 }
 
 bool lease_is_own(struct apply *apply, uint64_t lease)
 {
-    return !apply->restricted || access_is_own(apply, lease_by(apply, lease));
+    return !apply->restricted || access_is_own(apply, lease_by(apply, lease), lease >> LEASE_ENTRY_BITS);
 }
 
 bool lease_get(struct apply *apply, uint64_t lease, struct lease_row *row)

@@ -114,13 +114,18 @@ struct lease_done { /* the data of LEASE_ON_EXPIRE */
     uint64_t lease;
     struct slice owner, refused; /* refused: why nothing was done; empty: it was */
 };
+/* Whether the caller may store these operations. If not, the request has received its error response. */
+bool lease_on_expire_accepts(struct apply *apply, struct list operations);
+/* Lists the stored commands by name and path, without their values. Adds the size of the row to *bytes. */
+struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *bytes);
+extern const struct record lease_action_record;
 void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, struct list operations);
 void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
 /* Once all that expire in this entry have ended. */
 void lease_on_expire_run(struct apply *apply);
 
 /* lease_operations.c */
-extern const struct operation *const operation_lease_get;
+extern const struct operation *const operation_lease_create, *const operation_lease_get;
 bool lease_tells(const void *view); /* a result of lease.get: do events tell of that lease? */
 struct lease_id_args {
     uint64_t id;

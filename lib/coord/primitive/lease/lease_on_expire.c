@@ -6,8 +6,9 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "coord/access.h"
+#include "coord/access_later.h"
 #include "coord/key.h"
+#include "coord/level.h"
 #include "coord/primitive/lease/lease_clock.h"
 #include "coord/primitive/txn.h"
 
@@ -34,11 +35,77 @@ static struct key row_key(uint64_t lease)
     return key;
 }
 
+struct action {
+    struct slice operation, path;
+};
+static const struct field action_fields[] = {
+    FIELD(1, TEXT, action, operation, "op", .about = "The name of the operation."),
+    FIELD(2, BYTES, action, path, "path", .flags = FIELD_NULL,
+          .about = "The path of the first object that the operation changes; null if it names none."),
+};
+const struct record lease_action_record = RECORD("lease_action", action, action_fields);
+
+/* Adds the command, or the commands in both branches of a transaction, to a buffer of struct action. */
+static void add_actions(struct arena *arena, const struct operation_item *item, struct buffer *actions)
+{
+    const struct operation *operation = item->operation;
+    const struct operation_item *part;
+    struct buffer path = {0};
+    bool prefix = false;
+    if (operation->kind != OPERATION_COMMAND) return;
+    if (operation->may == MAY_PARTS) {
+        for (size_t i = 0; (part = operation_part(operation, item->args, i)); i++)
+            add_actions(arena, part, actions);
+        return;
+    }
+    if (operation->on) operation_object(operation, operation->on, item->args, 0, &path, &prefix);
+    if (prefix) buffer_add_byte(&path, '*');
+    struct action action = {slice_text(operation->name), arena_copy(arena, buffer_slice(&path))};
+    buffer_add(actions, &action, sizeof action);
+    buffer_free(&path);
+}
+
+static struct list actions_of(struct arena *arena, struct list operations)
+{
+    const struct operation_item *items = operations.items;
+    struct buffer actions = {0};
+    for (size_t i = 0; i < operations.count; i++) add_actions(arena, &items[i], &actions);
+    struct list list = {arena_alloc(arena, actions.size), actions.size / sizeof(struct action)};
+    if (actions.size) memcpy(list.items, actions.data, actions.size);
+    buffer_free(&actions);
+    return list;
+}
+
+struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *bytes)
+{
+    struct key key = row_key(lease);
+    struct slice value;
+    struct on_expire row;
+    if (!rows_get(apply->rows, key_slice(&key), &value)) return (struct list){0};
+    *bytes += value.size;
+    CHECK(row_get(apply, key_slice(&key), &row_record, &row));
+    return actions_of(apply->arena, row.operations);
+}
+
+/* Queries alone have no effect. They would only let a client store data where it may not write. */
+bool lease_on_expire_accepts(struct apply *apply, struct list operations)
+{
+    if (!txn_accepts(apply, operations)) return false;
+    if (!operations.count || !apply->restricted || !rule_holds(apply, RULE_RIGHTS_NARROWED) ||
+        actions_of(apply->arena, operations).count)
+        return true;
+    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                        SLICE("on_expire contains only queries and would have no effect; add a command or "
+                              "leave it out"));
+    return false;
+}
+
 void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, struct list operations)
 {
     struct on_expire row = {.owner = owner, .operations = operations, .by = apply->caller};
     struct key key = row_key(lease);
     if (!operations.count) return;
+    if (rule_holds(apply, RULE_RIGHTS_RECHECKED)) row.by = access_caller_to_store(apply);
     row_put(apply, key_slice(&key), &row_record, &row);
     lease_attach(apply, lease, lease_primitive.code, slice_of(NULL, 0));
 }
@@ -89,6 +156,7 @@ void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice wha
     (void)what;
     CHECK(row_get(apply, key_slice(&key), &row_record, row));
     rows_delete(apply->rows, key_slice(&key));
+    row->by = access_stored_caller(apply->arena, row->by);
     row->lease = lease;
     row->next = NULL;
     while (*end) end = &(*end)->next;

@@ -10,6 +10,7 @@
 #include "coord/primitive/txn.h"
 
 enum { HOLDS_MAX = 100 /* looked at in one answer */, SCANNED_MAX = 10000 };
+enum { ON_EXPIRE_PAGE_BYTES = 1024 * 1024 /* A page ends once it has read this much of on_expire rows. */ };
 
 /* The lease a client named, or the answer that there is none. */
 bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row)
@@ -58,7 +59,7 @@ static void create(struct apply *apply, const void *arguments)
 {
     const struct create_args *args = arguments;
     struct lease_row row;
-    if (!txn_accepts(apply, args->on_expire)) return;
+    if (!lease_on_expire_accepts(apply, args->on_expire)) return;
     uint64_t lease = lease_start(apply, LEASE_NAMED, args->ttl_ms, args->owner, args->meta);
     lease_on_expire(apply, lease, args->owner, args->on_expire);
     CHECK(lease_get(apply, lease, &row));
@@ -78,7 +79,7 @@ const struct record lease_id_record = RECORD("lease_id", lease_id_args, id_field
 static bool may_revoke(struct apply *apply, const struct lease_row *row)
 {
     struct slice path = arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->id);
-    return row->by.size ? access_is_own(apply, row->by) : access_allows(apply, MAY_USE, path);
+    return row->by.size ? lease_is_own(apply, row->id) : access_allows(apply, MAY_USE, path);
 }
 
 static void revoke(struct apply *apply, const void *arguments)
@@ -102,8 +103,8 @@ static const struct record hold_item_record = RECORD("lease_hold", hold_item, ho
 
 struct lease_view {
     uint64_t lease, ttl_ms, expires_in_ms, created_ms, kind;
-    struct slice owner, meta;
-    struct list holds;
+    struct slice owner, meta, by;
+    struct list holds, on_expire;
 };
 static const struct field lease_view_fields[] = {
     FIELD(1, LEASE, lease_view, lease, "lease", .about = "its id"),
@@ -116,6 +117,10 @@ static const struct field lease_view_fields[] = {
     FIELD(7, JSON, lease_view, meta, "meta", .about = "as given"),
     FIELD(8, LIST, lease_view, holds, "holds", .record = &hold_item_record,
           .about = "what is attached to it, the first 100"),
+    FIELD(9, TEXT, lease_view, by, "by", .flags = FIELD_NULL, .level = 5,
+          .about = "The identity that owns the lease; null if access control was off when it was created."),
+    FIELD(10, LIST, lease_view, on_expire, "on_expire", .record = &lease_action_record, .level = 5,
+          .about = "The commands that may run when the lease expires, without their arguments."),
 };
 static const struct record lease_view_record = RECORD("lease_view", lease_view, lease_view_fields);
 
@@ -127,7 +132,7 @@ static void add_hold(struct apply *apply, uint8_t primitive, struct slice what, 
         ((struct hold_item *)holds->items)[holds->count++].path = whose->path(apply, what);
 }
 
-static void view(struct apply *apply, const struct lease_row *row, struct lease_view *view)
+static void view(struct apply *apply, const struct lease_row *row, struct lease_view *view, size_t *bytes)
 {
     *view = (struct lease_view){.lease = row->id,
                                 .ttl_ms = row->ttl_ms,
@@ -135,7 +140,10 @@ static void view(struct apply *apply, const struct lease_row *row, struct lease_
                                 .created_ms = row->created_ms,
                                 .kind = row->kind,
                                 .owner = row->owner,
-                                .meta = row->meta};
+                                .meta = row->meta,
+                                .by = row->by};
+    if (!apply->in_txn || rule_holds(apply, RULE_RIGHTS_RECHECKED))
+        view->on_expire = lease_on_expire_view(apply, row->id, bytes);
     view->holds.items = arena_alloc(apply->arena, HOLDS_MAX * sizeof(struct hold_item));
     lease_each_attachment(apply, row->id, HOLDS_MAX, add_hold, &view->holds);
 }
@@ -151,7 +159,8 @@ static void get(struct apply *apply, const void *arguments)
     struct lease_row row;
     if (!lease_named(apply, args->id, &row)) return;
     struct lease_view *result = arena_alloc(apply->arena, sizeof *result);
-    view(apply, &row, result);
+    size_t bytes = 0;
+    view(apply, &row, result, &bytes);
     apply_answer(apply, OUTCOME_OK, &lease_view_record, result);
 }
 
@@ -187,19 +196,20 @@ static void list(struct apply *apply, const void *arguments)
     struct lease_row row;
     result->leases.items = views;
     result->revision = apply->index;
-    size_t scanned = 0;
+    size_t scanned = 0, bytes = 0;
     for (uint64_t last = args->cursor; lease_next(apply->rows, apply->arena, last, &row); last = row.id) {
-        if (result->leases.count == args->limit || scanned++ == SCANNED_MAX) {
+        if (result->leases.count == args->limit || bytes >= ON_EXPIRE_PAGE_BYTES ||
+            scanned++ == SCANNED_MAX) {
             result->cursor = last;
             break;
         }
         if (!lease_is_clients(&row) || !slice_starts_with(row.owner, args->prefix)) continue;
         if (!access_shows(apply, arena_printf(apply->arena, "L%llx", (unsigned long long)row.id))) continue;
         struct lease_view *shown = &views[result->leases.count++];
-        view(apply, &row, shown);
+        view(apply, &row, shown, &bytes);
         budget_spend(apply, BUDGET_LEASE_SHOWN + shown->holds.count * BUDGET_ATTACHMENT);
     }
-    budget_spend(apply, BUDGET_OPERATION + scanned * BUDGET_LEASE);
+    budget_spend(apply, BUDGET_OPERATION + scanned * BUDGET_LEASE + bytes / BUDGET_BYTES);
     apply_answer(apply, OUTCOME_OK, &list_result_record, result);
 }
 
@@ -430,6 +440,7 @@ static const struct operation operations[] = {
      .apply = heard,
      .about = "Gives such leases their full time again, once they are renewed."},
 };
+const struct operation *const operation_lease_create = &operations[0];
 const struct operation *const operation_lease_get = &operations[3];
 const struct operation *const operation_lease_silent = &operations[8], *const operation_lease_heard =
                                                                            &operations[9];

@@ -285,7 +285,7 @@ static bool former_hold(struct lock *lock, const struct lock_request *request, s
     if (!request->takes_over || !request->owner.size) return false;
     for (int looks = 0; looks < HOLDERS_LOOKED_AT && lock_next_holder(lock, last, holder); looks++) {
         bool same = slice_equal(holder->owner, request->owner) && holder->lease != request->lease &&
-                    access_owns(lock->apply, lock_by(lock, holder));
+                    access_owns(lock->apply, lock_by(lock, holder), holder->token);
         if (same && !holder->delay_ms) return lock_fits(lock, request, holder);
         last = holder->token;
     }

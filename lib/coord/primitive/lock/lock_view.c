@@ -91,7 +91,7 @@ struct slice lock_by(const struct lock *lock, const struct holder_row *holder)
 
 bool lock_is_own(const struct lock *lock, const struct holder_row *holder)
 {
-    return !lock->apply->restricted || access_is_own(lock->apply, lock_by(lock, holder));
+    return !lock->apply->restricted || access_is_own(lock->apply, lock_by(lock, holder), holder->token);
 }
 
 /* For others than its holder. */

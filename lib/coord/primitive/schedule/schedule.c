@@ -1,7 +1,7 @@
 /* Schedules: the commands. Operation codes 170 to 179. */
 #include "coord/primitive/schedule/schedule.h"
 
-#include "coord/access.h"
+#include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
@@ -111,6 +111,22 @@ static void take_config(struct schedule *schedule, const struct schedule_config 
     schedule_set_next(schedule, next_ms, from_ms);
 }
 
+/* The schedule fires with the rights of the caller that set it last. The admin's schedules are configuration
+ * like its policies, so they do not depend on which admin token was used. */
+static void take_caller(struct schedule *schedule)
+{
+    struct apply *apply = schedule->apply;
+    struct schedule_row *row = &schedule->row;
+    if (!rule_holds(apply, RULE_RIGHTS_RECHECKED)) return;
+    struct slice by = apply->checked ? apply->identity->name : (struct slice){0};
+    const struct caller *caller = apply->restricted ? access_credential_to_store(apply) : NULL;
+    bool same_key =
+        caller && row->caller ? slice_equal(caller->key, row->caller->key) : caller == row->caller;
+    schedule->changed |= !same_key || !slice_equal(by, row->by);
+    row->by = by;
+    row->caller = caller;
+}
+
 static void put(struct apply *apply, const void *arguments)
 {
     struct schedule_config *config = arena_alloc(apply->arena, sizeof *config);
@@ -136,6 +152,7 @@ static void put(struct apply *apply, const void *arguments)
         schedule.row.created_ms = apply->time_ms;
         schedule.row.ahead_ms = daytime_ahead_ms(apply->rows);
     }
+    take_caller(&schedule);
     if (made || !same(schedule.row.config, config)) {
         take_config(&schedule, config);
         schedule_emit(&schedule, SCHEDULE_SET);
@@ -230,6 +247,8 @@ static void run(struct apply *apply, const void *arguments)
     struct enqueued made = {0};
     struct slice detail = {0};
     if (!load(&schedule, apply, arguments)) return;
+    if (!schedule_is_authorized(&schedule) && !access_allows(apply, MAY_USE, schedule_queue_path(&schedule)))
+        return;
     enum outcome outcome = schedule_run_now(&schedule, &made, &detail);
     schedule_save(&schedule);
     if (outcome != OUTCOME_CREATED && outcome != OUTCOME_OK) {

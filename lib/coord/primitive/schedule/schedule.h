@@ -58,7 +58,7 @@ enum run_outcome {
     RUN_SKIPPED_OVERLAP,
     RUN_SKIPPED_MISFIRE,
     RUN_DEDUPLICATED, /* a live task had the key: no new one */
-    RUN_REFUSED,      /* by the queue */
+    RUN_REFUSED,      /* by the queue, or by access control */
     RUN_OUTCOMES = RUN_REFUSED
 };
 extern const char *const run_outcome_choices[];
@@ -94,8 +94,10 @@ struct schedule_row {
     uint64_t ahead_ms;             /* of the entries' time: the clock by which these are (daytime.h) */
     uint64_t met_ms, met_ahead_ms; /* schedule_clock.c: a clock that was so far ahead has met all before */
     uint64_t fired, manual, skipped_overlap, skipped_misfire, deduplicated, refused; /* ever */
-    struct list runs;  /* struct run, newest first */
-    struct list tasks; /* struct schedule_task */
+    struct list runs;            /* struct run, newest first */
+    struct list tasks;           /* struct schedule_task */
+    struct slice by;             /* The identity that last set it; empty if that is unknown. */
+    const struct caller *caller; /* It fires only while this caller may use the queue; NULL means always. */
 };
 
 /* A schedule in the hands of one entry: loaded, changed, saved. */
@@ -141,6 +143,9 @@ void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice what);
 /* From that nominal time on, the one with which the newest `keep` up to the horizon begin; found by halving.
  */
 uint64_t schedule_newest(struct schedule *schedule, uint64_t nominal_ms, uint64_t horizon_ms, uint64_t keep);
+/* Whether the identity that last set the schedule may still use its queue. */
+bool schedule_is_authorized(const struct schedule *schedule);
+struct slice schedule_queue_path(const struct schedule *schedule);
 /* Makes a task at once, whatever runs; its id and state in *made. */
 struct enqueued;
 enum outcome schedule_run_now(struct schedule *schedule, struct enqueued *made, struct slice *detail);

@@ -1,6 +1,7 @@
 /* What happens when a nominal time has come, and when one was missed. */
 #include "base/check.h"
 #include "base/mutant.h"
+#include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/schedule/schedule.h"
@@ -147,6 +148,18 @@ enum outcome schedule_run_now(struct schedule *schedule, struct enqueued *made, 
     return outcome;
 }
 
+struct slice schedule_queue_path(const struct schedule *schedule)
+{
+    return access_path(schedule->apply->arena, "/queues/", schedule->row.config->queue);
+}
+
+bool schedule_is_authorized(const struct schedule *schedule)
+{
+    if (!schedule->row.caller) return true;
+    struct slice path = schedule_queue_path(schedule);
+    return !access_recheck(schedule->apply, schedule->row.caller, MAY_USE, (struct list){&path, 1});
+}
+
 /* Who must wait for another does so as a task with a dependency: that needs no look at the queue later. */
 static void fire(struct schedule *schedule, uint64_t nominal_ms)
 {
@@ -155,6 +168,14 @@ static void fire(struct schedule *schedule, uint64_t nominal_ms)
     struct list after = {0};
     struct enqueued made = {0};
     struct slice detail = {0};
+    if (!schedule_is_authorized(schedule)) {
+        detail =
+            arena_printf(schedule->apply->arena,
+                         "%.*s set this schedule but may no longer use its queue; set the schedule again",
+                         SLICE_ARGS(schedule->row.by));
+        record_made(schedule, run, OUTCOME_FORBIDDEN, &made, detail);
+        return;
+    }
     switch ((enum overlap)schedule->row.config->overlap) {
     case OVERLAP_ALLOW: /* but nothing piles up on a full disk */
         if (live && schedule->apply->storage_full) run.outcome = RUN_SKIPPED_OVERLAP;

@@ -23,7 +23,8 @@ static const struct field run_fields[] = {
     FIELD(4, TEXT, run_view, task, "task", .flags = FIELD_NULL, .about = "its id; null: none was made"),
     FIELD(5, UINT, run_view, run.count, "count",
           .about = "how many nominal times were skipped together, else 1"),
-    FIELD(6, TEXT, run_view, run.detail, "detail", .flags = FIELD_NULL, .about = "why the queue refused it"),
+    FIELD(6, TEXT, run_view, run.detail, "detail", .flags = FIELD_NULL,
+          .about = "Why the queue or access control rejected the task."),
 };
 static const struct record run_record = RECORD("schedule_run", run_view, run_fields);
 
@@ -53,7 +54,8 @@ static const struct field counts_fields[] = {
     FIELD(4, UINT, schedule_row, skipped_misfire, "skipped_misfire",
           .about = "because they were missed; of one outage 1,000 at most are counted"),
     FIELD(5, UINT, schedule_row, deduplicated, "deduplicated", .about = "because a live task had the key"),
-    FIELD(6, UINT, schedule_row, refused, "refused", .about = "by the queue"),
+    FIELD(6, UINT, schedule_row, refused, "refused",
+          .about = "Runs that the queue or access control rejected."),
 };
 static const struct record counts_record = RECORD("schedule_counts", schedule_row, counts_fields);
 
@@ -98,6 +100,9 @@ static const struct field view_fields[] = {
     FIELD(22, LIST, view, runs, "runs", .record = &run_record, .about = "the last 20, newest first"),
     FIELD(23, TIME, view, row.created_ms, "created", .about = "when it was made"),
     FIELD(24, UINT, view, row.revision, "revision", .about = "of its last change"),
+    FIELD(30, TEXT, view, row.by, "by", .flags = FIELD_NULL, .level = 5,
+          .about =
+              "The identity that last set the schedule, and with whose rights it fires; null if unknown."),
 };
 const struct record schedule_view_record = RECORD("schedule", view, view_fields);
 

@@ -1,0 +1,30 @@
+/* The scopes of idempotency keys. Each identity has its own keys and its own limits for them, so that no
+ * client can take or use up the keys of another. Keys from before level 5, and keys that were sent while
+ * access control was off, share one common scope.
+ *
+ * Rows:
+ *     KEY_ACCESS 'i', creation index of the token, identity -> retry_scope, while the identity has keys
+ *     KEY_RETRY                                            -> the number of keys in the common scope
+ *     KEY_RETRY_WAIT                                       -> the bytes of its large responses */
+#ifndef COORDD_COORD_PRIMITIVE_RETRY_SCOPE_H
+#define COORDD_COORD_PRIMITIVE_RETRY_SCOPE_H
+
+#include "coord/apply.h"
+
+struct retry_scope {
+    struct slice by;  /* The identity; empty for the common scope. */
+    uint64_t created; /* As in struct identity. */
+    uint64_t number;  /* It represents the identity in the names of rows; 0 for the common scope. */
+    uint64_t keys, large_bytes;
+};
+
+/* A scope without keys takes the index of the current entry as its number. */
+struct retry_scope retry_scope_load(struct apply *apply, struct slice by, uint64_t created);
+void retry_scope_save(struct apply *apply, const struct retry_scope *scope);
+/* The name under which the key is stored: the key itself in the common scope, and otherwise the key, a zero
+ * byte and the scope's number. */
+struct slice retry_scope_name(struct arena *arena, const struct retry_scope *scope, struct slice key);
+/* The sums of `keys` and `large_bytes` over all scopes, for the consistency check. */
+struct retry_scope retry_scope_totals(struct apply *apply);
+
+#endif
