@@ -1,10 +1,12 @@
-/* An operator who makes and revokes tokens, and those who use them, in one life of four. Access control comes
- * on in it with the first node that starts once there is a policy for everybody else, which allows all.
+/* In one run of four, an operator creates, rotates and revokes tokens and changes a policy, while clients use
+ * the tokens. Access control is turned on by the first node that starts once the policy "anonymous" allows
+ * everything to all other clients.
  *
- * Judged: a token whose end was known before a request was sent does nothing any more, at no node; one that
- * was made before and is not being revoked is never refused. */
+ * This file checks what clients see: no node accepts a token that was known to be revoked before the request
+ * was sent, and none rejects a token that was known to be valid. judge_access.c checks the log. */
 #include "tests/sim/clients.h"
 
+#include "base/check.h"
 #include "coord/access.h"
 
 #include <stdio.h>
@@ -13,8 +15,9 @@ enum { TOKENS = 3 };
 
 struct holder {
     struct connection uses;
-    uint8_t digest[ACCESS_DIGEST_SIZE];
-    char name[24]; /* of its own for each: a request to end the last one may come late */
+    uint8_t digest[ACCESS_DIGEST_SIZE], old_digest[ACCESS_DIGEST_SIZE];
+    unsigned rotations; /* They were requested, and the operator does not know whether they happened. */
+    char name[24];      /* of its own for each: a request to end the last one may come late */
     /* When the operator knew that it was there, asked for its end, and knew of that; 0: not yet. */
     uint64_t made_ms, ending_ms, ended_ms;
     uint64_t next_ms;
@@ -22,13 +25,19 @@ struct holder {
 };
 
 static struct {
-    bool lives, open; /* in this life; everybody else has a policy */
-    bool allows;      /* holders have one */
+    bool lives;      /* in this life */
+    size_t policies; /* How many of the initial policies exist. */
     struct connection asks;
     size_t turn;            /* whose token comes next */
     uint64_t next_ms, made; /* tokens so far */
     struct holder holders[TOKENS];
 } callers;
+
+static const char *const initial_policies[][2] = {{ACCESS_ANONYMOUS, "*"},
+                                                  {"holders", CALLERS_KEY},
+                                                  {CALLERS_LOCK_POLICY, CALLERS_LOCK},
+                                                  {"delegates", "/auth/policies/delegated"}};
+enum { INITIAL_POLICIES = sizeof initial_policies / sizeof *initial_policies };
 
 static const struct caller admin = {.kind = CALLER_ADMIN};
 
@@ -39,7 +48,7 @@ bool callers_live(void)
 
 bool callers_admin(void)
 {
-    return callers.open;
+    return callers.policies > 0;
 }
 
 void callers_name(struct call *call)
@@ -67,21 +76,40 @@ static struct call *put_policy(const char *name, const char *path)
     return call;
 }
 
-static struct call *make_token(struct holder *holder)
+void *callers_secret_place(const struct operation *operation, void *args)
 {
-    char line[60];
+    const struct field *last = &operation->args->fields[operation->args->field_count - 1];
+    CHECK(last->flags & FIELD_SECRET);
+    return (char *)args + last->offset;
+}
+
+static struct call *with_new_secret(struct holder *holder, struct call *call)
+{
     uint64_t number = ++callers.made;
+    memcpy(holder->old_digest, holder->digest, sizeof holder->digest);
     memset(holder->digest, 0, sizeof holder->digest);
     memcpy(holder->digest, &number, sizeof number);
-    holder->made_ms = holder->ending_ms = holder->ended_ms = 0;
-    snprintf(holder->name, sizeof holder->name, "t%llu", (unsigned long long)number);
-    snprintf(line, sizeof line, "name=%s policies=holders", holder->name);
-    struct call *call = make_call("token.create", line);
     struct slice digest = arena_copy(&call->arena, slice_of(holder->digest, sizeof holder->digest));
-    for (size_t i = 0; i < call->operation->args->field_count; i++)
-        if (call->operation->args->fields[i].flags & FIELD_SECRET)
-            memcpy((char *)call->args + call->operation->args->fields[i].offset, &digest, sizeof digest);
+    memcpy(callers_secret_place(call->operation, call->args), &digest, sizeof digest);
     return call;
+}
+
+static struct call *make_token(struct holder *holder)
+{
+    char line[100];
+    holder->made_ms = holder->ending_ms = holder->ended_ms = 0;
+    holder->rotations = 0;
+    snprintf(holder->name, sizeof holder->name, "t%llu", (unsigned long long)callers.made);
+    snprintf(line, sizeof line, "name=%s policies=holders,delegates," CALLERS_LOCK_POLICY, holder->name);
+    return with_new_secret(holder, make_call("token.create", line));
+}
+
+static struct call *rotate_token(struct holder *holder)
+{
+    char line[60];
+    holder->rotations++;
+    snprintf(line, sizeof line, "name=%s grace=%us", holder->name, (unsigned)draw(3));
+    return with_new_secret(holder, make_call("token.rotate", line));
 }
 
 static struct call *end_token(struct holder *holder)
@@ -95,9 +123,12 @@ static struct call *end_token(struct holder *holder)
 static struct call *next_call(void)
 {
     struct holder *holder = &callers.holders[callers.turn];
-    if (!callers.open) return put_policy(ACCESS_ANONYMOUS, "*");
-    if (!callers.allows) return put_policy("holders", "/kv/held");
-    return holder->ended_ms ? make_token(holder) : end_token(holder);
+    if (callers.policies < INITIAL_POLICIES)
+        return put_policy(initial_policies[callers.policies][0], initial_policies[callers.policies][1]);
+    if (holder->ended_ms) return make_token(holder);
+    if (holder->ending_ms || draw(4) == 0) return end_token(holder);
+    if (draw(2)) return rotate_token(holder);
+    return put_policy(CALLERS_LOCK_POLICY, draw(2) ? CALLERS_LOCK : "/locks/unused");
 }
 
 /* One that was asked for may come yet, even after its name was found free: nobody uses it. */
@@ -112,7 +143,7 @@ static void told(struct connection *connection, const struct call *call)
     struct holder *holder = &callers.holders[callers.turn];
     const char *name = call->operation->name;
     (void)connection;
-    callers.next_ms = world.now_ms + draw(1500);
+    callers.next_ms = world.now_ms + draw(callers.policies < INITIAL_POLICIES ? 300 : 1000);
     if (strcmp(name, "token.delete") == 0) {
         if (!outcome_is_good(call->outcome) && call->outcome != OUTCOME_TOKEN_NOT_FOUND) return;
         holder->ended_ms = world.now_ms;
@@ -122,14 +153,12 @@ static void told(struct connection *connection, const struct call *call)
         forget(holder, call);
         return;
     }
-    if (strcmp(name, "token.create") == 0) {
+    if (strcmp(name, "token.rotate") == 0) holder->rotations--;
+    if (strcmp(name, "policy.put") != 0)
         holder->made_ms = world.now_ms;
-        callers.turn = draw(TOKENS);
-    } else if (callers.open) {
-        callers.allows = true;
-    } else {
-        callers.open = true;
-    }
+    else if (callers.policies < INITIAL_POLICIES)
+        callers.policies++;
+    callers.turn = draw(TOKENS);
 }
 
 static void lost(struct connection *connection)
@@ -140,14 +169,28 @@ static void lost(struct connection *connection)
 
 /* --- those who use them --- */
 
+/* All tokens send the same idempotency keys, each with a request of its own. */
+static struct call *draw_request(const struct holder *holder)
+{
+    char line[60];
+    if (draw(2)) return make_call("lock.acquire", "name=held ttl=2s wait=4s");
+    if (draw(4) == 0) return put_policy("delegated", draw(2) ? CALLERS_KEY : "/kv/*");
+    snprintf(line, sizeof line, "key=held value=%u", (unsigned)(holder - callers.holders));
+    struct call *call = make_call("kv.put", line);
+    snprintf(line, sizeof line, "held-%llu", (unsigned long long)(world.now_ms / 2000));
+    if (draw(2)) call_guard(call, slice_text(line), (struct slice){0}, 0);
+    return call;
+}
+
 static void use(struct holder *holder)
 {
-    struct call *call = make_call("kv.put", "key=held value=x");
+    struct call *call = draw_request(holder);
+    const uint8_t *digest = draw(4) ? holder->digest : holder->old_digest;
     struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
-    *caller =
-        (struct caller){.kind = CALLER_TOKEN,
-                        .key = arena_copy(&call->arena, slice_of(holder->digest, sizeof holder->digest))};
+    *caller = (struct caller){.kind = CALLER_TOKEN,
+                              .key = arena_copy(&call->arena, slice_of(digest, ACCESS_DIGEST_SIZE))};
     call->caller = caller;
+    call->wait_ms = operation_wait_ms(call->operation, call->args);
     holder->next_ms = world.now_ms + 100;
     if (!connection_ask(&holder->uses, call)) return;
     const struct node *node = holder->uses.at->node;
@@ -159,11 +202,14 @@ static void used(struct connection *connection, const struct call *call)
     struct holder *holder = connection->owner;
     bool same = call->caller && memcmp(call->caller->key.data, holder->digest, sizeof holder->digest) == 0;
     bool over = holder->ended_ms && holder->ended_ms <= connection->sent_ms;
-    bool there = holder->made_ms && holder->made_ms <= connection->sent_ms && !holder->ending_ms;
+    bool there =
+        holder->made_ms && holder->made_ms <= connection->sent_ms && !holder->ending_ms && !holder->rotations;
+    bool always_allowed = strcmp(call->operation->name, "kv.put") == 0;
     holder->next_ms = world.now_ms + draw(400);
     if (!same || !holder->checks) return;
     if (over && outcome_is_good(call->outcome)) sim_fail("a token that was revoked was used");
-    if (there && (call->outcome == OUTCOME_UNAUTHENTICATED || call->outcome == OUTCOME_FORBIDDEN))
+    if (there &&
+        (call->outcome == OUTCOME_UNAUTHENTICATED || (always_allowed && call->outcome == OUTCOME_FORBIDDEN)))
         sim_fail("a good token was refused");
     if (over && call->outcome == OUTCOME_UNAUTHENTICATED) mark(MARK_TOKEN_REFUSED);
     if (there && outcome_is_good(call->outcome)) mark(MARK_TOKEN_USED);

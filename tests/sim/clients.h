@@ -87,6 +87,12 @@ uint64_t relays_next_ms(void);
 
 /* --- callers.c --- */
 
+#define CALLERS_KEY "/kv/held"     /* Every token may always use this key. */
+#define CALLERS_LOCK "/locks/held" /* Tokens may use this lock while the following policy names it. */
+#define CALLERS_LOCK_POLICY "lockers"
+
+/* Where the arguments of token.create or token.rotate have the digest of the new secret, a struct slice. */
+void *callers_secret_place(const struct operation *operation, void *args);
 void callers_open(void);
 void callers_step(void);
 uint64_t callers_next_ms(void);

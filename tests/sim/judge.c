@@ -237,6 +237,7 @@ static void apply_entry(const struct raft_entry *entry, struct seen_entry *seen)
         judge_group_entry(&apply, &command);
         judge_queue_entry(&apply, &command);
         judge_small_entry(&apply);
+        judge_access_entry(&apply, &command);
         judge_commit_entry(&apply, &command);
         judge_time_set(&command);
         if (command.operation == operation_deferred) mark(MARK_PULSE_DONE);

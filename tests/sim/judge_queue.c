@@ -282,7 +282,8 @@ static void judge_once(const struct apply *apply, const struct command *command)
     static struct map done; /* hash of a key */
     if (command->operation != operation_guarded || world.faults.wall_jumps) return;
     const struct guarded_args *guarded = command->args;
-    uint64_t hash = row_hash(guarded->retry_key, SLICE("x")) | 1;
+    struct slice scope = guarded->by && guarded->by->key.size ? guarded->by->key : SLICE("x");
+    uint64_t hash = row_hash(guarded->retry_key, scope) | 1;
     if (guarded->retry_key.size && map_get(&done, hash))
         sim_fail("entry %llu does again what was done under its Idempotency-Key", (number)apply->index);
     map_put(&done, hash, &done);

@@ -199,6 +199,8 @@ extern const char *const fault_names[FAULT_KINDS];
     X(HASTY_LEADERS)                                                                                         \
     X(TOKEN_USED)                                                                                            \
     X(TOKEN_REFUSED)                                                                                         \
+    X(OLD_SECRET_USED)                                                                                       \
+    X(WAITER_LOST_RIGHT)                                                                                     \
     X(STEADY_LEADER_KEPT)                                                                                    \
     X(LEADER_GONE)                                                                                           \
     X(ONCE_BEGUN_AGAIN)                                                                                      \
@@ -393,6 +395,10 @@ size_t judge_group_up(void); /* members that are neither failed nor left */
 /* hasty.c: leaders change faster than leases end. */
 void hasty_draw(struct faults *faults);
 void hasty_step(void); /* between turns */
+
+/* --- judge_access.c --- */
+
+void judge_access_entry(const struct apply *apply, const struct command *command);
 
 /* --- judge_small.c --- */
 
