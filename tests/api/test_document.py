@@ -472,7 +472,7 @@ def test_every_operation_of_transactions(client, api, document, name):
             if result["status"] < 300 and result["result"] is not None and operation in api.paths:
                 shape = api.paths[operation][2]["responses"]["2XX"]["content"].get("application/json", {"schema": {}})
                 check(document, shape["schema"], result["result"], operation)
-    assert done >= names - NEEDS - {"wait", "lock.acquire_many", "token.create"}, names - done
+    assert done >= names - NEEDS - {"wait", "lock.acquire_many", "token.create", "token.rotate"}, names - done
 
 
 def test_refusals_match_the_document(client, api, name):

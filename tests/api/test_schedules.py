@@ -11,7 +11,7 @@ from test_statuses import TIME, problem
 
 VIEW = {"schedule", "queue", "cron", "every_ms", "time_zone", "time_zone_rule", "payload", "priority", "key", "group",
         "ttl_ms", "timeout_ms", "overlap", "misfire", "misfire_max", "jitter_ms", "start", "end", "paused", "next",
-        "counts", "runs", "created", "revision"}
+        "counts", "runs", "created", "revision", "by"}
 COUNTS = {"fired", "manual", "skipped_overlap", "skipped_misfire", "deduplicated", "refused"}
 RUN = {"nominal", "fired", "outcome", "task", "count", "detail"}
 
