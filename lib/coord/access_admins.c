@@ -4,7 +4,7 @@
 
 static const struct field report_fields[] = {
     FIELD(1, UINT, node_admins, node, "node", .about = "The id of the node."),
-    FIELD(2, BYTES, node_admins, ids, "ids", .max = ADMIN_IDS_MAX * ADMIN_ID_SIZE,
+    FIELD(2, BYTES, node_admins, ids, "ids", .max = ADMIN_IDS_SIZE,
           .about = "The ids of the admin tokens that the node accepts, concatenated."),
 };
 const struct record node_admins_record = RECORD("node_admins", node_admins, report_fields);

@@ -14,11 +14,11 @@
 
 #include "coord/access.h"
 
-enum { ACCESS_ADMINS_LEVEL = 5, ADMIN_ID_SIZE = 8, ADMIN_IDS_MAX = 2 };
+enum { ACCESS_ADMINS_LEVEL = 5, ADMIN_ID_SIZE = 8, ADMIN_IDS_SIZE = 2 * ADMIN_ID_SIZE };
 
 /* The ids of the admin tokens of one node, concatenated. */
 struct admin_ids {
-    uint8_t bytes[ADMIN_IDS_MAX * ADMIN_ID_SIZE];
+    uint8_t bytes[ADMIN_IDS_SIZE];
     size_t size;
 };
 bool admin_ids_contain(struct slice ids, struct slice id);

@@ -346,5 +346,6 @@ int main(void)
         COORD_TEST(a_schedule_fires_with_the_rights_of_who_set_it),
         COORD_TEST(a_schedule_of_level_4_keeps_firing),
     };
+    rows_memory_copies = true;
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

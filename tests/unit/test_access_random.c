@@ -37,6 +37,7 @@ static bool succeeded(enum outcome outcome)
 static void for_each_seed(void (*run)(void))
 {
     const char *seeds = getenv("ACCESS_SEEDS");
+    rows_memory_copies = true;
     for (seed = 1; seed <= (seeds ? strtoull(seeds, NULL, 10) : 40); seed++) {
         random_state = seed * 0x9e3779b97f4a7c15ull;
         run();
