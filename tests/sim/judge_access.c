@@ -118,11 +118,11 @@ void judge_access_entry(const struct apply *apply, const struct command *command
         else
             check_waiter(answer);
     const struct operation_item *item = guard ? guard->operation.items : NULL;
-    const struct operation *operation = item ? item->operation : command->operation;
+    const struct operation *operation = guard ? item->operation : command->operation;
     bool changes_rights = operation->on && strncmp(operation->on, "/auth/", 6) == 0;
     if (changes_rights && own && outcome_is_good(own->outcome)) {
         void *args =
-            record_copy(operation->args, item ? item->args : command->args, apply->arena, NULL, NULL);
+            record_copy(operation->args, guard ? item->args : command->args, apply->arena, NULL, NULL);
         follow_operator(apply, &(struct operation_item){operation, args});
     }
     if (guard && guard->by && guard->by->kind == CALLER_TOKEN && access_is_on(apply->rows))
