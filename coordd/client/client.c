@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <time.h>
 
 enum { ENDPOINTS_MAX = 32, CONNECT_MS = 5000, TRY_MS = 5000, PAUSE_MS = 100, PAUSE_MAX_MS = 1000, FDS = 2 };
@@ -207,6 +208,10 @@ static void prepare(struct client *client, const struct request *request, const 
     if (client->cluster->ca) {
         curl->setopt(easy, CURLOPT_CAINFO, client->cluster->ca);
         curl->setopt(easy, CURLOPT_CAPATH, NULL); /* those of the system, too */
+        /* libcurl would keep the CAs for a day, and miss a rotation. A pipe can be read only once. */
+        struct stat file;
+        if (stat(client->cluster->ca, &file) == 0 && S_ISREG(file.st_mode))
+            curl->setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
     }
     if (client->cluster->cert) curl->setopt(easy, CURLOPT_SSLCERT, client->cluster->cert);
     if (client->cluster->key) curl->setopt(easy, CURLOPT_SSLKEY, client->cluster->key);
