@@ -3,6 +3,7 @@
 #ifndef COORDD_API_API_H
 #define COORDD_API_API_H
 
+#include "api/caller.h"
 #include "api/mailbox.h"
 #include "api/metrics/metrics.h"
 #include "api/quota.h"
@@ -27,12 +28,12 @@ struct api_settings {
     const char *hosts; /* further Host names to accept, comma-separated; loopback literals, localhost, the
                           node's name and the listen address always are; "*" accepts any */
     unsigned connections_max;
-    unsigned address_max;       /* connections of one client address; 0: all of them */
-    size_t bytes_max;           /* of large requests and answers under way; 0: 64 MiB */
-    unsigned streams_max;       /* 0: 16,384 */
-    uint64_t idle_ms;           /* so long a connection is kept without a request; 0: 75 s */
-    struct quota_limits client; /* what each client may take */
-    struct slice admin;         /* the admin's token; empty: none */
+    unsigned address_max;                 /* connections of one client address; 0: all of them */
+    size_t bytes_max;                     /* of large requests and answers under way; 0: 64 MiB */
+    unsigned streams_max;                 /* 0: 16,384 */
+    uint64_t idle_ms;                     /* so long a connection is kept without a request; 0: 75 s */
+    struct quota_limits client;           /* what each client may take */
+    struct slice admin[ADMIN_TOKENS_MAX]; /* the admin tokens; empty ones are ignored */
     struct mailbox *mailbox;
 };
 
@@ -69,8 +70,8 @@ struct api_tls_trouble api_tls_trouble(struct api *api);
  * then, by one thread. */
 void api_tend(struct api *api);
 
-/* From now on this is the admin's token: streams that another one opened end. */
-void api_admin(struct api *api, struct slice token);
+/* Replaces the admin tokens. If this removes a token, the node gets NOTICE_ADMIN. */
+void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX]);
 /* Stops accepting, lets answered requests leave (at most limit_ms), ends the threads. The node has answered
  * all calls before. */
 void api_stop(struct api *api, uint64_t limit_ms);

@@ -14,8 +14,10 @@ enum { SECRET_SIZE = 32, REASON_MAX = 255, TRACE_SIZE = 55 };
 
 struct admin {
     pthread_rwlock_t lock;
-    bool given;
-    uint8_t digest[SHA256_DIGEST_LENGTH];
+    struct digests {
+        size_t count;
+        uint8_t list[ADMIN_TOKENS_MAX][SHA256_DIGEST_LENGTH];
+    } tokens;
 };
 
 struct admin *admin_new(void)
@@ -31,22 +33,28 @@ void admin_free(struct admin *admin)
     free(admin);
 }
 
-bool admin_set(struct admin *admin, struct slice token)
+static bool has_digest(const struct digests *digests, const uint8_t *digest)
 {
-    uint8_t digest[SHA256_DIGEST_LENGTH];
-    SHA256(token.data, token.size, digest);
+    bool found = false;
+    for (size_t i = 0; i < digests->count; i++)
+        found |= CRYPTO_memcmp(digest, digests->list[i], SHA256_DIGEST_LENGTH) == 0;
+    return found;
+}
+
+void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX])
+{
+    struct digests next = {0};
+    for (size_t i = 0; i < ADMIN_TOKENS_MAX; i++)
+        if (tokens[i].size) SHA256(tokens[i].data, tokens[i].size, next.list[next.count++]);
     pthread_rwlock_wrlock(&admin->lock);
-    bool another = admin->given && memcmp(digest, admin->digest, sizeof digest) != 0;
-    admin->given = token.size > 0;
-    memcpy(admin->digest, digest, sizeof digest);
+    admin->tokens = next;
     pthread_rwlock_unlock(&admin->lock);
-    return another;
 }
 
 static bool is_admin(struct admin *admin, const uint8_t *digest)
 {
     pthread_rwlock_rdlock(&admin->lock);
-    bool is = admin->given && CRYPTO_memcmp(digest, admin->digest, sizeof admin->digest) == 0;
+    bool is = has_digest(&admin->tokens, digest);
     pthread_rwlock_unlock(&admin->lock);
     return is;
 }
@@ -55,8 +63,8 @@ struct admin_ids admin_ids(struct admin *admin)
 {
     struct admin_ids ids = {.size = 0};
     pthread_rwlock_rdlock(&admin->lock);
-    memcpy(ids.bytes, admin->digest, ADMIN_ID_SIZE);
-    ids.size = admin->given ? ADMIN_ID_SIZE : 0;
+    for (size_t i = 0; i < admin->tokens.count; i++, ids.size += ADMIN_ID_SIZE)
+        memcpy(ids.bytes + ids.size, admin->tokens.list[i], ADMIN_ID_SIZE);
     pthread_rwlock_unlock(&admin->lock);
     return ids;
 }

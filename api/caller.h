@@ -6,13 +6,15 @@
 #include "api/gate.h"
 #include "coord/access_admins.h"
 
-/* The admin's token, or none: read anew while requests come. */
+enum { ADMIN_TOKENS_MAX = 2 };
+
+/* The admin tokens that this node accepts. They can be replaced while requests are being served. */
 struct admin;
 struct admin *admin_new(void);
 void admin_free(struct admin *admin);
 struct admin_ids admin_ids(struct admin *admin);
-/* Empty: there is none. True: it had another one before. */
-bool admin_set(struct admin *admin, struct slice token);
+/* Empty tokens are ignored. */
+void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX]);
 
 /* By its Authorization, else by the name in its certificate (empty: it has none). A call may live longer than
  * its head: what is taken of that is copied. */

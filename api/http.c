@@ -426,9 +426,9 @@ const char *api_worst_client(struct api *api, char text[ROOM_ADDRESS_TEXT])
     return client ? room_address_text(client, text) : "none";
 }
 
-void api_admin(struct api *api, struct slice token)
+void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX])
 {
-    admin_set(api->admin, token);
+    admin_set(api->admin, tokens);
     notify_admins(api);
 }
 

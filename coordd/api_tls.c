@@ -3,47 +3,24 @@
 #include "api/certificate.h"
 #include "coordd/certificates.h"
 #include "coordd/clock.h"
+#include "coordd/file_watch.h"
 #include "coordd/log.h"
 
 #include <openssl/err.h>
-#include <openssl/x509_vfy.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 
-enum { DAY_MS = 24 * 3600 * 1000, FILES = 3 };
-
-struct stamp {
-    struct {
-        dev_t device;
-        ino_t inode;
-        off_t size;
-        struct timespec changed;
-    } files[FILES];
-};
+enum { DAY_MS = 24 * 3600 * 1000 };
 
 static struct {
     struct certificate_files files;
-    struct stamp read, seen; /* of what was read last; at the last look */
-    uint64_t ends_ms, warned_ms;
+    struct file_watch watch;
+    bool requires_certificate;
+    struct api_tls current;
+    uint64_t warned_ms;
 } own;
-
-static struct stamp stamp_of(const struct certificate_files *files)
-{
-    const char *paths[FILES] = {files->cert, files->key, files->ca};
-    struct stamp stamp;
-    memset(&stamp, 0, sizeof stamp);
-    for (size_t i = 0; i < FILES; i++) {
-        struct stat file;
-        if (!paths[i] || stat(paths[i], &file)) continue;
-        stamp.files[i].device = file.st_dev;
-        stamp.files[i].inode = file.st_ino;
-        stamp.files[i].size = file.st_size;
-        stamp.files[i].changed = file.st_mtim;
-    }
-    return stamp;
-}
 
 /* The protocols that a client offers, each behind its length: HTTP/1 must be among them. */
 static int choose_protocol(SSL *tls, const unsigned char **chosen, unsigned char *size,
@@ -69,59 +46,72 @@ static int check_client(int good, X509_STORE_CTX *check)
     return name != NULL;
 }
 
-/* NULL with the reason in error. */
-static SSL_CTX *read_files(char *error, size_t error_size)
+/* The handshake lists the accepted CAs, so that a client with several certificates can choose the right one.
+ */
+static void ask_for_certificates(SSL_CTX *context)
 {
-    char reason[160] = "";
-    SSL_CTX *context =
-        certificates_read(TLS_server_method(), TLS1_2_VERSION, &own.files, reason, sizeof reason);
-    if (!context) {
-        snprintf(error, error_size, "--tls-cert %s, --tls-key %s%s%s cannot be used: %s", own.files.cert,
-                 own.files.key, own.files.ca ? " or --tls-client-ca " : "", own.files.ca ? own.files.ca : "",
-                 reason);
-        return NULL;
-    }
+    int required = own.requires_certificate ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | required, check_client);
+    STACK_OF(X509) *cas = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+    for (int i = 0; i < sk_X509_num(cas); i++) SSL_CTX_add_client_CA(context, sk_X509_value(cas, i));
+    sk_X509_pop_free(cas, X509_free);
+    ERR_clear_error();
+}
+
+/* Replaces own.current, or returns false with one line for the operator in `error`. */
+static bool read_files(char *error, size_t error_size)
+{
+    file_watch_reset(&own.watch);
+    SSL_CTX *context = certificates_read(TLS1_2_VERSION, &own.files, error, error_size);
+    if (!context) return false;
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_clear_mode(context, SSL_MODE_AUTO_RETRY); /* what is no data of HTTP takes one read each */
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, NULL);
-    if (own.files.ca) {
-        SSL_CTX_set_verify(context, SSL_VERIFY_PEER, check_client);
-        SSL_CTX_set_client_CA_list(context, SSL_load_client_CA_file(own.files.ca));
-        ERR_clear_error();
-    }
-    return context;
+    if (own.files.ca.path) ask_for_certificates(context);
+    if (!certificate_allows(SSL_CTX_get0_certificate(context), X509_PURPOSE_SSL_SERVER))
+        LOG(WARN, "clients will reject this node's certificate: its key usage does not allow serverAuth",
+            {"file", own.files.cert.path});
+    SSL_CTX_free(own.current.context);
+    own.current = (struct api_tls){context, certificates_end_ms(context)};
+    own.warned_ms = 0;
+    return true;
 }
 
-bool api_tls_open(const struct config *config, struct api_tls *tls, char *error, size_t error_size)
+bool api_tls_open(const struct config *config, char *error, size_t error_size)
 {
-    own.files = (struct certificate_files){config->tls_cert, config->tls_key, config->tls_client_ca};
-    *tls = (struct api_tls){0};
-    if (!own.files.cert && !own.files.key && !own.files.ca) return true;
-    if (!own.files.cert || !own.files.key) {
+    const char *cert = config->tls_cert, *key = config->tls_key, *ca = config->tls_client_ca;
+    if (!cert && !key && !ca) return true;
+    if (!cert || !key) {
         snprintf(error, error_size, "TLS takes --tls-cert and --tls-key: give both");
         return false;
     }
-    own.read = own.seen = stamp_of(&own.files);
-    tls->context = read_files(error, error_size);
-    if (tls->context) own.ends_ms = tls->ends_ms = certificates_end_ms(tls->context);
-    return tls->context != NULL;
+    own.files = (struct certificate_files){{"--tls-cert", cert}, {"--tls-key", key}, {"--tls-client-ca", ca}};
+    own.watch = (struct file_watch){.paths = {cert, key, ca}};
+    own.requires_certificate = strcmp(config->tls_client_auth, "required") == 0;
+    return read_files(error, error_size);
+}
+
+void api_tls_close(void)
+{
+    SSL_CTX_free(own.current.context);
+    own.current = (struct api_tls){0};
+}
+
+struct api_tls api_tls_current(void)
+{
+    return own.current;
 }
 
 bool api_tls_reload(struct api *api)
 {
-    char error[512];
-    if (!own.files.cert) return true;
-    own.read = own.seen = stamp_of(&own.files);
-    SSL_CTX *context = read_files(error, sizeof error);
-    if (!context) {
+    char error[1024];
+    if (!own.current.context) return true;
+    if (!read_files(error, sizeof error)) {
         LOG(ERROR, "the new certificate for clients cannot be used: the one before stays", {"why", error});
         return false;
     }
-    own.ends_ms = certificates_end_ms(context);
-    own.warned_ms = 0;
-    api_secure(api, (struct api_tls){context, own.ends_ms});
-    SSL_CTX_free(context);
+    api_secure(api, own.current);
     return true;
 }
 
@@ -148,18 +138,18 @@ static void tell_of_trouble(struct api *api, uint64_t now_ms)
     told_ms = now_ms;
 }
 
-/* Certificate and key are two files: they are read when neither has changed for a second. */
-void api_tls_tend(struct api *api)
+bool api_tls_tend(struct api *api)
 {
     uint64_t now_ms = boottime_ms();
     tell_of_trouble(api, now_ms);
-    if (!own.files.cert) return;
-    struct stamp stamp = stamp_of(&own.files);
-    bool settled = memcmp(&stamp, &own.seen, sizeof stamp) == 0;
-    own.seen = stamp;
-    if (settled && memcmp(&stamp, &own.read, sizeof stamp) != 0 && api_tls_reload(api))
-        LOG(INFO, "the certificate for clients has changed: it was read again", {"file", own.files.cert});
-    if (own.warned_ms && now_ms < own.warned_ms + DAY_MS) return;
-    own.warned_ms = now_ms;
-    certificates_warn("clients", own.files.cert, own.ends_ms);
+    if (!own.current.context) return false;
+    bool reloaded = file_watch_poll(&own.watch) && api_tls_reload(api);
+    if (reloaded)
+        LOG(INFO, "the certificate for clients has changed: it was read again",
+            {"file", own.files.cert.path});
+    if (!own.warned_ms || now_ms >= own.warned_ms + DAY_MS) {
+        own.warned_ms = now_ms;
+        certificates_warn("clients", own.files.cert.path, own.current.ends_ms);
+    }
+    return reloaded;
 }

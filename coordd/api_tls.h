@@ -1,18 +1,21 @@
-/* The certificate that clients see, and who signs theirs: read at the start, and again at SIGHUP and when the
- * files have changed. One set a process. */
+/* TLS on the client port: the node's certificate and the CAs of client certificates. The files are read at
+ * startup, on SIGHUP and when they change. A process has one set, which only its main thread uses. */
 #ifndef COORDD_API_TLS_H
 #define COORDD_API_TLS_H
 
 #include "api/api.h"
 #include "coordd/config.h"
 
-/* False with one line for the operator in error. Without --tls-cert there is nothing to do. */
-bool api_tls_open(const struct config *config, struct api_tls *tls, char *error, size_t error_size);
-/* Reads the files again, for connections from now on. False, and told in the log: what was read before stays.
- */
+/* Returns false with one line for the operator in `error`. Without --tls-cert there is nothing to do. */
+bool api_tls_open(const struct config *config, char *error, size_t error_size);
+void api_tls_close(void);
+/* The context is NULL without TLS. It stays valid until the next reload. */
+struct api_tls api_tls_current(void);
+/* Reads the files again for new connections. On failure it logs the cause, keeps the old ones and returns
+ * false. */
 bool api_tls_reload(struct api *api);
-/* To be called about once a second: follows the files, warns of their end, and tells of clients that cannot
- * be understood. */
-void api_tls_tend(struct api *api);
+/* Call this about once a second. It reloads changed files, warns before the certificate expires, and logs
+ * failed handshakes. Returns true if it has reloaded the files. */
+bool api_tls_tend(struct api *api);
 
 #endif

@@ -1,5 +1,6 @@
 #include "coordd/certificates.h"
 
+#include "base/check.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 
@@ -10,33 +11,176 @@
 
 enum { DAY_MS = 24 * 3600 * 1000, WARNING_DAYS = 30 };
 
-static bool read_files(SSL_CTX *context, const struct certificate_files *files)
+/* --- reading --- */
+
+/* Both remove the certificate that they return from the stack. */
+static X509 *take_certificate_of(STACK_OF(X509) * certificates, const EVP_PKEY *key)
 {
-    return SSL_CTX_use_certificate_chain_file(context, files->cert) == 1 &&
-           SSL_CTX_use_PrivateKey_file(context, files->key, SSL_FILETYPE_PEM) == 1 &&
-           SSL_CTX_check_private_key(context) == 1 &&
-           (!files->ca || SSL_CTX_load_verify_locations(context, files->ca, NULL) == 1);
+    for (int i = 0; i < sk_X509_num(certificates); i++)
+        if (X509_check_private_key(sk_X509_value(certificates, i), key) == 1)
+            return sk_X509_delete(certificates, i);
+    return NULL;
 }
 
-SSL_CTX *certificates_read(const SSL_METHOD *method, int version, const struct certificate_files *files,
-                           char *reason, size_t reason_size)
+static X509 *take_issuer(STACK_OF(X509) * certificates, X509 *subject)
+{
+    for (int i = 0; i < sk_X509_num(certificates); i++)
+        if (X509_check_issued(sk_X509_value(certificates, i), subject) == X509_V_OK)
+            return sk_X509_delete(certificates, i);
+    return NULL;
+}
+
+/* Some TLS clients require each certificate to be followed by its issuer. Unrelated certificates are sent
+ * last. */
+static bool add_chain(SSL_CTX *context, X509 *subject, STACK_OF(X509) * others)
+{
+    while (sk_X509_num(others) > 0) {
+        X509 *issuer = take_issuer(others, subject);
+        subject = issuer ? issuer : sk_X509_shift(others);
+        if (SSL_CTX_add0_chain_cert(context, subject) == 1) continue;
+        X509_free(subject);
+        return false;
+    }
+    return true;
+}
+
+static bool use_certificates(SSL_CTX *context, const struct certificate_files *files,
+                             STACK_OF(X509) * certificates, EVP_PKEY *key, char *error, size_t error_size)
+{
+    X509 *own = take_certificate_of(certificates, key);
+    if (!own) {
+        snprintf(error, error_size, "%s %s does not match any certificate in %s %s", files->key.option,
+                 files->key.path, files->cert.option, files->cert.path);
+        return false;
+    }
+    bool used = SSL_CTX_use_certificate(context, own) == 1 && SSL_CTX_use_PrivateKey(context, key) == 1 &&
+                add_chain(context, own, certificates);
+    if (!used) {
+        const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+        snprintf(
+            error, error_size,
+            "%s %s has a key or signature that is too weak or of an unsupported type (OpenSSL reports: %s)",
+            files->cert.option, files->cert.path, reason ? reason : "no reason");
+    }
+    X509_free(own);
+    return used;
+}
+
+static bool read_own(SSL_CTX *context, const struct certificate_files *files, char *error, size_t error_size)
+{
+    STACK_OF(X509) *certificates = certificate_file_read(files->cert, error, error_size);
+    EVP_PKEY *key = certificates ? certificate_file_read_key(files->key, error, error_size) : NULL;
+    bool good = key && use_certificates(context, files, certificates, key, error, error_size);
+    EVP_PKEY_free(key);
+    sk_X509_pop_free(certificates, X509_free);
+    return good;
+}
+
+static bool read_cas(SSL_CTX *context, struct certificate_file file, char *error, size_t error_size)
+{
+    STACK_OF(X509) *cas = certificate_file_read(file, error, error_size);
+    if (!cas) return false;
+    for (int i = 0; i < sk_X509_num(cas); i++)
+        CHECK(X509_STORE_add_cert(SSL_CTX_get_cert_store(context), sk_X509_value(cas, i)));
+    sk_X509_pop_free(cas, X509_free);
+    return true;
+}
+
+static SSL_CTX *new_context(const SSL_METHOD *method, int version)
 {
     SSL_CTX *context = SSL_CTX_new(method);
-    if (context) {
-        SSL_CTX_set_min_proto_version(context, version);
-        SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
-        SSL_CTX_set_num_tickets(context, 0);
-        SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-        static char none[] = "";
-        SSL_CTX_set_default_passwd_cb_userdata(context,
-                                               none); /* else a key under a passphrase asks the terminal */
-        if (read_files(context, files)) return context;
+    if (!context) return NULL;
+    SSL_CTX_set_min_proto_version(context, version);
+    SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
+    SSL_CTX_set_num_tickets(context, 0);
+    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    /* Without this flag, OpenSSL accepts only chains that end at a self-signed root. */
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
+    return context;
+}
+
+SSL_CTX *certificates_read(int version, const struct certificate_files *files, char *error, size_t error_size)
+{
+    SSL_CTX *context = new_context(TLS_server_method(), version);
+    if (!context) {
+        snprintf(error, error_size, "OpenSSL cannot set up TLS; check its configuration file (OPENSSL_CONF)");
+        ERR_clear_error();
+        return NULL;
     }
-    ERR_error_string_n(ERR_get_error(), reason, reason_size);
+    bool good = read_own(context, files, error, error_size) &&
+                (!files->ca.path || read_cas(context, files->ca, error, error_size));
     ERR_clear_error();
+    if (good) return context;
     SSL_CTX_free(context);
     return NULL;
 }
+
+SSL_CTX *certificates_for_dialling(SSL_CTX *server)
+{
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX *client = new_context(TLS_client_method(), (int)SSL_CTX_get_min_proto_version(server));
+    SSL_CTX_get0_chain_certs(server, &chain);
+    CHECK(client && SSL_CTX_use_cert_and_key(client, SSL_CTX_get0_certificate(server),
+                                             SSL_CTX_get0_privatekey(server), chain, 1) == 1);
+    SSL_CTX_set1_cert_store(client, SSL_CTX_get_cert_store(server));
+    return client;
+}
+
+/* --- checks --- */
+
+bool certificate_allows(X509 *certificate, int purpose)
+{
+    return X509_check_purpose(certificate, purpose, 0) == 1;
+}
+
+/* Returns X509_V_OK or the reason for the rejection. Dates are ignored, because expiry has its own warning.
+ */
+static int verify(SSL_CTX *context, X509 *certificate, STACK_OF(X509) * intermediates)
+{
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    CHECK(check && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), certificate, intermediates));
+    X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN | X509_V_FLAG_NO_CHECK_TIME);
+    int verdict = X509_verify_cert(check) == 1 ? X509_V_OK : X509_STORE_CTX_get_error(check);
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return verdict;
+}
+
+const char *certificates_own_rejection(SSL_CTX *context)
+{
+    STACK_OF(X509) *intermediates = NULL;
+    SSL_CTX_get0_chain_certs(context, &intermediates);
+    int verdict = verify(context, SSL_CTX_get0_certificate(context), intermediates);
+    return verdict == X509_V_OK ? NULL : X509_verify_cert_error_string(verdict);
+}
+
+/* A CA that was renewed or cross-signed has several certificates with the same key. */
+static bool has_key_of(STACK_OF(X509) * cas, const X509 *other)
+{
+    const EVP_PKEY *wanted = X509_get0_pubkey(other);
+    for (int i = 0; wanted && i < sk_X509_num(cas); i++) {
+        const EVP_PKEY *key = X509_get0_pubkey(sk_X509_value(cas, i));
+        if (key && EVP_PKEY_eq(key, wanted) == 1) return true;
+    }
+    return false;
+}
+
+bool certificates_trust_ca_of(SSL_CTX *context, SSL_CTX *other)
+{
+    STACK_OF(X509) *ours = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+    STACK_OF(X509) *theirs = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(other));
+    bool trusted = false;
+    for (int i = 0; !trusted && i < sk_X509_num(theirs); i++) {
+        X509 *ca = sk_X509_value(theirs, i);
+        trusted = has_key_of(ours, ca) || verify(context, ca, theirs) == X509_V_OK;
+    }
+    sk_X509_pop_free(ours, X509_free);
+    sk_X509_pop_free(theirs, X509_free);
+    ERR_clear_error();
+    return trusted;
+}
+
+/* --- expiry --- */
 
 static uint64_t ends_ms(const X509 *certificate)
 {
@@ -73,10 +217,10 @@ void certificates_warn(const char *peer, const char *file, uint64_t end_ms)
     if (end_ms <= time_ms) {
         snprintf(fact, sizeof fact, "the certificate for %s, or who signed it, has expired: they refuse it",
                  peer);
-        LOG(ERROR, fact, {"file", file}, {"do", "put new ones in place and send SIGHUP"});
+        LOG(ERROR, fact, {"file", file}, {"do", "replace the files; the node reloads them"});
     } else if (end_ms - time_ms < (uint64_t)WARNING_DAYS * DAY_MS) {
         snprintf(fact, sizeof fact, "the certificate for %s, or who signed it, expires soon", peer);
         LOG(WARN, fact, {"days", log_number((end_ms - time_ms) / DAY_MS)}, {"file", file},
-            {"do", "put new ones in place and send SIGHUP"});
+            {"do", "replace the files; the node reloads them"});
     }
 }

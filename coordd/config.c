@@ -49,12 +49,18 @@ static const struct setting_row rows[] = {
     {"hosts", HOSTS, offsetof(struct config, hosts), "", 0, 0, NULL,
      "further Host names to accept (without http:// and port), comma-separated; * for any"},
     {"tls-cert", PATH, offsetof(struct config, tls_cert), NULL, 0, 0, NULL,
-     "certificate of this node for clients (PEM), which then speak https to every HOST:PORT"},
-    {"tls-key", PATH, offsetof(struct config, tls_key), NULL, 0, 0, NULL, "its key (PEM)"},
+     "this node's certificate chain for clients (PEM or DER); turns on HTTPS for every HOST:PORT"},
+    {"tls-key", PATH, offsetof(struct config, tls_key), NULL, 0, 0, NULL,
+     "the unencrypted private key of --tls-cert (PEM or DER)"},
     {"tls-client-ca", PATH, offsetof(struct config, tls_client_ca), NULL, 0, 0, NULL,
-     "who signs the certificates that clients may show (PEM)"},
+     "the CAs that issue client certificates (PEM or DER)"},
+    {"tls-client-auth", CHOICE, offsetof(struct config, tls_client_auth), "optional", 0, 0,
+     "optional|required",
+     "whether a TLS client must present a certificate issued by --tls-client-ca: optional or required"},
     {"admin-token-file", PATH, offsetof(struct config, admin_token_file), NULL, 0, 0, NULL,
      "a token that may do everything: access control begins (the same on all nodes)"},
+    {"second-admin-token-file", PATH, offsetof(struct config, second_admin_token_file), NULL, 0, 0, NULL,
+     "another admin token to accept during a rotation; the file may be missing or empty"},
     {"initial-cluster", PORTS, offsetof(struct config, initial_cluster), NULL, 0, 0, NULL,
      "NAME=HOST:PORT,...: found a cluster with these, or find them again (the same at every start)"},
     {"join", PORTS, offsetof(struct config, join), NULL, 0, 0, NULL,
@@ -65,11 +71,14 @@ static const struct setting_row rows[] = {
      "HOST:PORT by which the others reach it (what --initial-cluster says, or --peer-listen)"},
     {"cluster-secret-file", PATH, offsetof(struct config, cluster_secret_file), NULL, 0, 0, NULL,
      "a secret of 16 bytes or more that all nodes share"},
+    {"second-cluster-secret-file", PATH, offsetof(struct config, second_cluster_secret_file), NULL, 0, 0,
+     NULL, "another cluster secret to accept during a rotation; the file may be missing or empty"},
     {"peer-cert", PATH, offsetof(struct config, peer_cert), NULL, 0, 0, NULL,
-     "certificate of this node for its peers (PEM; DNS name = --name)"},
-    {"peer-key", PATH, offsetof(struct config, peer_key), NULL, 0, 0, NULL, "its key (PEM)"},
+     "this node's certificate chain for the other nodes (PEM or DER); one DNS name must equal --name"},
+    {"peer-key", PATH, offsetof(struct config, peer_key), NULL, 0, 0, NULL,
+     "the unencrypted private key of --peer-cert (PEM or DER)"},
     {"peer-ca", PATH, offsetof(struct config, peer_ca), NULL, 0, 0, NULL,
-     "who signs the certificates of the peers (PEM)"},
+     "the CAs that issue node certificates (PEM or DER); they must not issue client certificates"},
     {"log-keep-mb", NUMBER, offsetof(struct config, log_keep_mb), "32", 0, 1048576, NULL,
      "MiB of log kept for members that were away; beyond, they get a snapshot"},
     {"heartbeat-ms", DURATION, offsetof(struct config, heartbeat_ms), "100", 10, 10000, NULL,
@@ -367,6 +376,12 @@ bool config_read(struct config *config, int argc, char *const *argv, char *error
         if (!reading.given[i] && rows[i].initial) CHECK(put(&reading, &rows[i], rows[i].initial));
     if (config->election_timeout_ms < 5 * config->heartbeat_ms)
         return REFUSE(&reading, "--election-timeout-ms must be at least 5 times --heartbeat-ms");
+    if (config->second_admin_token_file && !config->admin_token_file)
+        return REFUSE(&reading, "--second-admin-token-file requires --admin-token-file");
+    if (config->second_cluster_secret_file && !config->cluster_secret_file)
+        return REFUSE(&reading, "--second-cluster-secret-file requires --cluster-secret-file");
+    if (strcmp(config->tls_client_auth, "required") == 0 && !config->tls_client_ca)
+        return REFUSE(&reading, "--tls-client-auth required needs --tls-client-ca");
     return true;
 }
 

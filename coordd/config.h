@@ -17,9 +17,9 @@ struct config {
     const char *name; /* NULL: what the data directory says, at first "n1" */
     const char *data_dir, *listen, *socket_mode, *hosts, *log_format, *log_level, *config;
     const char *peer_listen, *advertise_peer, *initial_cluster, *join; /* NULL: not given */
-    const char *tls_cert, *tls_key, *tls_client_ca;
-    const char *admin_token_file;
-    const char *cluster_secret_file, *peer_cert, *peer_key, *peer_ca;
+    const char *tls_cert, *tls_key, *tls_client_ca, *tls_client_auth;
+    const char *admin_token_file, *second_admin_token_file;
+    const char *cluster_secret_file, *second_cluster_secret_file, *peer_cert, *peer_key, *peer_ca;
     uint64_t log_keep_mb, heartbeat_ms, election_timeout_ms, api_threads, connections_max,
         connections_per_address, streams_max, idle_timeout_ms, client_connections_max, client_waiting_max,
         client_requests_per_second, client_bytes_per_second;

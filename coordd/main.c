@@ -1,6 +1,7 @@
 /* The program: subcommands, signals, and the life of `coordd serve`. */
 #include "api/api.h"
 #include "api/metrics/figures.h"
+#include "coordd/admin_tokens.h"
 #include "coordd/api_tls.h"
 #include "coordd/commands.h"
 #include "coordd/config.h"
@@ -9,12 +10,11 @@
 #include "coordd/log.h"
 #include "coordd/node/node.h"
 #include "coordd/notify.h"
+#include "coordd/peers/peers.h"
 #include "coordd/reload.h"
-#include "coordd/secret_file.h"
 #include "coordd/zones.h"
 
 #include <fcntl.h>
-#include <openssl/ssl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -114,7 +114,7 @@ static void wait_for_the_end(const struct config *config, struct node *node, con
         if (got == SIGHUP) reload(config, node, api);
         watch(mailbox, watched, look_ms);
         limits_tend(api);
-        api_tls_tend(api);
+        reload_changed_certificates(node, api);
         zones_tend();
     }
 }
@@ -126,17 +126,12 @@ static void wait_until_ready(struct mailbox *mailbox)
         nanosleep(&(struct timespec){.tv_nsec = 200000}, NULL);
 }
 
-static struct api *open_api(const struct config *config, const struct secret *admin, const struct node *node,
-                            struct mailbox *mailbox)
+static struct api *open_api(const struct config *config, const struct admin_tokens *admin,
+                            const struct node *node, struct mailbox *mailbox)
 {
     char error[1024] = "";
-    struct api_tls tls;
-    if (!api_tls_open(config, &tls, error, sizeof error)) {
-        LOG(ERROR, "refused to start", {"why", error});
-        return NULL;
-    }
     struct api_settings settings = {.listen = config->listen,
-                                    .tls = tls,
+                                    .tls = api_tls_current(),
                                     .socket_mode = (unsigned)strtoul(config->socket_mode, NULL, 8),
                                     .threads = (unsigned)config->api_threads,
                                     .node = node_name(node),
@@ -147,10 +142,9 @@ static struct api *open_api(const struct config *config, const struct secret *ad
                                     .streams_max = (unsigned)config->streams_max,
                                     .idle_ms = config->idle_timeout_ms,
                                     .client = limits_of_clients(config),
-                                    .admin = slice_of(admin->bytes, admin->size),
                                     .mailbox = mailbox};
+    admin_tokens_list(admin, settings.admin);
     struct api *api = api_start(&settings, error, sizeof error);
-    SSL_CTX_free(tls.context);
     if (api)
         limits_check(api, config->connections_max);
     else
@@ -212,11 +206,24 @@ static void announce(const char *fact, const struct config *config, const struct
     greet(config, api);
 }
 
-static int serve_node(const struct config *config, const struct secret *admin, struct node *node,
+/* Any process that passes the peer port can become a member, and a member is not subject to access control.
+ */
+static void check_peer_port(const struct config *config, struct peers *peers)
+{
+    peers_check_client_cas(peers, api_tls_current().context);
+    if (config->admin_token_file && peers_port(peers) && !config->cluster_secret_file && !config->peer_cert)
+        LOG(WARN,
+            "the peer port has no authentication: any local user can join the cluster and bypass access "
+            "control",
+            {"peer", peers_address(peers)}, {"do", "give all nodes a --cluster-secret-file"});
+}
+
+static int serve_node(const struct config *config, const struct admin_tokens *admin, struct node *node,
                       struct mailbox *mailbox, const sigset_t *signals)
 {
     struct watched watched = {.seen_ms = 0};
     bool alone = node_serves_at_once(node);
+    check_peer_port(config, node_peers(node));
     if (pthread_create(&watched.thread, NULL, run_node, node)) {
         LOG(ERROR, "refused to start", {"why", "no thread could be made"});
         node_close(node);
@@ -226,7 +233,7 @@ static int serve_node(const struct config *config, const struct secret *admin, s
     struct api *api = open_api(config, admin, node, mailbox);
     if (api) {
         announce(alone ? "ready" : "listening: ready once there is a leader", config, api);
-        if (check_open(config->listen) && !admin->size && mailbox_view(mailbox).open)
+        if (check_open(config->listen) && !config->admin_token_file && mailbox_view(mailbox).open)
             LOG(WARN, "everybody who reaches this node over the network may do everything",
                 {"listen", api_listens(api)}, {"do", "turn access control on: --admin-token-file"});
         notify("READY=1"); /* a node that waits for the others has started: they may come after it */
@@ -255,20 +262,17 @@ static int refuse(struct config *config, const char *why)
 static int serve(int argc, char **argv)
 {
     struct config config;
-    char error[512];
+    char error[1024];
     if (argc == 1 && strcmp(argv[0], "--help") == 0) {
         config_help();
         return 0;
     }
-    struct secret admin = {0};
+    struct admin_tokens admin;
     if (!config_read(&config, argc, argv, error, sizeof error)) return refuse(&config, error);
-    if (config.admin_token_file &&
-        !secret_file_read_token("--admin-token-file", config.admin_token_file, &admin, error, sizeof error))
-        return refuse(&config, error);
     log_configure(config.log_level, config.log_format);
+    if (!admin_tokens_read(&config, &admin, error, sizeof error)) return refuse(&config, error);
     for (const struct config_warning *warning = config.warnings; warning; warning = warning->next)
         LOG(WARN, "a setting may not be meant so", {"why", warning->text});
-    if (config.admin_token_file) secret_file_warn(config.admin_token_file);
     umask(077);
     sigset_t signals;
     block_signals(&signals);
@@ -286,21 +290,17 @@ static int serve(int argc, char **argv)
                                      .initial_cluster = config.initial_cluster,
                                      .join = config.join,
                                      .open = check_open(config.listen),
-                                     .admin = admin.size > 0,
+                                     .admin = admin.first.size > 0,
                                      .cluster_secret_file = config.cluster_secret_file,
+                                     .second_cluster_secret_file = config.second_cluster_secret_file,
                                      .peer_cert = config.peer_cert,
                                      .peer_key = config.peer_key,
                                      .peer_ca = config.peer_ca};
-    struct node *node = node_open(&settings, error, sizeof error);
-    if (!node) {
-        LOG(ERROR, "refused to start", {"why", error});
-        mailbox_free(mailbox);
-        figures_free(settings.figures);
-        config_free(&config);
-        zones_close();
-        return 1;
-    }
-    int status = serve_node(&config, &admin, node, mailbox, &signals);
+    struct node *node =
+        api_tls_open(&config, error, sizeof error) ? node_open(&settings, error, sizeof error) : NULL;
+    if (!node) LOG(ERROR, "refused to start", {"why", error});
+    int status = node ? serve_node(&config, &admin, node, mailbox, &signals) : 1;
+    api_tls_close();
     mailbox_free(mailbox);
     figures_free(settings.figures);
     config_free(&config);

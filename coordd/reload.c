@@ -1,9 +1,10 @@
 #include "coordd/reload.h"
 
+#include "coordd/admin_tokens.h"
 #include "coordd/api_tls.h"
 #include "coordd/limits.h"
 #include "coordd/log.h"
-#include "coordd/secret_file.h"
+#include "coordd/peers/peers.h"
 
 static const char *keys_of(const struct config *config)
 {
@@ -11,20 +12,24 @@ static const char *keys_of(const struct config *config)
     return config->cluster_secret_file ? "secret" : "none";
 }
 
-/* False: it stays as it is. */
-static bool reload_admin(const struct config *config, struct api *api, char *error, size_t error_size)
+/* Returns the number of tokens for the log, or "as before" if a file cannot be used. */
+static const char *reload_admin(const struct config *config, struct api *api)
 {
-    struct secret admin = {0};
-    if (!config->admin_token_file) return true;
-    if (!secret_file_read_token("--admin-token-file", config->admin_token_file, &admin, error, error_size))
-        return false;
-    api_admin(api, slice_of(admin.bytes, admin.size));
-    return true;
+    char error[1024];
+    struct admin_tokens tokens;
+    struct slice list[ADMIN_TOKENS_MAX];
+    if (!admin_tokens_read(config, &tokens, error, sizeof error)) {
+        LOG(ERROR, "SIGHUP: the admin token stays as it was", {"why", error});
+        return "as before";
+    }
+    admin_tokens_list(&tokens, list);
+    api_admin(api, list);
+    return tokens.second.size ? "two" : tokens.first.size ? "one" : "none";
 }
 
 void reload(const struct config *config, struct node *node, struct api *api)
 {
-    char error[512] = "";
+    char error[1024] = "";
     struct config now;
     struct buffer differ = {0};
     if (!config_read(&now, config->argc, config->argv, error, sizeof error)) {
@@ -36,17 +41,25 @@ void reload(const struct config *config, struct node *node, struct api *api)
         struct quota_limits client = limits_of_clients(&now);
         log_configure(now.log_level, now.log_format);
         api_limit(api, &client);
-        if (!reload_admin(config, api, error, sizeof error))
-            LOG(ERROR, "SIGHUP: the admin token stays as it was", {"why", error});
+        const char *admin = reload_admin(config, api);
         const char *tls = !config->tls_cert ? "none" : api_tls_reload(api) ? "certificates" : "as before";
-        if (node_reload(node, error, sizeof error))
+        bool peer_keys = peers_reload(node_peers(node), error, sizeof error);
+        peers_check_client_cas(node_peers(node), api_tls_current().context);
+        if (peer_keys)
             LOG(INFO, "SIGHUP: read again", {"log_level", now.log_level}, {"log_format", now.log_format},
-                {"peer_keys", keys_of(config)}, {"tls", tls}, {"need_a_restart", restart});
+                {"peer_keys", keys_of(config)}, {"tls", tls}, {"admin_tokens", admin},
+                {"need_a_restart", restart});
         else
             LOG(ERROR, "SIGHUP: read again, but the peer port keeps its keys", {"why", error},
                 {"log_level", now.log_level}, {"log_format", now.log_format}, {"tls", tls},
-                {"need_a_restart", restart});
+                {"admin_tokens", admin}, {"need_a_restart", restart});
     }
     buffer_free(&differ);
     config_free(&now);
+}
+
+void reload_changed_certificates(struct node *node, struct api *api)
+{
+    bool for_clients = api_tls_tend(api), for_peers = peers_watch_certificates(node_peers(node));
+    if (for_clients || for_peers) peers_check_client_cas(node_peers(node), api_tls_current().context);
 }

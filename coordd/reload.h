@@ -8,5 +8,8 @@
 
 /* `config` is what the node runs with, and stays so. */
 void reload(const struct config *config, struct node *node, struct api *api);
+/* Call this about once a second. It reloads the certificate, key and CA files of both ports when they have
+ * changed. */
+void reload_changed_certificates(struct node *node, struct api *api);
 
 #endif

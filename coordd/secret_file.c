@@ -112,6 +112,17 @@ bool secret_file_read_token(const char *option, const char *path, struct secret 
     return !why;
 }
 
+bool secret_file_is_absent(const char *path)
+{
+    struct stat status;
+    if (stat(path, &status)) return errno == ENOENT;
+    uint8_t bytes[FILE_MAX_BYTES];
+    size_t size;
+    bool empty = S_ISREG(status.st_mode) && load("", path, bytes, &size, NULL, 0) && !meant(bytes, size).size;
+    OPENSSL_cleanse(bytes, sizeof bytes);
+    return empty;
+}
+
 void secret_file_warn(const char *path)
 {
     struct stat status;

@@ -25,6 +25,10 @@ bool secret_file_read(const char *option, const char *path, struct secret *secre
 bool secret_file_read_token(const char *option, const char *path, struct secret *token, char *error,
                             size_t error_size);
 
+/* Whether an optional file is missing or holds only white space. Any other problem is reported when the file
+ * is read. */
+bool secret_file_is_absent(const char *path);
+
 /* A file that others may read is worth a line in the log of a server, no more: that is how containers are
  * given theirs. */
 void secret_file_warn(const char *path);

@@ -99,6 +99,20 @@ static void say_removed(struct node *node)
 
 /* --- links --- */
 
+/* A leader that removes itself still has responses to deliver, so its links count as a member's until the
+ * next term. */
+static void tell_peers_the_members(struct node *node)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    struct peers_member members[RAFT_MEMBERS_MAX];
+    if (node->status.leader && !raft_config_member(config, node->status.leader)) return;
+    for (size_t i = 0; i < config->member_count; i++) {
+        members[i].node = config->members[i].node;
+        memcpy(members[i].name, config->members[i].name, sizeof members[i].name);
+    }
+    peers_know(node->peers, members, config->member_count);
+}
+
 static void follow(struct node *node)
 {
     struct members *members = &node->members;
@@ -107,6 +121,7 @@ static void follow(struct node *node)
         return;
     struct peers_target targets[PEERS_TARGETS_MAX];
     peers_follow(node->peers, targets, addresses_all(node, targets));
+    tell_peers_the_members(node);
     members->followed_index = node->status.change_index;
     members->followed_term = node->status.term;
     members->follows = true;

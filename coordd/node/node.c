@@ -391,9 +391,9 @@ const char *node_name(const struct node *node)
     return node->identity.name;
 }
 
-bool node_reload(struct node *node, char *error, size_t error_size)
+struct peers *node_peers(const struct node *node)
 {
-    return peers_reload(node->peers, error, error_size);
+    return node->peers;
 }
 
 bool node_is_alone(const struct node *node)

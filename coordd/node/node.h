@@ -22,7 +22,7 @@ struct node_settings {
     const char *join;     /* HOST:PORT of a member: enters its cluster; later finds it again */
     bool open;            /* it listens to others than this machine */
     bool admin;           /* this node knows an admin token: access control begins */
-    const char *cluster_secret_file, *peer_cert, *peer_key, *peer_ca;
+    const char *cluster_secret_file, *second_cluster_secret_file, *peer_cert, *peer_key, *peer_ca;
 };
 
 struct node;
@@ -36,9 +36,8 @@ bool node_is_alone(const struct node *node);
 /* Before the first turn: it depends on no other node, and is ready after a few turns. */
 bool node_serves_at_once(const struct node *node);
 
-/* Reads the secret and the certificates for the other nodes again; any thread, while it turns. False with one
- * line for the operator in error: it keeps those that it has. */
-bool node_reload(struct node *node, char *error, size_t error_size);
+/* For the functions of peers.h that the main thread calls to reload secrets and certificates. */
+struct peers *node_peers(const struct node *node);
 
 /* One turn: waits for something to do, does it all. False once it has stopped (NOTICE_STOP): everybody is
  * answered and the state is saved. */

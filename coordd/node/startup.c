@@ -6,6 +6,7 @@
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
+#include "coordd/node/client_names.h"
 #include "storage/refound.h"
 
 #include <stdio.h>
@@ -132,6 +133,9 @@ static bool open_peers(struct node *node, char *error, size_t error_size)
         .advertise = advertise,
         .known = known,
         .secret_file = settings->cluster_secret_file,
+        .second_secret_file = settings->second_cluster_secret_file,
+        .is_client = client_names_has,
+        .context = node,
         .cert_file = settings->peer_cert,
         .key_file = settings->peer_key,
         .ca_file = settings->peer_ca,

@@ -1,80 +1,199 @@
-/* Secret and certificates of the peer port: read at the start, and again while links are up (peers_reload).
- * Links that are up stay so; those made from then on use what was read last. */
+/* The secrets and certificates of the peer port. They are read at startup, and again by the main thread while
+ * links are up.
+ *
+ * A reload never closes a link to a member, so that a mistake during a rotation cannot break a running
+ * cluster. Any other link that authenticated before the reload is closed, as is the link of a member that is
+ * removed later. A node that has only the old credentials then cannot connect again. */
 #include "coordd/peers/peers_internal.h"
 
-#include "api/mailbox.h"
 #include "base/memory.h"
 #include "coordd/certificates.h"
+#include "coordd/log.h"
 
 #include <openssl/crypto.h>
 
 enum { DAY_MS = 24 * 3600 * 1000 };
 
-bool peer_keys_read(struct peer_keys *keys, const struct peers_settings *settings, char *error,
-                    size_t error_size)
+/* --- reading --- */
+
+static bool add_secret(struct peer_secrets *secrets, const char *option, const char *path, char *error,
+                       size_t error_size)
 {
-    *keys = (struct peer_keys){.has_tls = settings->cert_file || settings->key_file || settings->ca_file};
-    if (settings->secret_file) {
-        if (!secret_file_read("--cluster-secret-file", settings->secret_file, &keys->secret,
-                              &keys->former_secret, error, error_size))
-            return false;
-        secret_file_warn(settings->secret_file);
+    struct secret *next = &secrets->list[secrets->count];
+    if (!secret_file_read(option, path, &next[0], &next[1], error, error_size)) return false;
+    secrets->count += next[1].size ? 2 : 1;
+    secret_file_warn(path);
+    return true;
+}
+
+static bool read_secrets(const struct peers_settings *settings, struct peer_secrets *secrets, char *error,
+                         size_t error_size)
+{
+    const char *second = settings->second_secret_file;
+    if (!settings->secret_file) return true;
+    if (!add_secret(secrets, "--cluster-secret-file", settings->secret_file, error, error_size)) return false;
+    if (!second || secret_file_is_absent(second)) return true;
+    if (!add_secret(secrets, "--second-cluster-secret-file", second, error, error_size)) return false;
+    LOG(INFO, "accepting a second cluster secret", {"file", second});
+    return true;
+}
+
+/* A node can take part in a cluster with only one of the two key usages, provided that all other nodes have
+ * both. A member that has run like this must still start, so it gets a warning. A new node, and a reload that
+ * would replace a complete certificate, get an error. */
+static bool check_usages(struct peers *peers, const struct peer_tls *tls, char *error, size_t error_size)
+{
+    if (peer_tls_has_both_usages(tls, peers->settings.cert_file, error, error_size)) {
+        peers->keys.requires_both_usages = true;
+        return true;
     }
-    if (!keys->has_tls) return true;
-    keys->has_tls = peer_tls_open(&keys->tls, settings->cert_file, settings->key_file, settings->ca_file,
-                                  error, error_size);
-    if (keys->has_tls) keys->ends_ms = certificates_end_ms(keys->tls.server);
-    return keys->has_tls;
+    if (peers->keys.requires_both_usages) return false;
+    LOG(WARN, "the other nodes will reject this node's certificate", {"why", error});
+    return true;
+}
+
+static bool read_tls(struct peers *peers, struct peer_tls *tls, char *error, size_t error_size)
+{
+    const struct peers_settings *settings = &peers->settings;
+    file_watch_reset(&peers->keys.watch);
+    if (!peer_tls_open(tls, settings->cert_file, settings->key_file, settings->ca_file, error, error_size))
+        return false;
+    if (!check_usages(peers, tls, error, error_size)) {
+        peer_tls_close(tls);
+        return false;
+    }
+    peer_tls_warn(tls, peers->name, settings->cert_file, settings->ca_file);
+    SSL_CTX_up_ref(tls->server);
+    SSL_CTX_free(peers->keys.latest);
+    peers->keys.latest = tls->server;
+    return true;
+}
+
+bool peer_keys_open(struct peers *peers, char *error, size_t error_size)
+{
+    const struct peers_settings *settings = &peers->settings;
+    struct peer_keys *keys = &peers->keys;
+    if (!read_secrets(settings, &keys->secrets, error, error_size)) return false;
+    peers->world.secret_count = keys->secrets.count;
+    if (!settings->cert_file && !settings->key_file && !settings->ca_file) return true;
+    keys->watch = (struct file_watch){.paths = {settings->cert_file, settings->key_file, settings->ca_file}};
+    keys->requires_both_usages = !settings->identity.cluster;
+    return read_tls(peers, &keys->tls, error, error_size);
+}
+
+static void free_secrets(struct peer_secrets *secrets)
+{
+    if (secrets) OPENSSL_cleanse(secrets, sizeof *secrets);
+    free(secrets);
+}
+
+static void free_tls(struct peer_tls *tls)
+{
+    if (tls) peer_tls_close(tls);
+    free(tls);
 }
 
 void peer_keys_close(struct peer_keys *keys)
 {
+    free_secrets(atomic_exchange(&keys->newer_secrets, NULL));
+    free_tls(atomic_exchange(&keys->newer_tls, NULL));
+    OPENSSL_cleanse(&keys->secrets, sizeof keys->secrets);
     peer_tls_close(&keys->tls);
-    OPENSSL_cleanse(keys, sizeof *keys);
+    SSL_CTX_free(keys->latest);
 }
 
-static void drop(struct peer_keys *keys)
+/* --- the thread that reloads --- */
+
+static bool reload_tls(struct peers *peers, char *error, size_t error_size)
 {
-    if (!keys) return;
-    peer_keys_close(keys);
-    free(keys);
+    struct peer_tls *tls = memory_new(sizeof *tls);
+    bool good = read_tls(peers, tls, error, error_size);
+    free_tls(good ? atomic_exchange(&peers->keys.newer_tls, tls) : tls);
+    return good;
 }
 
 bool peers_reload(struct peers *peers, char *error, size_t error_size)
 {
-    struct peer_keys *keys = memory_new(sizeof *keys);
-    bool good = peer_keys_read(keys, &peers->settings, error, error_size);
-    drop(good ? atomic_exchange(&peers->newer_keys, keys) : keys);
+    struct peer_secrets *secrets = memory_new(sizeof *secrets);
+    bool good = read_secrets(&peers->settings, secrets, error, error_size) &&
+                (!peers->keys.latest || reload_tls(peers, error, error_size));
+    free_secrets(good && secrets->count ? atomic_exchange(&peers->keys.newer_secrets, secrets) : secrets);
     return good;
 }
 
-void peers_forget_newer_keys(struct peers *peers)
+bool peers_watch_certificates(struct peers *peers)
 {
-    drop(atomic_exchange(&peers->newer_keys, NULL));
+    char error[1024];
+    if (!file_watch_poll(&peers->keys.watch)) return false;
+    if (!reload_tls(peers, error, sizeof error)) {
+        LOG(ERROR, "reloading the peer certificates failed: keeping the previous ones", {"why", error});
+        return false;
+    }
+    LOG(INFO, "reloaded the peer certificates because their files changed",
+        {"file", peers->settings.cert_file});
+    return true;
 }
 
-/* Once a day, and whenever they were read. */
-static void warn_of_the_end(struct peers *peers, uint64_t now_ms)
+void peers_check_client_cas(struct peers *peers, SSL_CTX *clients)
 {
-    if (!peers->keys.ends_ms || (peers->warned_ms && now_ms < peers->warned_ms + DAY_MS)) return;
-    peers->warned_ms = now_ms;
-    certificates_warn("the other nodes", peers->settings.cert_file, peers->keys.ends_ms);
+    struct peer_keys *keys = &peers->keys;
+    bool trusts = clients && keys->latest && !peers->settings.secret_file &&
+                  certificates_trust_ca_of(keys->latest, clients);
+    atomic_store(&keys->trusts_client_ca, trusts);
+    if (trusts)
+        LOG(WARN,
+            "--peer-ca trusts the CA of --tls-client-ca: a client certificate may be able to join the "
+            "cluster",
+            {"file", peers->settings.ca_file},
+            {"do", "issue node certificates from a separate CA, or give all nodes a --cluster-secret-file"});
+}
+
+/* --- the node thread --- */
+
+static bool take_newer(struct peers *peers)
+{
+    struct peer_keys *keys = &peers->keys;
+    struct peer_secrets *secrets = atomic_exchange(&keys->newer_secrets, NULL);
+    struct peer_tls *tls = atomic_exchange(&keys->newer_tls, NULL);
+    bool reloaded = secrets || tls;
+    if (secrets) {
+        keys->secrets = *secrets;
+        peers->world.secret_count = secrets->count;
+        free_secrets(secrets);
+    }
+    if (tls) {
+        peer_tls_close(&keys->tls);
+        keys->tls = *tls;
+        keys->warned_ms = 0;
+        free(tls);
+    }
+    return reloaded;
+}
+
+/* A node that is still joining knows no members yet, and keeps its links until it does. */
+static void close_outdated_links(struct peers *peers, bool reloaded)
+{
+    for (size_t i = 0; i < peers->link_count; i++) {
+        struct peer_link *link = peers->links[i];
+        link->predates_reload |= reloaded;
+        if (link->predates_reload && peer_link_up(link) && peers->world.member_count &&
+            !peer_session_is_member(&link->session))
+            peer_link_end(
+                link,
+                "the credentials were reloaded, and a node that is not a member must authenticate again");
+    }
 }
 
 void peers_tend_keys(struct peers *peers, uint64_t now_ms)
 {
-    struct peer_keys *newer = atomic_exchange(&peers->newer_keys, NULL);
-    if (newer) {
-        peer_keys_close(&peers->keys);
-        peers->keys = *newer;
-        OPENSSL_cleanse(newer, sizeof *newer);
-        free(newer);
-        peers->warned_ms = 0;
-    }
-    warn_of_the_end(peers, now_ms);
+    struct peer_keys *keys = &peers->keys;
+    close_outdated_links(peers, take_newer(peers));
+    if (!keys->tls.server || (keys->warned_ms && now_ms < keys->warned_ms + DAY_MS)) return;
+    keys->warned_ms = now_ms;
+    certificates_warn("the other nodes", peers->settings.cert_file, keys->tls.ends_ms);
 }
 
 uint64_t peers_certificate_ends_ms(const struct peers *peers)
 {
-    return peers->keys.ends_ms;
+    return peers->keys.tls.ends_ms;
 }

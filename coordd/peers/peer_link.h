@@ -28,6 +28,7 @@ struct peer_link {
     bool lingered;         /* its refusal had one more pass of the loop to leave */
     bool left;             /* the other side closed it, nobody refused anything */
     bool refused;          /* nobody listens there */
+    bool predates_reload;  /* it began before the secrets or certificates were last reloaded */
     bool is_writing;       /* `writing` has not wholly gone */
     bool is_broken;        /* nothing can be written any more */
     bool is_touched;       /* with TLS: h2o may want a pass before it is written to, see peers.c */

@@ -3,17 +3,18 @@
 #include "base/check.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { SEALED_HEAD = PEER_HEAD_SIZE + PEER_MAC_SIZE };
 
 static bool has_secret(const struct peer_session *session)
 {
-    return session->world->secret->size > 0;
+    return session->world->secret_count > 0;
 }
 
 static const struct secret *secret_of(const struct peer_session *session)
 {
-    return session->former ? session->world->former_secret : session->world->secret;
+    return &session->world->secrets[session->secret % session->world->secret_count];
 }
 
 static struct slice both_greetings(const struct peer_session *session)
@@ -70,13 +71,42 @@ static const struct peers_member *member(const struct peer_world *world, uint64_
     return NULL;
 }
 
-/* A certificate proves a name; which node has which name only the cluster knows. */
+bool peer_session_is_member(const struct peer_session *session)
+{
+    return member(session->world, session->theirs.from) != NULL;
+}
+
+static bool is_member_name(const struct peer_world *world, const char *name)
+{
+    for (size_t i = 0; i < world->member_count; i++)
+        if (strcmp(world->members[i].name, name) == 0) return true;
+    return false;
+}
+
+/* Without a secret, the certificate alone admits a new node, so it must not be the certificate of a client.
+ */
+static const char *client_objection(const struct peer_session *session)
+{
+    const struct peer_world *world = session->world;
+    if (has_secret(session) || !world->member_count) return NULL;
+    if (!peer_tls_peer_is_server(session->tls))
+        return "a client certificate cannot join: it does not allow serverAuth";
+    char *name = peer_tls_client_name(session->tls);
+    bool client = name && world->is_client && world->is_client(world, name);
+    free(name);
+    return client ? "a client certificate cannot join: its cert: policy does not allow operate on /cluster"
+                  : NULL;
+}
+
+/* A certificate proves a name; which node has which name only the cluster knows. The name of a member is
+ * always admitted, also with an unknown ID: that node replaces a member that has lost its disk. */
 static const char *name_objection(const struct peer_session *session)
 {
     const struct peer_greeting *theirs = &session->theirs;
     const struct peers_member *known = member(session->world, theirs->from);
     if (!session->tls) return NULL;
     if (!peer_tls_names(session->tls, theirs->name)) return "the certificate is not of the node that it says";
+    if (!is_member_name(session->world, theirs->name)) return client_objection(session);
     if (known && strcmp(known->name, theirs->name) != 0)
         return "the certificate is of another node of the cluster";
     return NULL;
@@ -196,11 +226,10 @@ static bool is_proved(const struct peer_session *session, struct slice bytes)
 
 static size_t take_proof(struct peer_session *session, struct slice bytes)
 {
-    const struct secret *former = session->world->former_secret;
     if (bytes.size < PEER_PROOF_SIZE) return 0;
     bool proved = is_proved(session, bytes);
-    if (!proved && !session->dials && former && former->size) {
-        session->former = true;
+    for (size_t i = 1; !proved && !session->dials && i < session->world->secret_count; i++) {
+        session->secret = i;
         proved = is_proved(session, bytes);
     }
     if (!proved) {

@@ -33,9 +33,11 @@ enum peer_stage {
 struct peer_world {
     const struct peers_identity *identity;
     const char *advertise;
-    const struct secret *secret;
-    const struct secret *former_secret; /* what version 0.1.0 makes of its file. Size 0 or NULL: the same */
-    const struct peers_member *members; /* with certificates: whose names are known */
+    /* The accepted secrets. The dialling side proves one of them, and the other side replies with the same
+     * one. */
+    const struct secret *secrets;
+    size_t secret_count;                /* 0: the cluster has no secret */
+    const struct peers_member *members; /* none while the node belongs to no cluster */
     size_t member_count;
     uint64_t level;        /* the most that this node can do */
     const uint64_t *floor; /* who can do less is refused; NULL: nobody */
@@ -43,6 +45,8 @@ struct peer_world {
     /* Whether another process that is the same node is linked already, and where; NULL: nobody looks. */
     bool (*is_taken)(const struct peer_world *world, const struct peer_greeting *theirs,
                      char where[PEER_WHERE_SIZE]);
+    /* Whether the certificate with this name is known to belong to a client. May be NULL. */
+    bool (*is_client)(const struct peer_world *world, const char *name);
 };
 
 struct peer_session {
@@ -50,7 +54,7 @@ struct peer_session {
     bool dials;        /* this side made the connection */
     uint64_t expected; /* node that is to answer, 0: any */
     SSL *tls;          /* what it runs over, NULL: nothing */
-    bool former;       /* former_secret is used; who dials tries it when the other one was refused */
+    size_t secret;     /* index into world->secrets, modulo their count */
     enum peer_stage stage;
     bool was_up;
     struct peer_greeting theirs;
@@ -71,6 +75,8 @@ size_t peer_session_take(struct peer_session *session, struct slice bytes, struc
 
 /* The other side can do less than the cluster; a link that was up before may have become so. */
 bool peer_session_too_old(const struct peer_session *session);
+/* Whether the other side is one of world->members. */
+bool peer_session_is_member(const struct peer_session *session);
 void peer_session_send(struct peer_session *session, struct slice body); /* when up */
 void peer_session_end(struct peer_session *session, const char *why);    /* the first reason counts */
 

@@ -61,7 +61,7 @@ static void dial(struct peers *peers, struct target *target)
     }
     if (target->link) {
         target->link->target = (size_t)(target - peers->targets);
-        target->link->session.former = target->former;
+        target->link->session.secret = target->secret;
         peers->links[peers->link_count++] = target->link;
         return;
     }
@@ -173,8 +173,7 @@ bool target_down(struct peers *peers, struct peer_link *link)
     struct target *target = target_of(peers, link);
     if (!target) return link->session.dials;
     target->link = NULL;
-    if (link->session.code == PEER_REFUSES_SECRET)
-        target->former = !target->former && peers->keys.former_secret.size;
+    if (link->session.code == PEER_REFUSES_SECRET) target->secret++;
     if (link->session.was_up && !is_newcomer(target, link)) {
         target->changed_ms = boottime_ms();
         snprintf(target->error, sizeof target->error, "%s", link->session.why);

@@ -1,17 +1,12 @@
 #include "coordd/peers/peer_tls.h"
 
+#include "api/certificate.h"
 #include "coordd/certificates.h"
+#include "coordd/log.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
-
-static SSL_CTX *make(const SSL_METHOD *method, const struct certificate_files *files, char reason[160])
-{
-    SSL_CTX *context = certificates_read(method, TLS1_3_VERSION, files, reason, 160);
-    if (context) SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
-    return context;
-}
 
 bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, const char *ca, char *error,
                    size_t error_size)
@@ -21,15 +16,14 @@ bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, cons
         snprintf(error, error_size, "--peer-cert, --peer-key and --peer-ca belong together: give all three");
         return false;
     }
-    char reason[160] = "";
-    const struct certificate_files files = {cert, key, ca};
-    tls->client = make(TLS_client_method(), &files, reason);
-    tls->server = tls->client ? make(TLS_server_method(), &files, reason) : NULL;
-    if (tls->server) return true;
-    peer_tls_close(tls);
-    snprintf(error, error_size, "--peer-cert %s, --peer-key %s or --peer-ca %s cannot be used: %s", cert, key,
-             ca, reason);
-    return false;
+    const struct certificate_files files = {{"--peer-cert", cert}, {"--peer-key", key}, {"--peer-ca", ca}};
+    tls->server = certificates_read(TLS1_3_VERSION, &files, error, error_size);
+    if (!tls->server) return false;
+    tls->client = certificates_for_dialling(tls->server);
+    SSL_CTX_set_verify(tls->client, SSL_VERIFY_PEER, NULL);
+    SSL_CTX_set_verify(tls->server, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+    tls->ends_ms = certificates_end_ms(tls->server);
+    return true;
 }
 
 void peer_tls_close(struct peer_tls *tls)
@@ -39,15 +33,53 @@ void peer_tls_close(struct peer_tls *tls)
     *tls = (struct peer_tls){0};
 }
 
+bool peer_tls_has_both_usages(const struct peer_tls *tls, const char *cert, char *error, size_t error_size)
+{
+    X509 *own = SSL_CTX_get0_certificate(tls->server);
+    bool client = certificate_allows(own, X509_PURPOSE_SSL_CLIENT);
+    if (client && certificate_allows(own, X509_PURPOSE_SSL_SERVER)) return true;
+    snprintf(error, error_size,
+             "--peer-cert %s does not allow %s; a node both opens and accepts connections, so issue it with "
+             "extendedKeyUsage=serverAuth,clientAuth and keyUsage=digitalSignature",
+             cert, client ? "serverAuth" : "clientAuth");
+    return false;
+}
+
+static bool has_name(X509 *certificate, const char *name)
+{
+    return name[0] && name[0] != '.' &&
+           X509_check_host(certificate, name, 0,
+                           X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
+}
+
+void peer_tls_warn(const struct peer_tls *tls, const char *name, const char *cert, const char *ca)
+{
+    const char *rejection = certificates_own_rejection(tls->server);
+    if (!has_name(SSL_CTX_get0_certificate(tls->server), name))
+        LOG(WARN, "the other nodes will reject this node's certificate",
+            {"why", "its DNS names (subjectAltName) do not include the node's name"}, {"name", name},
+            {"file", cert});
+    if (rejection)
+        LOG(WARN, "--peer-ca does not trust this node's own certificate", {"why", rejection}, {"file", cert},
+            {"ca", ca}, {"do", "add the issuing CA to --peer-ca, or the intermediate CAs to --peer-cert"});
+}
+
+bool peer_tls_peer_is_server(const SSL *connection)
+{
+    X509 *certificate = SSL_get0_peer_certificate(connection);
+    return certificate && certificate_allows(certificate, X509_PURPOSE_SSL_SERVER);
+}
+
+char *peer_tls_client_name(const SSL *connection)
+{
+    const X509 *certificate = SSL_get0_peer_certificate(connection);
+    return certificate ? certificate_name(certificate) : NULL;
+}
+
 bool peer_tls_names(SSL *connection, const char *name)
 {
-    X509 *certificate = SSL_get1_peer_certificate(connection);
-    bool named =
-        certificate && SSL_get_verify_result(connection) == X509_V_OK && name[0] && name[0] != '.' &&
-        X509_check_host(certificate, name, 0,
-                        X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT, NULL) == 1;
-    X509_free(certificate);
-    return named;
+    X509 *certificate = SSL_get0_peer_certificate(connection);
+    return certificate && SSL_get_verify_result(connection) == X509_V_OK && has_name(certificate, name);
 }
 
 void peer_tls_reason(const SSL *connection, char *text, size_t size)

@@ -50,6 +50,13 @@ static bool is_taken(const struct peer_world *world, const struct peer_greeting 
     return false;
 }
 
+static bool is_client(const struct peer_world *world, const char *name)
+{
+    const struct peers *peers = CONTAINER_OF(world, struct peers, world);
+    return atomic_load(&peers->keys.trusts_client_ca) && peers->settings.is_client &&
+           peers->settings.is_client(peers->settings.context, name);
+}
+
 struct peers *peers_open(const struct peers_settings *settings, char *error, size_t error_size)
 {
     struct peers *peers = memory_new(sizeof *peers);
@@ -61,13 +68,13 @@ struct peers *peers_open(const struct peers_settings *settings, char *error, siz
     snprintf(peers->advertise, sizeof peers->advertise, "%s", settings->advertise ? settings->advertise : "");
     peers->world = (struct peer_world){.identity = &peers->identity,
                                        .advertise = peers->advertise,
-                                       .secret = &peers->keys.secret,
-                                       .former_secret = &peers->keys.former_secret,
+                                       .secrets = peers->keys.secrets.list,
                                        .members = peers->members,
                                        .level = settings->level,
                                        .floor = settings->floor,
                                        .process = random_number(),
-                                       .is_taken = is_taken};
+                                       .is_taken = is_taken,
+                                       .is_client = is_client};
     peers->listen_fd = peers->found_fd = -1;
     peers->frames_end = &peers->frames;
     if (peers_prepare(peers, error, error_size)) return peers;
@@ -126,7 +133,6 @@ void peers_close(struct peers *peers)
         h2o_evloop_destroy(peers->loop);
     }
     peer_keys_close(&peers->keys);
-    peers_forget_newer_keys(peers);
     arena_free(&peers->inbox);
     arena_free(&peers->taken);
     free(peers);

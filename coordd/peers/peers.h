@@ -19,6 +19,7 @@ enum {
 };
 
 struct peers;
+struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
 
 struct peers_identity {
     uint64_t cluster; /* 0: not known yet: a node that waits to be founded or added */
@@ -31,8 +32,12 @@ struct peers_settings {
     const char *listen;      /* HOST:PORT; NULL: no peer port (a cluster of one) */
     const char *advertise;   /* HOST:PORT by which the others reach this node; NULL: listen */
     const char *known;       /* what that was before, for a listen that is every address; NULL: nothing */
-    const char *secret_file; /* authentication by shared secret; or by certificates: */
-    const char *cert_file, *key_file, *ca_file;
+    const char *secret_file; /* authentication by a shared secret */
+    const char *second_secret_file; /* also accepted during a rotation; the file may be missing or empty */
+    const char *cert_file, *key_file, *ca_file; /* authentication by certificates */
+    /* Whether the certificate with this name belongs to a client; see peers_check_client_cas. May be NULL. */
+    bool (*is_client)(void *context, const char *name);
+    void *context;
     uint64_t level;        /* the most that this node can do (coord/level.h) */
     const uint64_t *floor; /* who can do less is refused; it may rise meanwhile. NULL: anybody may come */
     int wake;              /* a descriptor whose readability ends peers_wait; negative: none */
@@ -46,9 +51,21 @@ void peers_close(struct peers *peers);
 unsigned peers_port(const struct peers *peers);       /* of the peer port; 0: none */
 const char *peers_address(const struct peers *peers); /* what this node advertises, HOST:PORT */
 
-/* Reads secret and certificates again, on any thread: links that are made from now on use them. False with
- * one line for the operator in error: those of before stay. */
+/* One thread, which need not be the node thread, may call the following three functions while the links are
+ * in use.
+ *
+ * Reads the secrets and certificates again. New links use them. Links to members stay up, and any other node
+ * must authenticate again. On failure it keeps the old ones and returns false with one line for the operator
+ * in `error`. */
 bool peers_reload(struct peers *peers, char *error, size_t error_size);
+/* Call this about once a second. It reloads the certificate, key and CA files when they have changed, and
+ * logs the result. Returns true if it has reloaded them. */
+bool peers_watch_certificates(struct peers *peers);
+/* Call this whenever the certificates of either port were read. `clients` is the TLS context of the client
+ * port, or NULL. If client certificates would pass the peer port, this logs a warning, and the peer port
+ * starts to consult `is_client`. */
+void peers_check_client_cas(struct peers *peers, struct ssl_ctx_st *clients);
+
 /* When the first of the certificates that let this node in expires, ms since 1970; 0: there is none. */
 uint64_t peers_certificate_ends_ms(const struct peers *peers);
 
@@ -63,8 +80,8 @@ struct peers_target {
 };
 void peers_follow(struct peers *peers, const struct peers_target *targets, size_t count);
 
-/* With certificates: which node has which name. Whoever says that it is one of these nodes and shows the
- * certificate of another name is refused, from now on. Copies. */
+/* The current members, which the peer port trusts more than other nodes (peer_session.c, peer_keys.c).
+ * Copies. */
 struct peers_member {
     uint64_t node;
     char name[RAFT_NAME_SIZE];

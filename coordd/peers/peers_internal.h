@@ -3,6 +3,7 @@
 #define COORDD_PEERS_INTERNAL_H
 
 #include "base/arena.h"
+#include "coordd/file_watch.h"
 #include "coordd/peers/peer_link.h"
 #include "coordd/peers/peer_resolve.h"
 #include "coordd/peers/peers.h"
@@ -15,11 +16,27 @@ enum {
     MEMBERS_MAX = RAFT_MEMBERS_MAX
 };
 
+/* The secrets of both files, each also in the form in which version 0.1.0 reads that file. */
+struct peer_secrets {
+    struct secret list[4];
+    size_t count;
+};
+
 struct peer_keys {
-    struct secret secret, former_secret; /* see struct peer_world */
-    struct peer_tls tls;
-    bool has_tls;
-    uint64_t ends_ms; /* the certificates, since 1970; 0: none */
+    /* In use by the node thread: */
+    struct peer_secrets secrets;
+    struct peer_tls tls; /* its contexts are NULL without certificates */
+    uint64_t warned_ms;  /* when the expiry was last checked; 0: never */
+
+    /* Passed from the thread that reloads to the node thread: */
+    struct peer_secrets *_Atomic newer_secrets;
+    struct peer_tls *_Atomic newer_tls;
+    atomic_bool trusts_client_ca; /* client certificates pass the TLS handshake, and there is no secret */
+
+    /* In use by the thread that reloads: */
+    struct file_watch watch;
+    SSL_CTX *latest;           /* the context that was read last */
+    bool requires_both_usages; /* a certificate without serverAuth or clientAuth is an error, not a warning */
 };
 
 struct target {
@@ -29,8 +46,8 @@ struct target {
     struct peer_lookup *lookup;
     uint64_t lookup_began_ms;
     struct peer_addresses found;
-    size_t tried; /* of the addresses that were found last */
-    bool former;  /* the secret was refused: try the former one */
+    size_t tried;  /* of the addresses that were found last */
+    size_t secret; /* which secret to try; it advances when the other side rejects one */
     uint64_t dial_at_ms, backoff_ms, changed_ms;
     char error[128];
     bool twin, foreign; /* see struct peer_link_state */
@@ -44,8 +61,6 @@ struct peers {
     struct peers_identity identity;
     char name[RAFT_NAME_SIZE], listen[160], advertise[160];
     struct peer_keys keys;
-    struct peer_keys *_Atomic newer_keys; /* read again by another thread; NULL: none */
-    uint64_t warned_ms;                   /* of the end of the certificates; 0: never */
     struct peers_member members[MEMBERS_MAX];
     struct peer_world world;
     int listen_fd;
@@ -67,18 +82,17 @@ struct peers {
 
 static inline const struct peer_tls *peers_tls(const struct peers *peers)
 {
-    return peers->keys.has_tls ? &peers->keys.tls : NULL;
+    return peers->keys.tls.server ? &peers->keys.tls : NULL;
 }
 
 /* peers_open.c: what can be done and fail before there is a loop. */
 bool peers_prepare(struct peers *peers, char *error, size_t error_size);
 
 /* peer_keys.c */
-bool peer_keys_read(struct peer_keys *keys, const struct peers_settings *settings, char *error,
-                    size_t error_size);
+bool peer_keys_open(struct peers *peers, char *error, size_t error_size);
 void peer_keys_close(struct peer_keys *keys);
-void peers_tend_keys(struct peers *peers, uint64_t now_ms); /* takes newer ones, warns of their end */
-void peers_forget_newer_keys(struct peers *peers);
+/* Starts to use reloaded secrets and certificates, and warns before the certificate expires. */
+void peers_tend_keys(struct peers *peers, uint64_t now_ms);
 
 /* peer_target.c */
 void target_drop(struct target *target);

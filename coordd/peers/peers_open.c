@@ -78,7 +78,7 @@ static bool open_port(struct peers *peers, char *error, size_t error_size)
                  found.error);
         return false;
     }
-    if (!is_loopback(&found.list[0]) && !peers->keys.secret.size && !peers->keys.has_tls) {
+    if (!is_loopback(&found.list[0]) && !peers->keys.secrets.count && !peers_tls(peers)) {
         snprintf(
             error, error_size,
             "--peer-listen %s can be reached from elsewhere: give all nodes a --cluster-secret-file (head -c "
@@ -102,7 +102,7 @@ static bool open_port(struct peers *peers, char *error, size_t error_size)
 
 bool peers_prepare(struct peers *peers, char *error, size_t error_size)
 {
-    if (!peer_keys_read(&peers->keys, &peers->settings, error, error_size)) return false;
+    if (!peer_keys_open(peers, error, error_size)) return false;
     if (peers->settings.listen && !open_port(peers, error, error_size)) return false;
     if (strlen(peers->advertise) < RAFT_ADDRESS_SIZE) return true;
     snprintf(error, error_size, "%s takes at most %d bytes",

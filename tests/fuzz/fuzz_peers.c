@@ -187,8 +187,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         drive.secret.size = 16;
         memcpy(drive.secret.bytes, "0123456789abcdef", 16);
     }
-    drive.world =
-        (struct peer_world){.identity = &drive.identity, .advertise = "here:1", .secret = &drive.secret};
+    drive.world = (struct peer_world){.identity = &drive.identity,
+                                      .advertise = "here:1",
+                                      .secrets = &drive.secret,
+                                      .secret_count = drive.secret.size > 0};
     drive.session =
         (struct peer_session){.world = &drive.world, .dials = kind & 2, .expected = kind >> 2 & 3};
     peer_session_begin(&drive.session, nonce);

@@ -12,7 +12,7 @@ import threading
 
 import pytest
 
-from tests.support.authority import Authority
+from tests.support.authority import Authority, client_context
 from tests.support.node import Node, binary, put_too_much, read_answer, until
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="no openssl to make certificates")
@@ -32,12 +32,9 @@ class Secure(Node):
         return int(self.log_text().split("listen=https://127.0.0.1:")[1].split(",")[0])
 
     def connect(self, identity=None, version=None):
-        context = ssl.create_default_context(cafile=self.ours.ca)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
+        context = client_context(self.ours.ca, identity)
         if version:
             context.minimum_version = context.maximum_version = version
-        if identity:
-            context.load_cert_chain(*identity)
         return http.client.HTTPSConnection("localhost", self.secure_port(), timeout=60, context=context)
 
 
@@ -139,6 +136,18 @@ def test_certificates_of_clients(tmp_path):
         until(lambda: figure(node, "http_tls_handshakes_failed_total") >= 4, "the last failure is counted")
         assert figure(node, "http_tls_handshakes_total") == good and figure(node, "http_tls_handshakes_failed_total") == 4
         until(lambda: "clients failed to connect by TLS" in node.log_text(), "the log says why")
+
+
+def test_client_certificates_can_be_required(tmp_path):
+    theirs = Authority(tmp_path, "theirs")
+    with Secure(tmp_path, "--tls-client-ca", str(theirs.ca), "--tls-client-auth", "required") as node:
+        for version in ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3:
+            assert ask(node.connect(theirs.certificate("alice"), version))[0] == 200
+            with pytest.raises(ssl.SSLError, match="alert"):
+                ask(node.connect(version=version))
+        probe = http.client.HTTPConnection("localhost", node.secure_port(), timeout=60)
+        assert ask(probe, path="/readyz")[0] == 200
+        assert ask(probe)[0] == 400
 
 
 @pytest.mark.campaign

@@ -73,10 +73,9 @@ const char *peers_address(const struct peers *peers)
     return of_peers(peers)->advertise;
 }
 
-bool peers_reload(struct peers *peers, char *error, size_t error_size)
+void peers_know(struct peers *peers, const struct peers_member *members, size_t count)
 {
-    (void)peers, (void)error, (void)error_size;
-    return true;
+    (void)peers, (void)members, (void)count;
 }
 
 uint64_t peers_certificate_ends_ms(const struct peers *peers)

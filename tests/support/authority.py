@@ -1,5 +1,6 @@
 """Certificates for tests, made by openssl when they run: none can expire in the tree."""
 
+import ssl
 import subprocess
 
 CURVE = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes"]
@@ -16,14 +17,26 @@ commonName = supplied
 """
 
 
+def client_context(ca, identity=None):
+    """Verifies servers as strictly as Python 3.13 does by default. `identity` is (certificate, key)."""
+    context = ssl.create_default_context(cafile=ca)
+    context.verify_flags |= ssl.VERIFY_X509_STRICT
+    if identity:
+        context.load_cert_chain(*identity)
+    return context
+
+
 class Authority:
-    def __init__(self, directory, name):
+    """A root CA, or an intermediate CA if `issuer` is given. Its own certificate is the file `ca`."""
+
+    def __init__(self, directory, name, issuer=None):
         self.directory = directory / name
         self.directory.mkdir()
         self.ca = self.directory / "ca.pem"
+        signer = ["-CA", issuer.ca, "-CAkey", issuer.directory / "ca.key"] if issuer else []
         # Python 3.13 verifies certificates strictly and rejects a CA that has no key usage extension.
         self.run("req", "-x509", *CURVE, "-days", "60", "-subj", f"/CN={name}", "-keyout", "ca.key", "-out", "ca.pem",
-                 "-addext", "keyUsage=critical,keyCertSign,cRLSign")
+                 "-addext", "keyUsage=critical,keyCertSign,cRLSign", *map(str, signer))
 
     def run(self, *arguments):
         done = subprocess.run(["openssl", *arguments], cwd=self.directory, check=False, capture_output=True, text=True)

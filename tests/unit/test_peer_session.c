@@ -22,8 +22,10 @@ static void make(struct side *side, uint64_t cluster, uint64_t node, const char 
     *side = (struct side){.identity = {cluster, node, name}};
     side->secret.size = strlen(secret);
     memcpy(side->secret.bytes, secret, side->secret.size);
-    side->world =
-        (struct peer_world){.identity = &side->identity, .advertise = "there:1", .secret = &side->secret};
+    side->world = (struct peer_world){.identity = &side->identity,
+                                      .advertise = "there:1",
+                                      .secrets = &side->secret,
+                                      .secret_count = side->secret.size > 0};
     side->session.world = &side->world;
 }
 
@@ -253,12 +255,15 @@ static void test_other_secret(void **state)
 static void test_secret_with_the_cr_of_its_file(void **state)
 {
     (void)state;
-    static struct secret crlf = {.size = 17, .bytes = "saved on Windows\r"};
+    static const struct secret both[] = {{.size = 16, .bytes = "saved on Windows"},
+                                         {.size = 17, .bytes = "saved on Windows\r"}};
     for (int old_dials = 0; old_dials < 2; old_dials++) {
         make(&dialler, 5, 1, "n1", old_dials ? "saved on Windows\r" : "saved on Windows");
         make(&accepter, 5, 2, "n2", old_dials ? "saved on Windows" : "saved on Windows\r");
-        (old_dials ? &accepter : &dialler)->world.former_secret = &crlf;
-        dialler.session.former = !old_dials; /* after a refusal */
+        struct peer_world *newer = &(old_dials ? &accepter : &dialler)->world;
+        newer->secrets = both;
+        newer->secret_count = 2;
+        dialler.session.secret = !old_dials; /* after a refusal */
         begin(1);
         talk(1000);
         assert_up();
@@ -270,7 +275,8 @@ static void test_secret_with_the_cr_of_its_file(void **state)
     }
     make(&dialler, 5, 1, "n1", "another secret, not that one");
     make(&accepter, 5, 2, "n2", "saved on Windows");
-    accepter.world.former_secret = &crlf;
+    accepter.world.secrets = both;
+    accepter.world.secret_count = 2;
     begin(1);
     assert_both_refuse(PEER_REFUSES_SECRET, "the cluster secret differs");
 }

@@ -146,6 +146,36 @@ static void a_certificate_of_another_name_does_not(void **state)
     stay_apart(with_cert(1, n1, authority), with_cert(2, any_name, authority));
 }
 
+static void a_member_cannot_use_the_id_of_another(void **state)
+{
+    (void)state;
+    static const struct peers_member members[] = {{1, "n1"}, {2, "n3"}, {3, "n2"}};
+    struct party *a = with_cert(1, n1, authority), *b = with_cert(2, n2, authority);
+    peers_know(a->peers, members, 3);
+    follow(b, 1, a->address);
+    UNTIL(error_says(b, 1, "the certificate is of another node"));
+}
+
+/* A certificate without serverAuth is a client's, unless it has the name of a member. */
+static void a_certificate_without_server_auth_cannot_join(void **state)
+{
+    (void)state;
+    static const struct peers_member members[] = {{1, "n1"}, {2, "n2"}};
+    struct cert *client = cert_make(directory, "client", "n2", authority, -DAY_S, DAY_S);
+    cert_extension(client->x509, authority->x509, NID_ext_key_usage, "clientAuth");
+    FILE *file = fopen(client->cert_file, "we");
+    assert_true(file && X509_sign(client->x509, authority->key, EVP_sha256()) &&
+                PEM_write_X509(file, client->x509));
+    fclose(file);
+    struct party *a = with_cert(1, n1, authority), *b = with_cert(2, client, authority);
+    peers_know(a->peers, members, 1);
+    follow(b, 1, a->address);
+    UNTIL(error_says(b, 1, "does not allow serverAuth"));
+    peers_know(a->peers, members, 2);
+    UNTIL(is_up(a, 2));
+    cert_free(client);
+}
+
 static void a_certificate_of_another_authority_does_not(void **state)
 {
     (void)state;
@@ -190,10 +220,10 @@ static void tls_links_may_end_at_any_time(void **state)
 static struct party *with_former_secret(uint64_t number, const char *file)
 {
     struct party *party = with_secret(number, file);
-    struct peer_keys *keys = &party->peers->keys;
-    assert_true(keys->former_secret.size > 0);
-    keys->secret = keys->former_secret;
-    keys->former_secret.size = 0;
+    struct peer_secrets *secrets = &party->peers->keys.secrets;
+    assert_int_equal(secrets->count, 2);
+    secrets->list[0] = secrets->list[1];
+    party->peers->world.secret_count = 1;
     return party;
 }
 
@@ -235,6 +265,43 @@ static void a_secret_is_changed_without_a_restart(void **state)
     follow(c, 1, a->address);
     UNTIL(is_up(c, 1));
     assert_true(is_up(a, 2));
+    remove(changing);
+}
+
+static void a_second_secret_links_with_nodes_that_know_either(void **state)
+{
+    const char *files[] = {secret, other_secret};
+    for (int i = 0; i < 4; i++) {
+        bool dials = i & 2;
+        struct party *both = party_make(1, 7), *one = with_secret(2, files[i & 1]);
+        both->settings.secret_file = secret;
+        both->settings.second_secret_file = other_secret;
+        party_open(both);
+        follow(dials ? both : one, dials ? 2 : 1, (dials ? one : both)->address);
+        UNTIL(is_up(both, 2) && is_up(one, 1));
+        parties_close(state);
+    }
+}
+
+/* Node 2 is a member and node 3 is not. Both have linked with a secret that node 1 then stops accepting. */
+static void only_members_keep_a_link_with_a_retired_secret(void **state)
+{
+    (void)state;
+    static const struct peers_member members[] = {{1, "n1"}, {2, "n2"}};
+    char changing[64];
+    write_file(changing, "changing", "the quick brown fox jumps\n");
+    struct party *a = with_secret(1, changing), *b = with_secret(2, secret), *c = with_secret(3, secret);
+    peers_know(a->peers, members, 2);
+    follow(b, 1, a->address);
+    follow(c, 1, a->address);
+    UNTIL(is_up(a, 2) && is_up(a, 3));
+    write_file(changing, "changing", "over the lazy dog and back\n");
+    reload(a);
+    UNTIL(error_says(c, 1, "secret"));
+    assert_true(is_up(a, 2) && !is_up(a, 3));
+    peers_know(a->peers, members, 1);
+    UNTIL(error_says(b, 1, "secret"));
+    assert_false(is_up(a, 2));
     remove(changing);
 }
 
@@ -315,12 +382,16 @@ int main(void)
         cmocka_unit_test_teardown(certificates_let_in, parties_close),
         cmocka_unit_test_teardown(certificates_and_a_secret_let_in, parties_close),
         cmocka_unit_test_teardown(a_certificate_of_another_name_does_not, parties_close),
+        cmocka_unit_test_teardown(a_member_cannot_use_the_id_of_another, parties_close),
+        cmocka_unit_test_teardown(a_certificate_without_server_auth_cannot_join, parties_close),
         cmocka_unit_test_teardown(a_certificate_of_another_authority_does_not, parties_close),
         cmocka_unit_test_teardown(a_certificate_that_ran_out_does_not, parties_close),
         cmocka_unit_test_teardown(who_has_no_certificate_does_not_get_in, parties_close),
         cmocka_unit_test_teardown(tls_links_may_end_at_any_time, parties_close),
         cmocka_unit_test_teardown(a_secret_saved_on_windows_is_the_same, parties_close),
         cmocka_unit_test_teardown(a_secret_is_changed_without_a_restart, parties_close),
+        cmocka_unit_test_teardown(a_second_secret_links_with_nodes_that_know_either, parties_close),
+        cmocka_unit_test_teardown(only_members_keep_a_link_with_a_retired_secret, parties_close),
         cmocka_unit_test_teardown(certificates_are_changed_without_a_restart, parties_close),
         cmocka_unit_test_teardown(keys_that_cannot_be_used_are_told, parties_close),
         cmocka_unit_test_teardown(a_secret_opens_the_port_to_others, parties_close),

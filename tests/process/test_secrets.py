@@ -1,0 +1,70 @@
+"""The files of the admin tokens and the cluster secrets, and the warnings about weak settings."""
+
+import signal
+
+import pytest
+
+from tests.support.node import Node, until
+from tests.support.stream import Stream
+
+OLD, NEW = "the-old-admin-token", "the-new-admin-token"
+
+
+def bearer(token):
+    return {"Authorization": f"Bearer {token}"}
+
+
+def accepted(node):
+    return [token for token in (OLD, NEW) if node.request("GET", "/v1/auth/me", headers=bearer(token))[0] == 200]
+
+
+def reload(node):
+    before = node.log_text().count("SIGHUP: read again")
+    node.signal(signal.SIGHUP)
+    until(lambda: node.log_text().count("SIGHUP: read again") > before, "the node has reloaded")
+
+
+def test_only_the_removal_of_an_admin_token_ends_streams(tmp_path):
+    first, second = tmp_path / "first", tmp_path / "second"
+    first.write_text(OLD)
+    with Node(tmp_path, "--admin-token-file", "first", "--second-admin-token-file", "second") as node:
+        until(lambda: accepted(node) == [OLD], "access control is on")
+        stream = Stream(node.port, "/v1/watch?path=/kv/a", headers=bearer(OLD))
+        assert stream.head()[0] == 200
+        for texts, expected in (((OLD, " \r\n"), [OLD]), ((OLD, NEW), [OLD, NEW]), ((NEW, OLD), [OLD, NEW]),
+                                ((NEW, "two words"), [OLD, NEW])):
+            first.write_text(texts[0])
+            second.write_text(texts[1])
+            reload(node)
+            assert accepted(node) == expected
+            assert node.request("PUT", "/v1/kv/a", "x", bearer(OLD))[0] in (200, 201)
+            assert stream.event()["path"] == "/kv/a"
+        assert "--second-admin-token-file second holds more than one word" in node.log_text()
+        second.unlink()
+        reload(node)
+        events, clean = stream.rest()
+        assert clean and events[-1]["type"] == "end"
+        assert accepted(node) == [NEW]
+        stream.close()
+
+
+@pytest.mark.parametrize("token, flags, warning", [
+    ("x", [], "the admin token is short"),
+    (OLD, ["--peer-listen", "127.0.0.1:0"], "the peer port has no authentication"),
+    (OLD, ["--peer-listen", "127.0.0.1:0", "--cluster-secret-file", "admin"], None),
+    (OLD, [], None)])
+def test_a_weak_setting_starts_with_a_warning(tmp_path, token, flags, warning):
+    (tmp_path / "admin").write_text(token)
+    (tmp_path / "admin").chmod(0o600)
+    with Node(tmp_path, "--admin-token-file", "admin", *flags) as node:
+        until(lambda: node.request("GET", "/v1/kv", headers=bearer(token))[0] == 200, "the token works")
+        known = "the admin token is short", "the peer port has no authentication"
+        assert [text for text in known if text in node.log_text()] == ([warning] if warning else [])
+
+
+@pytest.mark.parametrize("flag, missing", [("--second-admin-token-file=a", "--admin-token-file"),
+                                           ("--second-cluster-secret-file=a", "--cluster-secret-file"),
+                                           ("--tls-client-auth=required", "--tls-client-ca")])
+def test_a_setting_that_depends_on_another(run, flag, missing):
+    code, said = run("serve", "--data-dir", "data", "--listen", "127.0.0.1:0", flag)
+    assert code == 2 and said.rstrip().endswith(missing)
