@@ -23,4 +23,8 @@ curl() { command curl -fsS "$@"; }
     done = subprocess.run(["bash", "-c", script], cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=120)
     logs = "".join(log.read_text() for log in tmp_path.glob("log-*"))
     assert done.returncode == 0, done.stdout + done.stderr + logs
-    assert "one at a time" in done.stdout and "may not use /kv/greeting" in done.stderr
+    assert "still one at a time" in done.stdout and "may not use /kv/greeting" in done.stderr
+    assert "may be able to join" not in logs and "will reject" not in logs and "does not trust" not in logs
+    # Python 3.13 verifies certificates as strictly as this.
+    for ca, certificate in ("node-cas.pem", "n1.pem"), ("client-cas.pem", "builder.pem"):
+        subprocess.run(["openssl", "verify", "-x509_strict", "-CAfile", ca, certificate], cwd=tmp_path, check=True)
