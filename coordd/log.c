@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "coordd/clock.h"
 
+#include <errno.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -88,6 +89,21 @@ static void add_json(struct json *json, const char *key, const char *value)
         add_text(json, value);
 }
 
+/* Every string with a control character is in JSON quotes, in both formats. A signal can interrupt the write
+ * of a long line. Other errors are ignored, because there is nowhere to report them. */
+static void write_line(struct slice line)
+{
+    struct buffer escaped = {0};
+    json_escape_controls(line, &escaped);
+    for (struct slice rest = buffer_slice(&escaped); rest.size;) {
+        ssize_t written = write(STDERR_FILENO, rest.data, rest.size);
+        if (written < 0 && errno == EINTR) continue;
+        if (written <= 0) break;
+        rest = slice_skip(rest, (size_t)written);
+    }
+    buffer_free(&escaped);
+}
+
 void log_pairs(enum log_level level, const char *fact, const struct log_pair *pairs, unsigned count)
 {
     if (level < least_level) return;
@@ -112,7 +128,6 @@ void log_pairs(enum log_level level, const char *fact, const struct log_pair *pa
         for (unsigned i = 1; i < count; i++) add_logfmt(&line, pairs[i].key, pairs[i].value);
     }
     buffer_add_byte(&line, '\n');
-    ssize_t ignored = write(STDERR_FILENO, line.data, line.size);
-    (void)ignored; /* nobody is left to tell */
+    write_line(buffer_slice(&line));
     buffer_free(&line);
 }

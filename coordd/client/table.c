@@ -1,5 +1,6 @@
 #include "coordd/client/table.h"
 
+#include "base/json.h"
 #include "base/memory.h"
 
 #include <jansson.h>
@@ -175,19 +176,30 @@ void table_write_object(FILE *out, const json_t *object,
     buffer_free(&cells);
 }
 
+void table_print_json(FILE *out, const json_t *value)
+{
+    struct buffer escaped = {0};
+    char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+    if (!text) return;
+    json_escape_controls(slice_text(text), &escaped);
+    fwrite(escaped.data, 1, escaped.size, out);
+    buffer_free(&escaped);
+    free(text);
+}
+
 void table_write_value(FILE *out, const json_t *value)
 {
     if (json_is_string(value))
         fwrite(json_string_value(value), 1, json_string_length(value), out);
     else if (value && !json_is_null(value))
-        json_dumpf(value, out, JSON_COMPACT | JSON_ENCODE_ANY);
+        table_print_json(out, value);
     fputc('\n', out);
 }
 
 void table_write_json(FILE *out, const json_t *rows)
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
-        json_dumpf(json_array_get(rows, i), out, JSON_COMPACT);
+        table_print_json(out, json_array_get(rows, i));
         fputc('\n', out);
     }
 }

@@ -34,5 +34,7 @@ void table_write_object(FILE *out, const struct json_t *object,
 void table_write_value(FILE *out, const struct json_t *value);
 /* The objects of an array, one a line. */
 void table_write_json(FILE *out, const struct json_t *rows);
+/* Prints compact JSON that is safe for a terminal, without a line break. Prints nothing for NULL. */
+void table_print_json(FILE *out, const struct json_t *value);
 
 #endif

@@ -35,18 +35,14 @@ static void print_event(struct watch *watch, const json_t *event, const char *ty
 {
     struct buffer text = {0};
     const json_t *path = json_object_get(event, "path");
-    char *data = json_dumps(watch->line->json ? event : json_object_get(event, "data"),
-                            JSON_COMPACT | JSON_ENCODE_ANY);
-    if (watch->line->json) {
-        puts(data);
-    } else {
+    if (!watch->line->json) {
         const char *time = json_string_value(json_object_get(event, "time"));
         table_add_text(&text, json_is_string(path) ? json_string_value(path) : "(no text)");
-        printf("%s  %-12s %.*s  %s\n", time ? time : "-", type, SLICE_ARGS(buffer_slice(&text)),
-               data ? data : "");
+        printf("%s  %-12s %.*s  ", time ? time : "-", type, SLICE_ARGS(buffer_slice(&text)));
     }
+    table_print_json(stdout, watch->line->json ? event : json_object_get(event, "data"));
+    putchar('\n');
     watch->done = fflush(stdout) || ferror(stdout) || (watch->left && --watch->left == 0);
-    free(data);
     buffer_free(&text);
 }
 

@@ -67,6 +67,18 @@ void json_text(struct json *json, struct slice utf8)
     buffer_add_byte(json->out, '"');
 }
 
+void json_escape_controls(struct slice text, struct buffer *out)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        bool c1 = text.data[i] == 0xc2 && i + 1 < text.size && (text.data[i + 1] & 0xe0) == 0x80;
+        i += c1;
+        if (c1 || text.data[i] == 0x7f)
+            add_escaped(out, text.data[i]);
+        else
+            buffer_add_byte(out, text.data[i]);
+    }
+}
+
 void json_uint(struct json *json, uint64_t value)
 {
     element(json);

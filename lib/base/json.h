@@ -21,6 +21,10 @@ void json_write_null(struct json *json);
 void json_raw(struct json *json, struct slice text); /* a value that is JSON already */
 void json_time(struct json *json, uint64_t ms);      /* ms since 1970 -> "2026-11-21T01:02:03.004Z" */
 
+/* Copies JSON text, and escapes U+007F to U+009F. JSON allows them in strings, but terminals interpret them
+ * as control characters. */
+void json_escape_controls(struct slice text, struct buffer *out);
+
 /* True when the bytes are well-formed UTF-8 (RFC 3629) without U+0000. */
 bool utf8_valid(struct slice bytes);
 /* How many of them are, from the first on. */
