@@ -114,22 +114,38 @@ static struct slice random_text(size_t size, const char *prefix, struct arena *a
     return text;
 }
 
-/* 00-TRACE-PARENT-FLAGS, as the W3C has it. */
+/* Returns the trace ID of a W3C traceparent header (00-TRACE-PARENT-FLAGS). An ID of zeros is invalid. */
 static struct slice trace_of(struct slice parent, struct arena *arena)
 {
-    bool right = parent.size >= TRACE_SIZE && parent.data[2] == '-' && parent.data[35] == '-';
-    for (size_t i = 3; right && i < 35; i++) right = hex_value(parent.data[i]) >= 0;
-    return right ? arena_copy(arena, slice_of(parent.data + 3, 32)) : (struct slice){0};
+    bool valid = parent.size >= TRACE_SIZE && parent.data[2] == '-' && parent.data[35] == '-', zeros = true;
+    for (size_t i = 3; valid && i < 35; i++) {
+        valid = hex_value(parent.data[i]) >= 0;
+        zeros &= parent.data[i] == '0';
+    }
+    return valid && !zeros ? arena_copy(arena, slice_of(parent.data + 3, 32)) : (struct slice){0};
 }
 
-/* Printable ASCII of it: it stands in logs and in an answer's header. */
-static struct slice plain(struct slice text, struct arena *arena)
+/* Returns at most REASON_MAX bytes of UTF-8, with a question mark for each control character. A header that
+ * is not UTF-8 is read as ISO 8859-1, which browsers and Python send. */
+static struct slice reason_of(struct slice header, struct arena *arena)
 {
-    uint8_t *bytes = arena_alloc(arena, REASON_MAX);
-    size_t size = text.size < REASON_MAX ? text.size : REASON_MAX;
-    for (size_t i = 0; i < size; i++)
-        bytes[i] = text.data[i] >= ' ' && text.data[i] < 0x7f ? text.data[i] : (uint8_t)'?';
-    return slice_of(bytes, size);
+    uint8_t *bytes = arena_alloc(arena, REASON_MAX + 1);
+    bool latin1 = !utf8_valid(header);
+    size_t size = 0;
+    for (size_t i = 0; i < header.size && size < REASON_MAX; i++) {
+        uint8_t byte = header.data[i];
+        bool c1 = latin1 ? byte >= 0x80 && byte < 0xa0 : byte == 0xc2 && header.data[i + 1] < 0xa0;
+        if (c1 || byte < ' ' || byte == 0x7f) {
+            bytes[size++] = '?';
+            i += c1 && !latin1;
+        } else if (latin1 && byte >= 0x80) {
+            bytes[size++] = (uint8_t)(0xc0 | byte >> 6);
+            bytes[size++] = (uint8_t)(0x80 | (byte & 0x3f));
+        } else {
+            bytes[size++] = byte;
+        }
+    }
+    return slice_of(bytes, utf8_size(slice_of(bytes, size < REASON_MAX ? size : REASON_MAX)));
 }
 
 const struct caller *caller_noted(const struct caller *caller, const struct request_head *head,
@@ -140,7 +156,7 @@ const struct caller *caller_noted(const struct caller *caller, const struct requ
     noted->address = address;
     noted->request = trace_of(head->trace, arena);
     if (!noted->request.size) noted->request = random_text(16, "", arena);
-    if (head->reason.size) noted->reason = plain(head->reason, arena);
+    if (head->reason.size) noted->reason = reason_of(head->reason, arena);
     return noted;
 }
 
