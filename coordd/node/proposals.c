@@ -68,7 +68,7 @@ static void add(struct node *node, struct proposal *proposal)
 static const void *guard_of(const struct node *node, struct call *call)
 {
     bool wanted = call->caller && (node->admission.on || call->caller->request.size);
-    if (!wanted || node->levels.cluster < ACCESS_LEVEL) return call->guard;
+    if (!wanted || level_of(node->rows) < ACCESS_LEVEL) return call->guard;
     struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
     struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
     *item = (struct operation_item){call->operation, call->args};

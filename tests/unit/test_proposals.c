@@ -1,6 +1,7 @@
 // links: daemon support
 /* A follower and its leader, between whom the test loses, repeats and delays frames: what becomes of
  * commands, and of the follower's session. */
+#include "coord/access.h"
 #include "tests/unit/proposals_test.h"
 
 /* --- the node's own commands --- */
@@ -310,6 +311,7 @@ static void a_session_counts_from_the_first_asking(void **state)
 
 static void acquire(struct node *node, const char *lock, const char *wait)
 {
+    static const struct caller audited = {.request = {(const uint8_t *)"1", 1}};
     struct call *call = call_new();
     call->operation = operation_by_name(SLICE("lock.acquire"));
     call->args = arena_alloc(&call->arena, call->operation->args->size);
@@ -318,6 +320,7 @@ static void acquire(struct node *node, const char *lock, const char *wait)
     assert_true(setting_text(&setting, record_field(call->operation->args, SLICE("wait")), slice_text(wait)));
     assert_true(setting_done(&setting));
     call->wait_ms = operation_wait_ms(call->operation, call->args);
+    call->caller = strcmp(lock, "audited") == 0 ? &audited : NULL;
     proposals_add_call(node, call);
 }
 
@@ -362,6 +365,9 @@ static void who_joins_a_queue_goes_with_what_comes_next(void **state)
     acquire(leader, "a", "0");
     turn(leader);
     assert_int_equal(count_of("lock.acquire"), 5); /* it is waited for */
+    acquire(leader, "audited", "0"); /* The entry names its caller, although node.levels still lags. */
+    turn(leader);
+    assert_int_equal(count_of("guarded"), 1);
     end_calls(leader);
 }
 
