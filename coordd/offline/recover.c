@@ -3,6 +3,7 @@
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "coordd/commands.h"
+#include "coordd/offline/access_report.h"
 #include "coordd/offline/survivor.h"
 #include "storage/disk.h"
 
@@ -39,6 +40,7 @@ static void report(const struct recover *recover, const char *data_dir)
            (unsigned long long)state_mark(recover->contents.state).applied,
            told->self.address[0] ? told->self.address : "HOST:7401");
     offline_say_more(recover->contents.state, told->last, recover->user);
+    access_report(state_rows(recover->contents.state));
 }
 
 /* It has stopped because its state is not that of the others. */

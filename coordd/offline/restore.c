@@ -3,6 +3,7 @@
  * The file is read twice: nothing is made in the directory before all of it was found good. */
 #include "coordd/clock.h"
 #include "coordd/commands.h"
+#include "coordd/offline/access_report.h"
 #include "coordd/offline/offline.h"
 #include "storage/backup.h"
 
@@ -118,6 +119,7 @@ static void report(const struct restore *restore, const char *data_dir)
            restore->file, data_dir, identity->name, (unsigned long long)identity->cluster,
            (unsigned long long)state_mark(restore->contents.state).applied, data_dir);
     offline_say_more(restore->contents.state, restore->last, restore->user);
+    access_report(state_rows(restore->contents.state));
 }
 
 static bool run(struct restore *restore, const struct config *config)
