@@ -136,6 +136,7 @@ struct connection {
     struct request *held;
     struct connection *next, **place;
     uint64_t address;            /* room_address */
+    char address_text[80];       /* The address for the audit log; empty until a request needs it. */
     bool local;                  /* it came over a Unix socket */
     uint64_t client;             /* in api->quota, of the request that it has; 0: nothing of it is counted */
     uint64_t owner;              /* the client that has it open, in api->quota; 0: it is not counted */
@@ -262,6 +263,7 @@ struct request_head read_head(h2o_req_t *req);
 
 /* http_request.c: the handler of every path. */
 int on_request(h2o_handler_t *handler, h2o_req_t *req);
+void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method);
 
 /* http_refuse.c */
 void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem *problem);

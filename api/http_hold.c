@@ -296,6 +296,11 @@ static void answer(struct loop *loop, struct call *call)
         return;
     }
     release(request);
+    if (call->page && call->outcome == OUTCOME_OK) {
+        serve_page(loop, request->req, call->page, slice_of_iovec(request->req->input.method));
+        call_free(call);
+        return;
+    }
     if (call->stream && call->outcome == OUTCOME_OK) {
         count_answer(loop, request, call->outcome);
         begin_stream(request, call->stream);

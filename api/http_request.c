@@ -4,6 +4,7 @@
 #include "api/caller.h"
 #include "api/condition.h"
 #include "api/query.h"
+#include "coord/metrics_access.h"
 
 #include <netdb.h>
 
@@ -17,7 +18,7 @@ static void note_body(struct loop *loop, const h2o_req_t *req, struct connection
     if (connection->socket->bytes_read <= req->entity.len) connection->splits = true;
 }
 
-static void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method)
+void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method)
 {
     size_t row = metrics_row_of_pages(loop->metrics);
     if (!slice_is(method, "GET") && !slice_is(method, "HEAD")) {
@@ -145,6 +146,23 @@ static struct slice certificate_of(const struct connection *connection, struct a
     return name ? arena_copy(arena, slice_text(name)) : (struct slice){0};
 }
 
+/* Sets who sends the request. With access control on, it also keeps what the log reports if it is rejected.
+ */
+static void identify(struct loop *loop, h2o_req_t *req, const struct request_head *head, struct slice path,
+                     struct call *call)
+{
+    struct connection *connection = connection_of(req);
+    call->caller = caller_of(head, certificate_of(connection, &call->arena), loop->api->admin, &call->arena);
+    if (!loop_view(loop)->access_on) return;
+    if (!connection->address_text[0]) {
+        struct slice address = client_of(connection, &call->arena);
+        if (address.size)
+            snprintf(connection->address_text, sizeof connection->address_text, "%.*s", SLICE_ARGS(address));
+    }
+    call->address = arena_copy(&call->arena, slice_text(connection->address_text));
+    call->path = arena_copy(&call->arena, path);
+}
+
 /* Everything between the route and the node. False: refused. */
 static bool make_call(struct loop *loop, h2o_req_t *req, const struct request_head *head,
                       const struct route_match *match, struct slice query, enum reply_form form,
@@ -215,7 +233,7 @@ static void serve_operation(struct loop *loop, h2o_req_t *req, const struct requ
     struct problem problem = {.outcome = match.outcome};
     size_t row = metrics_row_of_none(loop->metrics);
     struct connection *connection = connection_of(req);
-    call->caller = caller_of(head, certificate_of(connection, &call->arena), loop->api->admin, &call->arena);
+    identify(loop, req, head, path, call);
     bool vital = match.outcome == OUTCOME_OK && is_vital(match.route->operation);
     if (!vital && !connection_has_room(connection)) {
         refuse_for_room(loop, req, connection->why);
@@ -242,6 +260,29 @@ static void serve_operation(struct loop *loop, h2o_req_t *req, const struct requ
     }
     refuse(loop, req, row, &problem);
     call_free(call);
+}
+
+/* The node checks the right by a stale read, so that metrics remain available without a quorum. */
+static void serve_protected_page(struct loop *loop, h2o_req_t *req, const struct request_head *head,
+                                 const struct page *page)
+{
+    if (loop->draining) {
+        refuse(loop, req, metrics_row_of_pages(loop->metrics),
+               &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
+        return;
+    }
+    struct call *call = call_new();
+    struct route *route = h2o_mem_alloc_pool(&req->pool, sizeof *route);
+    *route =
+        (struct route){.operation = &operation_metrics_read, .number = metrics_row_of_pages(loop->metrics)};
+    identify(loop, req, head, slice_text(page->path), call);
+    call->operation = route->operation;
+    call->args = arena_alloc(&call->arena, call->operation->args->size);
+    call->page = page;
+    call->stale = true;
+    call->arrived_ms = loop_now_ms(loop);
+    call->home = &loop->inbox;
+    hold_request(loop, req, route, REPLY_JSON, call);
 }
 
 static bool is_under_v1(struct slice target)
@@ -280,6 +321,8 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         refuse_for_room(loop, req, connection->why);
     } else if (page && !page->vital && !client_admits(loop, req, NULL, &problem)) {
         refuse(loop, req, metrics_row_of_pages(loop->metrics), &problem);
+    } else if (page && page->metrics && loop_view(loop)->metrics_protected) {
+        serve_protected_page(loop, req, &head, page);
     } else if (page) {
         serve_page(loop, req, page, head.method);
     } else if (loop->draining) {

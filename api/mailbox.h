@@ -34,6 +34,8 @@ struct call {
     enum stream_form form;
     bool event_source;    /* STREAM: of a browser, which takes a refusal for the end */
     struct slice warning; /* for whoever asked: of api/problem.h */
+    struct slice address; /* The client's address for the audit log; empty if access control is off. */
+    struct slice path;    /* The same for the path of the request. */
     struct slice secret;  /* what the node made for the request, which keeps its digest (FIELD_SECRET) */
     /* answer */
     enum outcome outcome;
@@ -58,6 +60,7 @@ struct call {
     struct call_hold *hold; /* STREAM that is to hold something: coordd/watch/held.h; NULL: none */
     size_t weight;          /* counted by answer_made */
     /* the api's */
+    const struct page *page; /* to serve if the node allows the call; NULL: it is an ordinary call */
     struct api_loop *home;
     void *request;
 };
@@ -164,6 +167,7 @@ struct node_view {
     bool storage_full;
     bool open;      /* everybody who reaches it over the network may do everything */
     bool access_on; /* credentials are checked */
+    bool metrics_protected;
     struct node_disk disk;
     int64_t clock_ahead_ms;        /* this node's wall clock, of the right one */
     uint64_t clock_off_entries_ms; /* the same of entries' time */

@@ -128,10 +128,13 @@ static struct reply write_openapi(const struct pages *pages, const struct node_v
 }
 
 static const struct page all[] = {
-    {"/healthz", true, true, write_ready},    {"/readyz", true, true, write_ready},
-    {"/livez", true, true, write_live},       {"/version", false, false, write_version},
-    {"/metrics", false, true, write_metrics}, {"/v1/openapi.json", false, false, write_openapi},
-    {"/v1/stats", false, false, write_stats},
+    {"/healthz", .open = true, .vital = true, .write = write_ready},
+    {"/readyz", .open = true, .vital = true, .write = write_ready},
+    {"/livez", .open = true, .vital = true, .write = write_live},
+    {"/version", .write = write_version},
+    {"/metrics", .vital = true, .metrics = true, .write = write_metrics},
+    {"/v1/openapi.json", .write = write_openapi},
+    {"/v1/stats", .metrics = true, .write = write_stats},
 };
 
 const struct page *page_find(struct slice path)

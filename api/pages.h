@@ -18,8 +18,9 @@ struct pages {
 
 struct page {
     const char *path;
-    bool open;  /* health: no Host needed, asked for by probes */
-    bool vital; /* served even when there is no room for requests */
+    bool open;    /* health: no Host needed, asked for by probes */
+    bool vital;   /* served even when there is no room for requests */
+    bool metrics; /* A policy can protect it (coord/metrics_access.h). */
     struct reply (*write)(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
                           enum outcome *outcome, struct buffer *body);
 };

@@ -15,6 +15,7 @@ struct busiest_name {
     uint32_t hash;
     uint8_t size;
     uint8_t name[255];
+    uint64_t serial; /* counts the names that have become known */
     uint64_t lately; /* uses, halved whenever somebody looks for a place */
     uint64_t weight; /* by which the busiest are found; the caller's to raise */
     bool exists;     /* the caller's to say */
@@ -32,6 +33,9 @@ size_t busiest_known(const struct busiest *busiest);
 /* Where the figures of the `max` heaviest are, heaviest first; of equals, the one known longer. Returns how
  * many there are. */
 size_t busiest_shown(const struct busiest *busiest, void **figures, size_t max);
+
+/* Replaces the name in a copy of the figures with "#" and its serial number, which reveals nothing. */
+void busiest_anonymize(struct busiest_name *copy);
 
 /* As Prometheus wants it, in quotes. */
 void label_value(struct slice value, struct buffer *out);

@@ -49,6 +49,7 @@ struct figures_kept {
 struct figures_kind {
     uint8_t primitive;               /* whose events are counted */
     const char *label;               /* what its things are called */
+    bool private_names;              /* With access control on, only protected metrics have the names. */
     size_t size, all_size;           /* of the structs in figures_kept; 0: there are none */
     size_t shown;                    /* so many of the busiest, at most FIGURES_SHOWN_MAX */
     const struct figure *each, *all; /* what is in those structs; behind the last is one without a name */

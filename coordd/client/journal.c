@@ -10,34 +10,58 @@ static const struct usage usage = {
     .operands = "",
     .json = true,
     .text =
-        "Shows what happened to the cluster itself, newest first: leaders, members, disks, backups, and what "
-        "people did by force.",
+        "Lists cluster events, newest first: leader changes, members, disks, backups, and the audit trail\n"
+        "of the actions that need the manage or operate permission.",
     .options = {{"kind", "KIND", "leader, member, level, disk, backup or action", false},
                 {"limit", "N", "at most that many, 100 unless given", false}}};
 
-static const struct column columns[] = {{"TIME", "time", COLUMN_TEXT},     {"KIND", "kind", COLUMN_TEXT},
-                                        {"OF", "path", COLUMN_TEXT},       {"WHAT", "operation", COLUMN_TEXT},
-                                        {"BY", "by", COLUMN_TEXT},         {"WHY", "reason", COLUMN_TEXT},
-                                        {"DETAIL", "detail", COLUMN_TEXT}, {0}};
+static const struct column columns[] = {{"TIME", "time", COLUMN_TEXT},
+                                        {"KIND", "kind", COLUMN_TEXT},
+                                        {"OF", "path", COLUMN_TEXT},
+                                        {"WHAT", "operation", COLUMN_TEXT},
+                                        {"BY", "by", COLUMN_TEXT},
+                                        {"WHY", "reason", COLUMN_TEXT},
+                                        {"DETAIL", "detail", COLUMN_TEXT},
+                                        {"ARGUMENTS", "arguments", COLUMN_TEXT},
+                                        {0}};
+
+/* A page can hold fewer entries than the limit if their arguments are large, so follow the cursor. */
+static bool fetch(struct client *client, const struct line *line, size_t limit, json_t *events,
+                  struct answer *answer)
+{
+    struct buffer target = {0};
+    bool done;
+    do {
+        target.size = 0;
+        target_add(&target, "/v1/events?cursor=%s", answer_text(answer, "cursor"));
+        line_parameters(line, &target);
+        done = client_ask(client, &(struct request){.target = target_text(&target)}, answer);
+        const json_t *page = json_object_get(answer->json, "events");
+        for (size_t i = 0; i < json_array_size(page) && json_array_size(events) < limit; i++)
+            json_array_append(events, json_array_get(page, i));
+    } while (done && json_array_size(events) < limit && *answer_text(answer, "cursor"));
+    buffer_free(&target);
+    return done;
+}
 
 int events_command(int argc, char **argv)
 {
+    enum { DEFAULT_LIMIT = 100 };
     struct line line;
     struct answer answer = {0};
-    struct buffer target = {0};
+    unsigned long limit;
     int code;
     if (!line_read(&line, &usage, argc, argv, &code)) return code;
+    if (!line_count(&line, "limit", &limit)) return EXIT_USAGE;
     struct client *client = line_client(&line);
     if (!client) return EXIT_NO_ANSWER;
-    buffer_add_text(&target, "/v1/events");
-    line_parameters(&line, &target);
-    bool done = client_ask(client, &(struct request){.target = target_text(&target)}, &answer);
+    json_t *events = json_array();
+    bool done = fetch(client, &line, limit ? limit : DEFAULT_LIMIT, events, &answer);
     code = done ? EXIT_DONE : line_failed(&line, &answer);
-    const json_t *events = json_object_get(answer.json, "events");
     if (done && line.json) table_write_json(stdout, events);
     if (done && !line.json) table_write(stdout, columns, events);
+    json_decref(events);
     answer_free(&answer);
-    buffer_free(&target);
     client_close(client);
     return code;
 }

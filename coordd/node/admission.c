@@ -4,6 +4,7 @@
 
 #include "coord/access.h"
 #include "coord/coord.h"
+#include "coord/metrics_access.h"
 #include "coord/primitive/auth.h"
 #include "coord/primitive/backup.h"
 #include "coordd/log.h"
@@ -30,6 +31,7 @@ bool admission_is_open(const struct node *node)
 
 bool admission_holds(struct node *node, struct call *call)
 {
+    if (call->page) return false; /* Metrics must not wait for a quorum. */
     if (foreign_peers_hold(node, call)) return true;
     if (!is_coming(node)) return false;
     if (members_removed(node))
@@ -122,6 +124,10 @@ void admission_look(struct node *node)
     if (on != admission->on)
         LOG(INFO, on ? "access control is on" : "access control is off: everybody may do everything",
             {"revision", log_number(changed)});
+    if (on && !admission->on && !node->settings.admin)
+        LOG(WARN, "access control is on, but this node has no admin token",
+            {"hint", "start it with --admin-token-file"});
+    admission->metrics_protected = metrics_are_protected(node->rows);
     admission->on = on;
     admission->changed = changed;
     admission->compared_session = 0;

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "coord/level.h"
 #include "coordd/log.h"
+#include "coordd/node/audit.h"
 
 enum {
     APPLY_MS = 50,
@@ -74,6 +75,7 @@ void node_apply(struct node *node, struct state *state, const struct raft_entry 
         if (answers) {
             answer(node, &apply, &command);
             watches_applied(node->watches, &node->arena, entry->index, apply.events, apply.lease_changes);
+            audit_on_expire(&command, apply.events, &node->arena);
             if (apply.rights_changed) admission_look(node);
             if (node->settings.figures) figures_count(node->settings.figures, apply.events);
             stamps_follow(node, time_ms);

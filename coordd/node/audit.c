@@ -1,9 +1,22 @@
 #include "coordd/node/audit.h"
 
+#include "base/hash.h"
 #include "coord/access.h"
+#include "coord/event.h"
+#include "coord/level.h"
+#include "coord/primitive/journal.h"
+#include "coord/primitive/lease/lease.h"
 #include "coordd/log.h"
 
-enum { PAIRS_MAX = 16, LINES_A_SECOND = 50 };
+#define ACTION_FACT "taken or removed on request"
+
+enum {
+    PAIRS_MAX = 24,
+    LINES_A_SECOND = 50,    /* of the audited operations that need neither `manage` nor `operate` */
+    REFUSALS_A_CLIENT = 10, /* of the AUDIT_REFUSALS_MAX of one minute */
+    REFUSAL_TEXT_MAX = 1000,
+    MINUTE_MS = 60000
+};
 
 struct line {
     struct log_pair pairs[PAIRS_MAX]; /* the first one is no pair: see log_pairs */
@@ -32,7 +45,7 @@ static void add_fields(struct line *line, const struct record *record, const voi
         const char *place = (const char *)data + field->offset;
         struct slice text;
         uint64_t number;
-        if (field->flags & FIELD_HIDDEN) continue;
+        if (field->flags & (FIELD_HIDDEN | FIELD_SECRET)) continue;
         if (field->type == FIELD_TEXT || field->type == FIELD_NAME || field->type == FIELD_BYTES) {
             memcpy(&text, place, sizeof text);
             add_text(line, field->name, text);
@@ -46,6 +59,8 @@ static void add_fields(struct line *line, const struct record *record, const voi
         }
     }
 }
+
+/* --- actions --- */
 
 static bool may_say(struct audit *audit)
 {
@@ -89,7 +104,8 @@ static void look(struct audit *audit, struct call *call, const struct operation_
         look_into_txn(audit, call, item, shape, result);
         return;
     }
-    if (!may_say(audit)) return;
+    bool privileged = item->operation->may >= MAY_MANAGE;
+    if (!privileged && !may_say(audit)) return;
     add(&line, "operation", item->operation->name);
     add_text(&line, "by", call->by);
     add_text(&line, "client", call->caller->address);
@@ -97,9 +113,90 @@ static void look(struct audit *audit, struct call *call, const struct operation_
     add_text(&line, "reason", call->caller->reason);
     if (audit->unsaid) add(&line, "unsaid_before", log_number(audit->unsaid));
     audit->unsaid = 0;
+    if (privileged)
+        add_text(&line, "arguments",
+                 journal_arguments(line.arena, LEVEL_NEWEST, item->operation, item->args));
     add_fields(&line, item->operation->args, item->args);
     add_fields(&line, shape, result);
-    log_pairs(LOG_INFO, "taken or removed on request", line.pairs, line.count);
+    log_pairs(LOG_INFO, ACTION_FACT, line.pairs, line.count);
+}
+
+void audit_on_expire(const struct command *command, const struct event *events, struct arena *arena)
+{
+    if (command->operation != operation_lease_expire) return;
+    for (const struct event *event = events; event; event = event->next) {
+        const struct journal_entry *entry = event->data;
+        if (event->primitive != &journal_primitive || entry->kind != JOURNAL_ACTION) continue;
+        struct line line = {.count = 1, .arena = arena};
+        add_text(&line, "operation", entry->operation);
+        add_text(&line, "by", entry->by);
+        add_text(&line, "reason", entry->reason);
+        add_text(&line, "path", entry->path);
+        add_text(&line, "arguments", entry->arguments);
+        add(&line, "on_expire_revision", log_number(entry->revision));
+        log_pairs(LOG_INFO, ACTION_FACT, line.pairs, line.count);
+    }
+}
+
+/* --- refusals --- */
+
+static struct slice identity_of(const struct audit *audit, struct call *call)
+{
+    struct apply apply;
+    if (!call->caller || !audit->rows || !*audit->rows) return (struct slice){0};
+    apply_begin(&apply, *audit->rows, &call->arena, 0, 0, 0);
+    apply.caller = call->caller;
+    const struct identity *identity = access_identity(&apply);
+    return identity->unknown ? (struct slice){0} : identity->name;
+}
+
+/* Each pair of identity and address has a share, so that one noisy client does not hide the others. */
+static bool take_share(struct audit *audit, struct slice identity, struct slice address)
+{
+    uint64_t client = hash_bytes(hash_byte(hash_bytes(HASH_BEGIN, identity), 0), address);
+    size_t logged = 0;
+    for (size_t i = 0; i < audit->refusal_count; i++) logged += audit->refused_clients[i] == client;
+    if (logged >= REFUSALS_A_CLIENT) return false;
+    audit->refused_clients[audit->refusal_count++] = client;
+    return true;
+}
+
+static struct slice shortened(struct slice text)
+{
+    if (text.size <= REFUSAL_TEXT_MAX) return text;
+    return slice_of(text.data, REFUSAL_TEXT_MAX);
+}
+
+static bool log_refusal(struct audit *audit, struct call *call)
+{
+    if (audit->refusal_count == AUDIT_REFUSALS_MAX) return false;
+    struct slice identity = identity_of(audit, call);
+    if (!take_share(audit, identity, call->address)) return false;
+    struct line line = {.count = 1, .arena = &call->arena};
+    add(&line, "status", log_number((uint64_t)outcome_facts(call->outcome)->status));
+    add(&line, "operation", call->operation->name);
+    add_text(&line, "by", identity);
+    add_text(&line, "client", call->address);
+    if (call->caller) add_text(&line, "request", call->caller->request);
+    add_text(&line, "path", shortened(call->path));
+    add_text(&line, "detail", shortened(call->detail));
+    log_pairs(LOG_INFO, "access denied", line.pairs, line.count);
+    return true;
+}
+
+/* A minute begins with its first refusal. */
+static void note_refusal(struct audit *audit, struct call *call, uint64_t now_ms)
+{
+    if (!audit->refusal_count) audit->minute_ms = now_ms;
+    if (!log_refusal(audit, call)) audit->suppressed_refusals++;
+}
+
+static void end_minute(struct audit *audit)
+{
+    if (audit->suppressed_refusals)
+        LOG(INFO, "access denied: further requests were not logged",
+            {"count", log_number(audit->suppressed_refusals)});
+    audit->refusal_count = audit->suppressed_refusals = 0;
 }
 
 void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms)
@@ -108,8 +205,13 @@ void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms)
         audit->second_ms = now_ms;
         audit->lines = 0;
     }
-    for (struct call *call = calls; call; call = call->next)
-        if (call->by.size && !call->replayed && outcome_facts(call->outcome)->status < 300)
+    if (now_ms >= audit->minute_ms + MINUTE_MS) end_minute(audit);
+    for (struct call *call = calls; call; call = call->next) {
+        int status = outcome_facts(call->outcome)->status;
+        if (status == 401 || status == 403)
+            note_refusal(audit, call, now_ms);
+        else if (call->by.size && !call->replayed && status < 300)
             look(audit, call, &(struct operation_item){call->operation, call->args}, call->shape,
                  call->result);
+    }
 }

@@ -378,6 +378,7 @@ void node_show(struct node *node)
     view->storage_full = node->disk.full;
     view->open = node->settings.open && !node->admission.on;
     view->access_on = node->admission.on;
+    view->metrics_protected = node->admission.metrics_protected;
     view->turn_ms = node->now_ms;
     view->clock_off_entries_ms = (uint64_t)node->clock.ahead_ms + daytime_ahead_ms(node->rows);
     view->certificate_ends_ms = peers_certificate_ends_ms(node->peers);

@@ -275,6 +275,7 @@ void backups_close(struct node *node);
 
 struct admission {
     bool on;
+    bool metrics_protected;
     uint64_t changed;             /* the newest entry that changed what somebody may do */
     bool begun, proposed, warned; /* since this start, for this node's admin token */
     struct admin_ids admins;      /* The admin tokens that this node accepts. */

@@ -98,5 +98,6 @@ void notes_action(struct node *node, const struct call *call)
                                   .request = call->caller->request,
                                   .time_ms = node_read_time_ms(node)};
     if (named) memcpy(&entry.detail, (const char *)call->args + named->offset, sizeof entry.detail);
+    entry.arguments = journal_arguments(&node->turn, level_of(node->rows), operation, call->args);
     tell(node, &entry);
 }

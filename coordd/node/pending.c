@@ -50,6 +50,11 @@ void pending_clock(struct pending *pending, const struct lease_clock *clock, uin
     pending->now_ms = now_ms;
 }
 
+void pending_rows(struct pending *pending, struct rows *const *rows)
+{
+    pending->audit.rows = rows;
+}
+
 void pending_daytime(struct pending *pending, uint64_t ahead_ms)
 {
     pending->ahead_ms = ahead_ms;

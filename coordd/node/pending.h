@@ -26,6 +26,8 @@ void pending_free(struct pending *pending);
 
 /* What fills FIELD_REMAINING in answers, while it leads. */
 void pending_clock(struct pending *pending, const struct lease_clock *clock, uint64_t now_ms);
+/* Sets where the node keeps its current rows, so that the audit log can name rejected clients. */
+void pending_rows(struct pending *pending, struct rows *const *rows);
 /* By how much the time of day is ahead of the times in answers (coord/daytime.h). */
 void pending_daytime(struct pending *pending, uint64_t ahead_ms);
 

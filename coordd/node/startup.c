@@ -177,6 +177,7 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
     node->now_ms = node->opened_ms = node->committed_ms = node->unable_since_ms = boottime_ms();
     node->current_ms = node->opened_ms;
     node->pending = pending_new();
+    pending_rows(node->pending, &node->rows);
     node->leases = lease_clock_new(settings->heartbeat_ms);
     node->heartbeats = heartbeats_new();
     node->watches = watches_new(node->pending, node->leases);

@@ -67,6 +67,7 @@ enum key_kind {
     KEY_TZDATA = '4',     /* nothing                -> the newest version of tzdata that schedules have */
     KEY_JOURNAL = '5',    /* number                 -> journal_entry (primitive/journal.h) */
     KEY_ACCESS = '6',     /* nothing -> access_row (access.h); 'a': access_admins.h; 'i': retry_scope.h */
+    KEY_AUDIT = '^',      /* history, kind of row, ... -> actions of clients (primitive/journal_rows.h) */
     KEY_POLICY = '7',     /* name                   -> policy_row: what it allows */
     KEY_TOKEN = '8',      /* name                   -> token_row */
     KEY_CREDENTIAL = '9', /* digest of a token      -> its name */

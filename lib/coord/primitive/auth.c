@@ -7,6 +7,7 @@
 #include "coord/level.h"
 #include "coord/primitive/auth_delegation.h"
 #include "coord/primitive/auth_secrets.h"
+#include "coord/primitive/journal.h"
 #include "coord/primitive/page.h"
 
 #define TTL_MAX_MS (3660ull * 24 * 3600 * 1000)
@@ -22,6 +23,7 @@ static void senseless(struct apply *apply, struct slice why)
 static void begin(struct apply *apply, const void *args)
 {
     (void)args;
+    if (!access_is_on(apply->rows)) journal_access_enabled(apply);
     if (!access_is_on(apply->rows)) access_turn(apply, true);
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
 }

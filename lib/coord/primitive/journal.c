@@ -2,13 +2,17 @@
 #include "coord/primitive/journal.h"
 
 #include "base/check.h"
+#include "coord/access.h"
 #include "coord/event.h"
-#include "coord/key.h"
 #include "coord/level.h"
 #include "coord/number_text.h"
+#include "coord/primitive/journal_rows.h"
 #include "coord/primitive/watch.h"
 
-enum { LOOKS_MAX = 1000 /* for the same note */ };
+enum {
+    LOOKS_MAX = 1000,       /* for the same note */
+    PAGE_BYTES = 256 * 1024 /* A page ends when the arguments of its entries have reached this size. */
+};
 
 static const char *const kind_choices[] = {"leader", "member", "level", "disk", "backup", "action", NULL};
 
@@ -29,28 +33,13 @@ static const struct field entry_fields[] = {
     FIELD(9, TEXT, journal_entry, request, "request", .flags = FIELD_NULL, .about = "its id elsewhere"),
     FIELD(10, TEXT, journal_entry, detail, "detail", .flags = FIELD_NULL, .about = "for people"),
     FIELD(11, UINT, journal_entry, noted_ms, "noted_ms", .flags = FIELD_HIDDEN),
+    FIELD(12, JSON, journal_entry, arguments, "arguments", .level = 5,
+          .about = "The arguments of an action, such as the rules of a policy, without secrets and payloads. "
+                   "Durations are in milliseconds."),
 };
-static const struct record entry_record = RECORD("journal_entry", journal_entry, entry_fields);
+const struct record journal_entry_record = RECORD("journal_entry", journal_entry, entry_fields);
 static const struct record note_record = {"journal_note", sizeof(struct journal_entry), entry_fields + 1,
                                           sizeof entry_fields / sizeof *entry_fields - 1};
-
-static struct key entry_key(uint64_t number)
-{
-    struct key key = key_of(KEY_JOURNAL);
-    key_number(&key, number);
-    return key;
-}
-
-/* The newest one before that number: its number. 0: there is none. */
-static uint64_t last_before(struct apply *apply, uint64_t number)
-{
-    struct key end = entry_key(number);
-    struct slice key, value;
-    if (!rows_seek_back(apply->rows, key_slice(&end), &key, &value)) return 0;
-    key = slice_skip(key, 1);
-    CHECK(take_u64be(&key, &number));
-    return number;
-}
 
 /* --- writing --- */
 
@@ -66,25 +55,44 @@ static struct slice path_of(const struct journal_entry *entry)
     return slice_of(entry->path.data, entry->path.size < EVENT_PATH_MAX ? entry->path.size : EVENT_PATH_MAX);
 }
 
+static struct slice arguments_of(struct apply *apply, const struct journal_entry *entry)
+{
+    if (!rule_holds(apply, RULE_AUDIT_TRAIL)) return (struct slice){0};
+    if (entry->arguments.size <= JOURNAL_ARGUMENTS_MAX) return entry->arguments;
+    return arena_printf(apply->arena, "{\"omitted_bytes\":%zu}", entry->arguments.size);
+}
+
 void journal_add(struct apply *apply, const struct journal_entry *entry)
 {
     if (level_of(apply->rows) < operation_journal_note->level) return;
     struct journal_entry *kept = arena_alloc(apply->arena, sizeof *kept);
-    uint64_t number = last_before(apply, UINT64_MAX) + 1;
-    struct key key = entry_key(number);
     uint64_t time_ms = entry->time_ms && entry->time_ms < apply->time_ms ? entry->time_ms : apply->time_ms;
     CHECK(entry->kind && entry->kind <= JOURNAL_KINDS);
-    *kept = (struct journal_entry){
-        entry->kind,        path_of(entry),      cut(entry->operation), cut(entry->by), cut(entry->address),
-        cut(entry->reason), cut(entry->request), cut(entry->detail),    apply->index,   time_ms,
-        entry->time_ms};
-    row_put(apply, key_slice(&key), &entry_record, kept);
-    if (number > JOURNAL_KEPT) {
-        key = entry_key(number - JOURNAL_KEPT);
-        rows_delete(apply->rows, key_slice(&key));
-    }
+    *kept = (struct journal_entry){.kind = entry->kind,
+                                   .path = path_of(entry),
+                                   .operation = cut(entry->operation),
+                                   .by = cut(entry->by),
+                                   .address = cut(entry->address),
+                                   .reason = cut(entry->reason),
+                                   .request = cut(entry->request),
+                                   .detail = cut(entry->detail),
+                                   .revision = apply->index,
+                                   .time_ms = time_ms,
+                                   .noted_ms = entry->time_ms,
+                                   .arguments = arguments_of(apply, entry)};
+    journal_store(apply, kept);
     event_add(apply, &journal_primitive, 1,
               arena_printf(apply->arena, "/events/%s", kind_choices[entry->kind - 1]), kept, 0);
+}
+
+void journal_access_enabled(struct apply *apply)
+{
+    if (!rule_holds(apply, RULE_AUDIT_TRAIL)) return;
+    journal_add(apply, &(struct journal_entry){.kind = JOURNAL_ACTION,
+                                               .path = SLICE("/auth"),
+                                               .operation = SLICE("auth.begin"),
+                                               .by = SLICE(ACCESS_ADMIN),
+                                               .detail = SLICE("a node started with an admin token")});
 }
 
 /* A node that cannot tell whether its note was taken, since leaders changed, gives it again. */
@@ -92,9 +100,11 @@ static bool is_there(struct apply *apply, const struct journal_entry *entry)
 {
     uint64_t number = UINT64_MAX;
     struct journal_entry kept;
-    for (int i = 0; entry->time_ms && i < LOOKS_MAX && (number = last_before(apply, number)); i++) {
-        struct key key = entry_key(number);
-        CHECK(row_get(apply, key_slice(&key), &entry_record, &kept));
+    enum journal_history history = journal_history_of(apply, entry);
+    for (int i = 0; entry->time_ms && i < LOOKS_MAX; i++) {
+        number = journal_number_before(apply->rows, history, number);
+        if (!number) break;
+        journal_load(apply, history, number, &kept);
         if (kept.noted_ms == entry->time_ms && kept.kind == entry->kind &&
             slice_equal(kept.path, path_of(entry)) && slice_equal(kept.operation, cut(entry->operation)) &&
             slice_equal(kept.by, cut(entry->by)) && slice_equal(kept.address, cut(entry->address)) &&
@@ -135,24 +145,42 @@ struct journal {
     uint64_t revision;
 };
 static const struct field journal_fields[] = {
-    FIELD(1, LIST, journal, events, "events", .record = &entry_record, .about = "newest first"),
+    FIELD(1, LIST, journal, events, "events", .record = &journal_entry_record, .about = "newest first"),
     FIELD(2, TEXT, journal, cursor, "cursor", .flags = FIELD_NULL,
           .about = "for the next page; null at the end"),
     FIELD(3, UINT, journal, revision, "revision", .about = "of the state that was read"),
 };
 static const struct record journal_record = RECORD("journal", journal, journal_fields);
 
-/* The next one before *number that is asked for; false: there is none. */
-static bool older(struct apply *apply, const struct list_args *args, uint64_t *number,
-                  struct journal_entry *entry)
+/* Merges the histories, newest entry first. */
+struct reader {
+    uint64_t next[HISTORY_COUNT]; /* the number of the next entry of each history; 0: it has no more */
+};
+
+static struct reader reader_before(struct apply *apply, const struct list_args *args, uint64_t number)
 {
-    while ((*number = last_before(apply, *number))) {
-        struct key key = entry_key(*number);
-        CHECK(row_get(apply, key_slice(&key), &entry_record, entry));
-        if (entry->revision <= args->since) return false;
-        if (!args->kind || entry->kind == args->kind) return true;
+    struct reader reader = {0};
+    for (enum journal_history history = 0; history < HISTORY_COUNT; history++)
+        if (history == HISTORY_RING || !args->kind || args->kind == JOURNAL_ACTION)
+            reader.next[history] = journal_number_before(apply->rows, history, number);
+    return reader;
+}
+
+/* Loads the next entry that the request selects and returns its number, or 0 if there is none. */
+static uint64_t read_older(struct apply *apply, const struct list_args *args, struct reader *reader,
+                           struct journal_entry *entry)
+{
+    for (;;) {
+        enum journal_history newest = 0;
+        for (enum journal_history history = 1; history < HISTORY_COUNT; history++)
+            if (reader->next[history] > reader->next[newest]) newest = history;
+        uint64_t number = reader->next[newest];
+        if (!number) return 0;
+        reader->next[newest] = journal_number_before(apply->rows, newest, number);
+        journal_load(apply, newest, number, entry);
+        if (entry->revision <= args->since) return 0;
+        if (!args->kind || entry->kind == args->kind) return number;
     }
-    return false;
 }
 
 static void list(struct apply *apply, const void *arguments)
@@ -166,8 +194,9 @@ static void list(struct apply *apply, const void *arguments)
         return;
     }
     *journal = (struct journal){{events, 0}, {0}, apply->index};
-    while (older(apply, args, &number, &next)) {
-        if (journal->events.count == args->limit) {
+    struct reader reader = reader_before(apply, args, number);
+    for (size_t bytes = 0; (number = read_older(apply, args, &reader, &next)); bytes += next.arguments.size) {
+        if (journal->events.count == args->limit || bytes >= PAGE_BYTES) {
             journal->cursor = arena_printf(apply->arena, "%llu", (unsigned long long)last);
             break;
         }
@@ -214,21 +243,7 @@ static const struct operation operations[] = {
 };
 const struct operation *const operation_journal_note = &operations[0];
 
-static const struct event_kind events[] = {{.code = 1, .name = "noted", .kept = &entry_record}};
-
-static void check(struct rows *rows, struct arena *arena)
-{
-    struct apply apply = {.rows = rows, .arena = arena};
-    struct journal_entry entry;
-    uint64_t count = 0, last = last_before(&apply, UINT64_MAX), revision = UINT64_MAX;
-    for (uint64_t number = last; number; number = last_before(&apply, number), count++) {
-        struct key key = entry_key(number);
-        CHECK(number == last - count && row_get(&apply, key_slice(&key), &entry_record, &entry));
-        CHECK(entry.kind && entry.kind <= JOURNAL_KINDS && entry.revision <= revision);
-        revision = entry.revision;
-    }
-    CHECK(count == (last < JOURNAL_KEPT ? last : JOURNAL_KEPT));
-}
+static const struct event_kind events[] = {{.code = 1, .name = "noted", .kept = &journal_entry_record}};
 
 const struct primitive journal_primitive = {
     .name = "journal",
@@ -237,5 +252,5 @@ const struct primitive journal_primitive = {
     .operation_count = sizeof operations / sizeof *operations,
     .events = events,
     .event_count = 1,
-    .check = check,
+    .check = journal_check,
 };

@@ -1,8 +1,6 @@
-/* The journal: what happened to the cluster itself, and what was done to it by people. GET /v1/events shows
- * the newest JOURNAL_KEPT entries; what happens to objects is the history's (event.h).
- *
- * Rows:
- *     KEY_JOURNAL number -> journal_entry: numbers follow each other, and the oldest make way
+/* The journal: what happened to the cluster itself, and the audit trail of the actions that need `manage` or
+ * `operate`. GET /v1/events lists it. Changes of objects are in the history instead (event.h).
+ * journal_rows.h describes the rows, and how long entries are kept.
  *
  * There is no journal below level 3: what is added then is not kept. */
 #ifndef COORDD_COORD_PRIMITIVE_JOURNAL_H
@@ -10,7 +8,7 @@
 
 #include "coord/apply.h"
 
-enum { JOURNAL_CODE = 12, JOURNAL_KEPT = 10000, JOURNAL_TEXT_MAX = 500 };
+enum { JOURNAL_CODE = 12, JOURNAL_KEPT = 10000, JOURNAL_TEXT_MAX = 500, JOURNAL_ARGUMENTS_MAX = 1280 * 1024 };
 
 /* For ever: append. */
 enum journal_kind {
@@ -36,10 +34,17 @@ struct journal_entry {
     uint64_t revision;      /* journal_add knows it */
     uint64_t time_ms;       /* of entries, when it happened; 0 or later: now */
     uint64_t noted_ms;      /* the same as it was given: a note that comes twice is known by it */
+    struct slice arguments; /* ACTION: from journal_arguments */
 };
 
 /* Something happened in this entry. */
 void journal_add(struct apply *apply, const struct journal_entry *entry);
+/* Records that access control was turned on, which no client requests. */
+void journal_access_enabled(struct apply *apply);
+/* Returns the arguments of an operation as a JSON object in the arena. It leaves out secrets, payloads and
+ * the fields of levels above `level`. */
+struct slice journal_arguments(struct arena *arena, uint64_t level, const struct operation *operation,
+                               const void *args);
 
 /* The command by which nodes tell of themselves; its arguments are a journal_entry. */
 extern const struct operation *const operation_journal_note;

@@ -101,13 +101,15 @@ void txn_note(struct apply *apply, const struct operation_item *item, enum outco
     if (!apply->caller || operation->may < MAY_MANAGE || outcome_facts(outcome)->status >= 300) return;
     operation_object(operation, operation->on, item->args, 0, &path, &prefix);
     if (prefix) buffer_add_byte(&path, '*');
+    struct slice arguments = journal_arguments(apply->arena, apply->level, operation, item->args);
     journal_add(apply, &(struct journal_entry){.kind = JOURNAL_ACTION,
                                                .path = arena_copy(apply->arena, buffer_slice(&path)),
                                                .operation = slice_text(operation->name),
                                                .by = access_identity(apply)->name,
                                                .address = apply->caller->address,
                                                .reason = reason_of(apply, item),
-                                               .request = apply->caller->request});
+                                               .request = apply->caller->request,
+                                               .arguments = arguments});
     buffer_free(&path);
 }
 

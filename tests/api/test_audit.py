@@ -1,0 +1,143 @@
+"""The audit trail as an auditor reads it, protected metrics, and what a restore reports about access control."""
+
+import json
+import subprocess
+
+import pytest
+
+from tests.support.node import binary, until
+
+ADMIN = "an-admin-token-for-tests"
+ACTION = "taken or removed on request"
+
+
+@pytest.fixture
+def secured(own_node, tmp_path):
+    (tmp_path / "admin").write_text(ADMIN)
+    return own_node("--admin-token-file", str(tmp_path / "admin"), "--log-format", "json")
+
+
+def ask(node, token, method, path, body=None):
+    return node.request(method, path, body, {"Authorization": f"Bearer {token}"} if token else {})
+
+
+def create_token(node, name, path, *may):
+    assert ask(node, ADMIN, "PUT", f"/v1/auth/policies/{name}", {"rules": [{"path": path, "may": may}]})[0] == 200
+    return ask(node, ADMIN, "POST", f"/v1/auth/tokens?name={name}&policies={name}&ttl=1h")[2]["token"]
+
+
+def lines(node, fact):
+    complete = node.log_text().split("\n")[:-1]
+    return [line for line in map(json.loads, complete) if line["fact"] == fact]
+
+
+def actions(node):
+    return ask(node, ADMIN, "GET", "/v1/events?kind=action&limit=1000")[2]["events"]
+
+
+def coordd(*words):
+    done = subprocess.run([binary(), *map(str, words)], capture_output=True, text=True, timeout=120, check=False)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def as_admin(node, tmp_path, *words):
+    return coordd(*words, "--endpoints", f"http://127.0.0.1:{node.port}", "--token-file", tmp_path / "admin")
+
+
+def test_changes_of_rights_are_recorded_with_their_arguments(secured):
+    token = create_token(secured, "payroll", "/kv/payroll/*", "read")
+    expected = [("policy.put", {"name": "payroll", "rules": [{"path": "/kv/payroll/*", "may": ["read"]}]}),
+                ("token.create", {"name": "payroll", "policies": ["payroll"], "ttl": 3600000})]
+    assert [(event["operation"], event["arguments"]) for event in reversed(actions(secured))] == [("auth.begin", None), *expected]
+    assert [(line["operation"], json.loads(line["arguments"])) for line in lines(secured, ACTION)] == expected
+    assert token not in secured.log_text()
+    assert ask(secured, ADMIN, "GET", "/v1/snapshot")[0] == 200
+    until(lambda: actions(secured)[0]["operation"] == "backup.get", "the backup is recorded")
+    assert actions(secured)[0]["arguments"] == {}
+
+
+def test_no_action_is_missing_from_the_log(secured):
+    token = create_token(secured, "team", "/kv/a/*", "manage")
+    operations = [{"op": "kv.delete_prefix", "prefix": f"a/{i}"} for i in range(120)]
+    assert ask(secured, token, "POST", "/v1/txn", {"then": operations})[0] == 200
+    assert [line["prefix"] for line in lines(secured, ACTION) if line["by"] == "team"] == [each["prefix"] for each in operations]
+
+
+def test_an_action_of_an_expired_lease_is_logged(own_node):
+    node = own_node("--log-format", "json")
+    assert node.request("POST", "/v1/leases", {"ttl": "1s", "on_expire": [{"op": "kv.delete_prefix", "prefix": "a/"}]})[0] == 201
+    line = until(lambda: lines(node, ACTION), "the lease expires")[0]
+    assert (line["operation"], line["path"]) == ("kv.delete_prefix", "/kv/a/*") and line["on_expire_revision"]
+
+
+def test_denied_requests_are_logged(secured):
+    token = create_token(secured, "visitor", "/kv/a", "read")
+    assert ask(secured, token, "DELETE", "/v1/auth")[0] == 403
+    assert ask(secured, token, "GET", "/v1/watch?prefix=/locks/")[0] == 403
+    assert ask(secured, None, "PUT", "/v1/kv/b?value=hunter2")[0] == 401
+    assert ask(secured, "a-wrong-token", "GET", "/v1/locks/c")[0] == 401
+    denied = lines(secured, "access denied")
+    assert [(line["status"], line.get("by"), line["path"]) for line in denied] == [
+        (403, "visitor", "/v1/auth"), (403, "visitor", "/v1/watch"), (401, "anonymous", "/v1/kv/b"), (401, None, "/v1/locks/c")]
+    assert {line["client"] for line in denied} == {"127.0.0.1"}
+    assert "hunter2" not in secured.log_text() and "a-wrong-token" not in secured.log_text()
+
+
+def test_the_command_lists_entries_across_pages(secured, tmp_path):
+    rules = [{"path": f"/kv/{i:0400}", "may": ["read"]} for i in range(700)]
+    for name in "abc":
+        assert ask(secured, ADMIN, "PUT", f"/v1/auth/policies/{name}", {"rules": rules})[0] == 200
+    assert len(actions(secured)) == 1
+    listed = as_admin(secured, tmp_path, "events", "--kind", "action", "--limit", "2", "--json").splitlines()
+    assert [json.loads(line)["arguments"] for line in listed] == [{"name": name, "rules": rules} for name in "cb"]
+
+
+@pytest.mark.parametrize("log_format", ["text", "json"])
+def test_control_characters_do_not_reach_a_terminal(own_node, log_format):
+    node = own_node("--log-format", log_format)
+    revision = node.request("POST", "/v1/locks/a/acquire?ttl=1h")[2]["token"]
+    assert node.request("POST", "/v1/locks/a/break?reason=%C2%9B2J%C2%A0")[0] == 200
+    endpoints = ["--endpoints", f"http://127.0.0.1:{node.port}"]
+    watch = ["watch", "/events/", "--since", revision, "--events", 1, *endpoints]
+    for text in node.log_text(), coordd(*watch), coordd(*watch, "--json"), coordd("events", "--json", *endpoints):
+        assert "\x9b" not in text and "\\u009b2J\xa0" in text
+
+
+def test_a_policy_protects_the_metrics(secured):
+    def metrics(token):
+        status, _, text = ask(secured, token, "GET", "/metrics")
+        return status, status == 200 and "ann@example.org" in text
+
+    assert ask(secured, ADMIN, "POST", "/v1/locks/ann@example.org/acquire?ttl=1h")[0] == 201
+    reader, team = create_token(secured, "reader", "*", "read"), create_token(secured, "team", "/kv/*", "read")
+    assert metrics(None) == metrics("a-token-for-a-proxy") == (200, False)
+    assert '\ncoordd_lock_acquired_total{lock="#1"} 1\n' in ask(secured, None, "GET", "/metrics")[2]
+
+    scraper = create_token(secured, "scraper", "/metrics", "read")
+    until(lambda: metrics(None)[0] == 401, "the metrics are protected")
+    assert metrics(scraper) == metrics(reader) == metrics(ADMIN) == (200, True)
+    assert metrics(team)[0] == 403
+    assert [ask(secured, token, "GET", "/v1/stats")[0] for token in (None, team, scraper)] == [401, 403, 200]
+    assert [ask(secured, scraper, method, "/metrics")[0] for method in ("HEAD", "POST")] == [200, 405]
+    assert ask(secured, None, "GET", "/readyz")[0] == 200
+
+    assert secured.stop() == 0
+    secured.start()
+    assert (metrics(None)[0], metrics(scraper)[0]) == (401, 200)
+    assert ask(secured, ADMIN, "DELETE", "/v1/auth/policies/scraper")[0] == 204
+    until(lambda: metrics(None)[0] == 200, "the metrics are open again")
+
+
+def test_restore_and_recover_report_access_control(secured, tmp_path):
+    warning = "access control is on, but this node has no admin token"
+    for name in "ab":
+        create_token(secured, name, "/kv/*", "read")
+    as_admin(secured, tmp_path, "backup", tmp_path / "backup")
+    restored = tmp_path / "restored"
+    for text in coordd("restore", tmp_path / "backup", "--data-dir", restored), coordd("recover", "--data-dir", restored):
+        assert "access control is on, with 2 access tokens and 2 policies" in text and "repeat all later revocations" in text
+    assert secured.stop() == 0 and warning not in secured.log_text()
+    secured.flags = []
+    secured.start()
+    until(lambda: warning in secured.log_text(), "the node warns")
