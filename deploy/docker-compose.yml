@@ -5,6 +5,7 @@
 #
 # Other services of the same network use http://n1:7400, http://n2:7400 and http://n3:7400.
 # Where a port is taken, choose another: N1_PORT=7500 docker compose ...
+# docker-compose.secure.yml adds TLS and access control.
 
 x-node: &node
   image: coordd # built, not pulled
@@ -22,9 +23,6 @@ x-settings: &settings
   COORDD_PEER_LISTEN: "0.0.0.0:7401"
   COORDD_INITIAL_CLUSTER: n1=n1:7401,n2=n2:7401,n3=n3:7401
   COORDD_CLUSTER_SECRET_FILE: /etc/coordd/cluster-secret
-  # With certificates in a volume, clients speak https (api/guide/security.md):
-  # COORDD_TLS_CERT: /etc/coordd/tls.pem
-  # COORDD_TLS_KEY: /etc/coordd/tls.key
 
 x-helper: &helper
   image: coordd

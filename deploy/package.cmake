@@ -37,7 +37,7 @@ if(H2O_BUNDLED)
 endif()
 
 set(places ${CMAKE_INSTALL_BINDIR} ${CMAKE_INSTALL_MANDIR}/man1 ${CMAKE_INSTALL_DATADIR}/bash-completion/completions ${CMAKE_INSTALL_DOCDIR}
-  lib/systemd/system)
+  ${CMAKE_INSTALL_DATADIR}/coordd lib/systemd/system)
 install(CODE "set(deploy \"${CMAKE_SOURCE_DIR}/deploy\")\nset(build \"${CMAKE_BINARY_DIR}\")\nset(places ${places})")
 install(CODE [[
   # The prefix may be another one than when the build was made.
@@ -63,11 +63,13 @@ install(CODE [[
 install(TARGETS coordd)
 install(FILES ${manual} DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES deploy/coordd.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME coordd)
+install(PROGRAMS deploy/secrets.sh DESTINATION ${CMAKE_INSTALL_DATADIR}/coordd)
 install(FILES ${documents} DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(CODE [[
   foreach(name coordd.service coordd.conf)
     file(READ ${deploy}/${name} text)
     string(REPLACE "/usr/bin/" "${CMAKE_INSTALL_PREFIX}/bin/" text "${text}")
+    string(REPLACE "/usr/share/" "${CMAKE_INSTALL_PREFIX}/share/" text "${text}")
     string(REPLACE "/etc/coordd" "${settings}" text "${text}")
     file(WRITE ${build}/installed/${name} "${text}")
   endforeach()

@@ -74,16 +74,16 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5}
           livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
           lifecycle:
-            preStop: # waits, for 40 s at most, until the others are a quorum without this node
+            preStop: # waits, for about 40 s at most, until the others are a quorum without this node
               exec:
                 command:
                   - bash
                   - -c
                   - |
-                    for try in {1..40}; do
-                        exec 3<>/dev/tcp/127.0.0.1/7400 || exit 0
-                        printf 'GET /v1/cluster/can-stop?node=%s HTTP/1.0\r\nHost: localhost\r\n\r\n' "$COORDD_NAME" >&3
-                        grep -q '"can_stop":true' <&3 && exit
+                    [ -z "$COORDD_ADMIN_TOKEN_FILE" ] || export COORDD_TOKEN_FILE=$COORDD_ADMIN_TOKEN_FILE
+                    while ((SECONDS < 40)); do
+                        : 3<>/dev/tcp/127.0.0.1/7400 || exit 0
+                        [ "$(timeout 5 coordd call cluster.can_stop "node=$COORDD_NAME" --field can_stop)" = true ] && exit
                         sleep 1
                     done
           volumeMounts: [{name: data, mountPath: /data}, {name: secret, mountPath: /etc/coordd, readOnly: true}]

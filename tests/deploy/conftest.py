@@ -1,7 +1,10 @@
 """The compose cluster of deploy/docker-compose.yml on the engine that `docker` reaches, as a project of its own name."""
 
+import http.client
 import json
 import os
+import re
+import ssl
 import subprocess
 from pathlib import Path
 
@@ -15,6 +18,7 @@ PROJECT = "coordd-test"
 IMAGE = "coordd"
 TREES = Path(os.environ.get("TEST_MACHINES") or "/nowhere")  # what run.sh has prepared
 PROGRAMS = TREES / "programs" / "bin"
+SECRETS_SH = str(TOP / "deploy" / "secrets.sh")
 
 
 def run(*command, check=True, **options):
@@ -30,6 +34,38 @@ def docker(*words, **options):
 def inspect(what, form):
     """What `docker inspect` tells of an object, as JSON."""
     return json.loads(docker("inspect", "-f", "{{json %s}}" % form, what))
+
+
+def https(secrets, host, port, who, method, path, body=None):
+    """Returns the status and text of a response, or status 0. `who` is "admin", a client of secrets.sh, or None."""
+    context = ssl.create_default_context(cafile=secrets / "clients.pem")
+    context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default since Python 3.13
+    headers = {}
+    if who == "admin":
+        headers["Authorization"] = "Bearer " + (secrets / "admin-token").read_text(encoding="ascii").strip()
+    elif who:
+        context.load_cert_chain(secrets / "clients" / who / "client.pem", secrets / "clients" / who / "client.key")
+    connection = http.client.HTTPSConnection(host, port, timeout=30, context=context)
+    try:
+        connection.request(method, path, body and json.dumps(body), headers)
+        response = connection.getresponse()
+        return response.status, response.read().decode()
+    except (OSError, http.client.HTTPException) as error:
+        return 0, str(error)
+    finally:
+        connection.close()
+
+
+def secured_settings(text, name, listen, peer_listen, members):
+    """Edits the text of coordd.conf as deploy/secure.md describes."""
+    for key, value in {"listen": listen, "name": name, "peer-listen": peer_listen, "initial-cluster": members}.items():
+        text = re.sub(f"^# {key} = .*", f"{key} = {value}", text, count=1, flags=re.M)
+    return re.sub(r"^# (?=(tls-|peer-|admin-token-file|cluster-secret-file)\S* = )", "", text, flags=re.M)
+
+
+def secure_commands(heading):
+    """Returns the first block of commands below a heading of deploy/secure.md."""
+    return (TOP / "deploy" / "secure.md").read_text(encoding="utf-8").split(f"\n## {heading}\n")[1].split("```\n")[1]
 
 
 class Compose:

@@ -152,5 +152,5 @@ fi
 # These tests use fixed ports, so they run in the engine's own network.
 bash $engine up
 run_tests bash $engine in env "TEST_RELEASED=$ENGINE_DIR/released/$commit/build/coordd" \
-    "${pytest[@]}" --durations=10 tests/deploy/test_{compose,kubernetes,monitoring,package,readme}.py
+    "${pytest[@]}" --durations=10 tests/deploy/test_{compose,compose_secure,kubernetes,monitoring,package,readme}.py
 [ $failed -eq 0 ]

@@ -2,12 +2,13 @@
 
 import base64
 import json
+import os
 import re
 import subprocess
 
 import pytest
 
-from tests.deploy.conftest import IMAGE, PROGRAMS, docker, inspect, run
+from tests.deploy.conftest import IMAGE, PROGRAMS, docker, inspect, run, secure_commands
 from tests.support.node import BROKEN, TOP, Client, until
 
 MANIFEST = TOP / "deploy" / "kubernetes" / "coordd.yaml"
@@ -98,8 +99,9 @@ class Pods:
         return inspect(name, f'(index .NetworkSettings.Networks "{NETWORK}").IPAddress')
 
     def can_stop(self, name):
-        with Client(7400, self.address(name)) as client:
-            return client.request("GET", f"/v1/cluster/can-stop?node={name}")[2].get("can_stop")
+        token = self.environment(name).get("COORDD_ADMIN_TOKEN_FILE", "")
+        return docker("exec", f"-eCOORDD_TOKEN_FILE={token}", name, "coordd", "call", "cluster.can_stop", f"node={name}",
+                      "--field", "can_stop", check=False) == "true"
 
     def probe(self, name, which):
         """As the kubelet asks: by address."""
@@ -124,7 +126,34 @@ def test_its_pods_are_a_cluster(engine, stateful_set, tmp_path):
     tmp_path.chmod(0o755)
     (tmp_path / "cluster-secret").write_text("0123456789abcdef0123", encoding="ascii")
     (tmp_path / "cluster-secret").chmod(0o444)
-    pods = Pods(stateful_set, tmp_path)
+    check_cluster(Pods(stateful_set, tmp_path))
+
+
+def test_its_pods_are_a_cluster_with_tls_and_access_control(engine, stateful_set, tmp_path):
+    commands = secure_commands("Kubernetes").replace("$HOME", str(tmp_path))
+    run("bash", "-euo", "pipefail", "-c", commands.replace("kubectl", " ".join([str(PROGRAMS / "kubectl"), *SERVER])), cwd=TOP)
+    spec = json.loads(kubectl("get", "statefulset", "coordd", "-o", "json"))["spec"]
+    source, = [volume["secret"] for volume in spec["template"]["spec"]["volumes"]]
+    mounted = tmp_path / "mounted"
+    mounted.mkdir()
+    mounted.chmod(0o755)
+    for name, content in json.loads(kubectl("get", "secret", source["secretName"], "-o", "json"))["data"].items():
+        (mounted / name).write_bytes(base64.b64decode(content))
+        (mounted / name).chmod(source["defaultMode"])
+        os.chown(mounted / name, 0, spec["template"]["spec"]["securityContext"]["fsGroup"])
+
+    def needs_a_token():
+        client = ["run", "--rm", "--network", NETWORK, "-v", f"{mounted}:/secret:ro", IMAGE, "call", "lock.list",
+                  "--endpoints", "https://coordd.default.svc:7400", "--ca", "/secret/clients.pem"]
+        docker(*client, "--token-file", "/secret/admin-token")
+        with pytest.raises(AssertionError, match="credential"):
+            docker(*client)
+
+    check_cluster(Pods(spec, mounted), needs_a_token)
+
+
+def check_cluster(pods, check_more=lambda: None):
+    """Checks the probes and the preStop hook, also while a node is missing."""
     assert pods.container["image"] == IMAGE
 
     def all_ready():
@@ -137,7 +166,8 @@ def test_its_pods_are_a_cluster(engine, stateful_set, tmp_path):
         all_ready()
         docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://coordd.default.svc:7400")
         docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://coordd-1.coordd-nodes:7400")
-        assert pods.before_stop("coordd-0")
+        assert pods.before_stop("coordd-0", limit_s=35)  # The hook gives up after 40 s.
+        check_more()
 
         # A volume is lost with its node: whoever is to stop meanwhile waits for the new one.
         docker("rm", "-f", "coordd-2")

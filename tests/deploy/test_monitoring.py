@@ -59,14 +59,21 @@ def ask(path):
 
 
 @pytest.fixture(scope="module")
-def prometheus(compose, tmp_path_factory):
-    """Scrapes the three nodes, in which there is something of everything."""
+def prometheus_image(engine, tmp_path_factory):
     stand_in = not docker("images", "-q", IMAGE)
     if stand_in:
         directory = tmp_path_factory.mktemp("prometheus")
         shutil.copy(shutil.which("prometheus"), directory)
         (directory / "Dockerfile").write_text(STAND_IN, encoding="ascii")
         docker("build", "-q", "-t", IMAGE, str(directory))
+    yield
+    if stand_in:
+        docker("rmi", IMAGE)
+
+
+@pytest.fixture(scope="module")
+def prometheus(compose, prometheus_image):
+    """Scrapes the three nodes, in which there is something of everything."""
     compose("--profile", "monitoring", "up", "-d", "--no-build", "prometheus")
     until(lambda: all_up(), "all nodes are scraped", 120, 0.2)
     for method, path, body in (("POST", "/v1/queues/mail/tasks", {"payload": "x"}), ("POST", "/v1/locks/a/acquire?ttl=1h", None),
@@ -78,8 +85,6 @@ def prometheus(compose, tmp_path_factory):
           "what is a rate has a value", 120, 0.5)
     yield
     compose("--profile", "monitoring", "rm", "-s", "-f", "prometheus")
-    if stand_in:
-        docker("rmi", IMAGE)
 
 
 def all_up():

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.test_upgrade import RELEASED, needs_released
-from tests.deploy.conftest import TREES, run
+from tests.deploy.conftest import TREES, https, run, secured_settings
 from tests.support.node import BROKEN, Client, until
 
 SECRET = "/etc/coordd/cluster-secret"
@@ -201,3 +201,25 @@ def test_a_cluster_with_its_secret(machines):
         until(lambda other=other: is_locked(other, f"without-{name}"), f"the others go on without {name}", 120, 0.1)
         running[name]("systemctl", "start", "coordd")
         until(lambda address=address: ask(address, "GET", "/readyz")[0] == 200, f"{name} is back", 120, 0.1)
+
+
+@pytest.mark.campaign
+def test_a_cluster_with_tls_and_access_control(machines):
+    addresses = {f"n{i}": f"127.0.1.{i}" for i in (1, 2)}
+    members = ",".join(f"{name}={address}:7401" for name, address in addresses.items())
+    running = {name: machines(name) for name in addresses}
+    run("chroot", str(running["n1"].root), "/usr/share/coordd/secrets.sh", "/root/secrets", "node",
+        *(f"{name},{address}" for name, address in addresses.items()))
+    secrets = running["n1"].root / "root" / "secrets"
+    for name, machine in running.items():
+        settings, address = machine.root / "etc/coordd/coordd.conf", addresses[name]
+        text = secured_settings(settings.read_text(encoding="utf-8"), name, f"{address}:7400", f"{address}:7401", members)
+        settings.write_text(text, encoding="utf-8")
+        for file in (secrets / name).iterdir():
+            shutil.copy(file, settings.parent)
+        machine.boot()
+    for name, address in addresses.items():
+        until(lambda at=address: https(secrets, at, 7400, "admin", "GET", "/v1/locks")[0] == 200, f"{name} serves", 120, 0.1)
+        assert https(secrets, address, 7400, None, "GET", "/v1/locks")[0] == 401
+        running[name]("coordd", "health", "--endpoints", f"http://{address}:7400")
+    until(lambda: "access denied" in running["n1"]("journalctl", "-u", "coordd", "--no-pager"), "the journal has the audit log")

@@ -1,0 +1,49 @@
+# Adds TLS and access control to docker-compose.yml. secure.md has the commands.
+# SECRETS_DIR is the absolute path of a directory that secrets.sh has filled.
+
+x-settings: &settings
+  COORDD_TLS_CERT: /etc/coordd/tls.pem
+  COORDD_TLS_KEY: /etc/coordd/tls.key
+  COORDD_TLS_CLIENT_CA: /etc/coordd/clients.pem
+  COORDD_PEER_CERT: /etc/coordd/peer.pem
+  COORDD_PEER_KEY: /etc/coordd/peer.key
+  COORDD_PEER_CA: /etc/coordd/peers.pem
+  COORDD_ADMIN_TOKEN_FILE: /etc/coordd/admin-token
+
+services:
+  # Only your user can read SECRETS_DIR, so this service copies the files of each container into a volume that the
+  # container's user owns. No container receives the key of a CA or of another node.
+  secret:
+    user: "0:0"
+    cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
+    command:
+      - |
+        copy() {
+          [ -d "/secrets/$$1" ] || { echo "SECRETS_DIR has no directory $$1: see deploy/secure.md" >&2; exit 1; }
+          install -d -o "$$3" -g "$$3" -m 0700 "/volumes/$$2"
+          install -C -o "$$3" -g "$$3" -m 0600 "/secrets/$$1"/* "/volumes/$$2"
+        }
+        for node in n1 n2 n3; do copy $$node $$node 7400; done
+        copy clients/prometheus prometheus 65534
+    volumes:
+      - "${SECRETS_DIR:?set it to the directory that deploy/secrets.sh has filled}:/secrets:ro"
+      - n1-secrets:/volumes/n1
+      - n2-secrets:/volumes/n2
+      - n3-secrets:/volumes/n3
+      - prometheus-secrets:/volumes/prometheus
+
+  n1: {environment: *settings, volumes: ["n1-secrets:/etc/coordd:ro"]}
+  n2: {environment: *settings, volumes: ["n2-secrets:/etc/coordd:ro"]}
+  n3: {environment: *settings, volumes: ["n3-secrets:/etc/coordd:ro"]}
+
+  prometheus:
+    command: [--config.file=/etc/prometheus/prometheus-secure.yml, --storage.tsdb.path=/prometheus]
+    volumes: ["prometheus-secrets:/etc/coordd-client:ro"]
+    depends_on:
+      secret: {condition: service_completed_successfully}
+
+volumes:
+  n1-secrets:
+  n2-secrets:
+  n3-secrets:
+  prometheus-secrets:
