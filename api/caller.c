@@ -92,6 +92,9 @@ const struct caller *caller_of(const struct request_head *head, struct slice cer
     *caller = is_admin(admin, digest.data)
                   ? (struct caller){.kind = CALLER_ADMIN, .key = slice_of(digest.data, ADMIN_ID_SIZE)}
                   : (struct caller){.kind = CALLER_TOKEN, .key = digest};
+    /* The access tokens that coordd creates have no dots. */
+    if (caller->kind == CALLER_TOKEN && token.size && memchr(token.data, '.', token.size))
+        caller->jwt = arena_copy(arena, token);
     return caller;
 }
 

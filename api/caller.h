@@ -1,5 +1,5 @@
 /* Who sends a request (coord/access.h): by its credential. Of tokens only digests leave this file, but the
- * one that was just made. */
+ * one that was just made. A JWT is passed on whole, because the node must verify it. */
 #ifndef COORDD_API_CALLER_H
 #define COORDD_API_CALLER_H
 

@@ -59,6 +59,10 @@ struct call {
     uint64_t looked_at;     /* the state in which that began */
     struct call_hold *hold; /* STREAM that is to hold something: coordd/watch/held.h; NULL: none */
     size_t weight;          /* counted by answer_made */
+    /* If it sent a JWT (coordd/node/jwt_callers.h): the original caller, and the revision of the issuers
+     * against which the JWT was verified. */
+    const struct caller *bearer;
+    uint64_t issuers_revision;
     /* the api's */
     const struct page *page; /* to serve if the node allows the call; NULL: it is an ordinary call */
     struct api_loop *home;

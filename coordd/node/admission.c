@@ -65,7 +65,7 @@ bool admission_doubts(struct node *node, const struct call *call)
 {
     struct apply apply;
     if (!node->admission.on || call->admitted || is_checked_later(call)) return false;
-    apply_begin(&apply, node->rows, &node->arena, node->applied, 0, 0);
+    apply_begin(&apply, node->rows, &node->arena, node->applied, 0, node_read_time_ms(node));
     apply.caller = call->caller;
     bool admits = access_admits(&apply, call->operation, call->args);
     arena_reset(&node->arena);

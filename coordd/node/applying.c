@@ -44,6 +44,7 @@ static void answer(struct node *node, const struct apply *apply, const struct co
     proposals_applied(node, command->origin, command->request);
     pending_reached(node->pending, command->origin, command->request, apply->index);
     contacts_apply(node, apply->lease_changes);
+    jwt_callers_applied(node, apply);
     if (node->leader_term) {
         lease_clock_set_backlog(node->leases, node->behind_since_ms);
         lease_clock_follow(node->leases, apply->lease_changes, node->now_ms);
@@ -74,6 +75,7 @@ void node_apply(struct node *node, struct state *state, const struct raft_entry 
         if (timed) node->deferred_ms += boottime_ms() - began_ms;
         if (answers) {
             answer(node, &apply, &command);
+            watches_expire(node->watches, time_ms);
             watches_applied(node->watches, &node->arena, entry->index, apply.events, apply.lease_changes);
             audit_on_expire(&command, apply.events, &node->arena);
             if (apply.rights_changed) admission_look(node);

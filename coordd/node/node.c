@@ -278,6 +278,7 @@ bool node_turn(struct node *node)
     node_see(node);
     answer_asks(node);
     if (saved) requests_hold(node); /* after the answers: a slow turn does not refuse what it can answer */
+    watches_expire(node->watches, node_read_time_ms(node));
     watches_turn(node->watches);
     requests_again(node, watches_due(node->watches));
     backups_write(node);
@@ -422,6 +423,7 @@ void node_close(struct node *node)
     runs_close(&node->running.file);
     if (node->directory) datadir_close(node->directory);
     questions_free(&node->questions);
+    jwt_callers_free(&node->jwt_callers);
     arena_free(&node->arena);
     arena_free(&node->turn);
     buffer_free(&node->payload);

@@ -16,6 +16,7 @@
 #include "coordd/node/contacts.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/foreign_peers.h"
+#include "coordd/node/jwt_callers.h"
 #include "coordd/node/node.h"
 #include "coordd/peers/peers.h"
 #include "coordd/node/pending.h"
@@ -409,6 +410,7 @@ struct node {
     struct backups backups;
     struct levels levels;
     struct admission admission;
+    struct jwt_callers jwt_callers;
     struct running running;
     struct saving saving;
     struct disk_health disk;

@@ -290,6 +290,12 @@ void pending_reached(struct pending *pending, uint64_t origin, uint64_t request,
     map_put(&pending->by_index, index, wait);
 }
 
+struct call *pending_call_at(const struct pending *pending, uint64_t index)
+{
+    const struct wait *wait = map_get(&pending->by_index, index);
+    return wait ? wait->call : NULL;
+}
+
 void pending_answer(struct pending *pending, const struct answer *answer, uint64_t revision,
                     const struct lease_change *changes)
 {

@@ -37,6 +37,8 @@ void pending_sent(struct pending *pending, uint64_t number, uint64_t origin);
 /* Entry `index` carries (origin, request) and was applied; then pending_answer for each of its answers; then
  * pending_applied. */
 void pending_reached(struct pending *pending, uint64_t origin, uint64_t request, uint64_t index);
+/* Returns the unanswered call whose entry has that index, or NULL. */
+struct call *pending_call_at(const struct pending *pending, uint64_t index);
 void pending_answer(struct pending *pending, const struct answer *answer, uint64_t revision,
                     const struct lease_change *changes);
 /* The entry at index left its request waiting, if it is one of ours and still here. */

@@ -368,6 +368,7 @@ static void answer_doubted(struct node *node, struct call *call)
 static bool answer_call(struct node *node, struct question *question)
 {
     struct call *call = question->call;
+    if (jwt_callers_retry(node, call)) return true;
     if (call->doubted) {
         answer_doubted(node, call);
         return true;

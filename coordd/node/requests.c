@@ -98,6 +98,7 @@ static bool is_blocked(const struct node *node, const struct call *call)
 
 void requests_calls(struct node *node, struct call *calls)
 {
+    calls = jwt_callers_admit(node, calls);
     for (struct call *call = calls, *next; call; call = next) {
         next = call->next;
         node->view.batches += call == calls;
@@ -143,6 +144,7 @@ void requests_refuse_all(struct node *node, enum outcome outcome, const char *de
     cluster_admin_end(node, outcome);
     backups_refuse(node, outcome);
     refuse_stale_ones(node, outcome, detail);
+    jwt_callers_refuse(node, outcome, detail);
 }
 
 /* Renewals have a limit of their own even while a leader is known. */
@@ -245,6 +247,7 @@ void requests_gone(struct node *node, struct notice *gone)
         watches_gone(node->watches, notice->number);
         questions_gone(node, notice->number);
         levels_gone(node, notice->number);
+        jwt_callers_gone(node, notice->number);
         backups_gone(node, notice->number);
         for (struct call *call = node->stale; call; call = call->next)
             call->last_look |= call->number == notice->number;

@@ -67,6 +67,8 @@ void watches_switched(struct watches *watches);
 void watches_access(struct watches *watches);
 /* The node now accepts these admin tokens. The streams and long polls of any other admin token end. */
 void watches_admins(struct watches *watches, const struct admin_ids *admins);
+/* Ends the streams whose JWTs have expired by that entry time. */
+void watches_expire(struct watches *watches, uint64_t time_ms);
 
 void watches_gone(struct watches *watches, uint64_t number);
 void watches_credit(struct watches *watches, uint64_t number, uint64_t bytes);

@@ -177,6 +177,7 @@ struct watches {
     uint64_t session, session_until_ms;
     bool keepalives_due; /* the session was renewed, and not every holder has been told yet */
     struct held *ended;
+    uint64_t jwt_expires_ms; /* no reader's JWT expires before this time of day; 0: there is none */
     bool stopped;
 };
 

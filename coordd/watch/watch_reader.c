@@ -1,6 +1,8 @@
 /* Who reads streams, and what it may see: one reader for each credential. */
 #include "base/memory.h"
 #include "coord/coord.h"
+#include "coord/daytime.h"
+#include "coord/primitive/issuer/issuer.h"
 #include "coordd/watch/watch_internal.h"
 
 static struct slice ids_of(const struct admin_ids *admins)
@@ -30,7 +32,14 @@ static uint64_t hash_of(const struct caller *caller)
     return hash ? hash : 1;
 }
 
-static void identify(const struct watches *watches, struct reader *reader)
+static void note_expiry(struct watches *watches, const struct reader *reader)
+{
+    uint64_t expires_ms = reader->identity ? reader->identity->jwt_expires_ms : 0;
+    if (expires_ms && (!watches->jwt_expires_ms || expires_ms < watches->jwt_expires_ms))
+        watches->jwt_expires_ms = expires_ms;
+}
+
+static void identify(struct watches *watches, struct reader *reader)
 {
     struct apply apply;
     const struct watches_view *view = &watches->view;
@@ -38,6 +47,7 @@ static void identify(const struct watches *watches, struct reader *reader)
     apply_begin(&apply, view->rows, &reader->arena, view->applied, view->term, view->time_ms);
     apply.caller = watch_caller(watches, &reader->caller);
     reader->identity = access_is_on(view->rows) ? access_identity(&apply) : NULL;
+    note_expiry(watches, reader);
 }
 
 static bool is_same(const struct caller *a, const struct caller *b)
@@ -97,6 +107,12 @@ static bool may_not_go_on(const struct watcher *watcher)
                                                 : identity_may(identity, MAY_READ, topic->path, false));
 }
 
+static bool has_lost_jwt(const struct watcher *watcher)
+{
+    const struct identity *identity = watcher->topic->reader->identity;
+    return identity && identity->refusal;
+}
+
 static void end_those(struct watches *watches, bool (*ends)(const struct watcher *watcher))
 {
     for (size_t i = 0; i < WATCH_SLOTS; i++)
@@ -106,7 +122,9 @@ static void end_those(struct watches *watches, bool (*ends)(const struct watcher
             if (!ends(watcher)) continue;
             struct chunk *chunk = watch_control(
                 "end", watches->view.applied, false,
-                "you may not read this any more: the token or a policy was changed", watcher->form);
+                has_lost_jwt(watcher) ? watcher->topic->reader->identity->refusal
+                                      : "you may not read this any more: the token or a policy was changed",
+                watcher->form);
             watcher_end(watches, watcher, chunk);
             chunk_release(chunk);
         }
@@ -130,6 +148,23 @@ void watches_admins(struct watches *watches, const struct admin_ids *admins)
     watches->admins = *admins;
     watches->removed_admins = removed;
     if (any) watches_access(watches);
+}
+
+/* A JWT expires without a log entry, so no change of rights announces it. */
+void watches_expire(struct watches *watches, uint64_t time_ms)
+{
+    static const struct identity expired = {.unknown = true, .refusal = ISSUER_JWT_EXPIRED};
+    if (!watches->jwt_expires_ms) return;
+    uint64_t now_ms = time_ms + daytime_ahead_ms(watches->view.rows);
+    if (now_ms < watches->jwt_expires_ms) return;
+    watches->jwt_expires_ms = 0;
+    for (size_t i = 0; i < watches->readers.capacity; i++)
+        for (struct reader *reader = watches->readers.slots[i].value; reader; reader = reader->next) {
+            uint64_t expires_ms = reader->identity ? reader->identity->jwt_expires_ms : 0;
+            if (expires_ms && expires_ms <= now_ms) reader->identity = &expired;
+            note_expiry(watches, reader);
+        }
+    end_those(watches, has_lost_jwt);
 }
 
 void watches_access(struct watches *watches)

@@ -3,7 +3,9 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "coord/access_admins.h"
+#include "coord/daytime.h"
 #include "coord/level.h"
+#include "coord/primitive/issuer/issuer.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/watch.h"
 
@@ -144,6 +146,19 @@ static void identify_token(struct apply *apply, struct identity *identity)
     for (size_t i = 0; i < row.policies.count; i++) add_policy(apply, identity, policies[i]);
 }
 
+static void identify_jwt(struct apply *apply, struct identity *identity)
+{
+    struct issuer_identity jwt = issuer_resolve(apply, apply->caller->key);
+    *identity = (struct identity){.name = jwt.name,
+                                  .unknown = jwt.refusal != NULL,
+                                  .refusal = jwt.refusal,
+                                  .policies = jwt.policies,
+                                  .expires_ms = jwt.expires_ms - daytime_ahead_ms(apply->rows),
+                                  .jwt_expires_ms = jwt.expires_ms};
+    const struct slice *policies = jwt.policies.items;
+    for (size_t i = 0; i < jwt.policies.count; i++) add_policy(apply, identity, policies[i]);
+}
+
 const struct identity *access_identity(struct apply *apply)
 {
     if (apply->identity || !apply->caller) return apply->identity;
@@ -161,6 +176,10 @@ const struct identity *access_identity(struct apply *apply)
         break;
     case CALLER_TOKEN:
         identify_token(apply, identity);
+        identity->refusal = apply->caller->refusal;
+        break;
+    case CALLER_JWT:
+        identify_jwt(apply, identity);
         break;
     case CALLER_CERTIFICATE:
         identity->name = arena_printf(apply->arena, "cert:%.*s", SLICE_ARGS(apply->caller->key));
@@ -181,6 +200,8 @@ bool access_is_known(struct apply *apply, struct slice name)
 {
     struct key key = key_with(KEY_TOKEN, name);
     struct slice value;
+    if (rule_holds(apply, RULE_JWT_NAMES_RESERVED) && slice_starts_with(name, SLICE(ISSUER_IDENTITY_PREFIX)))
+        return true;
     bool token = name.size && !slice_is(name, ACCESS_ADMIN) && !slice_is(name, ACCESS_ANONYMOUS) &&
                  !slice_starts_with(name, SLICE("cert:"));
     return !token || rows_get(apply->rows, key_slice(&key), &value);
@@ -280,6 +301,10 @@ static void refuse(struct apply *apply, enum may may, struct slice path, bool pr
 {
     const struct identity *identity = apply->identity;
     bool nobody = slice_is(identity->name, ACCESS_ANONYMOUS);
+    if (identity->refusal) {
+        apply_answer_detail(apply, OUTCOME_UNAUTHENTICATED, NULL, NULL, slice_text(identity->refusal));
+        return;
+    }
     if (identity->unknown || nobody) {
         apply_answer_detail(apply, OUTCOME_UNAUTHENTICATED, NULL, NULL,
                             identity->unknown

@@ -29,7 +29,7 @@ enum {
 #define ACCESS_ANONYMOUS "anonymous" /* the policy of requests without a credential */
 #define ACCESS_ADMIN "admin"
 
-enum caller_kind { CALLER_NOBODY, CALLER_ADMIN, CALLER_TOKEN, CALLER_CERTIFICATE };
+enum caller_kind { CALLER_NOBODY, CALLER_ADMIN, CALLER_TOKEN, CALLER_CERTIFICATE, CALLER_JWT };
 
 /* A client, as the node that has its connection knows it. */
 struct caller {
@@ -41,6 +41,10 @@ struct caller {
     /* This caller was authenticated earlier and stored. It stands for the identity, so it outlives the
      * rotation of an access token, but not the replacement of an admin token. The flag is never encoded. */
     bool stored;
+    /* A bearer token that looks like a JWT arrives as a TOKEN. If the node accepts it, it becomes a JWT whose
+     * key is a proof (primitive/issuer/README.md). These two fields are never encoded. */
+    struct slice jwt;    /* The token itself, until it has been verified. */
+    const char *refusal; /* Why it was not accepted. */
 };
 extern const struct record caller_record;
 
@@ -60,6 +64,9 @@ struct identity {
     uint64_t expires_ms;  /* When its credential expires, in entry time; 0 means never. */
     uint64_t created;     /* The entry that created its token; 0 if that is unknown or it has no token. */
     struct slice digest;  /* The first digest of its token, which identifies the token permanently. */
+    const char *refusal;  /* Why its JWT is unknown, or NULL. */
+    /* When its JWT expires, as a time of day; 0 if it has no JWT. */
+    uint64_t jwt_expires_ms;
 };
 
 bool access_is_on(struct rows *rows);

@@ -85,6 +85,8 @@ enum key_kind {
     KEY_COMMIT = '*',       /* name                -> commit */
     KEY_COMMIT_KEPT = ',',  /* entry index, name -> empty; alone -> how many there are */
     KEY_ON_EXPIRE = '-',    /* lease               -> on_expire: what is done when it expires */
+    KEY_ISSUER = '[',       /* name                -> issuer (primitive/issuer/issuer.h) */
+    KEY_ISSUER_INDEX = ']', /* see issuer.h */
 };
 
 enum { KEY_SIZE_MAX = 511 };

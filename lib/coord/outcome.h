@@ -82,6 +82,8 @@
     X(TOKEN_NOT_FOUND, 70, 404, "token_not_found", false, "no such token")                                   \
     X(TOKEN_EXISTS, 71, 409, "token_exists", false, "there is a token of that name")                         \
     X(ACCESS_BEGINS, 72, 503, "access_begins", true, "access control has just begun; nothing was changed")   \
+    X(ISSUER_NOT_FOUND, 78, 404, "issuer_not_found", false, "no such issuer")                                \
+    X(ISSUER_CONFLICT, 79, 409, "issuer_conflict", false, "conflicts with another issuer or a token")        \
     X(ALREADY_DONE, 82, 409, "already_done", false, "it is not to be done again")                            \
     X(ONCE_HELD, 83, 423, "once_held", false, "somebody is at it")                                           \
     X(BARRIER_CLOSED, 84, 423, "barrier_closed", false, "not all are there yet")                             \
@@ -124,6 +126,7 @@
     X(QUORUM_AT_RISK, 132, 409, "quorum_at_risk", false, "too few voters that answer would be left")         \
     X(TRANSFER_FAILED, 133, 503, "transfer_failed", true, "leadership was not taken over in time")           \
     X(CHANGE_REFUSED, 134, 422, "change_refused", false, "the cluster cannot be changed like that")          \
+    X(ISSUER_CHANGED, 149, 503, "issuer_changed", true, "an issuer has just changed; nothing was done")      \
     X(TOO_MANY_REQUESTS, 135, 429, "too_many_requests", true, "this client asks for too much")
 
 enum outcome {

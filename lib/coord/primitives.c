@@ -4,6 +4,7 @@
 #include "coord/primitive/cluster.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/group/group.h"
+#include "coord/primitive/issuer/issuer.h"
 #include "coord/primitive/journal.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/primitive/lease/lease.h"
@@ -17,15 +18,27 @@
 #include "coord/wait.h"
 
 const struct primitive *const primitives[] = {
-    &wait_primitive,     &lease_primitive,
-    &lock_primitive,     &cluster_primitive,
-    &election_primitive, &kv_primitive,
-    &txn_primitive,      &watch_primitive,
-    &queue_primitive,    &schedule_primitive,
-    &group_primitive,    &journal_primitive,
-    &auth_primitive,     &redo_primitive,
-    &once_primitive,     &counter_primitive,
-    &latch_primitive,    &barrier_primitive,
-    &limit_primitive,    &breaker_primitive,
-    &commit_primitive,   NULL,
+    &wait_primitive,
+    &lease_primitive,
+    &lock_primitive,
+    &cluster_primitive,
+    &election_primitive,
+    &kv_primitive,
+    &txn_primitive,
+    &watch_primitive,
+    &queue_primitive,
+    &schedule_primitive,
+    &group_primitive,
+    &journal_primitive,
+    &auth_primitive,
+    &redo_primitive,
+    &once_primitive,
+    &counter_primitive,
+    &latch_primitive,
+    &barrier_primitive,
+    &limit_primitive,
+    &breaker_primitive,
+    &commit_primitive,
+    &issuer_primitive,
+    NULL,
 };

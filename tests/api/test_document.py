@@ -230,6 +230,7 @@ SMALL = [("counter", "PUT", "/v1/counters/{}?value=1"), ("latch", "PUT", "/v1/la
          ("limit", "POST", "/v1/limits/{}/take?rate=100"), ("breaker", "PUT", "/v1/breakers/{}"),
          ("commit", "POST", "/v1/commits/{}?participants=a"), ("commit", "POST", "/v1/commits/{}/vote?participant=a&vote=yes"),
          ("policy", "PUT", "/v1/auth/policies/{}"), ("token", "POST", "/v1/auth/tokens?name={}")]
+KEYS = [{"kty": "OKP", "crv": "Ed25519", "x": "A" * 43}]
 
 
 def situation(client, name, operation="txn"):
@@ -261,7 +262,11 @@ def situation(client, name, operation="txn"):
     inside = create("barrier", "POST", f"/v1/barriers/{name}/enter?id=a&parties=1&ttl=10m")["token"]
     for owner, method, path in SMALL:
         create(owner, method, path.format(name))
-    return {"lease": lease, "id": lease, "ids": [lease], "name": name, "names": [name + "1", name + "2"], "key": name, "at": revision,
+    trust = {"issuer": name, "audience": "coordd", "keys": KEYS}
+    if kind == "issuer":
+        create("issuer", "PUT", f"/v1/auth/issuers/{name}", trust)
+    return trust | {
+            "lease": lease, "id": lease, "ids": [lease], "name": name, "names": [name + "1", name + "2"], "key": name, "at": revision,
             "prefix": name, "lock": name, "candidate": "me", "value": "x", "to": "nobody", "node": "n1", "until": "revision:1",
             "token": {"lock": lock, "election": term, "queue": task["token"], "group": member,
                       "once": begun, "barrier": inside}, "task": task["id"],
@@ -431,7 +436,7 @@ def test_every_operation_says_what_is_missing(client, api, name):
             known = {"token": 1, "ids": "L1", "names": "a", "lease": "L1", "candidate": "x", "value": "x", "to": "x", "node": "n1", "name": "n9",
                      "id": "00000000000000aa", "peer": "127.0.0.1:1", "lock": "a", "until": "revision:1", "progress": 1, "queue": "a",
                      "key": "a", "member": "m1", "reporter": "me", "participants": "a", "participant": "a", "vote": "yes", "parties": 1,
-                     "count": 1, "rate": 1}
+                     "count": 1, "rate": 1, "issuer": "a", "audience": "a", "keys": "[]"}
             lists = {"results": [{"id": "m1"}], "members": []}  # in the body only
             given = {key: (known | lists)[key] for key in described["x-required"] if key != missing}
             query, body = {k: v for k, v in given.items() if k in known}, {k: v for k, v in given.items() if k in lists}

@@ -109,6 +109,7 @@ PAGES = {
     "backup": (4, ["goes on from revision", "is a new cluster of one"], None),
     "elections": (5, ['"value":"10.0.0.1:5433"'], elections),
     "groups": (30, ['"state":"satisfied"', "n1 10.0.0.1:80 alive"], groups),
+    "jwt": (15, ['"identity":"jwt:demo:builder"', '"by":"jwt:demo:builder"', "the JWT has expired"], None),
     "keys": (10, ["debug=off", '"succeeded":true'], keys),
     "leases": (5, ['"owner":"worker-1"'], leases),
     "locks": (4, ['"type":"held"', '"locks":[{"name":"from"'], None),
@@ -127,7 +128,7 @@ TIMING = {"breakers", "groups"}
 @pytest.mark.parametrize("page", [pytest.param(page, marks=[pytest.mark.timing] if page in TIMING else []) for page in PAGES])
 def test_every_line_runs(own_node, tmp_path, page):
     least, printed, left = PAGES[page]
-    text = re.sub(r"(?ms)^```$.*?^```$", "", (GUIDE / f"{page}.md").read_text())
+    text = re.sub(r"(?ms)^```\w*$.*?^```$", "", (GUIDE / f"{page}.md").read_text())
     lines = [line[4:] for line in text.splitlines() if line.startswith("    ")]
     assert len(lines) >= least
     node = own_node()

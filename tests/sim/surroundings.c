@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coordd/clock.h"
+#include "coordd/jwt_signature.h"
 #include "coordd/log.h"
 
 #include <stdarg.h>
@@ -36,6 +37,13 @@ uint64_t wallclock_ms(void)
 uint64_t readclock_ms(void)
 {
     return 0;
+}
+
+/* The simulated clients use access tokens only. */
+bool jwt_signature_is_valid(const struct jwk *jwk, struct slice signed_part, struct slice signature)
+{
+    (void)jwk, (void)signed_part, (void)signature;
+    return false;
 }
 
 uint64_t steady_us(void)

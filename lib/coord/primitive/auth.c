@@ -8,6 +8,7 @@
 #include "coord/primitive/auth_delegation.h"
 #include "coord/primitive/auth_secrets.h"
 #include "coord/primitive/journal.h"
+#include "coord/primitive/issuer/issuer.h"
 #include "coord/primitive/page.h"
 
 #define TTL_MAX_MS (3660ull * 24 * 3600 * 1000)
@@ -43,7 +44,8 @@ struct me {
     struct list policies, rules;
 };
 static const struct field me_fields[] = {
-    FIELD(1, TEXT, me, identity, "identity", .about = "name of the token, cert:NAME, admin, or anonymous"),
+    FIELD(1, TEXT, me, identity, "identity",
+          .about = "name of the token, cert:NAME, jwt:ISSUER:SUBJECT, admin, or anonymous"),
     FIELD(2, BOOL, me, access_control, "access_control", .about = "on; off: everybody may do everything"),
     FIELD(3, BOOL, me, all, "all", .about = "may do everything"),
     FIELD(4, TEXTS, me, policies, "policies", .about = "that say what else"),
@@ -226,6 +228,11 @@ static bool may_make(struct apply *apply, const struct token *args)
     if (slice_is(args->name, ACCESS_ADMIN) || slice_is(args->name, ACCESS_ANONYMOUS) ||
         slice_starts_with(args->name, SLICE("cert:"))) {
         senseless(apply, SLICE("admin, anonymous and cert:... are names of others than tokens"));
+        return false;
+    }
+    if (rule_holds(apply, RULE_JWT_NAMES_RESERVED) &&
+        slice_starts_with(args->name, SLICE(ISSUER_IDENTITY_PREFIX))) {
+        senseless(apply, SLICE("names that start with jwt: are reserved for the identities of JWTs"));
         return false;
     }
     if (rows_get(apply->rows, key_slice(&key), &value)) {

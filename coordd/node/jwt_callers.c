@@ -1,0 +1,201 @@
+#include "coordd/node/node_internal.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "coord/access.h"
+#include "coord/primitive/issuer/issuer.h"
+#include "coordd/clock.h"
+#include "coordd/jwt_signature.h"
+
+enum { GENERATION_MAX = 32768, QUEUE_MAX = 4096, TURN_BUDGET_US = 2000 };
+
+/* --- the cache --- */
+
+struct cached {
+    uint8_t digest[ACCESS_DIGEST_SIZE];
+    uint64_t revision; /* issuers_revision when the proof was made */
+    uint64_t key_id;
+    size_t proof_size;
+    uint8_t proof[];
+};
+
+static uint64_t slot_of(const uint8_t *digest)
+{
+    uint64_t slot;
+    memcpy(&slot, digest, sizeof slot);
+    return slot | 1;
+}
+
+static void free_generation(struct map *generation)
+{
+    for (size_t i = 0; i < generation->capacity; i++)
+        if (generation->slots[i].key) free(generation->slots[i].value);
+    map_free(generation);
+    *generation = (struct map){0};
+}
+
+static void cache_put(struct jwt_callers *callers, struct cached *entry)
+{
+    free(map_remove(&callers->recent, slot_of(entry->digest)));
+    if (callers->recent.count == GENERATION_MAX) {
+        free_generation(&callers->older);
+        callers->older = callers->recent;
+        callers->recent = (struct map){0};
+    }
+    map_put(&callers->recent, slot_of(entry->digest), entry);
+}
+
+static const struct cached *cache_get(struct jwt_callers *callers, struct slice digest)
+{
+    CHECK(digest.size == ACCESS_DIGEST_SIZE);
+    struct cached *entry = map_get(&callers->recent, slot_of(digest.data));
+    if (!entry && (entry = map_remove(&callers->older, slot_of(digest.data)))) cache_put(callers, entry);
+    return entry && memcmp(entry->digest, digest.data, digest.size) == 0 ? entry : NULL;
+}
+
+/* --- verifying --- */
+
+static void set_caller(struct node *node, struct call *call, struct slice proof, const char *refusal)
+{
+    struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
+    *caller = *call->bearer;
+    caller->jwt = (struct slice){0};
+    caller->refusal = refusal;
+    if (!refusal) {
+        caller->kind = CALLER_JWT;
+        caller->key = arena_copy(&call->arena, proof);
+    }
+    call->caller = caller;
+    call->admitted = false;
+    call->issuers_revision = issuers_revision(node->rows);
+}
+
+/* The proof carries the expiry time, so a cached JWT expires like any other. */
+static bool verify_from_cache(struct node *node, struct call *call)
+{
+    const struct cached *entry = cache_get(&node->jwt_callers, call->bearer->key);
+    if (!entry || entry->revision != issuers_revision(node->rows)) return false;
+    set_caller(node, call, slice_of(entry->proof, entry->proof_size), NULL);
+    return true;
+}
+
+static void verify(struct node *node, struct call *call)
+{
+    const struct cached *outdated = cache_get(&node->jwt_callers, call->bearer->key);
+    struct apply apply;
+    apply_begin(&apply, node->rows, &node->arena, node->applied, 0, node_read_time_ms(node));
+    struct issuer_verdict verdict =
+        issuer_verify(&apply, call->bearer->jwt, outdated ? outdated->key_id : 0, jwt_signature_is_valid);
+    set_caller(node, call, verdict.proof, verdict.refusal);
+    if (!verdict.refusal) {
+        struct cached *entry = memory_new(sizeof *entry + verdict.proof.size);
+        memcpy(entry->digest, call->bearer->key.data, sizeof entry->digest);
+        entry->revision = call->issuers_revision;
+        entry->key_id = verdict.key_id;
+        entry->proof_size = verdict.proof.size;
+        memcpy(entry->proof, verdict.proof.data, verdict.proof.size);
+        cache_put(&node->jwt_callers, entry);
+    }
+    arena_reset(&node->arena);
+}
+
+/* --- the queue --- */
+
+static void enqueue(struct node *node, struct call *call)
+{
+    struct jwt_callers *callers = &node->jwt_callers;
+    if (callers->queued == QUEUE_MAX) {
+        pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many JWTs are waiting to be verified");
+        return;
+    }
+    call->next = NULL;
+    *(callers->queued++ ? &callers->last->next : &callers->first) = call;
+    callers->last = call;
+}
+
+static struct call *dequeue(struct jwt_callers *callers)
+{
+    struct call *call = callers->first;
+    callers->first = call->next;
+    callers->queued--;
+    return call;
+}
+
+static bool is_verified(struct node *node, struct call *call)
+{
+    if (!call->bearer && call->caller && call->caller->jwt.size) call->bearer = call->caller;
+    if (!call->bearer) return true;
+    bool current = call->caller != call->bearer && call->issuers_revision == issuers_revision(node->rows);
+    return current || verify_from_cache(node, call);
+}
+
+struct call *jwt_callers_admit(struct node *node, struct call *calls)
+{
+    struct jwt_callers *callers = &node->jwt_callers;
+    struct call *ready = NULL, **end = &ready;
+    for (struct call *call = calls, *next; call; call = next) {
+        next = call->next;
+        if (is_verified(node, call)) {
+            *end = call;
+            end = &call->next;
+        } else {
+            enqueue(node, call);
+        }
+    }
+    if (callers->turn_ms != node->now_ms) callers->spent_us = 0;
+    callers->turn_ms = node->now_ms;
+    while (callers->queued && callers->spent_us < TURN_BUDGET_US) {
+        uint64_t began_us = steady_us();
+        struct call *call = dequeue(callers);
+        if (!verify_from_cache(node, call)) verify(node, call);
+        callers->spent_us += steady_us() - began_us;
+        *end = call;
+        end = &call->next;
+    }
+    *end = NULL;
+    if (callers->queued) node->hurry = true;
+    return ready;
+}
+
+bool jwt_callers_retry(struct node *node, struct call *call)
+{
+    if (!call->bearer || call->issuers_revision == issuers_revision(node->rows)) return false;
+    call->doubted = false;
+    node->hurry = true;
+    levels_wait(node, call);
+    return true;
+}
+
+void jwt_callers_applied(struct node *node, const struct apply *apply)
+{
+    const struct answer *answer = apply->answers;
+    if (!answer || answer->outcome != OUTCOME_FORBIDDEN || answer->to_index != apply->index) return;
+    const struct call *call = pending_call_at(node->pending, apply->index);
+    if (call && call->bearer && call->issuers_revision != issuers_revision(node->rows))
+        pending_end(node->pending, call->number, OUTCOME_ISSUER_CHANGED,
+                    "an issuer was changed while the request was in flight; send the request again");
+}
+
+void jwt_callers_gone(struct node *node, uint64_t number)
+{
+    struct jwt_callers *callers = &node->jwt_callers;
+    struct call *previous = NULL, *call = callers->first;
+    for (; call && call->number != number; call = call->next) previous = call;
+    if (!call) return;
+    *(previous ? &previous->next : &callers->first) = call->next;
+    if (call == callers->last) callers->last = previous;
+    callers->queued--;
+    pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
+}
+
+void jwt_callers_refuse(struct node *node, enum outcome outcome, const char *detail)
+{
+    while (node->jwt_callers.queued)
+        pending_refuse(node->pending, dequeue(&node->jwt_callers), outcome, detail);
+}
+
+void jwt_callers_free(struct jwt_callers *callers)
+{
+    free_generation(&callers->recent);
+    free_generation(&callers->older);
+}

@@ -1,0 +1,92 @@
+/* Trusted issuers of JWTs. README.md explains proofs and IDs.
+ *
+ * Rows: KEY_ISSUER name -> struct issuer. The rows of KEY_ISSUER_INDEX are derived from those:
+ *   'r'                         -> the revision of the latest change to any issuer
+ *   'a', hash of iss, of aud    -> struct issuer_address
+ *   'p', name 0, 'k', key ID     -> struct jwk
+ *   'p', name 0, 'b', binding ID -> struct issuer_binding, without its claims */
+#ifndef COORDD_COORD_PRIMITIVE_ISSUER_H
+#define COORDD_COORD_PRIMITIVE_ISSUER_H
+
+#include "base/jwt.h"
+#include "coord/apply.h"
+#include "coord/key.h"
+
+/* The identity of a JWT is "jwt:NAME:SUBJECT". The name of an issuer has no colon. */
+#define ISSUER_IDENTITY_PREFIX "jwt:"
+
+enum { ISSUER_CODE = 15, ISSUER_LEVEL = 5, ISSUER_NAME_MAX = 64, ISSUER_BINDINGS_MAX = 1000 };
+
+extern const struct primitive issuer_primitive;
+
+/* --- issuer_verify.c --- */
+
+#define ISSUER_JWT_EXPIRED "the JWT has expired (exp); request a new one from its issuer"
+
+typedef bool issuer_signature_check(const struct jwk *key, struct slice signed_part, struct slice signature);
+
+struct issuer_verdict {
+    const char *refusal; /* why the JWT is not accepted; NULL if it is */
+    struct slice proof;
+    uint64_t key_id;
+};
+
+/* Checks a JWT against the rows and apply->time_ms, and writes nothing. `known_key_id` is the key_id of an
+ * earlier verdict on the same JWT, or 0. If that key is still trusted, the signature is not checked again. */
+struct issuer_verdict issuer_verify(struct apply *apply, struct slice text, uint64_t known_key_id,
+                                    issuer_signature_check *check_signature);
+
+struct issuer_identity {
+    struct slice name;
+    const char *refusal;  /* why the proof no longer counts; NULL if it does */
+    struct list policies; /* struct slice */
+    uint64_t expires_ms;  /* a time of day */
+};
+
+/* Returns the identity that a proof has in the current rows, at apply->time_ms. */
+struct issuer_identity issuer_resolve(struct apply *apply, struct slice proof);
+
+/* --- issuer_rows.c --- */
+
+/* A verdict can change only with the time or with this revision. */
+uint64_t issuers_revision(struct rows *rows);
+
+struct issuer_binding {
+    struct slice claims;  /* a pattern: base/jwt.h */
+    struct list policies; /* struct slice */
+};
+
+struct issuer {
+    struct slice name, issuer, audience;
+    struct slice keys;      /* the JWKS as it was given */
+    struct list bindings;   /* struct issuer_binding */
+    struct list key_status; /* struct jwk; in responses only */
+    uint64_t revision;
+};
+
+/* No two issuers have the same pair of iss and aud. */
+struct issuer_address {
+    struct slice name, issuer, audience;
+    uint64_t since; /* the revision at which the issuer took this pair */
+};
+
+enum issuer_part { ISSUER_KEY = 'k', ISSUER_BINDING = 'b' };
+
+extern const struct record issuer_binding_record, issuer_key_record, issuer_address_record;
+
+bool issuer_load(struct apply *apply, struct slice name, struct issuer *issuer);
+/* Replaces the issuer of that name. Its keys and bindings must be valid, and its address free. */
+void issuer_store(struct apply *apply, const struct issuer *issuer, const struct jwks *jwks);
+/* Returns false if there is no such issuer. */
+bool issuer_remove(struct apply *apply, struct slice name);
+void issuers_check(struct rows *rows, struct arena *arena);
+
+uint64_t issuer_binding_id(const struct issuer *issuer, const struct issuer_binding *binding);
+/* The common prefix of the addresses that have this iss, and the key of one address. */
+struct key issuer_addresses_key(struct slice issuer);
+struct key issuer_address_key(struct slice issuer, struct slice audience);
+/* The common prefix of an issuer's keys or bindings, and the key of one of them. */
+struct key issuer_parts_key(struct slice name, enum issuer_part part);
+struct key issuer_part_key(struct slice name, enum issuer_part part, uint64_t id);
+
+#endif

@@ -1,0 +1,181 @@
+/* Turns a JWT into a proof, and a proof into an identity. */
+#include "coord/primitive/issuer/issuer.h"
+
+#include "base/check.h"
+#include "coord/daytime.h"
+
+enum {
+    NOT_BEFORE_SKEW_MS = 5000, /* Issuers set nbf to the current time, and their clocks may be ahead. */
+    KEYS_TRIED_MAX = 4,        /* This bounds what one forged JWT costs. */
+    MATCHES_MAX = 100
+};
+
+struct proof {
+    struct slice issuer, subject;
+    uint64_t expires_ms, key_id;
+    struct slice binding_ids; /* 8 bytes each */
+};
+static const struct field proof_fields[] = {
+    FIELD(1, TEXT, proof, issuer, "issuer"),
+    FIELD(2, TEXT, proof, subject, "subject"),
+    FIELD(3, UINT, proof, expires_ms, "expires_ms"),
+    FIELD(4, UINT, proof, key_id, "key_id"),
+    FIELD(5, BYTES, proof, binding_ids, "binding_ids"),
+};
+static const struct record proof_record = RECORD("jwt_proof", proof, proof_fields);
+
+static bool has_key(struct apply *apply, struct slice name, uint64_t key_id)
+{
+    struct key key = issuer_part_key(name, ISSUER_KEY, key_id);
+    struct slice value;
+    return rows_get(apply->rows, key_slice(&key), &value);
+}
+
+/* --- from a JWT to a proof --- */
+
+/* If the audiences select several issuers, the oldest is used, so that nobody can take over or lock out the
+ * clients of an existing issuer by creating another one. */
+static const char *find_issuer(struct apply *apply, const struct jwt *jwt, struct slice *name)
+{
+    struct issuer_address address;
+    uint64_t oldest = UINT64_MAX;
+    for (size_t i = 0; i < jwt->audience_count; i++) {
+        struct key key = issuer_address_key(jwt->issuer, jwt->audiences[i]);
+        if (!row_get(apply, key_slice(&key), &issuer_address_record, &address)) continue;
+        bool same =
+            slice_equal(address.issuer, jwt->issuer) && slice_equal(address.audience, jwt->audiences[i]);
+        if (!same || address.since >= oldest) continue;
+        oldest = address.since;
+        *name = address.name;
+    }
+    if (oldest != UINT64_MAX) return NULL;
+    struct key from = issuer_addresses_key(jwt->issuer);
+    struct slice key, value;
+    if (rows_next(apply->rows, &from, from.size, &key, &value))
+        return "the JWT's audience (aud) does not include the audience that is configured for its issuer";
+    return "the JWT's issuer (iss) is not trusted; it must equal the issuer field of an entry in "
+           "/v1/auth/issuers";
+}
+
+static const char *find_signer(struct apply *apply, const struct jwt *jwt, struct proof *proof,
+                               issuer_signature_check *check_signature)
+{
+    struct key from = issuer_parts_key(proof->issuer, ISSUER_KEY);
+    struct slice row_key;
+    struct jwk key;
+    size_t head = from.size, named = 0, tried = 0;
+    while (row_next(apply, &from, head, &row_key, &issuer_key_record, &key)) {
+        if (jwt->key_id.size && key.id.size && !slice_equal(jwt->key_id, key.id)) continue;
+        named++;
+        if (key.algorithm != jwt->algorithm) continue;
+        if (tried++ == KEYS_TRIED_MAX)
+            return "more than 4 keys could have signed the JWT; it needs a key ID (kid) that selects one";
+        if (!check_signature(&key, jwt->signed_part, jwt->signature)) continue;
+        row_key = slice_skip(row_key, head);
+        CHECK(take_u64be(&row_key, &proof->key_id));
+        return NULL;
+    }
+    if (tried) return "the JWT's signature is invalid";
+    if (named) return "the JWT's algorithm (alg) does not match the issuer's key";
+    return "the JWT's key ID (kid) is not among the issuer's usable keys; if the issuer has rotated its "
+           "keys, update them in /v1/auth/issuers";
+}
+
+static const char *match_bindings(struct apply *apply, const struct jwt *jwt, struct proof *proof)
+{
+    struct issuer issuer;
+    struct buffer ids = {0};
+    struct arena scratch = {0};
+    CHECK(issuer_load(apply, proof->issuer, &issuer));
+    const struct issuer_binding *bindings = issuer.bindings.items;
+    for (size_t i = 0; i < issuer.bindings.count; i++) {
+        if (jwt_pattern_matches(bindings[i].claims, jwt->claims, &scratch))
+            buffer_add_u64be(&ids, issuer_binding_id(&issuer, &bindings[i]));
+        arena_reset(&scratch);
+    }
+    proof->binding_ids = arena_copy(apply->arena, buffer_slice(&ids));
+    buffer_free(&ids);
+    arena_free(&scratch);
+    return proof->binding_ids.size > MATCHES_MAX * sizeof(uint64_t)
+               ? "the JWT matches more than 100 bindings of its issuer"
+               : NULL;
+}
+
+static const char *make_proof(struct apply *apply, struct slice text, struct proof *proof,
+                              issuer_signature_check *check_signature)
+{
+    struct jwt jwt;
+    const char *refusal = jwt_parse(text, apply->arena, &jwt);
+    if (!refusal) refusal = find_issuer(apply, &jwt, &proof->issuer);
+    if (refusal) return refusal;
+    uint64_t now_ms = daytime_ms(apply);
+    if (now_ms >= jwt.expires_ms) return ISSUER_JWT_EXPIRED;
+    if (jwt.not_before_ms > now_ms + NOT_BEFORE_SKEW_MS)
+        return "the JWT is not valid yet (nbf); check the clocks of its issuer and of this node";
+    proof->subject = jwt.subject;
+    proof->expires_ms = jwt.expires_ms;
+    if (!has_key(apply, proof->issuer, proof->key_id))
+        refusal = find_signer(apply, &jwt, proof, check_signature);
+    return refusal ? refusal : match_bindings(apply, &jwt, proof);
+}
+
+struct issuer_verdict issuer_verify(struct apply *apply, struct slice text, uint64_t known_key_id,
+                                    issuer_signature_check *check_signature)
+{
+    struct proof proof = {.key_id = known_key_id};
+    struct issuer_verdict verdict = {.refusal = make_proof(apply, text, &proof, check_signature)};
+    if (verdict.refusal) return verdict;
+    struct buffer bytes = {0};
+    record_encode(&proof_record, &proof, &bytes);
+    verdict.proof = arena_copy(apply->arena, buffer_slice(&bytes));
+    verdict.key_id = proof.key_id;
+    buffer_free(&bytes);
+    return verdict;
+}
+
+/* --- from a proof to an identity --- */
+
+static bool contains(const struct buffer *names, struct slice name)
+{
+    const struct slice *items = (const void *)names->data;
+    for (size_t i = 0; i < names->size / sizeof *items; i++)
+        if (slice_equal(items[i], name)) return true;
+    return false;
+}
+
+static struct list policies_of(struct apply *apply, const struct proof *proof)
+{
+    struct buffer names = {0};
+    struct issuer_binding binding;
+    uint64_t id;
+    for (struct slice ids = proof->binding_ids; take_u64be(&ids, &id);) {
+        struct key key = issuer_part_key(proof->issuer, ISSUER_BINDING, id);
+        if (!row_get(apply, key_slice(&key), &issuer_binding_record, &binding)) continue;
+        const struct slice *policies = binding.policies.items;
+        for (size_t i = 0; i < binding.policies.count; i++)
+            if (!contains(&names, policies[i])) buffer_add(&names, &policies[i], sizeof *policies);
+    }
+    struct list list = {arena_alloc(apply->arena, names.size), names.size / sizeof(struct slice)};
+    if (names.size) memcpy(list.items, names.data, names.size);
+    buffer_free(&names);
+    return list;
+}
+
+struct issuer_identity issuer_resolve(struct apply *apply, struct slice encoded)
+{
+    struct proof proof;
+    if (!record_decode(&proof_record, &proof, encoded, apply->arena) || proof.issuer.size > ISSUER_NAME_MAX ||
+        proof.subject.size > JWT_SUBJECT_MAX)
+        return (struct issuer_identity){.refusal = "the JWT was not verified"};
+    struct issuer_identity identity = {.name =
+                                           arena_printf(apply->arena, ISSUER_IDENTITY_PREFIX "%.*s:%.*s",
+                                                        SLICE_ARGS(proof.issuer), SLICE_ARGS(proof.subject)),
+                                       .expires_ms = proof.expires_ms};
+    if (daytime_ms(apply) >= proof.expires_ms)
+        identity.refusal = ISSUER_JWT_EXPIRED;
+    else if (!has_key(apply, proof.issuer, proof.key_id))
+        identity.refusal = "the JWT's issuer, or the key that signed it, is no longer trusted";
+    else
+        identity.policies = policies_of(apply, &proof);
+    return identity;
+}
