@@ -1,7 +1,7 @@
 """Rotates every credential of a cluster under load, as api/guide/secured-cluster.md describes it.
 
 Each kind of credential is a generator in ROTATIONS. It changes files or calls the API, and then yields. After each round of
-yields, the test makes all nodes load the files. After its last yield, a generator checks that the old credential is rejected.
+yields, the test makes all nodes load the files. After its last yield, a generator checks whether the old credential is accepted.
 A `coordd lock` job runs all the while with the access token `job`, which it reads from the file of that name.
 """
 
@@ -140,7 +140,14 @@ def client_certificates(secured):
             secured.over_tls(name, "GET", "/v1/auth/me", identity=old_identity)
 
 
-ROTATIONS = [cluster_secret, admin_token, node_certificates, client_certificates]
+def access_token(secured):
+    old = (secured.directory / "job").read_text()
+    replace(secured.directory / "job", secured.as_admin("POST", "/v1/auth/tokens/job/rotate?grace=1h")["token"])
+    yield
+    assert secured.over_tls("n1", "GET", "/v1/auth/me", {"Authorization": f"Bearer {old}"})[2]["identity"] == "job"
+
+
+ROTATIONS = [cluster_secret, admin_token, access_token, node_certificates, client_certificates]
 
 
 def check_cannot_join(secured, secret, authority, reason):
