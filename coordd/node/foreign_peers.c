@@ -28,6 +28,7 @@ void foreign_peers_begin(struct node *node)
 static enum foreign_peers_stage next_stage(const struct node *node)
 {
     if (!foreign_peers_wanted(node)) return FOREIGN_SERVING;
+    if (node->foreign_peers.stage == FOREIGN_REFUSING) return FOREIGN_REFUSING;
     size_t foreign = peers_state(node->peers, 0).foreign;
     if (node->foreign_peers.stage == FOREIGN_SERVING)
         return 2 * foreign > named_peers(node) ? FOREIGN_REFUSING : FOREIGN_SERVING;
@@ -48,7 +49,7 @@ void foreign_peers_tend(struct node *node)
                    "and start "
                    "them again. If this node is meant to be separate, start it without those flags"});
     else if (before == FOREIGN_REFUSING)
-        LOG_FACT(INFO, "serving again: the peers of another cluster are gone");
+        LOG_FACT(INFO, "serving again: another node has joined this cluster");
 }
 
 bool foreign_peers_allow_serving(const struct node *node)

@@ -7,6 +7,9 @@
  * stops only if they make up at least half of the named nodes: a single old member that comes back after a
  * recovery has no quorum, and must not take the recovered cluster down.
  *
+ * A node that has refused goes on refusing until another node joins it or it restarts. A peer that has become
+ * unreachable may still be serving.
+ *
  * A cluster with several members is not checked, because its flags are often out of date. */
 #ifndef COORDD_FOREIGN_PEERS_H
 #define COORDD_FOREIGN_PEERS_H

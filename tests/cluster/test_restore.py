@@ -1,6 +1,7 @@
 """However a backup is restored on the members of a cluster, at most one cluster serves."""
 
 import os
+import re
 import shutil
 import subprocess
 
@@ -142,7 +143,11 @@ def test_separate_clusters_that_name_each_other_do_not_serve(members, backups):
     for name in members.nodes:
         does_not_serve(members, name, FOREIGN)
     coordd("backup", members.directory / "saved", "--endpoints", f"http://127.0.0.1:{members.ports['n3']}")
+    logged = len(members["n1"].log_text())
     empty(members, "n2", "n3")
+    until(lambda: all(re.search(f"no link: trying again.*{members.address(name)}", members["n1"].log_text()[logged:])
+                      for name in ("n2", "n3")), "n1 finds both peers unreachable", pause_s=0.05)
+    does_not_serve(members, "n1", FOREIGN)  # For all that n1 knows, they still serve.
     members.launch("n2", "n3")
     is_one_cluster(members, "monday")
 
