@@ -328,6 +328,7 @@ static void take_notices(struct node *node, struct notice *notices)
     for (struct notice *notice = notices, *next; notice; notice = next) {
         next = notice->next;
         if (notice->call) call_free(notice->call);
+        if (notice->kind == NOTICE_ADMIN) admission_admins(node, &notice->admins);
         if (notice->kind == NOTICE_STOP) node->stopped = true;
         free(notice);
     }

@@ -304,6 +304,18 @@ def test_all_credentials_rotate_under_load(tmp_path, load_files):
             load.wait_for_progress()
 
 
+def test_a_founding_node_ends_the_requests_of_a_replaced_admin_token(tmp_path):
+    """The node learns of its first admin token before it has a cluster."""
+    secured = Secured(tmp_path)
+    with secured.cluster as cluster, cluster["n1"].client() as client:
+        old = {"Authorization": f"Bearer {(tmp_path / 'admin').read_text()}"}
+        client.send("GET", "/v1/wait?until=key:never:exists&wait=30s", headers=old)
+        secured.as_admin("PUT", "/v1/kv/other", "x")  # This gives the node time to accept the first request.
+        replace(tmp_path / "admin", secrets.token_hex())
+        cluster["n1"].signal(signal.SIGHUP)
+        assert read_answer(client.connection)[0] == 401
+
+
 def test_a_restarted_node_links_after_certificates_changed_without_a_signal(tmp_path):
     secured = Secured(tmp_path)
     with secured.cluster as cluster:
