@@ -99,7 +99,8 @@ static const char *add_key(struct slice object, struct arena *arena, struct jwks
     if (object.data[0] != '{') return "keys must contain only JSON objects";
     if (jwks->count == JWKS_KEYS_MAX) return "keys must not contain more than 100 keys";
     if (json_member(object, "d", arena).size || json_member(object, "k", arena).size)
-        return "keys contains a private or symmetric key; send public keys only";
+        return "keys contains a private or symmetric key; send public keys only, and replace that key, "
+               "because the request may have been written to the Raft log";
     jwt_string_field(object, "kid", arena, &key.id);
     if (key.id.size > JWK_ID_MAX || !jwt_is_printable(key.id))
         return "keys contains a key ID (kid) that is longer than 255 bytes or has a control character";
