@@ -80,12 +80,25 @@ static bool outlives_node(const struct asked *asked)
     return !asked->mended && asked->lease && ledger_lease_over(asked->session);
 }
 
+/* A node that is behind can renew its session although it cannot yet cancel its waits. */
+static uint64_t behind_ms[NODES_MAX + 1]; /* When each node was last seen to be behind. */
+
+static void note_nodes_behind(void)
+{
+    static uint64_t last_index;
+    for (size_t n = 1; n <= world.node_count; n++)
+        if (nodes[n].node && nodes[n].node->applied < last_index) behind_ms[n] = world.now_ms;
+    last_index = judge_last();
+}
+
 /* What belongs to a request may stay so long after its client went. */
 static bool is_forsaken(const struct asked *asked)
 {
     if (!asked || !asked->gone_ms || (asked->unseen && !ledger_lease_over(asked->session))) return false;
     if (outlives_node(asked)) return false;
     uint64_t waits_ms = asked->sent_ms + asked->wait_ms, session_ms = asked->heard_ms + SESSION_MS;
+    const struct sim_node *sim = ledger_lease_over(asked->session) ? NULL : ledger_node(asked->session);
+    if (sim && behind_ms[sim->number] > asked->heard_ms) session_ms = behind_ms[sim->number] + SESSION_MS;
     return is_late(waits_ms > session_ms ? waits_ms : session_ms);
 }
 
@@ -234,6 +247,7 @@ void kept_look(void)
     note_leader();
     if (world.now_ms < again_ms) return;
     again_ms = world.now_ms + 500;
+    note_nodes_behind();
     struct arena arena = {0};
     look_at_leases(&arena);
     arena_reset(&arena);
