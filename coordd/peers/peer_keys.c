@@ -142,8 +142,8 @@ void peers_check_client_cas(struct peers *peers, SSL_CTX *clients)
     atomic_store(&keys->trusts_client_ca, trusts);
     if (trusts)
         LOG(WARN,
-            "--peer-ca trusts the CA of --tls-client-ca: a client certificate may be able to join the "
-            "cluster",
+            "--peer-ca trusts the CA of --tls-client-ca: "
+            "a client certificate may be able to join the cluster",
             {"file", peers->settings.ca_file},
             {"do", "issue node certificates from a separate CA, or give all nodes a --cluster-secret-file"});
 }

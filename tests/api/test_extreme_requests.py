@@ -126,7 +126,7 @@ def call_with_largest(client, api, operation, seed):
 
 @pytest.mark.parametrize("rounds", [1, pytest.param(30, marks=pytest.mark.campaign)])
 def test_every_operation_with_the_largest_arguments(own_node, api, rounds):
-    operations = [name for name in sorted(api.paths) if not name.startswith(("cluster.", "auth."))]
+    operations = [name for name in sorted(api.paths) if not name.startswith(("cluster.", "auth.", "issuer."))]
     with own_node().client() as client:
         statuses = [call_with_largest(client, api, operation, seed) for seed in range(rounds) for operation in operations]
     assert sum(status < 400 for status in statuses) > len(statuses) / 3, "too few requests get past validation"

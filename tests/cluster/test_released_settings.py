@@ -1,5 +1,7 @@
 """Settings as people write them: what the released version starts with starts this one, too, and finds the data again."""
 
+import re
+
 import pytest
 
 from tests.cluster.conftest import PACE
@@ -30,7 +32,7 @@ LINES = ["data-dir = state  # where it is kept", 'data-dir = "state"', "data-dir
 # Once there are data, these need not be read.
 LATER = [["--join", ""], ["--join", "h"], ["--join", "h:0"], ["--initial-cluster", ""], ["--initial-cluster", "n1"],
          ["--initial-cluster", "n1=h:70000"], ["--initial-cluster", "http://n1:7401"], ["--initial-cluster", "n1=h:1,n1=h:2"],
-         ["--initial-cluster", "n1=h:7401, n2=i:7401,"]]
+         ["--initial-cluster", "n1=h:7401, n2=127.0.0.1:1,"]]
 FLAGS += [["--hosts", text] for text in HOSTS] + [["--listen", text] for text in LISTENS]
 
 pytestmark = needs_released
@@ -81,8 +83,10 @@ def test_a_secret_saved_on_windows(tmp_path):
 
 
 @pytest.mark.parametrize("flags", LATER, ids=" ".join)
-def test_what_a_node_with_data_needs_no_more(tmp_path, flags):
+def test_what_a_node_with_data_needs_no_more(tmp_path, monkeypatch, flags):
     holds(Node(tmp_path), RELEASED, "PUT", 201)
     node = Node(tmp_path, *flags)
     holds(node, RELEASED, "PUT", 200)
+    # A node whose flags name peers first checks that they belong to no other cluster, so it logs "listening".
+    monkeypatch.setattr("tests.support.node.READY", re.compile(r'fact=(?:ready|"listening:).*\blisten=[^" ]*:(\d+)'))
     holds(node, SHIPPED, "GET", 200)
