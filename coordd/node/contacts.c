@@ -19,7 +19,9 @@ enum {
 static void record(struct contacts *contacts, uint64_t lease, int64_t at_ms)
 {
     uintptr_t value = at_ms > -TIME_OFFSET_MS ? (uintptr_t)(at_ms + TIME_OFFSET_MS) : 1;
-    if (value > (uintptr_t)map_get(&contacts->times, lease)) map_put(&contacts->times, lease, (void *)value);
+    if (value <= (uintptr_t)map_get(&contacts->times, lease)) return;
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): the value is never dereferenced
+    map_put(&contacts->times, lease, (void *)value);
 }
 
 static int64_t time_of(const struct map_slot *slot)

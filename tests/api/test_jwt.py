@@ -88,7 +88,8 @@ def test_the_jwt_is_stored_nowhere(guarded, issuer):
     assert ask(guarded, valid, "POST", "/v1/leases", on_expire)[0] == 201
     assert ask(guarded, valid, "POST", "/v1/locks/a/break")[0] == 403
     assert ask(guarded, invalid, "POST", "/v1/locks/a/break")[0] == 401
-    written = b"".join(path.read_bytes() for path in guarded.directory.rglob("*") if path.is_file() and "ballast" not in path.name)
+    written = b"".join(path.read_bytes() for path in guarded.directory.rglob("*")
+                       if path.is_file() and "ballast" not in path.name)
     written += json.dumps(ask(guarded, ADMIN, "GET", "/v1/events")[1]).encode()
     assert b"stored" in written
     for secret in ["private@example.com", *valid.split(".")[1:], *invalid.split(".")[1:]]:

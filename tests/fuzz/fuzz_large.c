@@ -82,6 +82,7 @@ static void apply_command(const struct operation_item *item)
     rows_memory_free(rows);
 }
 
+// NOLINTNEXTLINE(readability-non-const-parameter): libFuzzer defines the signature
 int LLVMFuzzerInitialize(int *count, char ***arguments)
 {
     (void)count, (void)arguments;

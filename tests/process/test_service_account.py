@@ -21,7 +21,8 @@ from tests.support.issuer import Issuer, openssl
 from tests.support.node import TOP, Node, binary, until
 
 pytestmark = [pytest.mark.campaign,
-              pytest.mark.skipif(not (shutil.which("kube-apiserver") and shutil.which("etcd")), reason="needs kube-apiserver and etcd")]
+              pytest.mark.skipif(not (shutil.which("kube-apiserver") and shutil.which("etcd")),
+                                 reason="needs kube-apiserver and etcd")]
 
 ADMIN, KUBERNETES_ADMIN = "an-admin-token-for-tests", "a-kubernetes-admin-token"
 REGISTER, LOCK, ROTATE = re.findall(r"(?ms)^```sh\n(.*?)^```$", (TOP / "api" / "guide" / "jwt.md").read_text())
@@ -89,7 +90,8 @@ kubectl() {{ curl -fsS --cacert {shlex.quote(str(kubernetes.certificate))} -H 'A
     "https://127.0.0.1:{kubernetes.port}$3"; }}
 """ + lines.replace("localhost:7400", f"127.0.0.1:{node.port}").replace("/var/run/secrets/coordd/", "")
     environment = {"PATH": f"{Path(binary()).parent}:{os.environ['PATH']}", "COORDD_ENDPOINTS": f"http://127.0.0.1:{node.port}"}
-    done = subprocess.run(["bash", "-c", script], cwd=kubernetes.directory, env=environment, capture_output=True, text=True, timeout=120)
+    done = subprocess.run(["bash", "-c", script], cwd=kubernetes.directory, env=environment, capture_output=True, text=True,
+                          timeout=120)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -104,7 +106,8 @@ def test_a_service_account_takes_a_lock_and_keeps_it_through_a_key_rotation(tmp_
             status, _, answer = node.request(method, path, body, {"Authorization": f"Bearer {token}"})
             return status, answer
 
-        assert ask(ADMIN, "PUT", "/v1/auth/policies/builds", {"rules": [{"path": "/locks/ci-*", "may": ["read", "use"]}]})[0] == 200
+        rules = [{"path": "/locks/ci-*", "may": ["read", "use"]}]
+        assert ask(ADMIN, "PUT", "/v1/auth/policies/builds", {"rules": rules})[0] == 200
         kubernetes = Kubernetes(tmp_path, stack)
         with kubernetes.serving(rsa):
             kubernetes.request("/api/v1/namespaces", {"metadata": {"name": "ci"}})

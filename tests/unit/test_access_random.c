@@ -122,10 +122,9 @@ static struct policy draw_policy(void)
     struct policy policy = {0};
     for (size_t i = 0, count = 1 + draw(RULES); i < count; i++) {
         char *path = policy.rules[i].path;
-        if (draw(3))
-            sprintf(strchr(strcpy(path, roots[draw(COUNT(roots) - 1)]), 0), "%s", ANY(endings));
-        else
-            strcpy(path, ANY(wide));
+        bool narrow = draw(3);
+        const char *root = narrow ? roots[draw(COUNT(roots) - 1)] : ANY(wide);
+        snprintf(path, sizeof policy.rules[i].path, "%s%s", root, narrow ? ANY(endings) : "");
         policy.rules[i].may = draw(2) ? 1 + draw(15) : USE | MANAGE;
     }
     return policy;

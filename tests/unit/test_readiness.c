@@ -85,7 +85,7 @@ static void a_full_disk_ends_readiness_only_when_the_log_is_blocked(void **state
 {
     struct node *node = *state;
     node->disk.full = node->disk.map_full = node->commit_blocked = true;
-    assert_true(run(node, 2 * PATIENCE_MS, true));
+    assert_true(run(node, 2 * (uint64_t)PATIENCE_MS, true));
     node->save_blocked = true;
     assert_false(run(node, STEP_MS, true));
 }
