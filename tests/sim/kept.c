@@ -140,6 +140,8 @@ static void look_at_locks(struct arena *arena)
 static bool is_kept(const struct asked *asked)
 {
     if (asked->taken && ledger_lease_over(asked->session)) return false;
+    /* A node keeps an undelivered grant with an idempotency key, so that the client's retry receives it. */
+    if (asked->taken && asked->returned_to && asked->retry_key) return false;
     return !asked->told || asked->operation->kind == OPERATION_STREAM;
 }
 
