@@ -115,13 +115,16 @@ static void step_expiry(struct node *node)
     }
 }
 
-/* Step 7: what is silent, and what was heard of again; lib/coord/primitive/lease/README.md. */
+/* Step 7: what is silent, and what was heard of again; lib/coord/primitive/lease/README.md. Silence counts
+ * only until the leader last heard from a quorum. A leader that can send but not receive would otherwise use
+ * up the leases of live clients, because the next leader commits its checkpoints. */
 static void propose_silences(struct node *node)
 {
     struct lease_silent_item *items = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *items);
     uint64_t *leases = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *leases);
     if (level_of(node->rows) < operation_lease_silent->level || MUTANT(182)) return;
-    size_t count = lease_clock_silent(node->leases, node->now_ms, items, EXPIRE_BATCH);
+    uint64_t heard_ms = node->status.heard_ms < node->now_ms ? node->status.heard_ms : node->now_ms;
+    size_t count = lease_clock_silent(node->leases, heard_ms, items, EXPIRE_BATCH);
     if (count)
         node_propose(node, operation_lease_silent,
                      &(struct lease_silent_args){node->leader_term, {items, count}}, 0, 0);

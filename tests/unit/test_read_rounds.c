@@ -154,6 +154,46 @@ static void an_expiry_waits_for_a_round_that_began_after_the_deadline(void **sta
     assert_false(lease_exists(lease));
 }
 
+/* --- checkpoints --- */
+
+/* Runs the leader, which last heard from a quorum at `heard_ms`. Returns the remaining time in the newest
+ * checkpoint that the leader has proposed, or 0 if there is none. */
+static uint64_t checkpoint_after(uint64_t ms, uint64_t heard_ms)
+{
+    struct node *node = &world.leader;
+    struct command command;
+    uint64_t left_ms = 0;
+    for (uint64_t until_ms = node->now_ms + ms; node->now_ms < until_ms; node->now_ms += TURN_MS) {
+        node->status.heard_ms = heard_ms < node->now_ms ? heard_ms : node->now_ms;
+        leader_tasks_propose(node);
+    }
+    for (size_t i = 0; i < NET_LOG_MAX; i++) {
+        if (!world.commands[i].size) continue;
+        assert_true(command_decode(world.commands[i], &world.arena, &command));
+        if (command.operation != operation_lease_silent) continue;
+        const struct lease_silent_args *args = command.args;
+        left_ms = ((const struct lease_silent_item *)args->items.items)->left_ms;
+    }
+    return left_ms;
+}
+
+/* The followers of a leader that can send but not receive store its checkpoints, and the next leader commits
+ * them. The client may have tried to renew for all that time. */
+static void a_leader_that_hears_no_quorum_does_not_report_a_lease_as_silent(void **state)
+{
+    (void)state;
+    create_lease();
+    assert_int_equal(checkpoint_after(TTL_MS, world.leader.now_ms + TTL_MS / 3), 0);
+}
+
+static void a_checkpoint_does_not_count_the_time_without_a_quorum(void **state)
+{
+    (void)state;
+    create_lease();
+    uint64_t left_ms = checkpoint_after(TTL_MS, world.leader.now_ms + TTL_MS / 2 + HEARTBEAT_MS);
+    assert_in_range(left_ms, TTL_MS / 2 - HEARTBEAT_MS, TTL_MS / 2);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -166,6 +206,8 @@ int main(void)
         TEST(a_lease_that_was_unknown_when_the_round_began_needs_another_round),
         TEST(a_lease_that_was_renewed_in_time_survives_a_slow_quorum),
         TEST(an_expiry_waits_for_a_round_that_began_after_the_deadline),
+        TEST(a_leader_that_hears_no_quorum_does_not_report_a_lease_as_silent),
+        TEST(a_checkpoint_does_not_count_the_time_without_a_quorum),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
