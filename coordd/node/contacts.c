@@ -52,14 +52,14 @@ void contacts_discard(struct contacts *contacts)
 {
     map_free(&contacts->times);
     buffer_free(&contacts->renewed);
-    contacts->complete = false;
+    contacts->complete = contacts->previous = false;
     contacts->applied = 0;
     contacts->election.term = 0;
 }
 
 void contacts_apply(struct node *node, const struct lease_change *changes)
 {
-    for (; changes && node->contacts.complete; changes = changes->next) {
+    for (; changes && (node->contacts.complete || node->contacts.previous); changes = changes->next) {
         if (!changes->ttl_ms)
             map_remove(&node->contacts.times, changes->lease);
         else if (changes->generation > node->contacts.applied) /* The generation is the entry's index. */
@@ -74,7 +74,7 @@ void contacts_apply(struct node *node, const struct lease_change *changes)
 static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t nonce)
 {
     const struct contacts *contacts = &node->contacts;
-    if (!contacts->complete || contacts->times.count > CONTACTS_MAX) return;
+    if (contacts->times.count > CONTACTS_MAX) return;
     struct wire_contact *items = arena_alloc(&node->turn, contacts->times.count * sizeof *items);
     size_t count = 0;
     for (size_t i = 0; i < contacts->times.capacity; i++) {
@@ -129,24 +129,35 @@ void contacts_send_message(struct node *node, const struct raft_message *message
     bool is_due = node->now_ms >= contacts->announced_ms + node->settings.heartbeat_ms / 2;
     if (message->kind == RAFT_APPEND && leads && (is_new || is_due))
         announce(node, is_new ? message->round : contacts->round);
-    if (message->kind == RAFT_VOTE_REPLY && !message->reject) send_copy(node, message->to, message->term, 0);
+    /* A rejection also shows that this node has persisted the term and acknowledges no earlier leader. */
+    bool covers = contacts->term < message->term ? contacts->complete : contacts->previous;
+    if (message->kind == RAFT_VOTE_REPLY && covers && contacts->term <= message->term)
+        send_copy(node, message->to, message->term, 0);
 }
 
 void contacts_receive_request(struct node *node, uint64_t from, const struct wire_contacts_request *request)
 {
     struct contacts *contacts = &node->contacts;
-    if (!node->leader_term || !request->nonce || node->now_ms < contacts->next_ms) return;
+    if (!node->leader_term || !contacts->complete || !request->nonce || node->now_ms < contacts->next_ms)
+        return;
     contacts->next_ms = node->now_ms + contacts->times.count / LEASES_PER_MS;
     send_copy(node, from, node->leader_term, request->nonce);
 }
 
 /* --- following --- */
 
-/* Notes that the leader of `term` has reached `round`, and discards the copy if it may lack a renewal. */
+/* Notes that the leader of `term` has reached `round`, and discards the copy if it may lack a renewal.
+ * A new leader's first append can arrive while this node is still persisting its vote, so the times of the
+ * previous terms are kept for that vote. */
 static void reach(struct contacts *contacts, uint64_t term, uint64_t round)
 {
     if (term == contacts->term && round <= contacts->round) return;
-    if (!MUTANT(184)) contacts_discard(contacts);
+    if (contacts->complete && term > contacts->term) {
+        contacts->previous = true;
+        contacts->complete = MUTANT(184);
+    } else if (!MUTANT(184)) {
+        contacts_discard(contacts);
+    }
     if (term != contacts->term) contacts->next_ms = 0;
     contacts->term = term;
     contacts->round = round;
@@ -184,6 +195,7 @@ static void adopt_leader_copy(struct node *node, const struct wire_contacts *cop
     if (contacts->complete || copy->nonce != contacts->nonce || copy->term != contacts->term ||
         copy->round < contacts->round || copy->applied < node->applied)
         return;
+    contacts_discard(contacts);
     for (size_t i = 0; i < copy->items.count; i++)
         if (items[i].lease) record(contacts, items[i].lease, time_before(node, items[i].age_ms));
     advance_heard(node, &contacts->heard_ms, copy->leaderless_ms);
@@ -198,18 +210,24 @@ static void merge_voter_copy(struct node *node, uint64_t from, const struct wire
 {
     struct contacts *contacts = &node->contacts;
     const struct wire_contact *items = copy->items.items;
-    if (!contacts->complete || node->leader_term || copy->term != raft_status(node->raft).term) return;
+    if (copy->term <= contacts->term || copy->term != raft_status(node->raft).term) return;
     if (contacts->election.term != copy->term) {
+        if (!contacts->complete) contacts_discard(contacts);
         contacts->election.term = copy->term;
         contacts->election.heard_ms = contacts->heard_ms;
-        contacts->election.count = 0;
+        contacts->election.applied = contacts->election.count = 0;
     }
     for (size_t i = 0; i < contacts->election.count; i++)
         if (contacts->election.voters[i] == from) return;
     if (contacts->election.count == RAFT_VOTERS_MAX) return;
     contacts->election.voters[contacts->election.count++] = from;
-    for (size_t i = 0; i < copy->items.count && !MUTANT(185); i++)
-        record_unless_ended(node, items[i].lease, time_before(node, items[i].age_ms));
+    for (size_t i = 0; i < copy->items.count && !MUTANT(185); i++) {
+        if (contacts->complete)
+            record_unless_ended(node, items[i].lease, time_before(node, items[i].age_ms));
+        else if (items[i].lease)
+            record(contacts, items[i].lease, time_before(node, items[i].age_ms));
+    }
+    if (copy->applied > contacts->election.applied) contacts->election.applied = copy->applied;
     advance_heard(node, &contacts->election.heard_ms, copy->leaderless_ms);
 }
 
@@ -226,12 +244,12 @@ static bool has_quorum(const struct node *node)
     const struct contacts *contacts = &node->contacts;
     const struct raft_config *config = raft_config_in_force(node->raft);
     size_t voters = 0, copies = 0;
-    if (!contacts->complete || contacts->election.term != node->leader_term) return false;
+    if (contacts->election.term != node->leader_term) return false;
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         if (member->membership != RAFT_VOTER) continue;
         voters++;
-        copies += member->node == node->identity.node;
+        copies += member->node == node->identity.node && contacts->complete;
         for (size_t k = 0; k < contacts->election.count; k++)
             copies += member->node == contacts->election.voters[k];
     }
@@ -243,15 +261,18 @@ static void record_from_clock(void *contacts, uint64_t lease, int64_t at_ms)
     record(contacts, lease, at_ms);
 }
 
-/* Clients could not renew while there was no leader, so that time does not count against their leases. */
+/* Clients could not renew while there was no leader, so that time does not count against their leases. A
+ * winner without a complete copy has not recorded the entries that it applied, so it does not shorten a lease
+ * that was touched by an entry which no voter's copy covers. */
 bool contacts_start_leading(struct node *node)
 {
     struct contacts *contacts = &node->contacts;
     bool known = has_quorum(node) && !MUTANT(186);
     int64_t leaderless_ms = (int64_t)(node->now_ms - contacts->election.heard_ms);
+    uint64_t covered = contacts->complete ? UINT64_MAX : contacts->election.applied;
     for (size_t i = 0; known && i < contacts->times.capacity; i++) {
         const struct map_slot *slot = &contacts->times.slots[i];
-        if (slot->key)
+        if (slot->key && lease_clock_generation(node->leases, slot->key) <= covered)
             lease_clock_set_last_contact(node->leases, slot->key, time_of(slot) + leaderless_ms,
                                          node->now_ms);
     }

@@ -3,7 +3,8 @@
  * safety.
  *
  * The copy is kept in memory only. It is either complete or empty: a node that may have missed a renewal
- * discards its copy and asks the leader for a new one. */
+ * discards its copy and asks the leader for a new one. There are two exceptions during an election, which
+ * are described at `previous` and `election`. */
 #ifndef COORDD_NODE_CONTACTS_H
 #define COORDD_NODE_CONTACTS_H
 
@@ -16,8 +17,9 @@
 enum { CONTACTS_MAX = 200000 /* The most leases whose times fit into one frame. */ };
 
 struct contacts {
-    struct map times;     /* Maps a lease to a time that is not before its last renewal. */
-    bool complete;        /* `times` covers every renewal of the read rounds up to `round` of `term`. */
+    struct map times; /* Maps a lease to a time that is not before its last renewal. */
+    bool complete;    /* `times` covers every renewal of the read rounds up to `round` of `term`. */
+    bool previous; /* Not complete, but `times` covers all terms before `term`, so it can go with a vote. */
     uint64_t term, round; /* The newest that this node has received or, as the leader, announced. */
     uint64_t applied;  /* `times` covers the entries up to this index, even before they are applied here. */
     uint64_t heard_ms; /* When a leader last heard from a quorum, and so could last confirm a renewal. */
@@ -26,10 +28,11 @@ struct contacts {
     uint64_t next_ms;      /* The earliest time for the next request or, on the leader, the next response. */
     struct buffer renewed; /* On the leader, the leases (uint64_t) to announce with the next read round. */
     struct {
-        uint64_t term, heard_ms; /* `heard_ms` is the latest among the merged copies. */
+        uint64_t term;
+        uint64_t heard_ms, applied; /* The latest among the merged copies. */
         uint64_t voters[RAFT_VOTERS_MAX];
         size_t count;
-    } election; /* On a candidate, the other voters whose copies it has merged into its own. */
+    } election; /* The voters whose copies a candidate has merged into `times`, even if not `complete`. */
 };
 
 struct node;

@@ -105,12 +105,18 @@ static void receive_heartbeats(void)
     receive_round(voter);
 }
 
-static void vote(struct node *node, struct node *winner)
+static void reply_to_candidate(struct node *node, struct node *winner, bool reject)
 {
-    struct raft_message reply = {.kind = RAFT_VOTE_REPLY, .to = winner->identity.node, .term = term};
+    struct raft_message reply = {
+        .kind = RAFT_VOTE_REPLY, .to = winner->identity.node, .term = term, .reject = reject};
     contacts_send_message(node, &reply);
     const struct wire_contacts *copy = take_frame(winner, WIRE_CONTACTS);
     if (copy) contacts_receive_copy(winner, node->identity.node, copy);
+}
+
+static void vote(struct node *node, struct node *winner)
+{
+    reply_to_candidate(node, winner, false);
 }
 
 /* Returns the time that the new leader gives to the lease. */
@@ -343,6 +349,74 @@ static void an_ended_lease_leaves_the_copy_and_does_not_return(void **state)
     assert_false(contacts_add_renewal(old_leader, lease + 1));
 }
 
+/* --- tests in which the old leader has restarted and takes part in the election --- */
+
+static void restart_old_leader(void)
+{
+    lease_clock_stop_leading(old_leader->leases);
+    old_leader->leader_term = 0;
+    restart(old_leader);
+    term++;
+}
+
+static void a_node_that_rejects_the_candidate_sends_its_copy(void **state)
+{
+    (void)state;
+    restart_old_leader();
+    vote(old_leader, candidate);
+    reply_to_candidate(voter, candidate, true);
+    assert_int_equal(lead(candidate), TTL_MS - 5000);
+}
+
+/* The winner's first append arrives while the voter is still persisting its vote. */
+static void a_slow_voter_sends_its_copy_after_the_first_append(void **state)
+{
+    (void)state;
+    restart_old_leader();
+    vote(old_leader, candidate);
+    receive_append(voter, candidate);
+    vote(voter, candidate);
+    assert_int_equal(lead(candidate), TTL_MS - 5000);
+}
+
+static void a_restarted_winner_uses_the_copies_of_a_quorum(void **state)
+{
+    (void)state;
+    pass(1000);
+    open_renewal_round();
+    receive_round(voter);
+    pass(500);
+    contacts_send_message(old_leader, &(struct raft_message){.kind = RAFT_APPEND, .term = term, .round = 1});
+    receive_round(voter);
+    restart_old_leader();
+    vote(voter, old_leader);
+    vote(candidate, old_leader);
+    assert_int_equal(lead(old_leader), TTL_MS - 500);
+}
+
+/* Only the restarted node and the node that does not vote witnessed the renewal. */
+static void a_restarted_winner_does_not_count_itself(void **state)
+{
+    (void)state;
+    open_renewal_round();
+    receive_round(voter);
+    restart_old_leader();
+    vote(candidate, old_leader);
+    assert_int_equal(lead(old_leader), TTL_MS);
+}
+
+static void a_restarted_winner_does_not_shorten_a_lease_that_a_later_entry_touched(void **state)
+{
+    struct apply apply;
+    (void)state;
+    apply_begin(&apply, rows, &arena, ++old_leader->applied, 1, 0);
+    lease_touch(&apply, lease);
+    restart_old_leader();
+    vote(voter, old_leader);
+    vote(candidate, old_leader);
+    assert_int_equal(lead(old_leader), TTL_MS);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -363,6 +437,11 @@ int main(void)
         TEST(replaying_an_entry_that_the_copy_covers_is_no_renewal),
         TEST(the_time_without_a_quorum_does_not_count),
         TEST(an_ended_lease_leaves_the_copy_and_does_not_return),
+        TEST(a_node_that_rejects_the_candidate_sends_its_copy),
+        TEST(a_slow_voter_sends_its_copy_after_the_first_append),
+        TEST(a_restarted_winner_uses_the_copies_of_a_quorum),
+        TEST(a_restarted_winner_does_not_count_itself),
+        TEST(a_restarted_winner_does_not_shorten_a_lease_that_a_later_entry_touched),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

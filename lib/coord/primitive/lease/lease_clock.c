@@ -340,6 +340,12 @@ void lease_clock_is_over(struct lease_clock *clock, uint64_t lease, uint64_t gen
 
 /* --- the times that all nodes keep --- */
 
+uint64_t lease_clock_generation(const struct lease_clock *clock, uint64_t lease)
+{
+    const struct timed_lease *timed = map_get(&clock->leases, lease);
+    return timed ? timed->generation : 0;
+}
+
 void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms)
 {
     struct timed_lease *timed = map_get(&clock->leases, lease);

@@ -72,6 +72,8 @@ size_t lease_clock_lefts(const struct lease_clock *clock, size_t *place, uint64_
                          struct lease_silent_item *items, size_t max);
 void lease_clock_is_over(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms);
 
+/* The index of the entry that created or last touched the lease, or 0 if the lease is unknown. */
+uint64_t lease_clock_generation(const struct lease_clock *clock, uint64_t lease);
 /* Step 9. A new leader shortens a lease that it knows was not renewed after at_ms, which may be negative. */
 void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int64_t at_ms, uint64_t now_ms);
 /* Visits every lease that is not expiring, with the time from which its TTL counts. */
