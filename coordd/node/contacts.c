@@ -243,17 +243,16 @@ static bool has_quorum(const struct node *node)
 {
     const struct contacts *contacts = &node->contacts;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    size_t voters = 0, copies = 0;
+    size_t copies = 0;
     if (contacts->election.term != node->leader_term) return false;
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         if (member->membership != RAFT_VOTER) continue;
-        voters++;
         copies += member->node == node->identity.node && contacts->complete;
         for (size_t k = 0; k < contacts->election.count; k++)
             copies += member->node == contacts->election.voters[k];
     }
-    return copies > voters / 2;
+    return copies >= raft_config_quorum(config);
 }
 
 static void record_from_clock(void *contacts, uint64_t lease, int64_t at_ms)

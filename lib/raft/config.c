@@ -106,12 +106,16 @@ bool raft_may_stand(const struct raft *raft)
     return before && before->membership == RAFT_VOTER;
 }
 
-size_t raft_quorum(const struct raft *raft)
+size_t raft_config_quorum(const struct raft_config *config)
 {
-    const struct raft_config *config = raft_config_now(raft);
     size_t voters = 0;
     for (size_t i = 0; i < config->member_count; i++) voters += config->members[i].membership == RAFT_VOTER;
     return MUTANT(39) ? (voters + 1) / 2 : voters / 2 + 1;
+}
+
+size_t raft_quorum(const struct raft *raft)
+{
+    return raft_config_quorum(raft_config_now(raft));
 }
 
 /* Who is removed gets the log on for a while: it is to hear of it, and to stand no more. */

@@ -72,6 +72,7 @@ void raft_config_encode(const struct raft_config *config, struct buffer *out);
  * its zero. */
 bool raft_config_decode(struct slice payload, struct raft_config *config);
 const struct raft_member *raft_config_member(const struct raft_config *config, uint64_t node); /* or NULL */
+size_t raft_config_quorum(const struct raft_config *config); /* The smallest majority of its voters. */
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
 
