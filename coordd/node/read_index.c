@@ -175,11 +175,12 @@ static uint64_t resend_ms(const struct node *node)
     return 4 * node->settings.heartbeat_ms;
 }
 
+/* A single node has no followers to announce renewals to, so it does not look up their leases in advance. */
 static void open_round(struct node *node, struct question *question)
 {
     bool renewal = question->kind == ASK_CALL && question->call->operation->kind == OPERATION_RENEWAL;
     question->round = raft_read(node->raft);
-    if (renewal || question->kind == ASK_SESSION) prepare(node, question);
+    if ((renewal || question->kind == ASK_SESSION) && !node_is_alone(node)) prepare(node, question);
     if (question->renews) renewals_announce(node, question);
 }
 

@@ -24,6 +24,7 @@ bool renewals_may_renew(struct node *node, struct question *question, size_t pos
     bool asked = question->renews && position < question->count && question->leases[position] == lease;
     if (asked && question->announced[position]) return true;
     if (lease_clock_standing(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
+    if (node_is_alone(node)) return contacts_add_renewal(node, lease);
     question->round = 0;
     node->hurry = true;
     return false;

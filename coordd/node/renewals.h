@@ -9,7 +9,7 @@ void renewals_asked(const struct node *node, const struct call *call, struct app
 void renewals_announce(struct node *node, struct question *question);
 /* Whether the question's round allows the leader to renew `lease`, which is at `position` among its leases.
  * If not, the question gets another round. That happens when an entry has changed the leases since the round
- * began. */
+ * began. A single node needs no announcement. */
 bool renewals_may_renew(struct node *node, struct question *question, size_t position, uint64_t lease);
 /* Here, or by the leader's word. False: it waits for the log, or the leader is to be asked anew. */
 bool renewals_done(struct node *node, struct question *question, struct apply *apply);

@@ -45,6 +45,12 @@ bool contacts_add_renewal(struct node *node, uint64_t lease)
     return false;
 }
 
+bool node_is_alone(const struct node *node)
+{
+    (void)node;
+    return false;
+}
+
 uint64_t node_open_term(const struct node *node)
 {
     return node->status.term;
