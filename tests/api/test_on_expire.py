@@ -1,5 +1,7 @@
 """What is done when leases expire: those that end together share an entry where nothing speaks against it."""
 
+import pytest
+
 from tests.support.node import until
 
 
@@ -37,3 +39,18 @@ def test_each_is_done_also_where_an_entry_can_do_it_once(client, name):
     assert len(made(client, f"{name}/", 5)) == 4
     holders = until(lambda: client.request("GET", f"/v1/locks/{name}")[2]["holders"], "the lock is taken")
     assert holders[0]["owner"] == "heir"
+
+
+@pytest.mark.parametrize("branch", ["if", "then"])
+@pytest.mark.parametrize("operation", ["lease.get", "lease.list"])
+def test_reading_a_large_on_expire_counts_against_the_budget_of_a_transaction(node, operation, branch):
+    """Each read decodes the whole list, and every node does that while it applies the transaction."""
+    puts = [{"op": "kv.put", "key": "large", "value": "v" * 4000}] * 128
+    lease = node.request("POST", "/v1/leases", {"ttl": "1h", "owner": "large", "on_expire": puts})[2]["lease"]
+    read = {"op": operation} | ({"id": lease} if operation == "lease.get" else {"prefix": "large"})
+    try:
+        assert node.request("POST", "/v1/txn", {branch: [read] * 2})[0] == 200
+        status, _, problem = node.request("POST", "/v1/txn", {branch: [read] * 20})
+        assert (status, problem.get("code")) == (422, "budget_exceeded")
+    finally:
+        node.request("DELETE", f"/v1/leases/{lease}")

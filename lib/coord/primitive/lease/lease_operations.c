@@ -11,6 +11,7 @@
 
 enum { HOLDS_MAX = 100 /* looked at in one answer */, SCANNED_MAX = 10000 };
 enum { ON_EXPIRE_PAGE_BYTES = 1024 * 1024 /* A page ends once it has read this much of on_expire rows. */ };
+enum { BUDGET_ON_EXPIRE_BYTES = 32 /* These rows are decoded, so they cost more than a value. */ };
 
 /* The lease a client named, or the answer that there is none. */
 bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row)
@@ -161,6 +162,7 @@ static void get(struct apply *apply, const void *arguments)
     struct lease_view *result = arena_alloc(apply->arena, sizeof *result);
     size_t bytes = 0;
     view(apply, &row, result, &bytes);
+    budget_spend(apply, BUDGET_OPERATION + bytes / BUDGET_ON_EXPIRE_BYTES);
     apply_answer(apply, OUTCOME_OK, &lease_view_record, result);
 }
 
@@ -209,7 +211,7 @@ static void list(struct apply *apply, const void *arguments)
         view(apply, &row, shown, &bytes);
         budget_spend(apply, BUDGET_LEASE_SHOWN + shown->holds.count * BUDGET_ATTACHMENT);
     }
-    budget_spend(apply, BUDGET_OPERATION + scanned * BUDGET_LEASE + bytes / BUDGET_BYTES);
+    budget_spend(apply, BUDGET_OPERATION + scanned * BUDGET_LEASE + bytes / BUDGET_ON_EXPIRE_BYTES);
     apply_answer(apply, OUTCOME_OK, &list_result_record, result);
 }
 
