@@ -55,6 +55,7 @@ struct state_space {
     uint64_t file_bytes, free_bytes;
     uint64_t map_bytes; /* the file cannot exceed this size; commits raise it when they can (state_map.h) */
     bool map_full;      /* the rest of the map is reserved for deletes, releases and renewals */
+    bool map_critical;  /* half of that reserve is used; implies map_full */
     bool map_exhausted; /* the file has nearly reached the end of the map; implies map_full */
 };
 struct state_space state_space(const struct state *state);

@@ -50,5 +50,7 @@ void state_map_fit(struct stored *stored, struct state_space *space)
     /* Free pages normally count as space, so that writes resume after deletes. The file can still grow while
      * an open view pins those pages, or when they are too fragmented for large values. */
     space->map_exhausted = space->file_bytes > size - size / 16;
-    space->map_full = space->map_exhausted || space->file_bytes - space->free_bytes > size - size / 4;
+    uint64_t used_bytes = space->file_bytes - space->free_bytes;
+    space->map_critical = space->map_exhausted || used_bytes > size - size / 8;
+    space->map_full = space->map_critical || used_bytes > size - size / 4;
 }

@@ -8,6 +8,7 @@
 #include "coordd/node/node_internal.h"
 
 #include "coordd/log.h"
+#include "coordd/node/space.h"
 
 enum {
     SLOW_MS = 100,
@@ -71,6 +72,7 @@ static struct state_space look_at_map(struct node *node)
             {"do", "delete data, or raise the limit on address space (ulimit -v, LimitAS); the map also does "
                    "not grow while a backup or a snapshot is being written"});
     node->disk.map_full = space.map_full;
+    node->disk.map_critical = space.map_critical;
     return space;
 }
 
@@ -80,8 +82,7 @@ void disk_health_look(struct node *node)
     struct node_disk *view = &node->view.disk;
     struct state_space space = look_at_map(node);
     raftlog_state_free(node->contents.log, space.free_bytes);
-    bool disk_full =
-        node->save_blocked || node->commit_blocked || raftlog_full(node->contents.log, node->now_ms);
+    bool disk_full = node->save_blocked || space_of(node) == SPACE_DISK_FULL;
     bool full = disk_full || space.map_full;
     view->state_map_bytes = space.map_bytes;
     view->state_bytes = space.file_bytes;

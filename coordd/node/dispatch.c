@@ -3,8 +3,8 @@
 #include "coordd/node/node_internal.h"
 
 #include "coordd/log.h"
+#include "coordd/node/space.h"
 #include "raft/message.h"
-#include "storage/raftlog.h"
 
 static void take_raft(struct node *node, const struct peer_frame *frame, struct slice body)
 {
@@ -12,7 +12,7 @@ static void take_raft(struct node *node, const struct peer_frame *frame, struct 
     if (!raft_message_decode(body, &node->turn, &message) || message.from != frame->from) return;
     if (message.kind == RAFT_PRE_VOTE) members_tell_removed(node, frame->from);
     contacts_receive_message(node, &message);
-    bool full = node->commit_blocked || node->disk.map_full || raftlog_full(node->contents.log, node->now_ms);
+    bool full = space_of(node) != SPACE_AVAILABLE;
     if (message.kind != RAFT_TIMEOUT_NOW || !full) /* who has no room does not take over */
         raft_receive(node->raft, &message, node->now_ms);
 }

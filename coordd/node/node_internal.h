@@ -343,6 +343,7 @@ struct disk_health {
     uint64_t median_ms;
     uint64_t turned_ms;           /* since then the median speaks against `slow`; 0: it does not */
     bool slow, full, map_full;    /* `full` includes a full memory map of the state */
+    bool map_critical;            /* see struct state_space */
     uint64_t full_ms;             /* since then `full` is what it is */
     uint64_t handed_ms, given_ms; /* when it last tried to hand over for that; was asked to lead; 0: never */
 };

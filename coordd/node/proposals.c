@@ -20,6 +20,7 @@
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"
 #include "coordd/clock.h"
+#include "coordd/node/space.h"
 
 enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, REST_MS = 2 };
 
@@ -153,14 +154,10 @@ static void mark_sent(struct node *node, struct proposal *proposal, uint64_t ter
     if (proposal->call) pending_sent(node->pending, proposal->number, node->session);
 }
 
-static bool no_room(struct node *node, const struct operation *operation, const void *args)
+static const char *no_room(struct node *node, const struct operation *operation, const void *args)
 {
-    if (operation == operation_guarded) operation = guarded_operation(args);
-    return (operation->flags & OPERATION_GROWS) &&
-           (raftlog_full(node->contents.log, node->now_ms) || node->commit_blocked || node->disk.map_full);
+    return space_refusal(node, operation == operation_guarded ? guarded_operation(args) : operation);
 }
-
-#define NO_ROOM_DETAIL "make room on the disk of the data directory; no restart is needed"
 
 static bool queues_up(struct node *node, const struct call *call)
 {
@@ -205,8 +202,9 @@ static void propose_here(struct node *node)
     struct proposal *head = &node->proposals.queued;
     while (head->next != head && !is_enough(node) && !raft_transferring(node->raft)) {
         struct proposal *proposal = head->next;
-        if (proposal->call && no_room(node, proposal->operation, proposal->args)) {
-            end(node, proposal, OUTCOME_STORAGE_FULL, NO_ROOM_DETAIL);
+        const char *refusal = proposal->call ? no_room(node, proposal->operation, proposal->args) : NULL;
+        if (refusal) {
+            end(node, proposal, OUTCOME_STORAGE_FULL, refusal);
             continue;
         }
         mark_sent(node, proposal, node->leader_term, 0);
@@ -360,14 +358,12 @@ uint64_t proposals_next_ms(const struct node *node)
 
 /* --- what became of them --- */
 
-#define REFUSED_DETAIL "make room on the disk of the leader; no restart is needed"
-
 static void end_refused_before(struct node *node, const struct proposal *applied)
 {
     struct proposal *at = applied->previous, *before;
     for (; at->place && at->term == applied->term && at->session == applied->session; at = before) {
         before = at->previous;
-        end(node, at, OUTCOME_STORAGE_FULL, REFUSED_DETAIL);
+        end(node, at, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
     }
 }
 
@@ -533,5 +529,5 @@ void proposals_refused(struct node *node, const struct wire_refuse *refuse)
     struct proposal *proposal = map_get(&node->proposals.by_number, refuse->number);
     if (!proposal || proposal->session != refuse->session || refuse->outcome != OUTCOME_STORAGE_FULL) return;
     if (proposal->term != refuse->term && !MUTANT(74)) return;
-    end(node, proposal, OUTCOME_STORAGE_FULL, REFUSED_DETAIL);
+    end(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
 }

@@ -7,8 +7,7 @@
 #include "coord/offer.h"
 #include "coord/primitive/txn.h"
 #include "coordd/log.h"
-
-#define NO_ROOM_DETAIL "make room on the disk of the data directory; no restart is needed"
+#include "coordd/node/space.h"
 
 /* --- stale reads --- */
 
@@ -105,7 +104,7 @@ void requests_calls(struct node *node, struct call *calls)
         held_prepare(call);
         admission_name(node, call);
         if (is_blocked(node, call))
-            pending_refuse(node->pending, call, OUTCOME_STORAGE_FULL, NO_ROOM_DETAIL);
+            pending_refuse(node->pending, call, OUTCOME_STORAGE_FULL, space_detail(SPACE_DISK_FULL));
         else if (node->stopping)
             pending_refuse(node->pending, call, OUTCOME_SHUTTING_DOWN, "");
         else if (levels_refuse(node, call) || admission_holds(node, call))

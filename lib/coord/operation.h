@@ -31,8 +31,9 @@ enum operation_flag {
                                  any node, without that memory */
     OPERATION_AUDITED = 32, /* a success is logged with who asked, though it needs no MAY_MANAGE: it may take
                                from others what they have */
-    OPERATION_CONDITION = 64, /* QUERY with `watch`: what it waits for is a condition, so a wait in vain is
-                                 refused with its result; of others, which wait for news, it is a 304 */
+    OPERATION_CONDITION = 64,    /* QUERY with `watch`: what it waits for is a condition, so a wait in vain is
+                                    refused with its result; of others, which wait for news, it is a 304 */
+    OPERATION_STARTS_WORK = 128, /* dispatches tasks, whose results will make the state larger */
 };
 
 /* What a client needs for it (access.h), on the objects that `on` names. */

@@ -71,6 +71,8 @@ def test_a_map_that_cannot_grow_rejects_only_writes_that_need_space(tmp_path):
         token = hold(cluster, "n1", "job")
         assert fill(node, "k") > 40
         assert "the memory map of the state is full" in node.log_text()
+        detail = node.request("PUT", "/v1/kv/more", VALUE)[2]["detail"]
+        assert "memory map" in detail and "disk" not in detail
         assert metric(node, "storage_full") == 1 and metric(node, "state_map_bytes") == 24 * MIB
         assert node.request("GET", "/readyz")[0] == 200
         assert node.request("POST", f"/v1/locks/job/renew?token={token}")[0] == 200
@@ -79,6 +81,24 @@ def test_a_map_that_cannot_grow_rejects_only_writes_that_need_space(tmp_path):
         (tmp_path / "no address space").unlink()
         until(lambda: metric(node, "storage_full") == 0, "the idle node grows its map", pause_s=0.02)
         put(node, "more", VALUE)
+
+
+@pytest.mark.campaign
+def test_task_results_cannot_exhaust_a_full_map(tmp_path):
+    """Completions are accepted in a full map, and the results of this backlog would not fit into the rest of it."""
+    (tmp_path / "no address space").touch()
+    with Cluster(tmp_path, 1, environment=small_map(tmp_path, 40)) as cluster, cluster["n1"].client() as client:
+        assert client.request("POST", "/v1/queues/q/tasks", [{"payload": 1}] * 300)[0] < 300
+        fill(cluster["n1"], "k")
+        completed = 0
+        while (claim := client.request("POST", "/v1/queues/q/claim"))[0] == 200:
+            task = claim[2]["tasks"][0]
+            completion = {"token": task["token"], "result": "r" * 60_000}
+            assert client.request("POST", f"/v1/queues/q/tasks/{task['id']}/complete", completion)[0] == 200
+            completed += 1
+        assert claim[0] == 507 and completed > 10, claim
+        assert client.request("POST", "/v1/queues/q/next")[0] == 507
+        assert client.request("DELETE", "/v1/kv/k0")[0] == 200
 
 
 @pytest.mark.campaign

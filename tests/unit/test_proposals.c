@@ -4,6 +4,8 @@
 #include "coord/access.h"
 #include "tests/unit/proposals_test.h"
 
+#include "coordd/node/space.h"
+
 /* --- the node's own commands --- */
 
 static void give_back(struct node *node)
@@ -82,6 +84,19 @@ static void a_refusal_is_told(void **state)
     struct call *call = submit(&world->follower, "lease.create");
     go_on(world, 100, 0);
     is_answered_with(world, call, OUTCOME_STORAGE_FULL);
+}
+
+static void no_task_is_dispatched_near_the_end_of_the_map(void **state)
+{
+    struct world *world = *state;
+    const struct operation *claim = operation_by_name(SLICE("queue.claim"));
+    struct node *leader = &world->leader;
+    leader->disk.map_full = true;
+    assert_null(space_refusal(leader, claim));
+    leader->disk.map_critical = true;
+    assert_non_null(space_refusal(leader, claim));
+    assert_non_null(space_refusal(leader, operation_by_name(SLICE("queue.next"))));
+    assert_null(space_refusal(leader, operation_by_name(SLICE("queue.complete"))));
 }
 
 /* Released versions do not check the size. The command therefore grows after this follower has accepted it.
@@ -379,6 +394,7 @@ int main(void)
         TEST(own_commands_outlive_a_snapshot),
         TEST(own_commands_outlive_the_session),
         TEST(a_refusal_is_told),
+        TEST(no_task_is_dispatched_near_the_end_of_the_map),
         TEST(the_leader_refuses_an_oversized_command_of_an_older_follower),
         TEST(a_backlog_is_sent_as_the_log_takes_it),
         TEST(lost_refusals_do_not_block_a_backlog),
