@@ -108,10 +108,36 @@ void access_wait_begins(struct apply *apply)
     buffer_free(&value);
 }
 
+/* Returns the encoded wait_rights in the arena, or an empty slice if the request has no such row. */
+static struct slice load_rights(struct apply *apply, uint64_t request)
+{
+    struct key key = rights_key(request);
+    struct slice value;
+    if (!rows_get(apply->rows, key_slice(&key), &value)) return (struct slice){0};
+    return arena_copy(apply->arena, slice_skip(value, 1));
+}
+
+/* A primitive may end a wait before it makes the provisional grant, so the entry remembers the rights. */
+struct ended_wait {
+    const struct ended_wait *next;
+    uint64_t request;
+    struct slice rights;
+};
+
 void access_wait_ends(struct apply *apply, uint64_t request)
 {
     struct key key = rights_key(request);
+    struct ended_wait *ended = arena_alloc(apply->arena, sizeof *ended);
+    *ended = (struct ended_wait){apply->ended_waits, request, load_rights(apply, request)};
+    apply->ended_waits = ended;
     rows_delete(apply->rows, key_slice(&key));
+}
+
+struct slice access_wait_rights(struct apply *apply, uint64_t request)
+{
+    for (const struct ended_wait *ended = apply->ended_waits; ended; ended = ended->next)
+        if (ended->request == request) return ended->rights;
+    return load_rights(apply, request);
 }
 
 /* The rights of these callers change only together with the access revision. Other kinds can also lose their
@@ -122,16 +148,18 @@ static bool follows_revision(const struct caller *caller)
            caller->kind == CALLER_NOBODY;
 }
 
-enum outcome access_wait_refusal(struct apply *apply, uint64_t request)
+enum outcome access_rights_refusal(struct apply *apply, uint64_t request, struct slice encoded)
 {
-    struct key key = rights_key(request);
     struct wait_rights rights;
-    struct slice value;
-    if (!rows_get(apply->rows, key_slice(&key), &value) || MUTANT(220)) return (enum outcome)0;
-    value = arena_copy(apply->arena, slice_skip(value, 1));
-    CHECK(record_decode(&rights_record, &rights, value, apply->arena) && rights.caller);
+    if (!encoded.size || MUTANT(220)) return (enum outcome)0;
+    CHECK(record_decode(&rights_record, &rights, encoded, apply->arena) && rights.caller);
     if (follows_revision(rights.caller) && access_revision(apply->rows) < request) return (enum outcome)0;
     return access_recheck(apply, rights.caller, (enum may)rights.may, rights.paths);
+}
+
+enum outcome access_wait_refusal(struct apply *apply, uint64_t request)
+{
+    return access_rights_refusal(apply, request, load_rights(apply, request));
 }
 
 void access_wait_conceal(struct apply *apply, uint64_t request, enum outcome refusal)

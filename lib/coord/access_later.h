@@ -1,5 +1,6 @@
-/* Access checks for work that happens after its request was admitted: waits, on_expire actions, schedules and
- * streams. Each stores its caller, and access_identity resolves that caller again when the work is due.
+/* Access checks for work that happens after its request was admitted: waits, provisional grants, on_expire
+ * actions, schedules, dead-letter queues and streams. Each stores its caller, and access_identity resolves
+ * that caller again when the work is due.
  *
  * Row: KEY_WAIT, entry index, 'r' -> primitive code, the caller and the rights that its request needs. */
 #ifndef COORDD_COORD_ACCESS_LATER_H
@@ -26,6 +27,11 @@ void access_wait_ends(struct apply *apply, uint64_t request);
 /* Returns 0 if the waiting request of that entry still has the rights that it needs, as access_recheck does.
  */
 enum outcome access_wait_refusal(struct apply *apply, uint64_t request);
+/* Returns the caller and the rights of a request that waits, or whose wait has ended in this entry, in the
+ * form that a provisional grant stores. The result is empty if the request was not checked. */
+struct slice access_wait_rights(struct apply *apply, uint64_t request);
+/* The same as access_wait_refusal, for a result of access_wait_rights. */
+enum outcome access_rights_refusal(struct apply *apply, uint64_t request, struct slice encoded);
 /* Replaces an error response to that request with the refusal. Errors such as a timeout describe the object,
  * and a caller that has lost its rights must not learn the current state from them. */
 void access_wait_conceal(struct apply *apply, uint64_t request, enum outcome refusal);

@@ -34,6 +34,7 @@ struct caller;
 struct redo;
 struct on_expire;
 struct redo_pass;
+struct ended_wait;
 
 struct apply {
     struct rows *rows;
@@ -71,6 +72,7 @@ struct apply {
     const struct caller *caller;            /* who asks; NULL: the node itself */
     const struct identity *identity;        /* the same, once somebody wanted to know */
     const struct operation_item *requested; /* the command that the caller was admitted for */
+    const struct ended_wait *ended_waits;   /* the waits that this entry has ended (access_later.c) */
     bool rights_changed;                    /* out: what somebody may do is another */
     bool checked;                           /* access control is on, and it may do this */
     bool restricted;                        /* checked: it may not do everything */

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "coord/access_later.h"
 #include "coord/key.h"
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
@@ -13,11 +14,13 @@
 
 struct offer {
     uint64_t session;
-    struct list answer; /* one struct operation_result */
+    struct list answer;  /* one struct operation_result */
+    struct slice rights; /* from access_wait_rights */
 };
 static const struct field offer_fields[] = {
     FIELD(1, LEASE, offer, session, "session"),
     FIELD(2, RESULTS, offer, answer, "answer", .among = primitives),
+    FIELD(3, BYTES, offer, rights, "rights", .level = 5),
 };
 static const struct record offer_record = RECORD("offer", offer, offer_fields);
 
@@ -49,7 +52,7 @@ void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t 
         return;
     }
     struct operation_result answer = {operation, outcome, operation->result, result, slice_of(NULL, 0)};
-    struct offer offer = {origin, {&answer, 1}};
+    struct offer offer = {origin, {&answer, 1}, access_wait_rights(apply, index)};
     struct key key = offer_key(index);
     CHECK(operation->undo);
     row_put(apply, key_slice(&key), &offer_record, &offer);
@@ -65,22 +68,22 @@ bool offer_stands(struct apply *apply, uint64_t index)
     return rows_get(apply->rows, key_slice(&key), &value);
 }
 
-/* Out of the rows; NULL: there is none. */
-static const struct operation_result *remove_offer(struct apply *apply, uint64_t index)
+/* Deletes the offer and returns it. Its answer has no items if there is no such offer. */
+static struct offer remove_offer(struct apply *apply, uint64_t index)
 {
     struct key key = offer_key(index), wait = key_of(KEY_WAIT);
     struct offer offer;
-    if (!row_get(apply, key_slice(&key), &offer_record, &offer)) return NULL;
+    if (!row_get(apply, key_slice(&key), &offer_record, &offer)) return (struct offer){0};
     key_number(&wait, index);
     rows_delete(apply->rows, key_slice(&key));
     rows_delete(apply->rows, key_slice(&wait));
     lease_detach(apply, offer.session, wait_primitive.code, what_of(&key));
-    return offer.answer.items;
+    return offer;
 }
 
 bool offer_settle(struct apply *apply, uint64_t index)
 {
-    if (!remove_offer(apply, index)) return false;
+    if (!remove_offer(apply, index).answer.items) return false;
     apply_answer_to(apply, index, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
     return true;
 }
@@ -210,20 +213,25 @@ static void undo_grant(struct apply *apply, const struct operation_result *grant
 
 bool offer_take_back(struct apply *apply, uint64_t index)
 {
-    const struct operation_result *granted = remove_offer(apply, index);
+    const struct operation_result *granted = remove_offer(apply, index).answer.items;
     if (granted) undo_grant(apply, granted, index);
     return granted != NULL;
 }
 
-/* One of several locks may have ended alone. */
+/* One of several locks may have ended alone. A retry that takes the offer was itself checked in this entry,
+ * and may carry a newer credential than the request that waited. */
 const struct operation_result *offer_take(struct apply *apply, uint64_t index)
 {
-    static const struct operation_result ended = {.outcome = OUTCOME_LEASE_OVER};
-    const struct operation_result *answer = remove_offer(apply, index);
+    struct offer offer = remove_offer(apply, index);
+    const struct operation_result *answer = offer.answer.items;
     if (!answer) return NULL;
-    if (grant_has_ended(apply, answer, false)) {
+    enum outcome refusal =
+        apply->checked ? (enum outcome)0 : access_rights_refusal(apply, index, offer.rights);
+    if (refusal || grant_has_ended(apply, answer, false)) {
+        struct operation_result *failure = arena_alloc(apply->arena, sizeof *failure);
+        failure->outcome = refusal ? refusal : OUTCOME_LEASE_OVER;
         undo_grant(apply, answer, index);
-        answer = &ended;
+        answer = failure;
     }
     apply_answer_to(apply, index, answer->outcome, answer->shape, answer->data);
     return answer;

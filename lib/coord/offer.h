@@ -45,8 +45,9 @@ void *undo_args(struct arena *arena, const struct operation *undo, const struct 
  * away; only the answer to who asks again may depend on that, since no released entry does. */
 bool grant_has_ended(struct apply *apply, const struct operation_result *granted, bool again);
 
-/* It is taken: the request of entry `index` is answered, with the grant or that it has ended; then what is
- * left of it is taken back. Returns what it was told, NULL: there is no such offer. */
+/* It is taken: the request of entry `index` is answered with the grant. If the grant has ended or the caller
+ * has lost its rights, the request fails instead, and what is left of the grant is rolled back. Returns what
+ * it was told, NULL: there is no such offer. */
 const struct operation_result *offer_take(struct apply *apply, uint64_t index);
 /* It is taken back, and nobody answered. False: there is no such offer. */
 bool offer_take_back(struct apply *apply, uint64_t index);

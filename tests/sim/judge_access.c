@@ -94,10 +94,11 @@ static void check_request(const struct apply *apply, const struct guarded_args *
         sim_fail("the idempotency key of one token was taken by another");
 }
 
-/* The check applies to the entry that grants. For an offer, that is the entry that makes it. */
+/* An offer is checked twice: in the entry that makes it, and in the entry that takes it. */
 static void check_waiter(const struct answer *answer)
 {
-    const struct secret *secret = map_remove(&model.waits, answer->to_index);
+    const struct secret *secret = answer->offered ? map_get(&model.waits, answer->to_index)
+                                                  : map_remove(&model.waits, answer->to_index);
     if (!secret) return;
     bool allowed = !secret->revoked && model.may_lock;
     bool refused = answer->outcome == OUTCOME_FORBIDDEN || answer->outcome == OUTCOME_UNAUTHENTICATED;

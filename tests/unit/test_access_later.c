@@ -1,7 +1,9 @@
 // links: api lib support
-/* Rights over time: waits, on_expire actions and schedules after a revocation, the rotation of access tokens,
- * and the replacement of admin tokens. */
+/* Rights over time: waits, on_expire actions, schedules and dead-letter queues after a revocation, the
+ * rotation of access tokens, and the replacement of admin tokens. */
 #include "coord/access_admins.h"
+#include "coord/offer.h"
+#include "coord/primitive/lease/lease.h"
 #include "tests/unit/access_world.h"
 
 #define USE_ALL "{'path':'*','may':['read','use']}"
@@ -33,6 +35,7 @@ static const struct {
     {"barrier.enter", "'name':'%d','id':'first','parties':2", "barrier.enter",
      "{'name':'%d','id':'second','parties':2}"},
 };
+enum { KINDS_WITH_OFFERS = 5 }; /* The first kinds make provisional grants. */
 static ull waiting;
 static enum outcome waiter_got;
 
@@ -118,6 +121,80 @@ static void level_4_checks_only_the_name_of_a_waiter(void **state)
     begin_wait(world, TOKEN(1), 0, 1);
     set_policy(world, "w", UNRELATED);
     assert_int_equal(end_wait(world, 0, 1), 201);
+}
+
+/* --- provisional grants --- */
+
+/* Returns whether the wait of TOKEN(1) has resulted in a provisional grant. */
+static bool begin_offer(struct coord_world *world, size_t kind, int object)
+{
+    char args[200];
+    snprintf(args, sizeof args, waits[kind].args, object);
+    SEND(ADMIN, waits[kind].take, "{%s}", args);
+    EXPECT_KEYED(WAITS, TOKEN(1), args, waits[kind].take, "{%s,'wait':'1m','ttl':'1h'}", args);
+    waiting = world->index;
+    waiter_got = (enum outcome)0;
+    world->on_other = note_waiter;
+    end_wait(world, kind, object);
+    return offer_stands(&(struct apply){.rows = world->rows}, waiting);
+}
+
+static int take_offer(struct coord_world *world)
+{
+    waiter_got = (enum outcome)0;
+    SEND(NULL, "wait.take", "{'index':%llu}", waiting);
+    return outcome_facts(waiter_got)->status;
+}
+
+static void start_session(struct coord_world *world)
+{
+    EXPECT(OUTCOME_OK, NULL, "lease.session", "{'node':1,'ttl':'10s'}");
+    world->origin = world->index << LEASE_ENTRY_BITS;
+}
+
+static void a_provisional_grant_is_checked_when_it_is_taken(void **state)
+{
+    struct coord_world *world = *state;
+    int object = 0;
+    add_user(world, "w", 1, 0, USE_ALL);
+    start_session(world);
+    for (size_t kind = 0; kind < KINDS_WITH_OFFERS; kind++) {
+        char args[200];
+        set_policy(world, "w", USE_ALL);
+        assert_true(begin_offer(world, kind, ++object));
+        set_policy(world, "w", USE_ALL "," UNRELATED);
+        assert_in_range(take_offer(world), 200, 201);
+        assert_true(begin_offer(world, kind, ++object));
+        set_policy(world, "w", UNRELATED);
+        assert_int_equal(take_offer(world), 403);
+        snprintf(args, sizeof args, waits[kind].args, object);
+        assert_in_range(outcome_facts(SEND(ADMIN, waits[kind].take, "{%s}", args))->status, 200, 201);
+        assert_false(coord_world_says(world, "\"tasks\":[]"));
+    }
+}
+
+static void a_provisional_grant_ends_with_its_token(void **state)
+{
+    struct coord_world *world = *state;
+    add_user(world, "w", 1, 0, USE_ALL);
+    start_session(world);
+    assert_true(begin_offer(world, 0, 1));
+    EXPECT(OUTCOME_NOTHING, ADMIN, "token.delete", "{'name':'w'}");
+    EXPECT_KEYED(OUTCOME_UNAUTHENTICATED, TOKEN(1), "'name':'1'", "lock.acquire",
+                 "{'name':'1','wait':'1m','ttl':'1h'}");
+    SEND(NULL, "wait.cancel", "{'index':%llu,'reason':'timeout'}", waiting);
+    assert_int_equal(take_offer(world), 401);
+}
+
+static void level_4_does_not_check_a_provisional_grant(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, 4);
+    add_user(world, "w", 1, 0, USE_ALL);
+    start_session(world);
+    assert_true(begin_offer(world, 0, 1));
+    set_policy(world, "w", UNRELATED);
+    assert_int_equal(take_offer(world), 201);
 }
 
 /* --- a token that is deleted and created again --- */
@@ -328,6 +405,54 @@ static void a_schedule_of_level_4_keeps_firing(void **state)
     assert_true(fires(world));
 }
 
+/* --- dead-letter queues --- */
+
+#define QUEUE_MANAGER "{'path':'/queues/q','may':['manage']}"
+#define WITH_DEAD_LETTER "{'queue':'q','dead_letter':'dead','max_attempts':1}"
+
+static bool copies_dead_task(struct coord_world *world)
+{
+    EXPECT(OUTCOME_CREATED, ADMIN, "queue.enqueue", "{'queue':'q'}");
+    EXPECT(OUTCOME_OK, ADMIN, "queue.claim", "{'queue':'q'}");
+    ull token = world->index,
+        id = strtoull(strstr((const char *)world->answer.data, "\"id\":\"") + 6, NULL, 10);
+    EXPECT(OUTCOME_OK, ADMIN, "queue.fail", "{'queue':'q','id':'%llu','token':%llu}", id, token);
+    SEND(ADMIN, "queue.claim", "{'queue':'dead','ttl':'1h'}");
+    return coord_world_says(world, "\"id\"");
+}
+
+static void dead_tasks_are_copied_with_the_rights_of_who_set_the_target(void **state)
+{
+    struct coord_world *world = *state;
+    add_user(world, "w", 1, 0, QUEUE_MANAGER "," USE_ALL);
+    add_user(world, "other", 2, 0, QUEUE_MANAGER "," USE_ALL);
+    EXPECT(OUTCOME_CREATED, TOKEN(1), "queue.put", WITH_DEAD_LETTER);
+    assert_true(copies_dead_task(world));
+    set_policy(world, "w", QUEUE_MANAGER);
+    assert_false(copies_dead_task(world));
+    EXPECT(OUTCOME_OK, TOKEN(1), "queue.put", WITH_DEAD_LETTER);
+    EXPECT(OUTCOME_OK, TOKEN(2), "queue.patch", "{'queue':'q','max_len':100}");
+    assert_false(copies_dead_task(world));
+    EXPECT(OUTCOME_OK, TOKEN(2), "queue.patch", "{'queue':'q','dead_letter':'dead'}");
+    EXPECT(OUTCOME_OK, TOKEN(1), "queue.put", WITH_DEAD_LETTER);
+    assert_true(copies_dead_task(world));
+    EXPECT(OUTCOME_NOTHING, ADMIN, "token.delete", "{'name':'other'}");
+    assert_false(copies_dead_task(world));
+    EXPECT(OUTCOME_OK, ADMIN, "queue.put", WITH_DEAD_LETTER);
+    assert_true(copies_dead_task(world));
+}
+
+static void a_dead_letter_queue_of_level_4_keeps_receiving(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, 4);
+    add_user(world, "w", 1, 0, QUEUE_MANAGER "," USE_ALL);
+    EXPECT(OUTCOME_CREATED, TOKEN(1), "queue.put", WITH_DEAD_LETTER);
+    level_begin(world->rows, 5);
+    EXPECT(OUTCOME_NOTHING, ADMIN, "token.delete", "{'name':'w'}");
+    assert_true(copies_dead_task(world));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +461,9 @@ int main(void)
         COORD_TEST(a_timeout_tells_a_revoked_waiter_nothing),
         COORD_TEST(waits_are_served_when_access_control_ends),
         COORD_TEST(level_4_checks_only_the_name_of_a_waiter),
+        COORD_TEST(a_provisional_grant_is_checked_when_it_is_taken),
+        COORD_TEST(a_provisional_grant_ends_with_its_token),
+        COORD_TEST(level_4_does_not_check_a_provisional_grant),
         COORD_TEST(a_new_token_of_the_same_name_is_another_identity),
         COORD_TEST(an_old_secret_is_valid_for_its_grace_period),
         COORD_TEST(the_identity_outlives_its_secrets),
@@ -345,6 +473,8 @@ int main(void)
         COORD_TEST(a_stopped_node_keeps_no_old_admin_token_alive),
         COORD_TEST(a_schedule_fires_with_the_rights_of_who_set_it),
         COORD_TEST(a_schedule_of_level_4_keeps_firing),
+        COORD_TEST(dead_tasks_are_copied_with_the_rights_of_who_set_the_target),
+        COORD_TEST(a_dead_letter_queue_of_level_4_keeps_receiving),
     };
     rows_memory_copies = true;
     return cmocka_run_group_tests(tests, NULL, NULL);

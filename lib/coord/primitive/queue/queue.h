@@ -166,6 +166,7 @@ struct queue_row {
     /* All before `passed` are suspects, but for some from `first` to `last` (0: none): who may take none
      * looks only there, and behind it. */
     struct ready_place passed, first, last;
+    const struct caller *dead_letter_by; /* Dead tasks are copied with its rights; NULL if that needs none. */
 };
 
 /* What happened in a minute. */

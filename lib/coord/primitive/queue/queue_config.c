@@ -1,6 +1,7 @@
 /* Queues as operators see to them: their settings; pause, resume, drain, delete. */
 #include "base/check.h"
-#include "coord/access.h"
+#include "coord/access_later.h"
+#include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
 enum {
@@ -162,9 +163,21 @@ static bool may_send_to(struct queue *queue, struct slice dead_letter)
            access_allows(apply, MAY_USE, arena_printf(apply->arena, "/queues/%.*s", SLICE_ARGS(dead_letter)));
 }
 
-void queue_put(struct apply *apply, const void *arguments)
+/* Dead tasks are copied with the rights of the last caller that named the target and was allowed to use it.
+ * The admin's setting does not depend on which admin token was used. */
+static void take_dead_letter_caller(struct queue *queue, struct slice dead_letter)
 {
-    const struct put_args *args = arguments;
+    struct apply *apply = queue->apply;
+    if (!rule_holds(apply, RULE_RIGHTS_RECHECKED)) return;
+    if (!dead_letter.size || !apply->restricted)
+        queue->row.dead_letter_by = NULL;
+    else if (identity_may(apply->identity, MAY_USE, access_path(apply->arena, "/queues/", dead_letter),
+                          false))
+        queue->row.dead_letter_by = access_credential_to_store(apply);
+}
+
+static void put(struct apply *apply, const struct put_args *args, bool names_dead_letter)
+{
     struct slice wrong = senseless(args);
     struct queue queue;
     queue_load(&queue, apply, args->queue);
@@ -178,9 +191,15 @@ void queue_put(struct apply *apply, const void *arguments)
             apply, OUTCOME_QUEUE_NOT_EMPTY,
             arena_printf(apply->arena, "aging can be changed while at most %d tasks are ready", AGAIN_MAX));
     } else {
+        if (names_dead_letter) take_dead_letter_caller(&queue, args->config.dead_letter);
         set(&queue, args);
         apply_answer(apply, is_new ? OUTCOME_CREATED : OUTCOME_OK, &queue_view_record, queue_shown(&queue));
     }
+}
+
+void queue_put(struct apply *apply, const void *arguments)
+{
+    put(apply, arguments, true);
 }
 
 void queue_patch(struct apply *apply, const void *arguments)
@@ -192,8 +211,9 @@ void queue_patch(struct apply *apply, const void *arguments)
         apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
         return;
     }
+    bool names_dead_letter = args.given >> record_field(&queue_patch_record, SLICE("dead_letter"))->number & 1;
     record_complete(&queue_patch_record, &args, &(struct put_args){args.queue, .config = queue.config});
-    queue_put(apply, &args);
+    put(apply, &args, names_dead_letter);
 }
 
 /* --- pause, resume, drain --- */

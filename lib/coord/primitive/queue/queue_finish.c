@@ -2,6 +2,7 @@
  * claim. */
 #include "base/check.h"
 #include "base/mutant.h"
+#include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
 
@@ -82,11 +83,18 @@ static void end_attempt(struct queue *queue, struct task *task, enum attempt_end
 
 /* --- dead --- */
 
+static bool may_use_dead_letter(const struct queue *queue)
+{
+    if (!queue->row.dead_letter_by) return true;
+    struct slice path = access_path(queue->apply->arena, "/queues/", queue->config.dead_letter);
+    return !access_recheck(queue->apply, queue->row.dead_letter_by, MAY_USE, (struct list){&path, 1});
+}
+
 /* A copy of a copy is not made: two queues could be each other's. */
 static bool wants_dead_letter(struct queue *queue, const struct task *task, struct task_body *body)
 {
     struct slice name = queue->config.dead_letter;
-    if (!name.size) return false;
+    if (!name.size || !may_use_dead_letter(queue)) return false;
     CHECK(!slice_equal(name, queue->name)); /* it would be in hand twice */
     task_body(queue->apply, task->id, body);
     return !body->is_letter;

@@ -1,5 +1,6 @@
 /* The rows of queues and tasks. */
 #include "base/check.h"
+#include "coord/access.h"
 #include "coord/primitive/queue/queue.h"
 
 enum { MINUTES_KEPT = 16, MINUTE_MS = 60000 };
@@ -52,6 +53,7 @@ static const struct field queue_fields[] = {
     FIELD(35, UINT, queue_row, first.id, "first_id", .level = 4),
     FIELD(36, UINT, queue_row, last.rank, "last_rank", .level = 4),
     FIELD(37, UINT, queue_row, last.id, "last_id", .level = 4),
+    FIELD(50, RECORD, queue_row, dead_letter_by, "dead_letter_by", .record = &caller_record, .level = 5),
     FIELD(60, UINT, queue_row, set_revision, "set_revision", .level = 3),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);
