@@ -365,7 +365,7 @@ static bool set_members(struct argument *argument, struct slice object)
 /* Editors of Windows put a mark before UTF-8. */
 static struct slice without_mark(struct slice body)
 {
-    return json_trim(slice_starts_with(body, SLICE("\xef\xbb\xbf")) ? slice_skip(body, 3) : body);
+    return json_trim(utf8_skip_bom(body));
 }
 
 bool body_is_array(struct slice body)

@@ -1,5 +1,6 @@
 #include "coordd/config_file.h"
 
+#include "base/json.h"
 #include "base/buffer.h"
 
 #include <errno.h>
@@ -119,7 +120,7 @@ static bool take_lines(struct reading *reading, struct slice text, const struct 
                  reading->path);
         return false;
     }
-    if (slice_starts_with(text, SLICE("\xef\xbb\xbf"))) text = slice_skip(text, 3);
+    text = utf8_skip_bom(text);
     while (text.size && !text.data[text.size - 1]) text.size--; /* a crash of the machine leaves such */
     *lines = NULL;
     /* With LF or CRLF; with CR alone only where no line ends otherwise. */

@@ -1,5 +1,6 @@
 /* coordd call: any operation, by its name in the tables of lib/coord. */
 #include "base/json_read.h"
+#include "base/json.h"
 #include "coord/time_text.h"
 #include "coordd/client/describe.h"
 #include "coordd/client/events.h"
@@ -134,7 +135,7 @@ static bool read_body(struct call *call, const char *file)
 {
     if (!line_input(call->line, file, BODY_MAX, &call->body)) return false;
     struct slice body = buffer_slice(&call->body);
-    if (slice_starts_with(body, SLICE("\xef\xbb\xbf"))) body = slice_skip(body, 3);
+    body = utf8_skip_bom(body);
     if (takes_raw_value(call->operation) || text_trim(body).size) return true;
     line_say(call->line, "%s is empty; to use the default of every argument, leave out @%s",
              strcmp(file, "-") ? file : "standard input", file);

@@ -4,6 +4,7 @@
  * one was told so. Only what a member says itself goes into the configuration. */
 #include "coordd/node/node_internal.h"
 
+#include "base/json_read.h"
 #include "coordd/log.h"
 
 #include <stdio.h>
@@ -14,18 +15,11 @@ enum { TELL_MS = 1000 };
 
 #define BLANKS " \t\r\n"
 
-static struct slice trimmed(const char *from, const char *to)
-{
-    while (from < to && strchr(BLANKS, *from)) from++;
-    while (to > from && strchr(BLANKS, to[-1])) to--;
-    return slice_of(from, (size_t)(to - from));
-}
-
 static bool take_member(struct raft_config *config, const char *text, size_t size)
 {
-    const char *equals = memchr(text, '=', size);
-    if (!equals || config->member_count == RAFT_VOTERS_MAX) return false;
-    struct slice name = trimmed(text, equals), address = trimmed(equals + 1, text + size);
+    if (config->member_count == RAFT_VOTERS_MAX) return false;
+    struct slice address = slice_of(text, size), name = json_trim(slice_take_until(&address, '='));
+    address = json_trim(address);
     if (!name.size || name.size >= RAFT_NAME_SIZE || !address.size || address.size >= RAFT_ADDRESS_SIZE ||
         !memchr(address.data, ':', address.size))
         return false;

@@ -166,6 +166,12 @@ size_t utf8_size(struct slice bytes)
     return i;
 }
 
+struct slice utf8_skip_bom(struct slice text)
+{
+    const struct slice mark = SLICE("\xef\xbb\xbf");
+    return slice_starts_with(text, mark) ? slice_skip(text, mark.size) : text;
+}
+
 bool utf8_valid(struct slice bytes)
 {
     return utf8_size(bytes) == bytes.size;

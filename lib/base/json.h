@@ -29,5 +29,7 @@ void json_escape_controls(struct slice text, struct buffer *out);
 bool utf8_valid(struct slice bytes);
 /* How many of them are, from the first on. */
 size_t utf8_size(struct slice bytes);
+/* Returns the text without a leading UTF-8 byte order mark. */
+struct slice utf8_skip_bom(struct slice text);
 
 #endif
