@@ -1,5 +1,7 @@
 #include "coordd/secret_file.h"
 
+#include "api/gate.h"
+#include "base/json.h"
 #include "base/slice.h"
 #include "coordd/log.h"
 
@@ -9,7 +11,10 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-enum { FILE_MAX_BYTES = 2 * SECRET_MAX + 64 }; /* UTF-16, with a mark and lines that are empty */
+_Static_assert((int)BEARER_TOKEN_MAX >= (int)GATE_HEADERS_MAX,
+               "a client can send every token that a node accepts");
+
+enum { FILE_MAX_BYTES = 2 * BEARER_TOKEN_MAX + 64 }; /* UTF-16, with a mark and lines that are empty */
 
 static bool load(const char *option, const char *path, uint8_t bytes[FILE_MAX_BYTES], size_t *size,
                  char *error, size_t error_size)
@@ -44,7 +49,7 @@ static bool is_around(uint8_t byte)
 static struct slice meant(uint8_t *bytes, size_t size)
 {
     struct slice text = without_utf16(bytes, size);
-    if (slice_starts_with(text, SLICE("\xef\xbb\xbf"))) text = slice_skip(text, 3);
+    text = utf8_skip_bom(text);
     while (text.size && is_around(text.data[0])) text = slice_skip(text, 1);
     while (text.size && is_around(text.data[text.size - 1])) text.size--;
     return text;
@@ -65,7 +70,7 @@ bool secret_file_read(const char *option, const char *path, struct secret *secre
     *secret = *former = (struct secret){0};
     if (!load(option, path, bytes, &size, error, error_size)) return false;
     size_t whole = size - (size && bytes[size - 1] == '\n');
-    if (whole <= sizeof former->bytes) keep(former, slice_of(bytes, whole));
+    if (whole <= SECRET_MAX + 1) keep(former, slice_of(bytes, whole));
     struct slice text = meant(bytes, size);
     bool good = text.size && text.size <= SECRET_MAX && whole >= SECRET_MIN; /* what was enough still is */
     if (good) keep(secret, text);
@@ -84,7 +89,7 @@ static const char *objection(struct slice text)
 {
     size_t size = text.size;
     if (!size) return "is empty";
-    if (size > SECRET_MAX) return "is too long";
+    if (size > BEARER_TOKEN_MAX) return "is too long";
     while (size > 1 && text.data[size - 1] == '=') size--;
     for (size_t i = 0; i < size; i++) {
         uint8_t byte = text.data[i];

@@ -8,10 +8,12 @@
 #include <stdint.h>
 
 enum { SECRET_MIN = 16, SECRET_MAX = 4096 };
+/* A bearer token can be a JWT that fills nearly all of the headers that a node accepts. */
+enum { BEARER_TOKEN_MAX = 16 * 1024 };
 
 struct secret {
     size_t size; /* 0: none */
-    uint8_t bytes[SECRET_MAX + 1];
+    uint8_t bytes[BEARER_TOKEN_MAX + 1];
 };
 
 /* All of these: false with one line in error, which names the option that gave the path. */
@@ -21,7 +23,8 @@ struct secret {
 bool secret_file_read(const char *option, const char *path, struct secret *secret, struct secret *former,
                       char *error, size_t error_size);
 
-/* A token as the header Authorization carries it (RFC 6750), of any length, with a 0 behind it. */
+/* A token as the header Authorization carries it (RFC 6750), of up to BEARER_TOKEN_MAX bytes, with a 0 behind
+ * it. */
 bool secret_file_read_token(const char *option, const char *path, struct secret *token, char *error,
                             size_t error_size);
 

@@ -62,7 +62,7 @@ static bool read_token(struct cluster *cluster, char *error, size_t error_size)
             return cluster->token.size > 0;
     } else if (text && *text) {
         token.size = strcspn(text, " \t\r\n");
-        if (!token.size || token.size > SECRET_MAX ||
+        if (!token.size || token.size > BEARER_TOKEN_MAX ||
             text[token.size + strspn(text + token.size, " \t\r\n")]) {
             snprintf(error, error_size, "%s must hold a token and nothing else", variable);
             return false;
@@ -179,7 +179,7 @@ static struct curl_slist *headers_of(const struct client *client, const char *ke
 {
     const struct request *request = client->request;
     const struct secret *token = &client->cluster->token;
-    char bearer[SECRET_MAX + 8];
+    char bearer[BEARER_TOKEN_MAX + 8];
     snprintf(bearer, sizeof bearer, "Bearer %s", (const char *)token->bytes);
     struct curl_slist *list =
         add_header(NULL, "Accept", request->accept ? request->accept : "application/json");

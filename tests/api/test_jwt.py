@@ -2,12 +2,14 @@
 
 import base64
 import json
+import os
+import subprocess
 import time
 
 import pytest
 
 from tests.support.issuer import Issuer, base64url
-from tests.support.node import Node, read_answer, until
+from tests.support.node import Node, binary, read_answer, until
 from tests.support.stream import Stream
 
 ADMIN = "an.admin-token.with-dots"  # It must not be mistaken for a JWT.
@@ -94,6 +96,17 @@ def test_the_jwt_is_stored_nowhere(guarded, issuer):
     assert b"stored" in written
     for secret in ["private@example.com", *valid.split(".")[1:], *invalid.split(".")[1:]]:
         assert secret.encode() not in written
+
+
+@pytest.mark.parametrize("source", ["file", "variable"])
+def test_the_command_line_sends_a_jwt_with_many_groups(guarded, issuer, tmp_path, source):
+    token = issuer.sign(groups=[f"{number:036}" for number in range(290)])
+    assert 15000 < len(token) < 16000
+    (tmp_path / "jwt").write_text(token + "\n")
+    options, variables = (["--token-file", tmp_path / "jwt"], {}) if source == "file" else ([], {"COORDD_TOKEN": token})
+    command = [binary(), "call", "--endpoints", f"http://127.0.0.1:{guarded.port}", *options, "auth.me"]
+    done = subprocess.run(command, env=os.environ | variables, capture_output=True, text=True, timeout=60)
+    assert "jwt:ci:builder" in done.stdout, done.stderr
 
 
 def test_what_get_returns_can_be_put(guarded, issuer):

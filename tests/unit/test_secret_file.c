@@ -100,7 +100,7 @@ static void refuses(size_t size, char byte, struct slice end)
 static void test_sizes(void **state)
 {
     (void)state;
-    char text[3 * SECRET_MAX];
+    char text[3 * BEARER_TOKEN_MAX];
     memset(text, 's', sizeof text);
     assert_true(reads(text, SECRET_MIN));
     assert_true(reads(text, SECRET_MAX));
