@@ -6,6 +6,7 @@
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/primitive/txn.h"
+#include "coord/primitive/issuer/issuer.h"
 #include "coordd/log.h"
 #include "coordd/node/space.h"
 
@@ -68,7 +69,10 @@ static bool is_held_too_long(const struct node *node)
 
 static void take_command(struct node *node, struct call *call)
 {
-    if (is_held_too_long(node))
+    const char *keys_error = issuer_keys_error(call->operation, call->args);
+    if (keys_error)
+        pending_refuse(node->pending, call, OUTCOME_SENSELESS, keys_error);
+    else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
     else if (node->proposals.count >= HELD_MAX)
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many requests wait to be committed");

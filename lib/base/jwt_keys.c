@@ -1,6 +1,7 @@
 /* Parses a JSON Web Key Set. */
 #include "base/jwt.h"
 
+#include "base/json.h"
 #include "base/json_read.h"
 
 /* The upper limits bound the time that one signature check takes. */
@@ -99,8 +100,7 @@ static const char *add_key(struct slice object, struct arena *arena, struct jwks
     if (object.data[0] != '{') return "keys must contain only JSON objects";
     if (jwks->count == JWKS_KEYS_MAX) return "keys must not contain more than 100 keys";
     if (json_member(object, "d", arena).size || json_member(object, "k", arena).size)
-        return "keys contains a private or symmetric key; send public keys only, and replace that key, "
-               "because the request may have been written to the Raft log";
+        return "keys contains a private or symmetric key; send public keys only";
     jwt_string_field(object, "kid", arena, &key.id);
     if (key.id.size > JWK_ID_MAX || !jwt_is_printable(key.id))
         return "keys contains a key ID (kid) that is longer than 255 bytes or has a control character";
@@ -117,7 +117,7 @@ static struct slice find_array(struct slice text, struct arena *arena)
     text = json_trim(text);
     if (text.data[0] == '"') {
         text = json_unquote(text, arena);
-        if (slice_starts_with(text, SLICE("\xef\xbb\xbf"))) text = slice_skip(text, 3);
+        text = utf8_skip_bom(text);
         if (!json_check(text, arena, &fault)) return (struct slice){0};
         text = json_trim(text);
     }

@@ -1,4 +1,4 @@
-"""A follower that has not applied a change to an issuer catches up before it rejects a JWT."""
+"""Issuers in a cluster: a follower that is behind catches up before it rejects a JWT, and no node stores a private key."""
 
 from tests.support.cluster import STEADY, Cluster
 from tests.support.issuer import Issuer
@@ -40,3 +40,24 @@ def test_a_lagging_follower_accepts_a_new_issuer_key_and_binding(tmp_path):
                 if answer[0] in (503, 504):  # This is issuer_changed, unless a very slow machine has lost its leader.
                     answer = cluster[follower].request(method, path, headers=bearer(token))
                 assert answer[0] == status, answer
+
+
+def test_no_node_writes_a_rejected_private_key(tmp_path):
+    secret, issuer = "cHJpdmF0ZS1rZXktbWF0ZXJpYWw", Issuer(tmp_path)
+    private = issuer.jwk | {"d": secret}
+    with Cluster(tmp_path, 3, *STEADY) as cluster:
+        leader, follower, _ = cluster.roles()
+        settings = issuer.settings() | {"bindings": []}
+        until(lambda: cluster[follower].request("PUT", "/v1/auth/issuers/ci", settings)[0] == 200, "issuers are available")
+        for keys in ({"keys": [private]}, [7, private], private, f"-----BEGIN PRIVATE KEY-----\n{secret}"):
+            put = {"op": "issuer.put", "name": "ci"} | settings | {"keys": keys}
+            requests = [("PUT", "/v1/auth/issuers/ci", settings | {"keys": keys}), ("POST", "/v1/txn", {"else": [put]}),
+                        ("POST", "/v1/leases", {"on_expire": [put]}),
+                        ("POST", "/v1/txn", {"then": [{"op": "lease.create", "on_expire": [put]}]})]
+            for node in (leader, follower):
+                for request in requests:
+                    status, _, problem = cluster[node].request(*request)
+                    assert status == 422 and problem["detail"].startswith("keys "), problem
+        assert cluster[follower].request("PUT", "/v1/kv/last", "the-last-write")[0] == 201
+        written = b"".join(path.read_bytes() for path in tmp_path.rglob("*") if path.is_file() and "ballast" not in path.name)
+        assert b"the-last-write" in written and secret.encode() not in written

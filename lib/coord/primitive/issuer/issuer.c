@@ -190,6 +190,21 @@ static void issuer_put(struct apply *apply, const void *args)
     issuer_get(apply, args);
 }
 
+const char *issuer_keys_error(const struct operation *operation, const void *args)
+{
+    const struct operation_item *part;
+    const char *error = NULL;
+    if (operation->apply == issuer_put) {
+        struct arena scratch = {0};
+        struct jwks jwks;
+        error = jwks_parse(((const struct issuer *)args)->keys, &scratch, &jwks);
+        arena_free(&scratch);
+    }
+    for (size_t i = 0; !error && (part = operation_part(operation, args, i)); i++)
+        error = issuer_keys_error(part->operation, part->args);
+    return error;
+}
+
 static void issuer_delete(struct apply *apply, const void *args)
 {
     bool existed = issuer_remove(apply, ((const struct issuer *)args)->name);

@@ -19,6 +19,10 @@ enum { ISSUER_CODE = 15, ISSUER_LEVEL = 5, ISSUER_NAME_MAX = 64, ISSUER_BINDINGS
 
 extern const struct primitive issuer_primitive;
 
+/* Returns why the keys of an issuer.put cannot be parsed, or NULL. It also inspects the operations inside a
+ * transaction or an on_expire. Such keys may be private, so a node must not propose the command. */
+const char *issuer_keys_error(const struct operation *operation, const void *args);
+
 /* --- issuer_verify.c --- */
 
 #define ISSUER_JWT_EXPIRED "the JWT has expired (exp); request a new one from its issuer"
