@@ -1,6 +1,7 @@
 #include "coord/access.h"
 
 #include "base/check.h"
+#include "base/hash.h"
 #include "base/mutant.h"
 #include "coord/access_admins.h"
 #include "coord/daytime.h"
@@ -55,6 +56,7 @@ static const struct field token_fields[] = {
     FIELD(7, UINT, token_row, rotated_ms, "rotated_ms", .level = 5),
     FIELD(8, UINT, token_row, retire_ms, "retire_ms", .level = 5),
     FIELD(9, LIST, token_row, secrets, "secrets", .record = &secret_record, .level = 5),
+    FIELD(10, UINT, token_row, account, "account", .level = 5),
 };
 const struct record token_row_record = RECORD("token_row", token_row, token_fields);
 
@@ -141,6 +143,7 @@ static void identify_token(struct apply *apply, struct identity *identity)
     identity->expires_ms = row.expires_ms;
     identity->created = row.created;
     identity->digest = row.digest;
+    identity->account = row.account;
     identity->policies = row.policies;
     const struct slice *policies = row.policies.items;
     for (size_t i = 0; i < row.policies.count; i++) add_policy(apply, identity, policies[i]);
@@ -154,7 +157,8 @@ static void identify_jwt(struct apply *apply, struct identity *identity)
                                   .refusal = jwt.refusal,
                                   .policies = jwt.policies,
                                   .expires_ms = jwt.expires_ms - daytime_ahead_ms(apply->rows),
-                                  .jwt_expires_ms = jwt.expires_ms};
+                                  .jwt_expires_ms = jwt.expires_ms,
+                                  .account = jwt.account};
     const struct slice *policies = jwt.policies.items;
     for (size_t i = 0; i < jwt.policies.count; i++) add_policy(apply, identity, policies[i]);
 }
@@ -186,7 +190,18 @@ const struct identity *access_identity(struct apply *apply)
         add_own_policy(apply, identity);
         break;
     }
+    if (!identity->account) identity->account = access_account_of(identity->name);
     return identity;
+}
+
+uint64_t access_account_of(struct slice name)
+{
+    return hash_bytes(HASH_BEGIN, name) | 1;
+}
+
+uint64_t access_inherited_account(const struct apply *apply)
+{
+    return apply->restricted ? apply->identity->account : 0;
 }
 
 void access_forget(struct apply *apply)

@@ -67,6 +67,9 @@ struct identity {
     const char *refusal;  /* Why its JWT is unknown, or NULL. */
     /* When its JWT expires, as a time of day; 0 if it has no JWT. */
     uint64_t jwt_expires_ms;
+    /* Identities that one client can multiply share an account in the audit trail. A JWT has the account of
+     * its issuer. A token or an issuer has the account of its creator, unless that was the admin. */
+    uint64_t account;
 };
 
 bool access_is_on(struct rows *rows);
@@ -78,6 +81,10 @@ void access_changed(struct apply *apply); /* policies or tokens have */
 /* Resolves apply->caller, in the arena; NULL means the node itself. This is the only function that turns a
  * caller into an identity, for new requests and for stored callers alike. */
 const struct identity *access_identity(struct apply *apply);
+/* Returns the account of an identity or issuer that has not inherited one. It is never 0. */
+uint64_t access_account_of(struct slice name);
+/* Returns the account that a token or issuer inherits from the caller, or 0 if it gets a new one. */
+uint64_t access_inherited_account(const struct apply *apply);
 /* What follows in this entry is asked by nobody: the node itself, or somebody else's request. */
 void access_forget(struct apply *apply);
 /* Returns false for the name of a token that no longer exists. Only waits from before level 5 need it. */
@@ -138,6 +145,7 @@ struct token_row {
     uint64_t rotated_ms;             /* The time of the last rotation; 0 if there was none. */
     uint64_t retire_ms;              /* The time of its timer for the next grace period that ends, or 0. */
     struct list secrets;             /* struct token_secret, oldest first; empty until the first rotation. */
+    uint64_t account;                /* The account that it inherited from its creator, or 0. */
 };
 extern const struct record policy_row_record, token_row_record;
 

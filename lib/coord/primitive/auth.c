@@ -272,6 +272,7 @@ static void token_create(struct apply *apply, const void *arguments)
                             .created_ms = apply->time_ms,
                             .expires_ms = expires_ms,
                             .created = apply->index,
+                            .account = access_inherited_account(apply),
                             .by = maker ? maker->name : (struct slice){0}};
     row_put(apply, key_slice(&key), &token_row_record, &row);
     rows_put(apply->rows, key_slice(&credential), args->name);

@@ -36,6 +36,7 @@ static const struct field entry_fields[] = {
     FIELD(12, JSON, journal_entry, arguments, "arguments", .level = 5,
           .about = "The arguments of an action, such as the rules of a policy, without secrets and payloads. "
                    "Durations are in milliseconds."),
+    FIELD(13, UINT, journal_entry, account, "account", .flags = FIELD_HIDDEN, .level = 5),
 };
 const struct record journal_entry_record = RECORD("journal_entry", journal_entry, entry_fields);
 static const struct record note_record = {"journal_note", sizeof(struct journal_entry), entry_fields + 1,
@@ -79,6 +80,7 @@ void journal_add(struct apply *apply, const struct journal_entry *entry)
                                    .revision = apply->index,
                                    .time_ms = time_ms,
                                    .noted_ms = entry->time_ms,
+                                   .account = entry->account,
                                    .arguments = arguments_of(apply, entry)};
     journal_store(apply, kept);
     event_add(apply, &journal_primitive, 1,

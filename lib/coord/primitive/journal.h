@@ -35,6 +35,7 @@ struct journal_entry {
     uint64_t time_ms;       /* of entries, when it happened; 0 or later: now */
     uint64_t noted_ms;      /* the same as it was given: a note that comes twice is known by it */
     struct slice arguments; /* ACTION: from journal_arguments */
+    uint64_t account;       /* ACTION: of the identity (access.h); 0: the account that `by` names */
 };
 
 /* Something happened in this entry. */

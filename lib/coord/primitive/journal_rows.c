@@ -5,7 +5,15 @@
 #include "coord/key.h"
 #include "coord/level.h"
 
-enum { ROW_ENTRY = 'e', ROW_MEMBER = 'g', ROW_WEIGHT = 'w', ROW_HEAVIEST = 'h', ROW_TOTAL = 't' };
+enum {
+    ROW_ENTRY = 'e',
+    ROW_MEMBER = 'g',
+    ROW_GROUP_WEIGHT = 'w',
+    ROW_GROUP_ORDER = 'h',
+    ROW_ACCOUNT_WEIGHT = 'W',
+    ROW_ACCOUNT_ORDER = 'H',
+    ROW_TOTAL = 't'
+};
 enum {
     PREFIX_SIZE = 3,     /* KEY_AUDIT, the history and the kind of row */
     WEIGHT_BYTES = 1024, /* An entry weighs one more for each 1024 bytes of its arguments. */
@@ -34,18 +42,36 @@ static struct key numbered(struct key prefix, uint64_t number)
     return prefix;
 }
 
-static struct key group_key(enum journal_history history, uint8_t row, struct slice group)
+static struct key named(struct key prefix, struct slice name)
 {
-    struct key key = prefix_of(history, row);
-    key_bytes(&key, group);
-    return key;
+    key_bytes(&prefix, name);
+    return prefix;
 }
 
-static struct key heaviest_key(enum journal_history history, uint64_t weight, struct slice group)
+static struct key members_of(enum journal_history history, uint64_t account, struct slice group)
 {
-    struct key key = numbered(prefix_of(history, ROW_HEAVIEST), weight);
-    key_bytes(&key, group);
-    return key;
+    return named(numbered(prefix_of(history, ROW_MEMBER), account), group);
+}
+
+/* The prefixes of two kinds of rows: the weight of each name, and the names in the order of their weights. */
+struct ranking {
+    struct key weights, order;
+};
+
+static struct ranking accounts_of(enum journal_history history)
+{
+    return (struct ranking){prefix_of(history, ROW_ACCOUNT_WEIGHT), prefix_of(history, ROW_ACCOUNT_ORDER)};
+}
+
+static struct ranking groups_of(enum journal_history history, uint64_t account)
+{
+    return (struct ranking){numbered(prefix_of(history, ROW_GROUP_WEIGHT), account),
+                            numbered(prefix_of(history, ROW_GROUP_ORDER), account)};
+}
+
+static struct key place_in(const struct ranking *ranking, uint64_t weight, struct slice name)
+{
+    return named(numbered(ranking->order, weight), name);
 }
 
 static void add_sized(struct key *key, struct slice text, size_t max)
@@ -136,34 +162,49 @@ static void set_total(struct rows *rows, enum journal_history history, uint64_t 
     rows_set_number(rows, key_slice(&key), total);
 }
 
+static void change_weight(struct rows *rows, struct ranking ranking, struct slice name, uint64_t weight,
+                          bool add)
+{
+    struct key sum = named(ranking.weights, name);
+    uint64_t before = rows_number(rows, key_slice(&sum)), after = add ? before + weight : before - weight;
+    struct key old_place = place_in(&ranking, before, name), place = place_in(&ranking, after, name);
+    if (before) CHECK(rows_delete(rows, key_slice(&old_place)));
+    if (after) rows_put(rows, key_slice(&place), SLICE(""));
+    rows_set_number(rows, key_slice(&sum), after);
+}
+
 /* Adds the entry to the indexes and sums of its history, or removes it from them. */
 static void index_entry(struct rows *rows, enum journal_history history, uint64_t number,
                         const struct journal_entry *entry, bool add)
 {
-    struct key name = group_of(entry);
-    struct slice group = key_slice(&name);
-    struct key member = numbered(group_key(history, ROW_MEMBER, group), number);
-    struct key sum = group_key(history, ROW_WEIGHT, group);
+    uint64_t account = entry->account ? entry->account : access_account_of(entry->by);
+    struct key group = group_of(entry), account_name = numbered((struct key){0}, account);
+    struct key member = numbered(members_of(history, account, key_slice(&group)), number);
     uint64_t weight = weight_of(entry), total = total_of(rows, history);
-    uint64_t before = rows_number(rows, key_slice(&sum)), after = add ? before + weight : before - weight;
-    struct key old_place = heaviest_key(history, before, group), place = heaviest_key(history, after, group);
     if (add)
         rows_put(rows, key_slice(&member), SLICE(""));
     else
         CHECK(rows_delete(rows, key_slice(&member)));
-    if (before) CHECK(rows_delete(rows, key_slice(&old_place)));
-    if (after) rows_put(rows, key_slice(&place), SLICE(""));
-    rows_set_number(rows, key_slice(&sum), after);
+    change_weight(rows, groups_of(history, account), key_slice(&group), weight, add);
+    change_weight(rows, accounts_of(history), key_slice(&account_name), weight, add);
     set_total(rows, history, add ? total + weight : total - weight);
+}
+
+/* The name is valid only until the rows are used again. */
+static struct slice heaviest_name(struct rows *rows, struct ranking ranking)
+{
+    struct key end = numbered(ranking.order, UINT64_MAX);
+    struct slice key, value;
+    CHECK(rows_seek_back(rows, key_slice(&end), &key, &value) && number_after(key, &ranking.order));
+    return slice_skip(key, end.size);
 }
 
 static uint64_t oldest_of_heaviest_group(struct rows *rows, enum journal_history history)
 {
-    struct key end = numbered(prefix_of(history, ROW_HEAVIEST), UINT64_MAX);
-    struct slice key, value;
-    CHECK(rows_seek_back(rows, key_slice(&end), &key, &value));
-    return first_number(rows,
-                        group_key(history, ROW_MEMBER, slice_skip(key, PREFIX_SIZE + sizeof(uint64_t))));
+    struct slice name = heaviest_name(rows, accounts_of(history));
+    uint64_t account;
+    CHECK(take_u64be(&name, &account));
+    return first_number(rows, members_of(history, account, heaviest_name(rows, groups_of(history, account))));
 }
 
 /* Decodes the entry without copying it, so its strings are valid only until the rows change. */
@@ -234,27 +275,53 @@ static uint64_t count_rows(struct rows *rows, struct key from)
     return count;
 }
 
-/* Each group has the weight of its entries, and one place in the order of weights. */
-static void check_groups(struct rows *rows, enum journal_history history)
+static void check_weight(struct rows *rows, const struct ranking *ranking, struct slice name, uint64_t weight)
 {
-    struct key from = prefix_of(history, ROW_WEIGHT);
+    struct key sum = named(ranking->weights, name), place = place_in(ranking, weight, name);
+    struct slice value;
+    CHECK(weight == rows_number(rows, key_slice(&sum)) && rows_get(rows, key_slice(&place), &value));
+}
+
+/* Each group has the weight of its entries, and a place in the order. Returns the weight of the account. */
+static uint64_t check_groups(struct rows *rows, enum journal_history history, uint64_t account)
+{
+    struct ranking groups = groups_of(history, account);
+    struct key from = groups.weights;
     struct slice key, value;
     struct journal_entry entry;
-    uint64_t total = 0, groups = 0;
-    for (; rows_next(rows, &from, PREFIX_SIZE, &key, &value); groups++) {
-        struct key sum = group_key(history, ROW_WEIGHT, slice_skip(key, PREFIX_SIZE));
-        struct slice group = slice_skip(key_slice(&sum), PREFIX_SIZE);
-        struct key members = group_key(history, ROW_MEMBER, group), next = members;
+    uint64_t total = 0;
+    while (rows_next(rows, &from, groups.weights.size, &key, &value)) {
+        struct key group = named((struct key){0}, slice_skip(key, groups.weights.size));
+        struct key members = members_of(history, account, key_slice(&group)), next = members;
         uint64_t weight = 0;
         while (rows_next(rows, &next, members.size, &key, &value)) {
             peek(rows, history, number_after(key, &members), &entry);
             weight += weight_of(&entry);
         }
-        struct key place = heaviest_key(history, weight, group);
-        CHECK(weight == rows_number(rows, key_slice(&sum)) && rows_get(rows, key_slice(&place), &value));
+        check_weight(rows, &groups, key_slice(&group), weight);
         total += weight;
     }
-    CHECK(total == total_of(rows, history) && groups == count_rows(rows, prefix_of(history, ROW_HEAVIEST)));
+    return total;
+}
+
+/* Each account has the weight of its groups, and no account or group has a second place in its order. */
+static void check_accounts(struct rows *rows, enum journal_history history)
+{
+    struct ranking accounts = accounts_of(history);
+    struct key from = accounts.weights;
+    struct slice key, value;
+    uint64_t total = 0;
+    while (rows_next(rows, &from, PREFIX_SIZE, &key, &value)) {
+        uint64_t account = number_after(key, &accounts.weights),
+                 weight = check_groups(rows, history, account);
+        struct key name = numbered((struct key){0}, account);
+        check_weight(rows, &accounts, key_slice(&name), weight);
+        total += weight;
+    }
+    CHECK(total == total_of(rows, history));
+    CHECK(count_rows(rows, accounts.weights) == count_rows(rows, accounts.order));
+    CHECK(count_rows(rows, prefix_of(history, ROW_GROUP_WEIGHT)) ==
+          count_rows(rows, prefix_of(history, ROW_GROUP_ORDER)));
 }
 
 void journal_check(struct rows *rows, struct arena *arena)
@@ -270,6 +337,6 @@ void journal_check(struct rows *rows, struct arena *arena)
             total += history == HISTORY_RING ? 1 : weight_of(&entry);
         }
         CHECK(total == total_of(rows, history) && total <= JOURNAL_KEPT);
-        if (history != HISTORY_RING) check_groups(rows, history);
+        if (history != HISTORY_RING) check_accounts(rows, history);
     }
 }

@@ -6,18 +6,21 @@
  * The events of the nodes form a ring of JOURNAL_KEPT entries. Below RULE_AUDIT_TRAIL, the ring also receives
  * the actions of clients, and those stay in it afterwards.
  *
- * Each other history holds actions, with a total weight of at most JOURNAL_KEPT. Its entries form groups, one
- * for each pair of identity and operation. A full history first deletes entries that are older than
- * JOURNAL_RETENTION_MS, and then the oldest entry of its heaviest group. A client that floods the history
- * therefore displaces its own entries.
+ * Each other history holds actions, with a total weight of at most JOURNAL_KEPT. Its entries belong to
+ * accounts (struct identity), and each account has a group for each pair of identity and operation. A full
+ * history first deletes entries that are older than JOURNAL_RETENTION_MS, and then the oldest entry of the
+ * heaviest group of its heaviest account. A client that floods the history therefore displaces its own
+ * entries, even if it creates many identities.
  *
  * Rows:
- *     KEY_JOURNAL number                      -> journal_entry, of the ring
- *     KEY_AUDIT history 'e' number            -> journal_entry
- *     KEY_AUDIT history 'g' group number      -> empty: the entries of each group
- *     KEY_AUDIT history 'w' group             -> the weight of the group
- *     KEY_AUDIT history 'h' weight group      -> empty: the groups, ordered by weight
- *     KEY_AUDIT history 't'                   -> the total weight; for the ring, the number of entries
+ *     KEY_JOURNAL number                         -> journal_entry, of the ring
+ *     KEY_AUDIT history 'e' number               -> journal_entry
+ *     KEY_AUDIT history 'g' account group number -> empty: the entries of each group
+ *     KEY_AUDIT history 'w' account group        -> the weight of the group
+ *     KEY_AUDIT history 'h' account weight group -> empty: the groups of each account, ordered by weight
+ *     KEY_AUDIT history 'W' account              -> the weight of the account
+ *     KEY_AUDIT history 'H' weight account       -> empty: the accounts, ordered by weight
+ *     KEY_AUDIT history 't'                      -> the total weight; for the ring, the number of entries
  *
  * The ring has a 't' row only if its last number does not imply how many entries it has. Below
  * RULE_AUDIT_TRAIL its numbers are consecutive, so there is no such row. */
@@ -33,7 +36,7 @@ enum journal_history {
     HISTORY_RING,
     HISTORY_OBJECTS,       /* actions on locks, queues, keys and other objects */
     HISTORY_CONTROL,       /* actions on /auth and /cluster, except those of the admin */
-    HISTORY_ADMIN_CONTROL, /* separate, because a client that creates tokens can create many groups */
+    HISTORY_ADMIN_CONTROL, /* the admin's actions on /auth and /cluster */
     HISTORY_COUNT
 };
 

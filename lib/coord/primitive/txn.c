@@ -106,6 +106,7 @@ void txn_note(struct apply *apply, const struct operation_item *item, enum outco
                                                .path = arena_copy(apply->arena, buffer_slice(&path)),
                                                .operation = slice_text(operation->name),
                                                .by = access_identity(apply)->name,
+                                               .account = access_identity(apply)->account,
                                                .address = apply->caller->address,
                                                .reason = reason_of(apply, item),
                                                .request = apply->caller->request,

@@ -1,8 +1,9 @@
 /* Trusted issuers of JWTs. README.md explains proofs and IDs.
  *
- * Rows: KEY_ISSUER name -> struct issuer. The rows of KEY_ISSUER_INDEX are derived from those:
+ * Rows: KEY_ISSUER name -> struct issuer. The rows of KEY_ISSUER_INDEX are what a check of a JWT reads:
  *   'r'                         -> the revision of the latest change to any issuer
  *   'a', hash of iss, of aud    -> struct issuer_address
+ *   'o', name                   -> the audit account of its JWTs (struct identity)
  *   'p', name 0, 'k', key ID     -> struct jwk
  *   'p', name 0, 'b', binding ID -> struct issuer_binding, without its claims */
 #ifndef COORDD_COORD_PRIMITIVE_ISSUER_H
@@ -45,6 +46,7 @@ struct issuer_identity {
     const char *refusal;  /* why the proof no longer counts; NULL if it does */
     struct list policies; /* struct slice */
     uint64_t expires_ms;  /* a time of day */
+    uint64_t account;
 };
 
 /* Returns the identity that a proof has in the current rows, at apply->time_ms. */
@@ -83,6 +85,7 @@ bool issuer_load(struct apply *apply, struct slice name, struct issuer *issuer);
 void issuer_store(struct apply *apply, const struct issuer *issuer, const struct jwks *jwks);
 /* Returns false if there is no such issuer. */
 bool issuer_remove(struct apply *apply, struct slice name);
+uint64_t issuer_account(struct rows *rows, struct slice name);
 void issuers_check(struct rows *rows, struct arena *arena);
 
 uint64_t issuer_binding_id(const struct issuer *issuer, const struct issuer_binding *binding);

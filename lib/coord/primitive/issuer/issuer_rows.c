@@ -108,7 +108,28 @@ struct key issuer_part_key(struct slice name, enum issuer_part part, uint64_t id
     return key;
 }
 
+static struct key account_key(struct slice name)
+{
+    struct key key = index_key('o');
+    key_bytes(&key, name);
+    return key;
+}
+
 /* --- reading and writing --- */
+
+uint64_t issuer_account(struct rows *rows, struct slice name)
+{
+    struct key key = account_key(name);
+    return rows_number(rows, key_slice(&key));
+}
+
+static void store_account(struct apply *apply, struct slice name)
+{
+    struct key key = account_key(name);
+    uint64_t account = access_inherited_account(apply);
+    if (!account) account = access_account_of(access_path(apply->arena, ISSUER_IDENTITY_PREFIX, name));
+    rows_set_number(apply->rows, key_slice(&key), account);
+}
 
 uint64_t issuers_revision(struct rows *rows)
 {
@@ -147,6 +168,8 @@ bool issuer_remove(struct apply *apply, struct slice name)
     if (!issuer_load(apply, name, &issuer)) return false;
     struct key key = key_with(KEY_ISSUER, name), address = issuer_address_key(issuer.issuer, issuer.audience);
     CHECK(rows_delete(apply->rows, key_slice(&key)) && rows_delete(apply->rows, key_slice(&address)));
+    key = account_key(name);
+    rows_delete(apply->rows, key_slice(&key));
     remove_parts(apply, name, ISSUER_KEY);
     remove_parts(apply, name, ISSUER_BINDING);
     budget_spend(apply, BUDGET_OPERATION);
@@ -163,6 +186,7 @@ void issuer_store(struct apply *apply, const struct issuer *issuer, const struct
     address = (struct issuer_address){issuer->name, issuer->issuer, issuer->audience, address.since};
     issuer_remove(apply, issuer->name);
     row_put(apply, key_slice(&key), &issuer_address_record, &address);
+    store_account(apply, issuer->name);
 
     struct issuer row = *issuer;
     row.revision = apply->index;
@@ -192,7 +216,8 @@ static size_t count_rows(struct rows *rows, struct key from)
     return count;
 }
 
-/* Every issuer has its address, a key and all of its bindings in the index, and the index has nothing else.
+/* Every issuer has its address, its account, a key and all of its bindings in the index, and the index has
+ * nothing else.
  */
 void issuers_check(struct rows *rows, struct arena *arena)
 {
@@ -213,4 +238,5 @@ void issuers_check(struct rows *rows, struct arena *arena)
         parts += keys + issuer.bindings.count;
     }
     CHECK(count_rows(rows, index_key('a')) == issuers && count_rows(rows, index_key('p')) == parts);
+    CHECK(count_rows(rows, index_key('o')) == issuers);
 }

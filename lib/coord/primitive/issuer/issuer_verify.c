@@ -170,7 +170,8 @@ struct issuer_identity issuer_resolve(struct apply *apply, struct slice encoded)
     struct issuer_identity identity = {.name =
                                            arena_printf(apply->arena, ISSUER_IDENTITY_PREFIX "%.*s:%.*s",
                                                         SLICE_ARGS(proof.issuer), SLICE_ARGS(proof.subject)),
-                                       .expires_ms = proof.expires_ms};
+                                       .expires_ms = proof.expires_ms,
+                                       .account = issuer_account(apply->rows, proof.issuer)};
     if (daytime_ms(apply) >= proof.expires_ms)
         identity.refusal = ISSUER_JWT_EXPIRED;
     else if (!has_key(apply, proof.issuer, proof.key_id))
