@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/event.h"
+#include "coord/primitive/issuer/issuer.h"
 #include "coord/primitive/watch.h"
 #include "tests/sim/believers.h"
 #include "tests/sim/ledger.h"
@@ -454,6 +455,8 @@ void judge_told(uint64_t number, const struct call *call, uint64_t acked_before)
     uint64_t token = call->shape ? record_number(call->shape, call->result, "token") : 0;
     bool refused = call->outcome == OUTCOME_UNAUTHENTICATED || call->outcome == OUTCOME_FORBIDDEN;
     if (refused && !given) return; /* by the state, without an entry */
+    if (call->outcome == OUTCOME_SENSELESS && !given && issuer_keys_error(call->operation, call->args))
+        return;
     if (!given || !given->index)
         sim_fail("request %llu was answered, but the log does not", (unsigned long long)number);
     if (given->index != call->revision || given->outcome != call->outcome || given->token != token ||
