@@ -68,7 +68,7 @@ bool offer_stands(struct apply *apply, uint64_t index)
     return rows_get(apply->rows, key_slice(&key), &value);
 }
 
-/* Deletes the offer and returns it. Its answer has no items if there is no such offer. */
+/* Deletes the offer and returns it. Its list of results is empty if there is no such offer. */
 static struct offer remove_offer(struct apply *apply, uint64_t index)
 {
     struct key key = offer_key(index), wait = key_of(KEY_WAIT);

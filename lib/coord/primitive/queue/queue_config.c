@@ -211,7 +211,8 @@ void queue_patch(struct apply *apply, const void *arguments)
         apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
         return;
     }
-    bool names_dead_letter = args.given >> record_field(&queue_patch_record, SLICE("dead_letter"))->number & 1;
+    bool names_dead_letter =
+        args.given >> record_field(&queue_patch_record, SLICE("dead_letter"))->number & 1;
     record_complete(&queue_patch_record, &args, &(struct put_args){args.queue, .config = queue.config});
     put(apply, &args, names_dead_letter);
 }
