@@ -106,10 +106,9 @@ static const char *name_objection(const struct peer_session *session)
     const struct peers_member *known = member(session->world, theirs->from);
     if (!session->tls) return NULL;
     if (!peer_tls_names(session->tls, theirs->name)) return "the certificate is not of the node that it says";
-    if (!is_member_name(session->world, theirs->name)) return client_objection(session);
     if (known && strcmp(known->name, theirs->name) != 0)
         return "the certificate is of another node of the cluster";
-    return NULL;
+    return is_member_name(session->world, theirs->name) ? NULL : client_objection(session);
 }
 
 bool peer_session_too_old(const struct peer_session *session)

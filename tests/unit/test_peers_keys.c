@@ -156,6 +156,17 @@ static void a_member_cannot_use_the_id_of_another(void **state)
     UNTIL(error_says(b, 1, "the certificate is of another node"));
 }
 
+static void a_node_with_a_new_name_cannot_use_the_id_of_a_member(void **state)
+{
+    (void)state;
+    static const struct peers_member members[] = {{1, "n1"}, {2, "n3"}};
+    struct party *a = with_cert(1, n1, authority), *b = with_cert(2, n2, authority);
+    peers_know(a->peers, members, 2);
+    follow(b, 1, a->address);
+    UNTIL(is_up(b, 1) || error_says(b, 1, "the certificate is of another node"));
+    assert_false(is_up(b, 1));
+}
+
 /* A certificate without serverAuth is a client's, unless it has the name of a member. */
 static void a_certificate_without_server_auth_cannot_join(void **state)
 {
@@ -383,6 +394,7 @@ int main(void)
         cmocka_unit_test_teardown(certificates_and_a_secret_let_in, parties_close),
         cmocka_unit_test_teardown(a_certificate_of_another_name_does_not, parties_close),
         cmocka_unit_test_teardown(a_member_cannot_use_the_id_of_another, parties_close),
+        cmocka_unit_test_teardown(a_node_with_a_new_name_cannot_use_the_id_of_a_member, parties_close),
         cmocka_unit_test_teardown(a_certificate_without_server_auth_cannot_join, parties_close),
         cmocka_unit_test_teardown(a_certificate_of_another_authority_does_not, parties_close),
         cmocka_unit_test_teardown(a_certificate_that_ran_out_does_not, parties_close),
