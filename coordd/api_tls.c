@@ -62,7 +62,7 @@ static void ask_for_certificates(SSL_CTX *context)
 static bool read_files(char *error, size_t error_size)
 {
     file_watch_reset(&own.watch);
-    SSL_CTX *context = certificates_read(TLS1_2_VERSION, &own.files, error, error_size);
+    SSL_CTX *context = certificates_read(TLS1_2_VERSION, &own.files, own.current.context, error, error_size);
     if (!context) return false;
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);

@@ -52,6 +52,24 @@ static bool is_pem(const BUF_MEM *content)
     return contains(content, SLICE("-----BEGIN ")) || contains(content, SLICE("-\0B\0E\0G\0I\0N\0 "));
 }
 
+/* Concatenating files that lack a final newline puts the end of one PEM block and the start of the next on
+ * the same line. */
+static BIO *copy_with_separate_blocks(const BUF_MEM *content)
+{
+    const struct slice dashes = SLICE("-----"), joint = SLICE("----------BEGIN ");
+    const char *at = content->data, *end = at + content->length;
+    BIO *copy = BIO_new(BIO_s_mem());
+    CHECK(copy);
+    BIO_set_mem_eof_return(copy, 0);
+    while (at < end) {
+        const char *found = memmem(at, (size_t)(end - at), joint.data, joint.size);
+        const char *next = found ? found + dashes.size : end;
+        CHECK(BIO_write(copy, at, (int)(next - at)) > 0 && BIO_write(copy, "\n", 1) == 1);
+        at = next;
+    }
+    return copy;
+}
+
 /* PEM is ASCII. Dropping all other bytes and any indentation repairs UTF-16, a byte-order mark in the middle
  * of concatenated files, and text that was pasted from YAML. OpenSSL would silently skip such a certificate.
  */
@@ -64,9 +82,7 @@ static BIO *open_pem(BUF_MEM *content)
         if (byte && byte < 0x80 && !indents) content->data[size++] = (char)byte;
     }
     content->length = size;
-    BIO *pem = BIO_new_mem_buf(content->data, (int)size);
-    CHECK(pem);
-    return pem;
+    return copy_with_separate_blocks(content);
 }
 
 static bool is_der_of(const BUF_MEM *content, const ASN1_ITEM *type)

@@ -13,13 +13,28 @@ enum { DAY_MS = 24 * 3600 * 1000, WARNING_DAYS = 30 };
 
 /* --- reading --- */
 
-/* Both remove the certificate that they return from the stack. */
+static bool has_expired(const X509 *certificate)
+{
+    return X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0;
+}
+
+static bool is_not_valid_yet(const X509 *certificate)
+{
+    return X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0;
+}
+
+/* Both remove the certificate that they return from the stack. A file can have several certificates for one
+ * key, if a renewed one was appended. */
 static X509 *take_certificate_of(STACK_OF(X509) * certificates, const EVP_PKEY *key)
 {
-    for (int i = 0; i < sk_X509_num(certificates); i++)
-        if (X509_check_private_key(sk_X509_value(certificates, i), key) == 1)
-            return sk_X509_delete(certificates, i);
-    return NULL;
+    int first = -1;
+    for (int i = 0; i < sk_X509_num(certificates); i++) {
+        X509 *each = sk_X509_value(certificates, i);
+        if (X509_check_private_key(each, key) != 1) continue;
+        if (!has_expired(each) && !is_not_valid_yet(each)) return sk_X509_delete(certificates, i);
+        if (first < 0) first = i;
+    }
+    return first < 0 ? NULL : sk_X509_delete(certificates, first);
 }
 
 static X509 *take_issuer(STACK_OF(X509) * certificates, X509 *subject)
@@ -99,7 +114,24 @@ static SSL_CTX *new_context(const SSL_METHOD *method, int version)
     return context;
 }
 
-SSL_CTX *certificates_read(int version, const struct certificate_files *files, char *error, size_t error_size)
+/* A certificate that is not valid yet is accepted, because the CA's clock may be only a few seconds ahead,
+ * and nothing would load the file again. */
+static bool check_dates(SSL_CTX *context, SSL_CTX *previous, struct certificate_file file, char *error,
+                        size_t error_size)
+{
+    const X509 *own = SSL_CTX_get0_certificate(context);
+    if (previous && has_expired(own) && !has_expired(SSL_CTX_get0_certificate(previous))) {
+        snprintf(error, error_size, "%s %s has expired", file.option, file.path);
+        return false;
+    }
+    if (is_not_valid_yet(own))
+        LOG(WARN, "the certificate is not valid yet", {"file", file.path},
+            {"do", "check its start date and the clocks; TLS handshakes fail until that date"});
+    return true;
+}
+
+SSL_CTX *certificates_read(int version, const struct certificate_files *files, SSL_CTX *previous, char *error,
+                           size_t error_size)
 {
     SSL_CTX *context = new_context(TLS_server_method(), version);
     if (!context) {
@@ -108,7 +140,8 @@ SSL_CTX *certificates_read(int version, const struct certificate_files *files, c
         return NULL;
     }
     bool good = read_own(context, files, error, error_size) &&
-                (!files->ca.path || read_cas(context, files->ca, error, error_size));
+                (!files->ca.path || read_cas(context, files->ca, error, error_size)) &&
+                check_dates(context, previous, files->cert, error, error_size);
     ERR_clear_error();
     if (good) return context;
     SSL_CTX_free(context);
@@ -165,12 +198,25 @@ static bool has_key_of(STACK_OF(X509) * cas, const X509 *other)
     return false;
 }
 
+static void add_own_intermediates(STACK_OF(X509) * certificates, SSL_CTX *context)
+{
+    STACK_OF(X509) *chain = NULL;
+    SSL_CTX_get0_chain_certs(context, &chain);
+    CHECK(X509_add_certs(certificates, chain, X509_ADD_FLAG_UP_REF));
+}
+
+/* The CAs between the two need not be in either CA file, because the holder of a certificate sends them. The
+ * chains of the node's own certificates may have them. */
 bool certificates_trust_ca_of(SSL_CTX *context, SSL_CTX *other)
 {
     STACK_OF(X509) *ours = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
     STACK_OF(X509) *theirs = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(other));
+    CHECK(ours && theirs);
+    int their_count = sk_X509_num(theirs);
+    add_own_intermediates(theirs, context);
+    add_own_intermediates(theirs, other);
     bool trusted = false;
-    for (int i = 0; !trusted && i < sk_X509_num(theirs); i++) {
+    for (int i = 0; !trusted && i < their_count; i++) {
         X509 *ca = sk_X509_value(theirs, i);
         trusted = has_key_of(ours, ca) || verify(context, ca, theirs) == X509_V_OK;
     }

@@ -15,8 +15,9 @@ struct certificate_files {
 
 /* Returns a server context for TLS `version` or later, without session resumption, or NULL with one line for
  * the operator in `error`. The certificate chain may be in any order. Every certificate in the CA file is a
- * trust anchor, even an intermediate CA. */
-SSL_CTX *certificates_read(int version, const struct certificate_files *files, char *error,
+ * trust anchor, even an intermediate CA. `previous` is the context that a reload would replace, or NULL; an
+ * expired certificate never replaces one that has not expired. */
+SSL_CTX *certificates_read(int version, const struct certificate_files *files, SSL_CTX *previous, char *error,
                            size_t error_size);
 /* Returns a client context with the same certificate, key and CAs. */
 SSL_CTX *certificates_for_dialling(SSL_CTX *server);

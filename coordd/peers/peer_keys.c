@@ -56,7 +56,8 @@ static bool read_tls(struct peers *peers, struct peer_tls *tls, char *error, siz
 {
     const struct peers_settings *settings = &peers->settings;
     file_watch_reset(&peers->keys.watch);
-    if (!peer_tls_open(tls, settings->cert_file, settings->key_file, settings->ca_file, error, error_size))
+    if (!peer_tls_open(tls, settings->cert_file, settings->key_file, settings->ca_file, peers->keys.latest,
+                       error, error_size))
         return false;
     if (!check_usages(peers, tls, error, error_size)) {
         peer_tls_close(tls);
@@ -134,17 +135,26 @@ bool peers_watch_certificates(struct peers *peers)
     return true;
 }
 
+/* Returns the warning if one certificate can pass the handshakes of both ports, or NULL. */
+static const char *overlap_warning(SSL_CTX *nodes, SSL_CTX *clients)
+{
+    if (certificates_trust_ca_of(nodes, clients))
+        return "--peer-ca trusts the CA of --tls-client-ca: a client certificate may be able to join the "
+               "cluster";
+    if (certificates_trust_ca_of(clients, nodes))
+        return "--tls-client-ca trusts the CA of --peer-ca: a client certificate may be able to join the "
+               "cluster";
+    return NULL;
+}
+
 void peers_check_client_cas(struct peers *peers, SSL_CTX *clients)
 {
     struct peer_keys *keys = &peers->keys;
-    bool trusts = clients && keys->latest && !peers->settings.secret_file &&
-                  certificates_trust_ca_of(keys->latest, clients);
-    atomic_store(&keys->trusts_client_ca, trusts);
-    if (trusts)
-        LOG(WARN,
-            "--peer-ca trusts the CA of --tls-client-ca: "
-            "a client certificate may be able to join the cluster",
-            {"file", peers->settings.ca_file},
+    bool only_certificates = keys->latest && !peers->settings.secret_file;
+    const char *warning = clients && only_certificates ? overlap_warning(keys->latest, clients) : NULL;
+    atomic_store(&keys->trusts_client_ca, warning != NULL);
+    if (warning)
+        LOG(WARN, warning, {"file", peers->settings.ca_file},
             {"do", "issue node certificates from a separate CA, or give all nodes a --cluster-secret-file"});
 }
 

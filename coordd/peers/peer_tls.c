@@ -8,8 +8,8 @@
 #include <openssl/x509v3.h>
 #include <stdio.h>
 
-bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, const char *ca, char *error,
-                   size_t error_size)
+bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, const char *ca, SSL_CTX *previous,
+                   char *error, size_t error_size)
 {
     *tls = (struct peer_tls){0};
     if (!cert || !key || !ca) {
@@ -17,7 +17,7 @@ bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, cons
         return false;
     }
     const struct certificate_files files = {{"--peer-cert", cert}, {"--peer-key", key}, {"--peer-ca", ca}};
-    tls->server = certificates_read(TLS1_3_VERSION, &files, error, error_size);
+    tls->server = certificates_read(TLS1_3_VERSION, &files, previous, error, error_size);
     if (!tls->server) return false;
     tls->client = certificates_for_dialling(tls->server);
     SSL_CTX_set_verify(tls->client, SSL_VERIFY_PEER, NULL);

@@ -13,9 +13,9 @@ struct peer_tls {
     uint64_t ends_ms; /* the earliest expiry in the certificate chain, in ms since 1970 */
 };
 
-/* False with one line for the operator in error. */
-bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, const char *ca, char *error,
-                   size_t error_size);
+/* Returns false with one line for the operator in `error`. For `previous`, see certificates_read. */
+bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, const char *ca, SSL_CTX *previous,
+                   char *error, size_t error_size);
 void peer_tls_close(struct peer_tls *tls);
 /* A node dials and accepts, so its certificate needs both clientAuth and serverAuth. Returns false with one
  * line for the operator in `error`. */

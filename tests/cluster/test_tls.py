@@ -54,7 +54,8 @@ def test_certificates(tmp_path):
         assert acquire(cluster, victim, "a", ttl="1s", wait="50s")[0] == 201
 
 
-def test_a_client_certificate_cannot_join_although_one_ca_issues_all(tmp_path):
+@pytest.mark.parametrize("client_ca", ["issuing", "root"])
+def test_a_client_certificate_cannot_join_although_one_ca_issues_all(tmp_path, client_ca):
     """The manual of the released versions sets a cluster up like this. Real nodes must still join and replace members."""
     ca = Authority(tmp_path, "issuing", Authority(tmp_path, "root"))
     (tmp_path / "admin").write_text("an-admin-token-for-tests")
@@ -64,7 +65,8 @@ def test_a_client_certificate_cannot_join_although_one_ca_issues_all(tmp_path):
     def launch(name, *flags, **options):
         cert, key = map(str, ca.certificate(name, **options))
         node = cluster.make(name, *(flags or ["--join", cluster.address("n1")]), "--tls-cert", cert, "--tls-key", key,
-                            "--tls-client-ca", str(ca.ca), "--peer-cert", cert, "--peer-key", key, "--peer-ca", str(ca.ca))
+                            "--tls-client-ca", str(tmp_path / client_ca / "ca.pem"),
+                            "--peer-cert", cert, "--peer-key", key, "--peer-ca", str(ca.ca))
         place = node.flags.index("--cluster-secret-file")
         del node.flags[place:place + 2]
         node.flags[node.flags.index("--listen") + 1] = f"http://127.0.0.1:{node.port}"

@@ -3,6 +3,7 @@
 import http.client
 import re
 import shutil
+import signal
 import subprocess
 import types
 
@@ -13,7 +14,7 @@ from tests.support.cluster import free_ports
 from tests.support.node import Node, read_answer, until
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="no openssl to make certificates")
-SHARED_CA = "--peer-ca trusts the CA of --tls-client-ca"
+SHARED_CA = "a client certificate may be able to join the cluster"
 
 
 @pytest.fixture(scope="module", name="pki")
@@ -40,7 +41,7 @@ def make_pki(tmp_path_factory):
     (issuing.directory / "empty").write_text("")
     (issuing.directory / "truncated.pem").write_text(cert.read_text() + issuing.ca.read_text()[:200])
     return types.SimpleNamespace(root=root, middle=middle, issuing=issuing, sibling=sibling, cert=cert, key=key,
-                                 alice=issuing.certificate("alice"))
+                                 alice=issuing.certificate("alice"), expired=issuing.reissue("n1", "expired", 2020))
 
 
 def serve(directory, cert, key, ca, *flags):
@@ -90,6 +91,20 @@ def test_files_from_windows_and_yaml(tmp_path, pki):
     key.write_text("".join(f"    {line}  \n" for line in pki.key.read_text().splitlines()))
     ca.write_bytes(b"".join(each.ca.read_text().encode("utf-8-sig") for each in (pki.sibling, pki.issuing)))
     with serve(tmp_path, cert, key, ca) as node:
+        assert identity(node, trusting(pki, tmp_path, pki.alice)) == "cert:alice"
+
+
+def test_concatenated_files_that_lack_a_final_newline(tmp_path, pki):
+    both, ca = tmp_path / "both", tmp_path / "ca"
+    both.write_text("".join(file.read_text().strip() for file in (pki.cert, pki.issuing.ca, pki.key)))
+    ca.write_text("".join(each.ca.read_text().strip() for each in (pki.sibling, pki.issuing)))
+    with serve(tmp_path, both, both, ca) as node:
+        assert identity(node, trusting(pki, tmp_path, pki.alice)) == "cert:alice"
+
+
+def test_a_renewed_certificate_is_preferred_to_an_expired_one_with_the_same_key(tmp_path, pki):
+    (tmp_path / "cert").write_text(pki.expired.read_text() + pki.cert.read_text())
+    with serve(tmp_path, tmp_path / "cert", pki.key, pki.issuing.ca) as node:
         assert identity(node, trusting(pki, tmp_path, pki.alice)) == "cert:alice"
 
 
@@ -145,6 +160,31 @@ def test_a_reload_does_not_replace_a_usable_peer_certificate(tmp_path, pki):
         until(lambda: re.search("keeping the previous ones.*does not allow clientAuth", node.log_text()), "it is rejected")
 
 
+@pytest.mark.parametrize("port", OPTIONS)
+def test_a_reload_does_not_replace_a_valid_certificate_with_an_expired_one(tmp_path, pki, port):
+    """A certificate that had already expired must not prevent a reload of the other files."""
+    def reload(source):
+        before = len(node.log_text())
+        shutil.copy(source, cert)
+        node.signal(signal.SIGHUP)
+        until(lambda: "SIGHUP: read again" in node.log_text()[before:], "the node has reloaded")
+        return node.log_text()[before:]
+
+    cert = shutil.copy(pki.expired, tmp_path / "cert")
+    complaint = f"{OPTIONS[port]['cert']} {cert} has expired"
+    with Node(tmp_path, *flags_of(port, pki, cert=cert)) as node:
+        assert complaint not in reload(pki.expired)
+        assert complaint not in reload(pki.cert)
+        assert complaint in reload(pki.expired)
+        assert complaint in reload(pki.expired)
+
+
+@pytest.mark.parametrize("port", OPTIONS)
+def test_a_certificate_that_is_not_valid_yet_causes_a_warning(tmp_path, pki, port):
+    with Node(tmp_path, *flags_of(port, pki, cert=pki.issuing.reissue("n1", "future", 2200))) as node:
+        assert re.search("the certificate is not valid yet.*future.pem", node.log_text())
+
+
 def test_a_peer_certificate_of_another_name_or_ca_causes_warnings(tmp_path, pki):
     with Node(tmp_path, *flags_of("peer port", pki, cert="other.pem", key="other.key", ca=pki.sibling.ca)) as node:
         assert "do not include the node's name" in node.log_text()
@@ -153,12 +193,21 @@ def test_a_peer_certificate_of_another_name_or_ca_causes_warnings(tmp_path, pki)
 
 @pytest.mark.parametrize("peer_ca, client_ca, secret, warns", [
     ("issuing", "issuing", False, True), ("root", "sibling", False, True), ("issuing", "issuing", True, False),
-    ("issuing", "sibling", False, False), ("issuing", "middle", False, False)])
+    ("issuing", "sibling", False, False), ("issuing", "middle", False, True), ("sibling", "middle", False, False)])
 def test_a_peer_ca_that_admits_clients_causes_a_warning(tmp_path, pki, peer_ca, client_ca, secret, warns):
     (tmp_path / "secret").write_text("a secret of the cluster")
     flags = flags_of("peer port", pki, ca=getattr(pki, peer_ca).ca) + ["--cluster-secret-file=secret"] * secret
     with serve(tmp_path, pki.cert, pki.key, getattr(pki, client_ca).ca, *flags) as node:
         assert (SHARED_CA in node.log_text()) == warns
+
+
+@pytest.mark.parametrize("peer_ca, client_ca", [("issuing", "root"), ("root", "issuing")])
+def test_the_warning_finds_the_ca_between_the_two_in_the_chain_of_the_node(tmp_path, pki, peer_ca, client_ca):
+    chain = tmp_path / "chain"
+    chain.write_text("".join(file.read_text() for file in (pki.cert, pki.issuing.ca, pki.middle.ca)))
+    flags = flags_of("peer port", pki, cert=chain, ca=getattr(pki, peer_ca).ca)
+    with serve(tmp_path, pki.cert, pki.key, getattr(pki, client_ca).ca, *flags) as node:
+        assert SHARED_CA in node.log_text()
 
 
 def test_the_warning_follows_a_changed_client_ca(tmp_path, pki):

@@ -52,14 +52,19 @@ class Authority:
         return self.directory / f"{file}.pem", self.directory / f"{file}.key"
 
     def expired_certificate(self, name):
-        """Returns (certificate, key) of a certificate that would be valid if it had not expired in 2021.
+        """Returns (certificate, key) of a certificate that would be valid if it had not expired in 2021."""
+        files = self.certificate(name)
+        self.reissue(name, name, 2020)
+        return files
+
+    def reissue(self, name, file, year):
+        """Writes FILE.pem and returns its path. It has the key of NAME.pem, and is valid only in that year.
 
         `openssl ca` is the only command that accepts dates in the past in both OpenSSL 3.0 and 3.5.
         """
-        files = self.certificate(name)
         (self.directory / "ca.cnf").write_text(CA_CONFIG)
         (self.directory / "index").write_text("")
         self.run("ca", "-batch", "-notext", "-config", "ca.cnf", "-cert", "ca.pem", "-keyfile", "ca.key", "-rand_serial",
-                 "-startdate", "200101000000Z", "-enddate", "210101000000Z", "-extfile", f"{name}.ext",
-                 "-in", f"{name}.csr", "-out", f"{name}.pem")
-        return files
+                 "-startdate", f"{year}0101000000Z", "-enddate", f"{year + 1}0101000000Z", "-extfile", f"{name}.ext",
+                 "-in", f"{name}.csr", "-out", f"{file}.pem")
+        return self.directory / f"{file}.pem"
