@@ -86,6 +86,8 @@ spec:
                         [ "$(timeout 5 coordd call cluster.can_stop "node=$COORDD_NAME" --field can_stop)" = true ] && exit
                         sleep 1
                     done
+                    echo "stopping after 40 s, although the other nodes may not form a quorum" >&2
+                    exit 1
           volumeMounts: [{name: data, mountPath: /data}, {name: secret, mountPath: /etc/coordd, readOnly: true}]
       volumes: [{name: secret, secret: {secretName: coordd, defaultMode: 0440}}]
   volumeClaimTemplates:

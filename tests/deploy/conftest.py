@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import re
+import socket
 import ssl
 import subprocess
 from pathlib import Path
@@ -36,8 +37,11 @@ def inspect(what, form):
     return json.loads(docker("inspect", "-f", "{{json %s}}" % form, what))
 
 
-def https(secrets, host, port, who, method, path, body=None):
-    """Returns the status and text of a response, or status 0. `who` is "admin", a client of secrets.sh, or None."""
+def https(secrets, host, port, who, method, path, body=None, name=None):
+    """Returns the status and text of a response, or status 0. `who` is "admin", a client of secrets.sh, or None.
+
+    `name` is the name to expect in the server's certificate (default: `host`).
+    """
     context = ssl.create_default_context(cafile=secrets / "clients.pem")
     context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default since Python 3.13
     headers = {}
@@ -47,6 +51,7 @@ def https(secrets, host, port, who, method, path, body=None):
         context.load_cert_chain(secrets / "clients" / who / "client.pem", secrets / "clients" / who / "client.key")
     connection = http.client.HTTPSConnection(host, port, timeout=30, context=context)
     try:
+        connection.sock = context.wrap_socket(socket.create_connection((host, port), 30), server_hostname=name or host)
         connection.request(method, path, body and json.dumps(body), headers)
         response = connection.getresponse()
         return response.status, response.read().decode()
@@ -63,9 +68,10 @@ def secured_settings(text, name, listen, peer_listen, members):
     return re.sub(r"^# (?=(tls-|peer-|admin-token-file|cluster-secret-file)\S* = )", "", text, flags=re.M)
 
 
-def secure_commands(heading):
-    """Returns the first block of commands below a heading of deploy/secure.md."""
-    return (TOP / "deploy" / "secure.md").read_text(encoding="utf-8").split(f"\n## {heading}\n")[1].split("```\n")[1]
+def code_blocks(page, heading):
+    """Returns the code blocks below a heading of a page in deploy/."""
+    text = (TOP / "deploy" / page).read_text(encoding="utf-8")
+    return text.split(f"\n## {heading}\n")[1].split("\n## ")[0].split("```\n")[1::2]
 
 
 class Compose:

@@ -1,10 +1,11 @@
 """The commands of deploy/secure.md secure a Compose cluster that is in use."""
 
 import os
+import ssl
 
 import pytest
 
-from tests.deploy.conftest import PORTS, PROJECT, Compose, docker, https, inspect, run, secure_commands
+from tests.deploy.conftest import PORTS, PROJECT, Compose, code_blocks, docker, https, inspect, run
 from tests.deploy.test_monitoring import all_up, prometheus_image  # noqa: F401 (a fixture)
 from tests.support.node import TOP, until
 
@@ -22,9 +23,10 @@ def test_tls_and_access_control(tmp_path, monkeypatch):
         compose.up()
         token = compose.request("n1", "POST", "/v1/locks/kept/acquire?ttl=1h")[2]["token"]
         compose.files.append(TOP / "deploy" / "docker-compose.secure.yml")
-        commands = secure_commands("Compose").replace("$HOME", str(tmp_path)).replace("up -d", "up -d --no-build")
+        commands = code_blocks("secure.md", "Compose")[0].replace("$HOME", str(tmp_path)).replace("up -d", "up -d --no-build")
         commands = commands.replace("docker compose", f"{os.environ.get('COMPOSE', 'docker-compose')} -p {PROJECT}")
-        run("bash", "-euc", commands.replace("curl ", "curl --fail --retry 30 "), cwd=TOP)
+        commands = commands.replace("curl ", "curl --fail --retry 30 ")
+        run("bash", "-euc", commands, cwd=TOP)
 
         for name in PORTS:
             assert inspect(compose.container(name), ".State.Health.Status") == "healthy"
@@ -36,5 +38,14 @@ def test_tls_and_access_control(tmp_path, monkeypatch):
 
         compose("--profile", "monitoring", "up", "-d", "--no-build", "prometheus")
         until(all_up, "Prometheus scrapes all nodes", 120, 0.2)
+
+        # The same commands renew the certificates, and no node restarts.
+        started = [inspect(compose.container(name), ".State.StartedAt") for name in PORTS]
+        run("bash", "-euc", commands, cwd=TOP)
+        for name, port in PORTS.items():
+            renewed = (secrets / name / "tls.pem").read_text(encoding="ascii")
+            until(lambda port=port, renewed=renewed: ssl.get_server_certificate(("127.0.0.1", port)) == renewed,
+                  f"{name} presents its new certificate", 120, 0.2)
+        assert [inspect(compose.container(name), ".State.StartedAt") for name in PORTS] == started
     finally:
         compose("--profile", "monitoring", "down", "-v")

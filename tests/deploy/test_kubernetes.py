@@ -8,7 +8,8 @@ import subprocess
 
 import pytest
 
-from tests.deploy.conftest import IMAGE, PROGRAMS, docker, inspect, run, secure_commands
+from tests.deploy.conftest import IMAGE, PROGRAMS, code_blocks, docker, https, inspect, run
+from tests.deploy.test_monitoring import IMAGE as PROMETHEUS, all_up, prometheus_image  # noqa: F401 (a fixture)
 from tests.support.node import BROKEN, TOP, Client, until
 
 MANIFEST = TOP / "deploy" / "kubernetes" / "coordd.yaml"
@@ -89,7 +90,8 @@ class Pods:
             "readOnlyRootFilesystem": True, "capabilities": {"drop": ["ALL"]}, "allowPrivilegeEscalation": False}
         places = {mount["name"]: mount["mountPath"] for mount in self.container["volumeMounts"]}
         docker("run", "-d", "--name", name, "--network", NETWORK, "--network-alias", f"{name}.{self.service}",
-               "--network-alias", "coordd.default.svc", "--read-only", "--cap-drop", "ALL", "--security-opt", "no-new-privileges",
+               "--network-alias", f"{self.service}.default.svc", "--network-alias", "coordd.default.svc",
+               "--read-only", "--cap-drop", "ALL", "--security-opt", "no-new-privileges",
                "--user", f"{user['runAsUser']}:{user['runAsGroup']}", "-v", f"{name}:{places['data']}",
                "-v", f"{self.secret}:{places['secret']}:ro",
                *[f"-e{key}={value}" for key, value in self.environment(name).items()],
@@ -113,8 +115,8 @@ class Pods:
         except BROKEN:
             return 0
 
-    def before_stop(self, name, limit_s=60.0):
-        """Runs the hook; False when it does not end."""
+    def before_stop(self, name, limit_s=120.0):
+        """Runs the hook, and returns False if it is still waiting after the limit. A hook that gives up fails the test."""
         try:
             docker("exec", name, *self.container["lifecycle"]["preStop"]["exec"]["command"], timeout=limit_s)
         except subprocess.TimeoutExpired:
@@ -129,8 +131,10 @@ def test_its_pods_are_a_cluster(engine, stateful_set, tmp_path):
     check_cluster(Pods(stateful_set, tmp_path))
 
 
+@pytest.mark.usefixtures("prometheus_image")
 def test_its_pods_are_a_cluster_with_tls_and_access_control(engine, stateful_set, tmp_path):
-    commands = secure_commands("Kubernetes").replace("$HOME", str(tmp_path))
+    commands, protect_metrics, job = code_blocks("secure.md", "Kubernetes")
+    commands, secrets = commands.replace("$HOME", str(tmp_path)), tmp_path / "coordd-secrets"
     run("bash", "-euo", "pipefail", "-c", commands.replace("kubectl", " ".join([str(PROGRAMS / "kubectl"), *SERVER])), cwd=TOP)
     spec = json.loads(kubectl("get", "statefulset", "coordd", "-o", "json"))["spec"]
     source, = [volume["secret"] for volume in spec["template"]["spec"]["volumes"]]
@@ -142,14 +146,33 @@ def test_its_pods_are_a_cluster_with_tls_and_access_control(engine, stateful_set
         (mounted / name).chmod(source["defaultMode"])
         os.chown(mounted / name, 0, spec["template"]["spec"]["securityContext"]["fsGroup"])
 
-    def needs_a_token():
-        client = ["run", "--rm", "--network", NETWORK, "-v", f"{mounted}:/secret:ro", IMAGE, "call", "lock.list",
-                  "--endpoints", "https://coordd.default.svc:7400", "--ca", "/secret/clients.pem"]
-        docker(*client, "--token-file", "/secret/admin-token")
+    pods = Pods(spec, mounted)
+
+    def check_access():
+        for host in ("coordd.default.svc", "coordd-1.coordd-nodes"):
+            client = ["exec", "coordd-0", "coordd", "call", "lock.list", "--endpoints", f"https://{host}:7400"]
+            docker(*client, "--token-file", "/etc/coordd/admin-token")
         with pytest.raises(AssertionError, match="credential"):
             docker(*client)
+        run("bash", "-euc", protect_metrics.replace("kubectl exec coordd-0 --", "docker exec coordd-0"), cwd=TOP,
+            env=os.environ | {"SECRETS_DIR": str(secrets)})
+        for name in NAMES:
+            until(lambda name=name: https(secrets, pods.address(name), 7400, None, "GET", "/metrics", name="coordd")[0] == 401,
+                  f"the metrics of {name} are protected")
+        check_prometheus(job, secrets / "clients" / "prometheus")
 
-    check_cluster(Pods(spec, mounted), needs_a_token)
+    check_cluster(pods, check_access)
+
+
+def check_prometheus(job, files):
+    """Runs Prometheus with the given job and client certificate until it has scraped all pods."""
+    (files / "prometheus.yml").write_text("global: {scrape_interval: 1s}\n" + job, encoding="utf-8")
+    try:
+        docker("run", "-d", "--name", "coordd-test-prometheus", "--network", NETWORK, "-p", "127.0.0.1:9090:9090", "--user", "0",
+               "-v", f"{files}:/etc/coordd-client:ro", PROMETHEUS, "--config.file=/etc/coordd-client/prometheus.yml")
+        until(all_up, "Prometheus scrapes all pods", 120, 0.2)
+    finally:
+        docker("rm", "-f", "-v", "coordd-test-prometheus", check=False)
 
 
 def check_cluster(pods, check_more=lambda: None):
@@ -166,7 +189,7 @@ def check_cluster(pods, check_more=lambda: None):
         all_ready()
         docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://coordd.default.svc:7400")
         docker("run", "--rm", "--network", NETWORK, IMAGE, "health", "--endpoints", "http://coordd-1.coordd-nodes:7400")
-        assert pods.before_stop("coordd-0", limit_s=35)  # The hook gives up after 40 s.
+        assert pods.before_stop("coordd-0")
         check_more()
 
         # A volume is lost with its node: whoever is to stop meanwhile waits for the new one.

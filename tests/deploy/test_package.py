@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.test_upgrade import RELEASED, needs_released
-from tests.deploy.conftest import TREES, https, run, secured_settings
+from tests.deploy.conftest import TREES, code_blocks, https, run, secured_settings
 from tests.support.node import BROKEN, Client, until
 
 SECRET = "/etc/coordd/cluster-secret"
@@ -205,21 +205,35 @@ def test_a_cluster_with_its_secret(machines):
 
 @pytest.mark.campaign
 def test_a_cluster_with_tls_and_access_control(machines):
+    """Follows deploy/secure.md on machines where the installation has already started the service. n1 keeps its data."""
     addresses = {f"n{i}": f"127.0.1.{i}" for i in (1, 2)}
     members = ",".join(f"{name}={address}:7401" for name, address in addresses.items())
     running = {name: machines(name) for name in addresses}
-    run("chroot", str(running["n1"].root), "/usr/share/coordd/secrets.sh", "/root/secrets", "node",
-        *(f"{name},{address}" for name, address in addresses.items()))
-    secrets = running["n1"].root / "root" / "secrets"
+    create = ["chroot", str(running["n1"].root), "/usr/share/coordd/secrets.sh", "/root/coordd-secrets"]
+    run(*create, "node", *(f"{name},{address}" for name, address in addresses.items()))
+    run(*create, "client", "prometheus")
+    secrets = running["n1"].root / "root" / "coordd-secrets"
     for name, machine in running.items():
+        machine.boot()
+        until(lambda name=name: is_locked("127.0.0.1", f"before-{name}"), "the single node grants a lock", 120, 0.1)
         settings, address = machine.root / "etc/coordd/coordd.conf", addresses[name]
         text = secured_settings(settings.read_text(encoding="utf-8"), name, f"{address}:7400", f"{address}:7401", members)
         settings.write_text(text, encoding="utf-8")
         for file in (secrets / name).iterdir():
             shutil.copy(file, settings.parent)
-        machine.boot()
+        machine("sh", "-ec", "systemctl restart coordd" if name == "n1" else code_blocks("README.md", "The service")[1])
+
+    def request(address, who, method, path, body=None):
+        return https(secrets, address, 7400, who, method, path, body)
+
+    policy = ("PUT", "/v1/auth/policies/cert:prometheus", {"rules": [{"path": "/metrics", "may": ["read"]}]})
+    until(lambda: request(addresses["n2"], "admin", *policy)[0] == 200, "n2 has joined", 120, 0.1)
     for name, address in addresses.items():
-        until(lambda at=address: https(secrets, at, 7400, "admin", "GET", "/v1/locks")[0] == 200, f"{name} serves", 120, 0.1)
-        assert https(secrets, address, 7400, None, "GET", "/v1/locks")[0] == 401
+        until(lambda at=address: "before-n1" in request(at, "admin", "GET", "/v1/locks")[1], f"{name} has the lock", 120, 0.1)
+        until(lambda at=address: request(at, None, "GET", "/metrics")[0] == 401, "the metrics are protected")
+        assert request(address, "prometheus", "GET", "/metrics")[0] == 200
+        assert request(address, None, "GET", "/v1/locks")[0] == 401
         running[name]("coordd", "health", "--endpoints", f"http://{address}:7400")
+    commands = code_blocks("secure.md", "Next steps")[0].replace("localhost", addresses["n1"])
+    assert "n2" in running["n1"]("env", "HOME=/root", "bash", "-ec", commands)
     until(lambda: "access denied" in running["n1"]("journalctl", "-u", "coordd", "--no-pager"), "the journal has the audit log")
