@@ -231,7 +231,8 @@ const struct operation_result *offer_take(struct apply *apply, uint64_t index)
         struct operation_result *failure = arena_alloc(apply->arena, sizeof *failure);
         failure->outcome = refusal ? refusal : OUTCOME_LEASE_OVER;
         undo_grant(apply, answer, index);
-        answer = failure;
+        const struct operation_result *finished = refusal ? queue_finished_only(apply, answer) : NULL;
+        answer = finished ? finished : failure;
     }
     apply_answer_to(apply, index, answer->outcome, answer->shape, answer->data);
     return answer;

@@ -123,6 +123,33 @@ static void level_4_checks_only_the_name_of_a_waiter(void **state)
     assert_int_equal(end_wait(world, 0, 1), 201);
 }
 
+static void a_wait_for_tasks_reports_the_revocation_or_what_it_finished(void **state)
+{
+    struct coord_world *world = *state;
+    static const struct {
+        const char *operation, *args;
+        enum outcome outcome;
+    } requests[] = {
+        {"queue.claim", "'wait':'1m'", OUTCOME_FORBIDDEN},
+        {"queue.next", "'claim':{'wait':'1m'}", OUTCOME_FORBIDDEN},
+        {"queue.next", "'claim':{'wait':'1m'},'done':[{'id':'1','token':1}]", OUTCOME_OK},
+    };
+    add_user(world, "w", 1, 0, USE_ALL);
+    world->on_other = note_waiter;
+    for (int i = 0; i < 9; i++) {
+        set_policy(world, "w", USE_ALL);
+        EXPECT(WAITS, TOKEN(1), requests[i / 3].operation, "{'queue':'%d',%s}", i, requests[i / 3].args);
+        waiting = world->index;
+        waiter_got = (enum outcome)0;
+        set_policy(world, "w", UNRELATED);
+        if (i % 3 == 0) SEND(ADMIN, "queue.enqueue", "{'queue':'%d'}", i);
+        if (i % 3 == 1) SEND(NULL, "wait.cancel", "{'index':%llu,'reason':'timeout'}", waiting);
+        if (i % 3 == 2) SEND(ADMIN, "queue.delete", "{'queue':'%d','force':true}", i);
+        run_deferred(world);
+        assert_int_equal(waiter_got, requests[i / 3].outcome);
+    }
+}
+
 /* --- provisional grants --- */
 
 /* Returns whether the wait of TOKEN(1) has resulted in a provisional grant. */
@@ -171,6 +198,31 @@ static void a_provisional_grant_is_checked_when_it_is_taken(void **state)
         assert_in_range(outcome_facts(SEND(ADMIN, waits[kind].take, "{%s}", args))->status, 200, 201);
         assert_false(coord_world_says(world, "\"tasks\":[]"));
     }
+}
+
+static void note_no_tasks(const struct answer *answer)
+{
+    note_waiter(answer);
+    if (answer->to_index == waiting && answer->shape)
+        assert_int_equal(record_number(answer->shape, answer->data, "token"), 0);
+}
+
+static void a_revoked_provisional_grant_still_reports_finished_tasks(void **state)
+{
+    struct coord_world *world = *state;
+    add_user(world, "w", 1, 0, USE_ALL);
+    start_session(world);
+    EXPECT(WAITS, TOKEN(1), "queue.next",
+           "{'queue':'q','claim':{'wait':'1m','ttl':'1h'},'done':[{'id':'1','token':1}]}");
+    waiting = world->index;
+    world->on_other = note_waiter;
+    SEND(ADMIN, "queue.enqueue", "{'queue':'q'}");
+    assert_true(offer_stands(&(struct apply){.rows = world->rows}, waiting));
+    set_policy(world, "w", UNRELATED);
+    world->on_other = note_no_tasks;
+    assert_int_equal(take_offer(world), 200);
+    SEND(ADMIN, "queue.claim", "{'queue':'q'}");
+    SAYS("\"id\"");
 }
 
 static void a_provisional_grant_ends_with_its_token(void **state)
@@ -461,7 +513,9 @@ int main(void)
         COORD_TEST(a_timeout_tells_a_revoked_waiter_nothing),
         COORD_TEST(waits_are_served_when_access_control_ends),
         COORD_TEST(level_4_checks_only_the_name_of_a_waiter),
+        COORD_TEST(a_wait_for_tasks_reports_the_revocation_or_what_it_finished),
         COORD_TEST(a_provisional_grant_is_checked_when_it_is_taken),
+        COORD_TEST(a_revoked_provisional_grant_still_reports_finished_tasks),
         COORD_TEST(a_provisional_grant_ends_with_its_token),
         COORD_TEST(level_4_does_not_check_a_provisional_grant),
         COORD_TEST(a_new_token_of_the_same_name_is_another_identity),

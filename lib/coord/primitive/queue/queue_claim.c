@@ -158,6 +158,18 @@ void queue_waiter_answer(struct queue *queue, const struct queue_waiter *waiter,
         apply_answer_to(apply, waiter->answer_index, OUTCOME_OK, operation->result, claimed);
 }
 
+const struct operation_result *queue_finished_only(struct apply *apply, const struct operation_result *result)
+{
+    const struct claimed *granted = result->data;
+    if (result->operation != operation_queue_next || !granted->finished.count) return NULL;
+    struct claimed *claimed = arena_alloc(apply->arena, sizeof *claimed);
+    struct operation_result *copy = arena_alloc(apply->arena, sizeof *copy);
+    *claimed = (struct claimed){.finished = granted->finished, .queue = granted->queue};
+    *copy = *result;
+    copy->data = claimed;
+    return copy;
+}
+
 /* --- a claim --- */
 
 static bool usable(struct apply *apply, const struct claim_ask *question)

@@ -1,6 +1,7 @@
 /* Claims that wait: their rows, and how their waits end without tasks. */
 #include "base/check.h"
 #include "base/mutant.h"
+#include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
 
@@ -89,12 +90,22 @@ static void load_waiter(struct apply *apply, struct slice what, struct queue *qu
     CHECK(row_get(apply, key_slice(&key), &row_record, waiter));
 }
 
+/* Returns the error for a waiter that has lost its rights, or 0. A queue.next that has finished tasks gets no
+ * error, because its response must report them. Call this before the waiter is dequeued. */
+static enum outcome refusal_of(struct apply *apply, const struct queue_waiter *waiter)
+{
+    return waiter->finished.count ? (enum outcome)0 : access_wait_refusal(apply, waiter->answer_index);
+}
+
 /* What queue.next had finished stays so: it is told of that, and not that nothing was changed. */
 void queue_waiter_end(struct queue *queue, const struct queue_waiter *waiter, enum outcome outcome)
 {
     bool told = outcome != OUTCOME_LEASE_OVER || rule_holds(queue->apply, RULE_CLAIMS_ATTENDED);
+    enum outcome refusal = refusal_of(queue->apply, waiter);
     queue_waiter_dequeue(queue, waiter);
-    if (waiter->next && told)
+    if (refusal)
+        apply_answer_to(queue->apply, waiter->answer_index, refusal, NULL, NULL);
+    else if (waiter->next && told)
         queue_waiter_answer(queue, waiter, 0, NULL, 0);
     else
         apply_answer_to(queue->apply, waiter->answer_index, outcome, NULL, NULL);
@@ -117,8 +128,12 @@ void queue_wait_ended(struct apply *apply, uint64_t index, struct slice what, en
     load_waiter(apply, what, &queue, &waiter);
     CHECK(waiter.answer_index == index);
     if (MUTANT(89) && reason == END_CLIENT_GONE) return;
+    enum outcome refusal = refusal_of(apply, &waiter);
     queue_waiter_dequeue(&queue, &waiter);
-    if (reason == END_TIMEOUT) queue_waiter_answer(&queue, &waiter, 0, NULL, 0);
+    if (reason == END_TIMEOUT && refusal)
+        apply_answer_to(apply, index, refusal, NULL, NULL);
+    else if (reason == END_TIMEOUT)
+        queue_waiter_answer(&queue, &waiter, 0, NULL, 0);
     queue_save(&queue);
 }
 
