@@ -1,6 +1,6 @@
 /* Access checks for work that happens after its request was admitted: waits, provisional grants, on_expire
- * actions, schedules, dead-letter queues and streams. Each stores its caller, and access_identity resolves
- * that caller again when the work is due.
+ * actions, schedules, dead-letter queues, group members and streams. Each stores its caller, and
+ * access_identity resolves that caller again when the work is due.
  *
  * Row: KEY_WAIT, entry index, 'r' -> primitive code, the caller and the rights that its request needs. */
 #ifndef COORDD_COORD_ACCESS_LATER_H

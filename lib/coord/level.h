@@ -62,7 +62,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(KEYS_ANEW, 3, "a key that went with its lease may be put again in the same entry")                     \
     X(RIGHTS_DELEGATED, 5, "a caller grants only rights that it has, and for no longer than it has them")    \
     X(JWT_NAMES_RESERVED, 5, "the name of a new access token cannot start with jwt:")                        \
-    X(RIGHTS_RECHECKED, 5, "waits, offers, on_expire, schedules and dead letters check rights again")        \
+    X(RIGHTS_RECHECKED, 5, "waits, offers, on_expire, schedules, dead letters, members recheck rights")      \
     X(RIGHTS_NARROWED, 5, "transactions, leases, prev, guards and lists keep strictly to the policy")        \
     X(RETRY_KEYS_SCOPED, 5, "each identity has its own idempotency keys, and its own limits for them")       \
     X(AUDIT_TRAIL, 5, "the journal records the arguments of actions, and a flood displaces only itself")     \

@@ -53,6 +53,7 @@ enum {
     GROUP_BROADCASTS_KEPT = 100,
     GROUP_WEIGHT_DEFAULT = 100,
     GROUP_WEIGHT_MAX = 10000,
+    GROUP_RECHECK_MS = 5000, /* The retry interval while members without rights leave work unassigned. */
     GROUP_WORK_MAX = 256
 };
 
@@ -124,6 +125,9 @@ struct group_row {
     uint64_t deleted;            /* index of the entry that deleted it last: who went by then is forgotten */
     uint64_t forget_timer_ms;    /* 0: none */
     uint64_t drained;            /* who is alive since an entry before that one drains: nobody to lead */
+    /* If not 0, `drained` may also have passed members that lack their rights, and the search for a leader
+     * starts again from the oldest member at this time. */
+    uint64_t rescan_ms;
     /* Who led last and may not know that it does not any more: its id and token, and the lease that ends when
      * it has stopped for sure. Empty, 0: nobody. */
     struct slice former;
@@ -170,6 +174,7 @@ struct member {
     uint64_t heard;                         /* no broadcast before this one asks anything more of it */
     bool counted_draining;                  /* not in its row: as the group's row has it */
     bool eligible;                          /* as of when it was stored last: what the group counts */
+    const struct caller *caller; /* The credential that joined or last updated it; NULL is never checked. */
 };
 
 /* What is kept of a member for its history; changed at transitions only. */
@@ -235,6 +240,9 @@ uint64_t member_shown(const struct member *member, uint64_t now_ms); /* 1-based 
  * probation, health not fail. */
 bool member_is_fit(const struct member *member, uint64_t now_ms);
 bool member_is_eligible(const struct member *member, uint64_t now_ms);
+/* Whether the member's credential still has the right to join. Without that right, the member keeps what it
+ * holds but receives neither leadership nor shards. */
+bool member_has_rights(const struct group *group, const struct member *member);
 
 /* group_past.c */
 void member_past_get(struct group *group, struct slice id, struct member_past *past);
@@ -351,7 +359,7 @@ enum group_work {
     GROUP_WORK_MEMBER = 'm' /* group 0 id */,
     GROUP_WORK_GUARD = 'g' /* group */,
     GROUP_WORK_SHARDS = 's' /* group: rebalance */,
-    GROUP_WORK_LEADER = 'l' /* group: one entry has had a leader already */,
+    GROUP_WORK_LEADER = 'l' /* group: the search for a leader continues */,
     GROUP_WORK_FORGET = 'f' /* group: members that are gone */,
     GROUP_WORK_BROADCAST = 'b' /* group 0 number */
 };

@@ -84,7 +84,8 @@ static void check_members(struct group *group, struct group_totals *totals)
         counts[member.state]++;
         guarded += member.guarded;
         draining += member.state == MEMBER_ALIVE && member.draining;
-        CHECK(member.state != MEMBER_ALIVE || member.draining || member.order >= group->row.drained);
+        CHECK(member.state != MEMBER_ALIVE || member.draining || member.order >= group->row.drained ||
+              group->row.rescan_ms);
         eligible += member.eligible;
         CHECK(!member.eligible || member.state == MEMBER_ALIVE);
         ejected += member_breaker(&member) == BREAKER_OPEN;

@@ -1,7 +1,7 @@
 /* Members come and go: join, update, leave, drain; an operator fails one. */
 #include "base/check.h"
 #include "base/mutant.h"
-#include "coord/access.h"
+#include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -149,8 +149,10 @@ static const void *joined(struct group *group, const struct member *member)
     return result;
 }
 
-static void say(struct member *member, const struct join_args *args)
+static void say(struct apply *apply, struct member *member, const struct join_args *args)
 {
+    if (apply->restricted && rule_holds(apply, RULE_RIGHTS_RECHECKED))
+        member->caller = access_credential_to_store(apply);
     member->address = args->address;
     member->zone = args->zone;
     member->version = args->version;
@@ -166,7 +168,7 @@ static void update(struct group *group, struct member *member, const struct join
                      SLICE("the ttl of a membership is for good: join anew, without a token"));
         return;
     }
-    say(member, args);
+    say(group->apply, member, args);
     lease_touch(group->apply, member->lease);
     member_store(group, member, GROUP_UPDATED);
     apply_answer(group->apply, OUTCOME_OK, &group_joined_record, joined(group, member));
@@ -205,7 +207,8 @@ static void join_anew(struct group *group, struct member *member, bool known, co
     } else {
         member->id = args->id;
         member->ttl_ms = args->ttl_ms ? args->ttl_ms : group->config.ttl_ms;
-        say(member, args);
+        member->caller = NULL;
+        say(group->apply, member, args);
         member_begin(group, member, alive ? MEMBER_TAKEN_OVER : known ? MEMBER_REJOINED : MEMBER_JOINED);
         if (!alive) group_forget_look(group); /* the one that went first may be another */
         apply_answer(group->apply, OUTCOME_CREATED, &group_joined_record, joined(group, member));

@@ -6,6 +6,9 @@
  * its membership is over, or its ttl has passed on a lease of its own (LEASE_DELAY). Whoever takes a member's
  * place is that member, started anew: it leads on.
  *
+ * A member that has lost its rights is skipped. No entry tells the group when rights return, so a group that
+ * is left without a leader repeats the search every GROUP_RECHECK_MS.
+ *
  * Invariants: 1. a token is one leader's; it rises with each, also when nobody leads. 2. the former leader is
  * a member whose lease is not over; as long as there is one, nobody leads. */
 #include "base/check.h"
@@ -20,7 +23,7 @@ static bool may_lead(struct group *group, const struct member *member)
 {
     struct lease_row lease;
     return member->state == MEMBER_ALIVE && !member->draining &&
-           lease_get(group->apply, member->lease, &lease);
+           lease_get(group->apply, member->lease, &lease) && member_has_rights(group, member);
 }
 
 /* Suspicion takes nothing away: its lease is not over, it may well be at work. */
@@ -70,6 +73,12 @@ void group_former_over(struct group *group, uint64_t lease)
 
 /* --- the next one --- */
 
+static void rewind_search(struct group *group)
+{
+    group->row.drained = group->row.rescan_ms = 0;
+    group->changed = true;
+}
+
 /* The member that is alive for the longest and does not drain: a whole fleet may, before those that take its
  * place. *more: there was not enough time to find it; the next look goes on. */
 static bool find_oldest(struct group *group, struct member *member, bool *more)
@@ -78,12 +87,15 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
     struct group_row *row = &group->row;
     bool goes_on = rule_holds(group->apply, RULE_LEADERS_FOUND);
     int looks = rule_holds(group->apply, RULE_GROUP_LEADERS) ? LOOKS_MAX : LOOKS_MAX_OF_LEVEL_1;
+    if (row->rescan_ms && row->rescan_ms <= group->apply->time_ms) rewind_search(group);
     if (row->draining == row->counts[MEMBER_ALIVE]) return false;
     if (row->drained) key_number(&order, row->drained);
     struct key from = member_first(group->name, MEMBER_ALIVE, key_slice(&order));
     for (int look = 0; member_next(group, MEMBER_ALIVE, &from, member); look++) {
         *more = look == looks && goes_on;
         if (look == looks || may_lead(group, member)) return look < looks;
+        if (member->caller && !member->draining && !row->rescan_ms)
+            row->rescan_ms = group->apply->time_ms + GROUP_RECHECK_MS;
         if (goes_on) row->drained = member->order;
         group->changed |= goes_on;
     }
@@ -105,6 +117,7 @@ static void appoint(struct group *group, const struct member *member)
 {
     struct group_row *row = &group->row;
     if (member && row->former.size) forget_former(group);
+    if (member && row->rescan_ms) rewind_search(group);
     row->leader = member ? member->id : slice_of(NULL, 0);
     row->leader_token = row->version = group->apply->index; /* also of none: it only rises */
     group->changed = true;
@@ -128,7 +141,9 @@ void group_leader_look(struct group *group)
     if (before.size) retire(group, before);
     bool more = false, found = find_next(group, before, &member, &more);
     bool later = more || (found && group->row.leader_token == group->apply->index);
-    group_set_timer(group, GROUP_WORK_LEADER, later ? group->apply->time_ms + NEXT_ENTRY_MS : 0);
+    bool vacant = !found && group->config.leader && !group->row.former.size;
+    uint64_t retry_ms = vacant ? group->row.rescan_ms : 0;
+    group_set_timer(group, GROUP_WORK_LEADER, later ? group->apply->time_ms + NEXT_ENTRY_MS : retry_ms);
     if ((found && !later) || before.size) appoint(group, found && !later ? &member : NULL);
 }
 

@@ -2,7 +2,7 @@
  * once when shards lie about. Everybody that is eligible has a quota by weight; who has too much, or drains,
  * is asked to let go of what is too much. Who is not eligible just now (suspect, on probation, ejected)
  * keeps what it has and gets nothing; unless nobody is: then what is free, or has to go, goes to those that
- * are on probation or ejected.
+ * are on probation or ejected. A member that has lost its rights keeps what it has and never gets more.
  *
  * No more are on the move at once than move_limit. But an owner that does not let go holds nobody up for
  * long: what it was asked for a ttl ago does not count any more, and never for members that are to go.
@@ -38,6 +38,7 @@ struct sharing {
     uint64_t weight, changes;
     struct piece *pieces;
     bool makeshift; /* nobody is eligible: the shares are of those that are alive */
+    bool denied;    /* A member was left out because it has lost its rights. */
     struct moves {  /* under way; from those that are to stay, and from those that are to go */
         uint64_t count;
         bool held_up; /* others, by the limit */
@@ -72,20 +73,30 @@ static bool is_able(const struct member *member)
            member->health != HEALTH_FAIL;
 }
 
-static void gather(struct group *group, struct sharing *sharing)
+static void gather_members(struct group *group, struct sharing *sharing)
 {
     struct key from = member_first(group->name, MEMBER_ALIVE, slice_of(NULL, 0));
     struct member member;
-    sharing->makeshift = !group->row.eligible && rule_holds(group->apply, RULE_SHARD_RETURNS);
-    if (!group->row.eligible && !sharing->makeshift) return;
     for (int scanned = 0; scanned < SCANNED_MAX && sharing->count < GROUP_SHARD_MEMBERS_MAX &&
                           member_next(group, MEMBER_ALIVE, &from, &member);
          scanned++) {
         if (!is_able(&member)) continue;
         if (!sharing->makeshift && !member_is_eligible(&member, group->apply->time_ms)) continue;
+        if (!member_has_rights(group, &member)) {
+            sharing->denied = true;
+            continue;
+        }
         sharing->shares[sharing->count++] = (struct share){.id = member.id, .weight = member.weight};
         sharing->weight += member.weight;
     }
+}
+
+static void gather(struct group *group, struct sharing *sharing)
+{
+    if (group->row.eligible) gather_members(group, sharing);
+    bool nobody = !group->row.eligible || (sharing->denied && !sharing->count);
+    sharing->makeshift = nobody && rule_holds(group->apply, RULE_SHARD_RETURNS);
+    if (sharing->makeshift) gather_members(group, sharing);
 }
 
 static struct share *share_of(struct sharing *sharing, struct slice id)
@@ -172,7 +183,7 @@ static struct share *choose(struct sharing *sharing, const struct shard *shard)
 static bool give_back(struct group *group, struct shard *shard)
 {
     struct member last;
-    bool can = member_get(group, shard->last, &last) && is_able(&last);
+    bool can = member_get(group, shard->last, &last) && is_able(&last) && member_has_rights(group, &last);
     if (can) shard_give(group, shard, last.id);
     return can;
 }
@@ -283,5 +294,7 @@ void group_shards_timer(struct apply *apply, struct slice name)
     for (uint64_t number = 0; number < group.row.shards; number++)
         sharing->pieces[number].moves = !stays(&group, &sharing->pieces[number], sharing->makeshift);
     move_all(&group, sharing);
+    /* No entry tells the group when rights return. */
+    if (sharing->denied && !sharing->count) shards_sooner(&group, apply->time_ms + GROUP_RECHECK_MS);
     group_save(&group);
 }

@@ -1,5 +1,6 @@
 /* The rows of groups and members. */
 #include "base/check.h"
+#include "coord/access_later.h"
 #include "coord/primitive/group/group.h"
 
 const char *const member_shown_choices[] = {"alive",     "suspect",  "failed", "left",
@@ -49,6 +50,7 @@ static const struct field group_fields[] = {
     FIELD(38, UINT, group_row, deleted, "deleted", .level = 3),
     FIELD(39, UINT, group_row, forget_timer_ms, "forget_timer_ms", .level = 3),
     FIELD(40, UINT, group_row, drained, "drained", .level = 3),
+    FIELD(41, UINT, group_row, rescan_ms, "rescan_ms", .level = 5),
     FIELD(60, UINT, group_row, set_revision, "set_revision", .level = 3),
 };
 static const struct record group_record = RECORD("group_row", group_row, group_fields);
@@ -81,6 +83,7 @@ static const struct field member_fields[] = {
     FIELD(25, UINT, member, half_open_ms, "half_open_ms"),
     FIELD(26, BOOL, member, eligible, "eligible"),
     FIELD(27, UINT, member, heard, "heard", .level = 3),
+    FIELD(28, RECORD, member, caller, "caller", .record = &caller_record, .level = 5),
 };
 static const struct record member_record = RECORD("member_row", member, member_fields);
 
@@ -311,4 +314,11 @@ bool member_is_fit(const struct member *member, uint64_t now_ms)
 bool member_is_eligible(const struct member *member, uint64_t now_ms)
 {
     return member_is_fit(member, now_ms) && member_breaker(member) == BREAKER_CLOSED;
+}
+
+bool member_has_rights(const struct group *group, const struct member *member)
+{
+    if (!member->caller) return true;
+    struct slice path = member_path(group->apply, group->name, member->id);
+    return !access_recheck(group->apply, member->caller, MAY_USE, (struct list){&path, 1});
 }

@@ -151,6 +151,7 @@ void member_enter(struct group *group, struct member *member, enum member_state 
     }
     if (!member_is_up(state)) {
         member->draining = false;
+        member->caller = NULL;
         group_breaker_forget(group, member);
         let_lease_go(group, member, state == MEMBER_LEFT ? END_RELEASED : END_EXPIRED);
     }
