@@ -538,8 +538,7 @@ extern const struct record queue_claim_record, queue_claimed_record, queue_next_
 void queue_claim(struct apply *apply, const void *args);
 /* Of a success: it claimed tasks, and has none of them any more. */
 bool queue_claim_is_over(struct apply *apply, const struct operation_result *answer);
-/* If the result is that of a queue.next that finished tasks, returns a copy without the claimed tasks.
- * Otherwise returns NULL. */
+/* Copies a queue.next result without its claimed tasks. Returns NULL unless the request finished tasks. */
 const struct operation_result *queue_finished_only(struct apply *apply,
                                                    const struct operation_result *result);
 void queue_next(struct apply *apply, const void *args);
