@@ -6,6 +6,7 @@
 #include "coord/level.h"
 #include "coord/primitive/journal.h"
 #include "coord/primitive/lease/lease.h"
+#include "coord/primitive/txn.h"
 #include "coordd/log.h"
 
 #define ACTION_FACT "taken or removed on request"
@@ -78,7 +79,7 @@ static struct list list_of(const struct record *record, const void *data, const 
 }
 
 static void look(struct audit *audit, struct call *call, const struct operation_item *item,
-                 const struct record *shape, const void *result);
+                 const struct operation_result *result);
 
 /* The branch that was done, each operation with its result. */
 static void look_into_txn(struct audit *audit, struct call *call, const struct operation_item *txn,
@@ -91,20 +92,19 @@ static void look_into_txn(struct audit *audit, struct call *call, const struct o
     struct list results = list_of(shape, result, "results");
     const struct operation_item *items = done.items;
     const struct operation_result *each = results.items;
-    for (size_t i = 0; i < done.count && i < results.count; i++)
-        look(audit, call, &items[i], each[i].shape, each[i].data);
+    for (size_t i = 0; i < done.count && i < results.count; i++) look(audit, call, &items[i], &each[i]);
 }
 
 static void look(struct audit *audit, struct call *call, const struct operation_item *item,
-                 const struct record *shape, const void *result)
+                 const struct operation_result *result)
 {
     struct line line = {.count = 1, .arena = &call->arena};
     if (!operation_has_audited(item->operation, item->args)) return;
     if (item->operation->may == MAY_PARTS) {
-        look_into_txn(audit, call, item, shape, result);
+        look_into_txn(audit, call, item, result->shape, result->data);
         return;
     }
-    bool privileged = item->operation->may >= MAY_MANAGE;
+    bool privileged = operation_is_privileged(item->operation, item->args, result->detail);
     if (!privileged && !may_say(audit)) return;
     add(&line, "operation", item->operation->name);
     add_text(&line, "by", call->by);
@@ -117,7 +117,8 @@ static void look(struct audit *audit, struct call *call, const struct operation_
         add_text(&line, "arguments",
                  journal_arguments(line.arena, LEVEL_NEWEST, item->operation, item->args));
     add_fields(&line, item->operation->args, item->args);
-    add_fields(&line, shape, result);
+    add_fields(&line, result->shape, result->data);
+    if (item->operation->flags & OPERATION_AUDITED) add_text(&line, "detail", result->detail);
     log_pairs(LOG_INFO, ACTION_FACT, line.pairs, line.count);
 }
 
@@ -133,6 +134,7 @@ void audit_on_expire(const struct command *command, const struct event *events, 
         add_text(&line, "reason", entry->reason);
         add_text(&line, "path", entry->path);
         add_text(&line, "arguments", entry->arguments);
+        add_text(&line, "detail", entry->detail);
         add(&line, "on_expire_revision", log_number(entry->revision));
         log_pairs(LOG_INFO, ACTION_FACT, line.pairs, line.count);
     }
@@ -167,28 +169,29 @@ static struct slice shortened(struct slice text)
     return slice_of(text.data, REFUSAL_TEXT_MAX);
 }
 
-static bool log_refusal(struct audit *audit, struct call *call)
+static bool log_refusal(struct audit *audit, struct call *call, const struct operation_result *denial)
 {
     if (audit->refusal_count == AUDIT_REFUSALS_MAX) return false;
     struct slice identity = identity_of(audit, call);
     if (!take_share(audit, identity, call->address)) return false;
     struct line line = {.count = 1, .arena = &call->arena};
-    add(&line, "status", log_number((uint64_t)outcome_facts(call->outcome)->status));
-    add(&line, "operation", call->operation->name);
+    add(&line, "status", log_number((uint64_t)outcome_facts(denial->outcome)->status));
+    add(&line, "operation", denial->operation->name);
     add_text(&line, "by", identity);
     add_text(&line, "client", call->address);
     if (call->caller) add_text(&line, "request", call->caller->request);
     add_text(&line, "path", shortened(call->path));
-    add_text(&line, "detail", shortened(call->detail));
+    add_text(&line, "detail", shortened(denial->detail));
     log_pairs(LOG_INFO, "access denied", line.pairs, line.count);
     return true;
 }
 
 /* A minute begins with its first refusal. */
-static void note_refusal(struct audit *audit, struct call *call, uint64_t now_ms)
+static void note_refusal(struct audit *audit, struct call *call, const struct operation_result *denial,
+                         uint64_t now_ms)
 {
     if (!audit->refusal_count) audit->minute_ms = now_ms;
-    if (!log_refusal(audit, call)) audit->suppressed_refusals++;
+    if (!log_refusal(audit, call, denial)) audit->suppressed_refusals++;
 }
 
 static void end_minute(struct audit *audit)
@@ -207,11 +210,11 @@ void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms)
     }
     if (now_ms >= audit->minute_ms + MINUTE_MS) end_minute(audit);
     for (struct call *call = calls; call; call = call->next) {
-        int status = outcome_facts(call->outcome)->status;
-        if (status == 401 || status == 403)
-            note_refusal(audit, call, now_ms);
-        else if (call->by.size && !call->replayed && status < 300)
-            look(audit, call, &(struct operation_item){call->operation, call->args}, call->shape,
-                 call->result);
+        struct operation_result result = {call->operation, call->outcome, call->shape, call->result,
+                                          call->detail};
+        const struct operation_result *denial = txn_find_denial(&result);
+        if (denial) note_refusal(audit, call, denial, now_ms);
+        if (call->by.size && !call->replayed && outcome_facts(call->outcome)->status < 300)
+            look(audit, call, &(struct operation_item){call->operation, call->args}, &result);
     }
 }

@@ -57,6 +57,7 @@ static const struct field token_fields[] = {
     FIELD(8, UINT, token_row, retire_ms, "retire_ms", .level = 5),
     FIELD(9, LIST, token_row, secrets, "secrets", .record = &secret_record, .level = 5),
     FIELD(10, UINT, token_row, account, "account", .level = 5),
+    FIELD(11, UINT, token_row, ttl_ms, "ttl_ms", .level = 5),
 };
 const struct record token_row_record = RECORD("token_row", token_row, token_fields);
 

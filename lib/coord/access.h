@@ -146,6 +146,8 @@ struct token_row {
     uint64_t retire_ms;              /* The time of its timer for the next grace period that ends, or 0. */
     struct list secrets;             /* struct token_secret, oldest first; empty until the first rotation. */
     uint64_t account;                /* The account that it inherited from its creator, or 0. */
+    uint64_t
+        ttl_ms; /* Its configured lifetime, which the first rotation stores; 0 before that or if unlimited. */
 };
 extern const struct record policy_row_record, token_row_record;
 

@@ -66,6 +66,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(RIGHTS_NARROWED, 5, "transactions, leases, prev, guards and lists keep strictly to the policy")        \
     X(RETRY_KEYS_SCOPED, 5, "each identity has its own idempotency keys, and its own limits for them")       \
     X(AUDIT_TRAIL, 5, "the journal records the arguments of actions, and a flood displaces only itself")     \
+    X(MANAGE_AUDITED, 5, "manage revokes the leases of others, and each use of manage is in the journal")    \
     X(BREAKERS_TURNED, 4, "a new breaker that is turned by hand keeps the settings that come with it")       \
     X(REPLACED_TOLD, 4, "a task that is replaced, and stays in its state, tells an event of it")             \
     X(SUSPECTS_PASSED, 4, "who may take no task on its last loss gets others, however many such are first")  \

@@ -62,10 +62,17 @@ const struct operation_item *operation_part(const struct operation *operation, c
     return NULL;
 }
 
+bool operation_is_privileged(const struct operation *operation, const void *args, struct slice detail)
+{
+    return operation->may >= MAY_MANAGE || (operation->manages && operation->manages(args)) ||
+           ((operation->flags & OPERATION_AUDITED) && detail.size);
+}
+
 bool operation_has_audited(const struct operation *operation, const void *args)
 {
     const struct operation_item *part;
-    if (operation_is_audited(operation)) return true;
+    if (operation_is_audited(operation) || operation_is_privileged(operation, args, (struct slice){0}))
+        return true;
     for (size_t i = 0; operation->may == MAY_PARTS && (part = operation_part(operation, args, i)); i++)
         if (operation_has_audited(part->operation, part->args)) return true;
     return false;

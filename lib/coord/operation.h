@@ -30,7 +30,7 @@ enum operation_flag {
     OPERATION_AT_LEADER = 16, /* QUERY: the leader answers it, whose memory of heartbeats it is about; stale:
                                  any node, without that memory */
     OPERATION_AUDITED = 32, /* a success is logged with who asked, though it needs no MAY_MANAGE: it may take
-                               from others what they have */
+                               from others what they have. If it did, its success has a detail. */
     OPERATION_CONDITION = 64,    /* QUERY with `watch`: what it waits for is a condition, so a wait in vain is
                                     refused with its result; of others, which wait for news, it is a 304 */
     OPERATION_STARTS_WORK = 128, /* dispatches tasks, whose results will make the state larger */
@@ -86,6 +86,9 @@ struct operation {
     /* COMMAND that waits: as things stand it would only join a queue, so it is in no hurry. NULL: nobody can
      * tell. Reads only. */
     bool (*queues)(struct apply *apply, const void *args);
+    /* COMMAND that needs less than MAY_MANAGE: returns whether these arguments need it anyway. `apply` checks
+     * the right, and this function makes the request an audited action. NULL: no arguments need it. */
+    bool (*manages)(const void *args);
     /* RENEWAL: says which leases, by apply_renews, or answers a refusal at once. Then `renewed` answers.
      * Neither writes. */
     void (*renews)(struct apply *apply, const void *args);
@@ -247,6 +250,9 @@ static inline bool operation_is_audited(const struct operation *operation)
 {
     return operation->may >= MAY_MANAGE || (operation->flags & OPERATION_AUDITED);
 }
+/* Whether the arguments need `manage` or `operate`, or the successful result with this detail reports that
+ * the operation took something from another identity. */
+bool operation_is_privileged(const struct operation *operation, const void *args, struct slice detail);
 bool operation_has_audited(const struct operation *operation, const void *args);
 static inline const char *operation_raw_type(const struct operation *operation)
 {

@@ -84,6 +84,42 @@ def test_denied_requests_are_logged(secured):
     assert "hunter2" not in secured.log_text() and "a-wrong-token" not in secured.log_text()
 
 
+@pytest.mark.parametrize("depth", [1, 2])
+def test_a_denial_inside_a_transaction_is_logged(secured, depth):
+    token = create_token(secured, "lead", "/auth/policies/a-*", "manage")
+    body = {"then": [{"op": "policy.put", "name": "a-x", "rules": [{"path": "*", "may": ["operate"]}]}]}
+    assert ask(secured, token, "POST", "/v1/txn", body if depth == 1 else {"then": [{"op": "txn", **body}]})[0] >= 400
+    assert [(line["status"], line["operation"], line["by"], line["path"]) for line in lines(secured, "access denied")] == [
+        (403, "policy.put", "lead", "/v1/txn")]
+
+
+def test_group_operations_are_recorded_when_they_need_manage(secured):
+    token = create_token(secured, "lead", "/groups/web", "use", "manage")
+    member = "/v1/groups/web/members/m"
+    for forced in False, True:
+        own = f"token={ask(secured, token, 'PUT', member + '?ttl=1h')[2]['token']}"
+        assert ask(secured, token, "POST", f"{member}/drain?{'' if forced else own}")[0] == 200
+        assert ask(secured, token, "DELETE", f"{member}?{'force=true' if forced else own}")[0] == 204
+    for records in reversed(actions(secured)), lines(secured, ACTION):
+        assert [(each["operation"], bool(each["request"])) for each in records if each["by"] == "lead"] == [
+            ("group.drain", True), ("group.leave", True)]
+
+
+def test_revoking_the_lease_of_another_identity_needs_manage_and_is_recorded(secured):
+    worker, user = create_token(secured, "worker", "/locks/a", "use"), create_token(secured, "user", "*", "read", "use")
+    manager = create_token(secured, "manager", "/leases/*", "manage")
+    own, first, *rest = [ask(secured, worker, "POST", "/v1/leases?ttl=1h")[2]["lease"] for _ in range(62)]
+    assert ask(secured, user, "DELETE", f"/v1/leases/{own}")[0] == 403
+    assert ask(secured, worker, "DELETE", f"/v1/leases/{own}")[0] == 204
+    assert ask(secured, ADMIN, "DELETE", f"/v1/leases/{first}")[0] == 204
+    assert ask(secured, manager, "POST", "/v1/txn", {"then": [{"op": "lease.revoke", "id": each} for each in rest]})[0] == 200
+    expected = [("admin", first)] + [("manager", each) for each in rest]
+    entries = [event for event in reversed(actions(secured)) if event["operation"] == "lease.revoke"]
+    assert [(event["by"], event["path"].removeprefix("/leases/")) for event in entries] == expected
+    assert {event["detail"] for event in entries} == {"the lease belonged to worker"}
+    assert [(line["by"], line["id"]) for line in lines(secured, ACTION) if "detail" in line] == expected
+
+
 def test_the_command_lists_entries_across_pages(secured, tmp_path):
     rules = [{"path": f"/kv/{i:0400}", "may": ["read"]} for i in range(700)]
     for name in "abc":

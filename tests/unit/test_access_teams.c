@@ -55,6 +55,24 @@ static void level_5_closes_what_level_4_allowed(void **state)
     }
 }
 
+static void conditional_uses_of_manage_change_only_at_level_5(void **state)
+{
+    (void)state;
+    for (unsigned level = 4; level <= 5; level++) {
+        struct coord_world *world = coord_world_new();
+        level_begin(world->rows, level);
+        add_user(world, "manager", 1, 0, "{'path':'*','may':['use','manage']}");
+        EXPECT(OUTCOME_CREATED, ADMIN, "lease.create", "{}");
+        EXPECT(level == 5 ? OUTCOME_NOTHING : OUTCOME_FORBIDDEN, TOKEN(1), "lease.revoke",
+               "{'id':'L%llx00000'}", (ull)world->index);
+        EXPECT(OUTCOME_CREATED, ADMIN, "group.join", "{'group':'g','id':'m'}");
+        EXPECT(OUTCOME_NOTHING, TOKEN(1), "group.leave", "{'group':'g','id':'m','force':true}");
+        EXPECT(OUTCOME_OK, ADMIN, "journal.list", "{}");
+        assert_int_equal(coord_world_says(world, "group.leave"), level == 5);
+        coord_world_free(world);
+    }
+}
+
 static void what_a_policy_covers_stays_allowed(void **state)
 {
     struct coord_world *world = *state;
@@ -86,6 +104,21 @@ static void a_token_does_not_outlive_its_maker(void **state)
     EXPECT(OUTCOME_UNAUTHENTICATED, TOKEN(3), "auth.me", "{}");
     EXPECT(OUTCOME_UNAUTHENTICATED, TOKEN(4), "auth.me", "{}");
     EXPECT(OUTCOME_OK, TOKEN(2), "auth.me", "{}");
+}
+
+static void a_capped_rotation_keeps_the_configured_lifetime(void **state)
+{
+    struct coord_world *world = *state;
+    add_user(world, "a-lead", 1, 10000, LEAD);
+    pass_time(world, 5000);
+    world->secret = secret(2);
+    EXPECT(OUTCOME_OK, TOKEN(1), "token.rotate", "{'name':'a-lead'}");
+    world->secret = secret(3);
+    EXPECT(OUTCOME_OK, ADMIN, "token.rotate", "{'name':'a-lead'}");
+    pass_time(world, 9000);
+    EXPECT(OUTCOME_OK, TOKEN(3), "auth.me", "{}");
+    pass_time(world, 1000);
+    EXPECT(OUTCOME_UNAUTHENTICATED, TOKEN(3), "auth.me", "{}");
 }
 
 /* --- idempotency keys --- */
@@ -215,8 +248,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(level_5_closes_what_level_4_allowed),
+        cmocka_unit_test(conditional_uses_of_manage_change_only_at_level_5),
         COORD_TEST(what_a_policy_covers_stays_allowed),
         COORD_TEST(a_token_does_not_outlive_its_maker),
+        COORD_TEST(a_capped_rotation_keeps_the_configured_lifetime),
         COORD_TEST(each_identity_has_its_own_idempotency_keys),
         COORD_TEST(each_identity_has_its_own_limits),
         COORD_TEST(a_retry_is_recognized_across_the_level_rise),

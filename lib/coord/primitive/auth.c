@@ -280,16 +280,20 @@ static void token_create(struct apply *apply, const void *arguments)
     answer_with_secret(apply, OUTCOME_CREATED, args->name);
 }
 
-/* Without a ttl the previous lifetime starts again. It ends with the caller's own token at the latest, unless
- * that would shorten the token's life: such a request is rejected. */
+static uint64_t configured_ttl_ms(const struct token_row *row)
+{
+    return row->ttl_ms || !row->expires_ms ? row->ttl_ms : row->expires_ms - row->created_ms;
+}
+
+/* Without a ttl the configured lifetime starts again. It ends with the caller's own token at the latest,
+ * unless that would shorten the token's life: such a request is rejected. */
 static uint64_t expiry_after_rotation(struct apply *apply, const struct token *args,
                                       const struct token_row *row)
 {
     uint64_t latest_ms = auth_latest_expiry_ms(apply);
-    uint64_t began_ms = row->rotated_ms ? row->rotated_ms : row->created_ms;
     if (args->ttl_ms) return apply->time_ms + args->ttl_ms;
     if (!row->expires_ms) return 0;
-    uint64_t expires_ms = apply->time_ms + (row->expires_ms - began_ms);
+    uint64_t expires_ms = apply->time_ms + configured_ttl_ms(row);
     return latest_ms >= row->expires_ms && latest_ms < expires_ms ? latest_ms : expires_ms;
 }
 
@@ -314,6 +318,7 @@ static void token_rotate(struct apply *apply, const void *arguments)
         return;
     }
     row.rotated_ms = apply->time_ms;
+    row.ttl_ms = args->ttl_ms ? args->ttl_ms : configured_ttl_ms(&row);
     timer_move(apply, &row.expires_ms, expires_ms, AUTH_CODE, args->name);
     row_put(apply, key_slice(&key), &token_row_record, &row);
     access_changed(apply);

@@ -346,7 +346,7 @@ static void run_noted(struct apply *apply, const struct operation_item *item)
     struct answer **place = apply->answers_end;
     item->operation->apply(apply, item->args);
     for (const struct answer *answer = *place; answer; answer = answer->next)
-        if (answer->to_index == apply->index) txn_note(apply, item, answer->outcome);
+        if (answer->to_index == apply->index) txn_note(apply, item, answer);
 }
 
 /* The transactions of a read-only identity are safe to repeat. Storing their responses would only let it fill

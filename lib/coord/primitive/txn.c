@@ -93,13 +93,17 @@ static struct slice reason_of(const struct apply *apply, const struct operation_
     return reason.size ? reason : apply->caller->reason;
 }
 
-void txn_note(struct apply *apply, const struct operation_item *item, enum outcome outcome)
+void txn_note(struct apply *apply, const struct operation_item *item, const struct answer *answer)
 {
     const struct operation *operation = item->operation;
     struct buffer path = {0};
     bool prefix = false;
-    if (!apply->caller || operation->may < MAY_MANAGE || outcome_facts(outcome)->status >= 300) return;
-    operation_object(operation, operation->on, item->args, 0, &path, &prefix);
+    if (!apply->caller || outcome_facts(answer->outcome)->status >= 300) return;
+    if (!operation_is_privileged(operation, item->args, answer->detail)) return;
+    if (operation->may < MAY_MANAGE && !rule_holds(apply, RULE_MANAGE_AUDITED)) return;
+    struct slice detail = operation->flags & OPERATION_AUDITED ? answer->detail : (struct slice){0};
+    const char *object = operation->may == MAY_OWN ? "/leases/{id}" : operation->on;
+    operation_object(operation, object, item->args, 0, &path, &prefix);
     if (prefix) buffer_add_byte(&path, '*');
     struct slice arguments = journal_arguments(apply->arena, apply->level, operation, item->args);
     journal_add(apply, &(struct journal_entry){.kind = JOURNAL_ACTION,
@@ -110,6 +114,7 @@ void txn_note(struct apply *apply, const struct operation_item *item, enum outco
                                                .address = apply->caller->address,
                                                .reason = reason_of(apply, item),
                                                .request = apply->caller->request,
+                                               .detail = detail,
                                                .arguments = arguments});
     buffer_free(&path);
 }
@@ -131,13 +136,25 @@ bool txn_run(struct apply *apply, const struct operation_item *item, struct oper
                                         answer->detail};
     *replayed = answer->replayed;
     apply->settled = false;
-    txn_note(apply, item, answer->outcome);
+    txn_note(apply, item, answer);
     return true;
 }
 
 static bool is_success(const struct operation_result *result)
 {
     return outcome_facts(result->outcome)->status < 400;
+}
+
+const struct operation_result *txn_find_denial(const struct operation_result *result)
+{
+    int status = outcome_facts(result->outcome)->status;
+    if (status == 401 || status == 403) return result;
+    struct list parts = {0};
+    if (result->shape == &done_record) parts = ((const struct txn_result *)result->data)->results;
+    if (result->shape == &refused_record) parts = ((const struct txn_refusal *)result->data)->refused;
+    const struct operation_result *each = parts.items, *denial = NULL;
+    for (size_t i = 0; i < parts.count && !denial; i++) denial = txn_find_denial(&each[i]);
+    return denial;
 }
 
 /* --- is it one at all? --- */

@@ -33,8 +33,11 @@ bool txn_accepts(struct apply *apply, struct list operations);
  * refused and why. */
 struct slice txn_together(struct apply *apply, const struct caller *by, struct list operations);
 
-/* The operation was done: one that needs MAY_MANAGE is noted in the journal, if a client asked for it. */
-void txn_note(struct apply *apply, const struct operation_item *item, enum outcome outcome);
+/* Adds a successful operation to the journal if a client requested it and it is privileged (operation.h). */
+void txn_note(struct apply *apply, const struct operation_item *item, const struct answer *answer);
+/* Returns the result if its status is 401 or 403, or else the first such result within a transaction's
+ * result. Returns NULL if there is none. */
+const struct operation_result *txn_find_denial(const struct operation_result *result);
 
 /* The command around a command: it is done once for its key, only while the fence is current, and if `by` may
  * have it done. */

@@ -399,6 +399,8 @@ extern const struct record group_join_record, group_joined_record, group_leave_r
 void group_join(struct apply *apply, const void *args);
 void group_leave(struct apply *apply, const void *args);
 void group_drain(struct apply *apply, const void *args);
+bool group_leave_manages(const void *args);
+bool group_drain_manages(const void *args);
 void group_fail(struct apply *apply, const void *args);
 /* How often it should be heard: three times in its ttl, or as often as lets 20,000 heartbeats a second do for
  * the `up` members of all groups (then some 20 % more or less, by a draw of its own); but at least twice. The

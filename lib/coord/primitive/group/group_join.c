@@ -268,6 +268,11 @@ static bool may_manage(struct apply *apply, struct slice group, struct slice id)
         arena_printf(apply->arena, "/groups/%.*s/members/%.*s", SLICE_ARGS(group), SLICE_ARGS(id)));
 }
 
+bool group_leave_manages(const void *args)
+{
+    return ((const struct leave_args *)args)->force;
+}
+
 /* A member that is over already has left, if that was its token. */
 void group_leave(struct apply *apply, const void *arguments)
 {
@@ -305,6 +310,11 @@ static const struct field drain_fields[] = {
     FIELD(4, BOOL, drain_args, undo, "undo", .about = "it is to be picked again"),
 };
 const struct record group_drain_record = RECORD("group_drain", drain_args, drain_fields);
+
+bool group_drain_manages(const void *args)
+{
+    return !((const struct drain_args *)args)->token;
+}
 
 void group_drain(struct apply *apply, const void *arguments)
 {

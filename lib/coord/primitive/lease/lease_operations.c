@@ -76,10 +76,19 @@ const struct record lease_id_record = RECORD("lease_id", lease_id_args, id_field
 
 /* --- revoke --- */
 
-/* One of the time before access control is anybody's, but not that of whoever guesses its id. */
-static bool may_revoke(struct apply *apply, const struct lease_row *row)
+/* Whether the caller has `manage` on the lease, and needs it. */
+static bool revokes_as_manager(struct apply *apply, const struct lease_row *row, struct slice path)
 {
-    struct slice path = arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->id);
+    if (!apply->checked || !rule_holds(apply, RULE_MANAGE_AUDITED)) return false;
+    const struct identity *identity = apply->identity;
+    bool own = row->by.size ? slice_equal(row->by, identity->name) && lease_belongs(apply, row->id)
+                            : identity_may(identity, MAY_USE, path, false);
+    return !own && identity_may(identity, MAY_MANAGE, path, false);
+}
+
+/* A lease from before access control has no owner. It needs a rule, so that guessing its ID is not enough. */
+static bool may_revoke(struct apply *apply, const struct lease_row *row, struct slice path)
+{
     return row->by.size ? lease_is_own(apply, row->id) : access_allows(apply, MAY_USE, path);
 }
 
@@ -87,8 +96,15 @@ static void revoke(struct apply *apply, const void *arguments)
 {
     const struct lease_id_args *args = arguments;
     struct lease_row row;
-    if (!lease_named(apply, args->id, &row) || !may_revoke(apply, &row)) return;
-    apply_answer(apply, OUTCOME_NOTHING, NULL, NULL);
+    if (!lease_named(apply, args->id, &row)) return;
+    struct slice path = arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row.id);
+    struct slice detail = {0}; /* A detail makes the revocation an audited action (OPERATION_AUDITED). */
+    if (revokes_as_manager(apply, &row, path))
+        detail = row.by.size ? arena_printf(apply->arena, "the lease belonged to %.*s", SLICE_ARGS(row.by))
+                             : SLICE("the lease had no owner");
+    else if (!may_revoke(apply, &row, path))
+        return;
+    apply_answer_detail(apply, OUTCOME_NOTHING, NULL, NULL, detail);
     lease_end(apply, args->id, END_REVOKED);
 }
 
