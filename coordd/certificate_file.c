@@ -29,7 +29,7 @@ static int read_all(int fd, BUF_MEM *content)
 }
 
 /* OpenSSL wipes a BUF_MEM when it grows or is freed, so no copy of a private key stays in memory. */
-static BUF_MEM *load(struct certificate_file file, char *error, size_t error_size)
+BUF_MEM *certificate_file_load(struct certificate_file file, char *error, size_t error_size)
 {
     BUF_MEM *content = BUF_MEM_new();
     CHECK(content);
@@ -136,10 +136,9 @@ static bool parse_der(const BUF_MEM *content, STACK_OF(X509) * certificates)
     return at == end || sk_X509_num(certificates) == 0;
 }
 
-STACK_OF(X509) * certificate_file_read(struct certificate_file file, char *error, size_t error_size)
+STACK_OF(X509) *
+    certificate_file_parse(struct certificate_file file, BUF_MEM *content, char *error, size_t error_size)
 {
-    BUF_MEM *content = load(file, error, error_size);
-    if (!content) return NULL;
     STACK_OF(X509) *certificates = sk_X509_new_null();
     CHECK(certificates);
     bool intact = is_pem(content) ? parse_pem(content, certificates) : parse_der(content, certificates);
@@ -150,7 +149,6 @@ STACK_OF(X509) * certificate_file_read(struct certificate_file file, char *error
     else if (!count)
         snprintf(error, error_size, "%s %s %s", file.option, file.path,
                  wrong_content(content, "contains no certificate in PEM or DER format"));
-    BUF_MEM_free(content);
     ERR_clear_error();
     if (intact && count) return certificates;
     sk_X509_pop_free(certificates, X509_free);
@@ -173,17 +171,15 @@ static EVP_PKEY *parse_key(BUF_MEM *content, bool *encrypted)
     return key;
 }
 
-EVP_PKEY *certificate_file_read_key(struct certificate_file file, char *error, size_t error_size)
+EVP_PKEY *certificate_file_parse_key(struct certificate_file file, BUF_MEM *content, char *error,
+                                     size_t error_size)
 {
-    BUF_MEM *content = load(file, error, error_size);
-    if (!content) return NULL;
     bool encrypted = false;
     EVP_PKEY *key = parse_key(content, &encrypted);
     if (!key)
         snprintf(error, error_size, "%s %s %s", file.option, file.path,
                  encrypted ? "is encrypted with a passphrase; decrypt it with: openssl pkey -in FILE -out NEW"
                            : wrong_content(content, "contains no private key in PEM or DER format"));
-    BUF_MEM_free(content);
     ERR_clear_error();
     return key;
 }

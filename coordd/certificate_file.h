@@ -11,10 +11,15 @@ struct certificate_file {
     const char *path;   /* NULL if the flag was not given */
 };
 
+/* Returns the content of the file, or NULL with one line for the operator in `error`. The functions below
+ * normalize the content in place, and can parse it more than once. */
+BUF_MEM *certificate_file_load(struct certificate_file file, char *error, size_t error_size);
 /* Returns the certificates in the order of the file, or NULL with one line for the operator in `error`. */
-STACK_OF(X509) * certificate_file_read(struct certificate_file file, char *error, size_t error_size);
+STACK_OF(X509) *
+    certificate_file_parse(struct certificate_file file, BUF_MEM *content, char *error, size_t error_size);
 /* Returns the private key, or NULL with one line for the operator in `error`. It never prompts for a
  * passphrase. */
-EVP_PKEY *certificate_file_read_key(struct certificate_file file, char *error, size_t error_size);
+EVP_PKEY *certificate_file_parse_key(struct certificate_file file, BUF_MEM *content, char *error,
+                                     size_t error_size);
 
 #endif

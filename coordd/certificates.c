@@ -4,12 +4,15 @@
 #include "coordd/clock.h"
 #include "coordd/log.h"
 
+#include <openssl/buffer.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <stdio.h>
 #include <time.h>
 
 enum { DAY_MS = 24 * 3600 * 1000, WARNING_DAYS = 30 };
+
+static const char no_context[] = "OpenSSL cannot set up TLS; check its configuration file (OPENSSL_CONF)";
 
 /* --- reading --- */
 
@@ -81,19 +84,33 @@ static bool use_certificates(SSL_CTX *context, const struct certificate_files *f
     return used;
 }
 
-static bool read_own(SSL_CTX *context, const struct certificate_files *files, char *error, size_t error_size)
+static bool parse_own(SSL_CTX *context, const struct certificate_files *files, BUF_MEM *cert_content,
+                      BUF_MEM *key_content, char *error, size_t error_size)
 {
-    STACK_OF(X509) *certificates = certificate_file_read(files->cert, error, error_size);
-    EVP_PKEY *key = certificates ? certificate_file_read_key(files->key, error, error_size) : NULL;
+    STACK_OF(X509) *certificates = certificate_file_parse(files->cert, cert_content, error, error_size);
+    EVP_PKEY *key =
+        certificates ? certificate_file_parse_key(files->key, key_content, error, error_size) : NULL;
     bool good = key && use_certificates(context, files, certificates, key, error, error_size);
     EVP_PKEY_free(key);
     sk_X509_pop_free(certificates, X509_free);
     return good;
 }
 
+static bool read_own(SSL_CTX *context, const struct certificate_files *files, char *error, size_t error_size)
+{
+    BUF_MEM *cert = certificate_file_load(files->cert, error, error_size);
+    BUF_MEM *key = cert ? certificate_file_load(files->key, error, error_size) : NULL;
+    bool good = key && parse_own(context, files, cert, key, error, error_size);
+    BUF_MEM_free(cert);
+    BUF_MEM_free(key);
+    return good;
+}
+
 static bool read_cas(SSL_CTX *context, struct certificate_file file, char *error, size_t error_size)
 {
-    STACK_OF(X509) *cas = certificate_file_read(file, error, error_size);
+    BUF_MEM *content = certificate_file_load(file, error, error_size);
+    STACK_OF(X509) *cas = content ? certificate_file_parse(file, content, error, error_size) : NULL;
+    BUF_MEM_free(content);
     if (!cas) return false;
     for (int i = 0; i < sk_X509_num(cas); i++)
         CHECK(X509_STORE_add_cert(SSL_CTX_get_cert_store(context), sk_X509_value(cas, i)));
@@ -135,13 +152,25 @@ SSL_CTX *certificates_read(int version, const struct certificate_files *files, S
 {
     SSL_CTX *context = new_context(TLS_server_method(), version);
     if (!context) {
-        snprintf(error, error_size, "OpenSSL cannot set up TLS; check its configuration file (OPENSSL_CONF)");
+        snprintf(error, error_size, "%s", no_context);
         ERR_clear_error();
         return NULL;
     }
     bool good = read_own(context, files, error, error_size) &&
                 (!files->ca.path || read_cas(context, files->ca, error, error_size)) &&
                 check_dates(context, previous, files->cert, error, error_size);
+    ERR_clear_error();
+    if (good) return context;
+    SSL_CTX_free(context);
+    return NULL;
+}
+
+SSL_CTX *certificates_parse_own(const struct certificate_files *files, BUF_MEM *cert, BUF_MEM *key,
+                                char *error, size_t error_size)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    if (!context) snprintf(error, error_size, "%s", no_context);
+    bool good = context && parse_own(context, files, cert, key, error, error_size);
     ERR_clear_error();
     if (good) return context;
     SSL_CTX_free(context);

@@ -19,6 +19,10 @@ struct certificate_files {
  * expired certificate never replaces one that has not expired. */
 SSL_CTX *certificates_read(int version, const struct certificate_files *files, SSL_CTX *previous, char *error,
                            size_t error_size);
+/* Returns a context with only the certificate, its sorted chain and its key, from the contents of the files
+ * (certificate_file_load), or NULL with one line in `error`. */
+SSL_CTX *certificates_parse_own(const struct certificate_files *files, BUF_MEM *cert, BUF_MEM *key,
+                                char *error, size_t error_size);
 /* Returns a client context with the same certificate, key and CAs. */
 SSL_CTX *certificates_for_dialling(SSL_CTX *server);
 

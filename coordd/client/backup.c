@@ -219,7 +219,7 @@ static void say_failure(struct backup *backup)
         snprintf(backup->error, sizeof backup->error, "interrupted; %s is as it was", backup->path);
     else
         snprintf(backup->error, sizeof backup->error, "%s%s", backup->answer.why,
-                 backup->answer.status ? "" : "; is the node running there? (--endpoints)");
+                 answer_hint(&backup->answer));
 }
 
 static bool fetch(struct backup *backup)

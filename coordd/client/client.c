@@ -2,13 +2,14 @@
 
 #include "base/memory.h"
 #include "coord/outcome.h"
+#include "coordd/client/credentials.h"
 #include "coordd/client/curl.h"
 
 #include <jansson.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <strings.h>
 #include <sys/random.h>
-#include <sys/stat.h>
 #include <time.h>
 
 enum { ENDPOINTS_MAX = 32, CONNECT_MS = 5000, TRY_MS = 5000, PAUSE_MS = 100, PAUSE_MAX_MS = 1000, FDS = 2 };
@@ -30,6 +31,8 @@ struct client {
     struct answer *answer;
     bool began; /* request->take has got some of it */
     char error[CURL_ERROR_SIZE];
+    uint64_t credentials_version; /* that libcurl has for this request */
+    uint64_t rejected_ms;         /* since when all nodes have rejected the certificate; 0: they have not */
 };
 
 uint64_t boot_ms(void)
@@ -73,6 +76,13 @@ static bool read_token(struct cluster *cluster, char *error, size_t error_size)
     return true;
 }
 
+static bool uses_tls(const struct client *client)
+{
+    for (size_t i = 0; i < client->node_count; i++)
+        if (strncasecmp(client->nodes[i], "https://", 8) == 0) return true;
+    return false;
+}
+
 struct client *client_open(struct cluster *cluster, char *error, size_t error_size)
 {
     curl = curl_load(error, error_size);
@@ -83,7 +93,8 @@ struct client *client_open(struct cluster *cluster, char *error, size_t error_si
     client->easy = curl->init();
     client->multi = curl->multi_init();
     if (client->node_count) client->at = cluster->at % client->node_count;
-    if (!read_token(cluster, error, error_size)) {
+    if (!read_token(cluster, error, error_size) ||
+        (uses_tls(client) && !credentials_open(cluster, error, error_size))) {
         client_close(client);
         return NULL;
     }
@@ -190,6 +201,45 @@ static struct curl_slist *headers_of(const struct client *client, const char *ke
     return curl->slist_append(list, "Expect:");       /* nobody waits for 100 Continue */
 }
 
+static bool has_old_credentials(const struct client *client)
+{
+    return client->credentials_version != credentials_current().version;
+}
+
+/* libcurl does not reuse a connection after its credentials have changed. The files are therefore reloaded
+ * only when a new connection is needed, so that a bad rotation does not end a connection that works. */
+static int on_new_socket(void *context, curl_socket_t socket, curlsocktype purpose)
+{
+    struct client *client = context;
+    (void)socket, (void)purpose;
+    credentials_reload(client->cluster);
+    return has_old_credentials(client) ? CURL_SOCKOPT_ERROR : CURL_SOCKOPT_OK;
+}
+
+static void set_blob(CURL *easy, CURLoption option, struct slice pem)
+{
+    struct curl_blob blob = {.data = (void *)pem.data, .len = pem.size, .flags = CURL_BLOB_COPY};
+    curl->setopt(easy, option, &blob);
+}
+
+static void use_credentials(struct client *client)
+{
+    CURL *easy = client->easy;
+    struct credentials credentials = credentials_current();
+    client->credentials_version = credentials.version;
+    curl->setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_new_socket);
+    curl->setopt(easy, CURLOPT_SOCKOPTDATA, client);
+    if (credentials.ca.size) {
+        set_blob(easy, CURLOPT_CAINFO_BLOB, credentials.ca);
+        curl->setopt(easy, CURLOPT_CAINFO, NULL); /* libcurl would also trust the system's CAs */
+        curl->setopt(easy, CURLOPT_CAPATH, NULL);
+    }
+    if (credentials.identity.size) {
+        set_blob(easy, CURLOPT_SSLCERT_BLOB, credentials.identity);
+        set_blob(easy, CURLOPT_SSLKEY_BLOB, credentials.identity);
+    }
+}
+
 static void prepare(struct client *client, const struct request *request, const char *url)
 {
     CURL *easy = client->easy;
@@ -205,16 +255,7 @@ static void prepare(struct client *client, const struct request *request, const 
     curl->setopt(easy, CURLOPT_TCP_KEEPIDLE, 5L);
     curl->setopt(easy, CURLOPT_TCP_KEEPINTVL, 2L);
     curl->setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, limit_ms < CONNECT_MS ? limit_ms : (long)CONNECT_MS);
-    if (client->cluster->ca) {
-        curl->setopt(easy, CURLOPT_CAINFO, client->cluster->ca);
-        curl->setopt(easy, CURLOPT_CAPATH, NULL); /* those of the system, too */
-        /* libcurl would keep the CAs for a day, and miss a rotation. A pipe can be read only once. */
-        struct stat file;
-        if (stat(client->cluster->ca, &file) == 0 && S_ISREG(file.st_mode))
-            curl->setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
-    }
-    if (client->cluster->cert) curl->setopt(easy, CURLOPT_SSLCERT, client->cluster->cert);
-    if (client->cluster->key) curl->setopt(easy, CURLOPT_SSLKEY, client->cluster->key);
+    use_credentials(client);
     curl->setopt(easy, CURLOPT_ERRORBUFFER, client->error);
     if (!request->take)
         curl->setopt(easy, CURLOPT_TIMEOUT_MS, limit_ms + (long)request->wait_ms);
@@ -335,6 +376,30 @@ static bool same_again(const struct answer *answer)
            (answer->status == 409 && json_is_true(retryable));
 }
 
+/* Returns true if the node has rejected this client's certificate. */
+static bool explain_tls_failure(struct client *client, CURLcode code)
+{
+    struct answer *answer = client->answer;
+    const char *node = client_node(client), *ca = client->cluster->ca;
+    bool rejected = code != CURLE_OK && credentials_rejected(client->cluster, node, client->error,
+                                                             answer->why, sizeof answer->why);
+    if (code == CURLE_PEER_FAILED_VERIFICATION)
+        snprintf(answer->why, sizeof answer->why, "cannot verify the certificate of %s with %s%s: %s", node,
+                 ca ? "--ca " : "the system's CAs (see --ca)", ca ? ca : "", client->error);
+    answer->tls_failed = rejected || code == CURLE_PEER_FAILED_VERIFICATION;
+    /* The node closes the connection after its alert, and sometimes libcurl notices only that. */
+    bool closed = code == CURLE_SEND_ERROR || code == CURLE_RECV_ERROR;
+    if (rejected && !client->rejected_ms) client->rejected_ms = boot_ms();
+    if (!rejected && (!closed || client->began)) client->rejected_ms = 0;
+    answer->locked_out = rejected && boot_ms() - client->rejected_ms >= CLIENT_PATIENCE_MS;
+    return rejected;
+}
+
+const char *answer_hint(const struct answer *answer)
+{
+    return answer->status || answer->tls_failed ? "" : "; is the node running there? (--endpoints)";
+}
+
 static void new_key(char key[33])
 {
     uint64_t random[2];
@@ -353,7 +418,7 @@ static bool is_nobody(CURLcode code)
 
 bool client_ask(struct client *client, const struct request *request, struct answer *answer)
 {
-    char key[33];
+    char key[33], tls_failure[sizeof answer->why] = "";
     bool keyed = request->method && !request->repeatable;
     uint64_t until_ms = request->until_ms ? request->until_ms : boot_ms() + CLIENT_PATIENCE_MS;
     uint64_t pause_ms = PAUSE_MS, pause_max_ms = PAUSE_MAX_MS;
@@ -365,16 +430,24 @@ bool client_ask(struct client *client, const struct request *request, struct ans
     client->began = client->given_up = false;
     for (size_t tries = 1;; tries++) {
         CURLcode code = ask_node(client, keyed ? key : NULL);
+        if (!answer->status && !client->given_up && has_old_credentials(client))
+            code = ask_node(client, keyed ? key : NULL);
+        bool rejected = explain_tls_failure(client, code);
+        if (answer->tls_failed) memcpy(tls_failure, answer->why, sizeof tls_failure);
         if (client->given_up || client->began || !same_again(answer) ||
             (request->final && answer_refuses(answer)))
             break;
-        nobody = is_nobody(code) ? nobody + 1 : 0;
+        nobody = rejected || is_nobody(code) ? nobody + 1 : 0;
         client->at = (client->at + 1) % client->node_count;
         if ((nobody == client->node_count && !request->until_ms) || boot_ms() >= until_ms) break;
         if (tries % client->node_count) continue;
         client_pause(client, boot_ms() + pause_ms);
         if (client->given_up) break;
         pause_ms = pause_ms * 2 < pause_max_ms ? pause_ms * 2 : pause_max_ms;
+    }
+    if (nobody && !answer->status && *tls_failure) { /* says more than that another node is down */
+        memcpy(answer->why, tls_failure, sizeof answer->why);
+        answer->tls_failed = true;
     }
     if (client->given_up || (client->began && !answer->whole))
         client->at = (client->at + 1) % client->node_count;

@@ -43,6 +43,8 @@ struct answer {
     struct json_t *json; /* the body when it is JSON, else NULL */
     uint64_t sent_ms;    /* of boot_ms: when the request was sent that was answered */
     bool whole;          /* the body did not break off */
+    bool tls_failed;     /* a node is running, but its certificate or this client's was rejected */
+    bool locked_out;     /* all nodes have rejected this client's certificate for CLIENT_PATIENCE_MS */
     char why[1024];      /* there is no success; for people */
 };
 
@@ -69,6 +71,8 @@ void client_attend(struct client *client, const int fds[2], int (*attend)(void *
 /* True: status 200 to 299. The answer is overwritten, and freed by the caller. */
 bool client_ask(struct client *client, const struct request *request, struct answer *answer);
 void answer_free(struct answer *answer);
+/* What to append to `why` when a command fails; may be "". */
+const char *answer_hint(const struct answer *answer);
 /* NULL: it is no JSON. */
 struct json_t *client_json(struct slice text);
 /* The operation itself says no, whatever the status: a rate is reached, a breaker is open. */

@@ -334,7 +334,7 @@ void line_say(const struct line *line, const char *format, ...)
 
 int line_failed(const struct line *line, const struct answer *answer)
 {
-    line_say(line, "%s%s", answer->why, answer->status ? "" : "; is the node running there? (--endpoints)");
+    line_say(line, "%s%s", answer->why, answer_hint(answer));
     if (line->usage->runs) return EXIT_FAILED;
     if (strcmp(answer_text(answer, "code"), "bad_field") == 0) return EXIT_USAGE;
     bool refused = (answer->status && answer->status < 500) || answer_refuses(answer);

@@ -156,7 +156,7 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
         return waiting->connected = true;
     }
     if (waiting->signal) end_by_signal(waiting);
-    if (!waiting->connected || !no_answer(answer)) return false;
+    if (!waiting->connected || !no_answer(answer) || answer->locked_out) return false;
     line_say(waiting->line, "%s; trying again", answer->why);
     client_pause(waiting->client, boot_ms() + PAUSE_MS);
     return true;
@@ -173,7 +173,8 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
         wait_ms = look || now >= end_ms ? 0 : end_ms - now < SLICE_MS ? end_ms - now : SLICE_MS;
         bool go_on = try_once(waiting, target, wait_ms, answer, &granted);
         if (waiting->late && !granted) {
-            if (!answer->status) snprintf(answer->why, sizeof answer->why, "no node answers");
+            if (!answer->status && !answer->tls_failed)
+                snprintf(answer->why, sizeof answer->why, "no node answers");
             return EXIT_TIME;
         }
         if (!go_on && waiting->settled && strcmp(answer_text(answer, "code"), waiting->settled) == 0)

@@ -102,7 +102,8 @@ int watch_command(int argc, char **argv)
         if (watch.done) break;
         if (answer.status == 410)
             watch.anew = true;
-        else if (answer.status != 200 && (!connected || (answer.status && answer.status < 500)))
+        else if (answer.status != 200 &&
+                 (!connected || answer.locked_out || (answer.status && answer.status < 500)))
             break;
         if (watch.anew) {
             line_say(&line, "the history since revision %s is gone; going on with what comes now",

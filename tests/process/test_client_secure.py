@@ -1,15 +1,21 @@
 """The commands over TLS and Unix sockets, and what they show of themselves."""
 
+import contextlib
 import http.server
+import json
 import os
+import re
 import shutil
+import socket
 import subprocess
 import threading
+import types
 
 import pytest
 
 from tests.support.authority import Authority
-from tests.support.node import Node, binary
+from tests.support.cluster import free_ports
+from tests.support.node import Node, binary, until
 
 
 def coordd(*arguments, **environment):
@@ -37,6 +43,149 @@ def test_over_tls(tmp_path):
         assert plain.returncode == 1 and "https://" in plain.stderr
         for listen in f"0.0.0.0:{node.port}", f'"https://:{node.port}"':  # env files of Docker keep the quotes
             assert coordd("health", COORDD_LISTEN=listen, COORDD_TOKEN_FILE="missing").returncode == 0
+
+
+def serve(directory, pki, client_ca, port=0):
+    return Node(directory, "--listen", f"127.0.0.1:{port},unix:{directory / 'socket'}", "--tls-cert", str(pki.files / "node.pem"),
+                "--tls-key", str(pki.files / "node.key"), "--tls-client-ca", str(client_ca), "--tls-client-auth", "required")
+
+
+@pytest.fixture(scope="module", name="pki")
+def make_pki(tmp_path_factory):
+    """The node at `url` requires a client certificate below `root`. The intermediate CA has issued those in `files`."""
+    if not shutil.which("openssl"):
+        pytest.skip("no openssl to make certificates")
+    directory = tmp_path_factory.mktemp("pki")
+    root, other = Authority(directory, "root"), Authority(directory, "other")
+    issuing = Authority(directory, "issuing", root)
+    files = issuing.directory
+    issuing.certificate("node", names="IP:127.0.0.1", usage="serverAuth")
+    issuing.certificate("alice")
+    issuing.reissue("alice", "expired", 2020)
+    for command in ("x509 -in alice.pem -outform der -out alice.der", "x509 -in ca.pem -outform der -out ca.der",
+                    "pkey -in alice.key -outform der -out key.der", "pkey -in alice.key -aes256 -passout pass:word -out aes.key"):
+        issuing.run(*command.split())
+    (files / "chain.der").write_bytes((files / "alice.der").read_bytes() + (files / "ca.der").read_bytes())
+    (files / "reversed.pem").write_text("".join((files / name).read_text() for name in ("ca.pem", "alice.key", "alice.pem")))
+    (files / "utf16.pem").write_bytes(issuing.ca.read_text().replace("\n", "\r\n").encode("utf-16"))
+    (files / "bob.pem").write_text("".join(file.read_text() for file in other.certificate("bob")))
+    pki = types.SimpleNamespace(root=root, other=other, files=files)
+    with serve(directory, pki, root.ca) as node:
+        pki.url = f"https://127.0.0.1:{node.port}"
+        yield pki
+
+
+def tls_options(pki, **files):
+    files = {"ca": "ca.pem", "cert": "reversed.pem"} | files
+    return [f"--{option}={pki.files / name}" for option, name in files.items() if name]
+
+
+@pytest.mark.parametrize("files", [{}, {"key": "alice.key"}, {"ca": "utf16.pem"},
+                                   {"ca": "ca.der", "cert": "chain.der", "key": "key.der"}], ids=str)
+def test_certificate_files_that_work(pki, files):
+    done = coordd("call", "auth.me", "--endpoints", pki.url, *tls_options(pki, **files))
+    assert done.returncode == 0 and "cert:alice" in done.stdout, done.stderr
+
+
+@pytest.mark.parametrize(("files", "message"), [
+    ({"key": "aes.key"}, "aes.key is encrypted with a passphrase"),
+    ({"key": "node.key"}, "node.key does not match any certificate in --cert"),
+    ({"key": "missing"}, "missing: No such file"),
+    ({"cert": "alice.pem"}, "alice.pem contains no private key"),
+    ({"cert": "expired.pem", "key": "alice.key"}, "expired.pem has expired"),
+    ({"cert": "node.pem", "key": "node.key"}, "node.pem is not a client certificate"),
+    ({"ca": "alice.key"}, "alice.key contains no certificate"),
+    ({"ca": "bob.pem"}, "bob.pem: SSL certificate problem"),
+    ({"cert": "bob.pem"}, "bob.pem: the node does not trust its CA"),
+    ({"cert": None}, "requires a client certificate")], ids=str)
+def test_certificate_files_that_fail_with_the_cause(pki, files, message):
+    options = ["--endpoints", f"{pki.url},https://127.0.0.1:1", *tls_options(pki, **files)]
+    for done, code in (coordd("get", "a", *options), 3), (coordd("lock", "a", *options, "--", "true"), 125):
+        assert done.returncode == code and message in done.stderr and "running there" not in done.stderr, done.stderr
+
+
+def test_certificate_files_are_not_read_without_tls(listener):
+    coordd("get", "a", "--endpoints", listener.url, COORDD_CA="missing", COORDD_CERT="missing")
+    assert listener.seen
+
+
+def test_certificate_files_that_are_pipes(pki):
+    script = '"$0" lock pipes --endpoints "$1" --ca <(cat "$2/ca.pem") --cert <(cat "$2/reversed.pem") -- echo ran'
+    done = subprocess.run(["bash", "-c", script, binary(), pki.url, pki.files],
+                          capture_output=True, text=True, timeout=120, check=False)
+    assert (done.returncode, done.stdout, done.stderr) == (0, "ran\n", "")
+
+
+def test_a_rejected_certificate_is_tried_on_the_next_node(tmp_path, pki):
+    with serve(tmp_path, pki, pki.other.ca) as node:
+        endpoints = f"{pki.url},https://127.0.0.1:{node.port}"
+        assert "cert:bob" in coordd("call", "auth.me", "--endpoints", endpoints, *tls_options(pki, cert="bob.pem")).stdout
+
+
+@contextlib.contextmanager
+def running(*arguments):
+    with subprocess.Popen([binary(), *arguments], text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@pytest.mark.timing
+def test_a_bad_rotation_does_not_end_the_connection_of_a_lock_holder(tmp_path, pki):
+    cert = shutil.copy(pki.files / "reversed.pem", tmp_path / "cert")
+    options = ["--endpoints", pki.url, *tls_options(pki, cert=cert)]
+
+    def time_left():
+        shown = coordd("call", "lock.get", "rotated", "--json", "--endpoints", pki.url, *tls_options(pki))
+        return json.loads(shown.stdout)["holders"][0]["expires_in_ms"]
+
+    with running("lock", "rotated", "--ttl", "9s", *options, "--", "sh", "-c", "echo started; read line") as job:
+        assert job.stdout.readline() == "started\n"
+        samples = [time_left()]
+        until(lambda: samples.append(time_left()) or samples[-1] > samples[-2], "the first renewal", pause_s=0.5)
+        shutil.copy(pki.files / "bob.pem", cert)
+        assert job.communicate("\n", timeout=120)[1] == "" and job.returncode == 0
+
+
+def handshake_failures(node):
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.connect(str(node.directory / "socket"))
+        connection.sendall(b"GET /metrics HTTP/1.0\r\n\r\n")
+        metrics = connection.makefile().read()
+    return int(re.search(r"^coordd_http_tls_handshakes_failed_total (\d+)", metrics, re.MULTILINE)[1])
+
+
+def test_a_lock_holder_outlasts_a_rejection_and_uses_its_new_certificate(tmp_path, pki):
+    port = free_ports(1)[0]
+    cert = shutil.copy(pki.files / "reversed.pem", tmp_path / "cert")
+    options = ["--endpoints", f"https://127.0.0.1:{port}", *tls_options(pki, cert=cert)]
+    with contextlib.ExitStack() as stack:
+        with serve(tmp_path, pki, pki.root.ca, port):
+            job = stack.enter_context(running("lock", "a", "--ttl", "5m", *options, "--", "sh", "-c", "echo started; cat"))
+            assert job.stdout.readline() == "started\n"
+        with serve(tmp_path, pki, pki.other.ca, port) as node:
+            job.stdin.close()
+            until(lambda: handshake_failures(node) >= 2, "the client tries again after a rejection", pause_s=0.1)
+            shutil.copy(pki.files / "bob.pem", cert)
+            assert job.wait(120) == 0 and job.stderr.read() == ""
+
+
+@pytest.mark.campaign
+def test_a_watch_and_a_waiter_end_when_they_stay_rejected(tmp_path, pki):
+    port = free_ports(1)[0]
+    options = ["--endpoints", f"https://127.0.0.1:{port}", *tls_options(pki)]
+    with contextlib.ExitStack() as stack:
+        with serve(tmp_path, pki, pki.root.ca, port):
+            assert coordd("call", "lock.acquire", "a", "ttl=10m", *options).returncode == 0
+            watch = stack.enter_context(running("watch", "/locks/", "--initial", *options))
+            waiter = stack.enter_context(running("lock", "a", "--owner", "patient", *options, "--", "true"))
+            assert watch.stdout.readline()
+            until(lambda: "patient" in coordd("call", "lock.get", "a", "--json", *options).stdout, "it waits", pause_s=0.1)
+        with serve(tmp_path, pki, pki.other.ca, port):
+            for process, code in (watch, 3), (waiter, 125):
+                assert process.wait(150) == code and "rejected the client certificate" in process.stderr.read()
 
 
 def test_over_a_unix_socket(tmp_path):

@@ -1,0 +1,27 @@
+/* The files of --ca, --cert and --key, checked by the same code as a node's files and converted to plain PEM
+ * for libcurl. All clients of a process share them, because a pipe can be read only once. */
+#ifndef COORDD_CLIENT_CREDENTIALS_H
+#define COORDD_CLIENT_CREDENTIALS_H
+
+#include "coordd/client/client.h"
+
+struct credentials {
+    struct slice ca;       /* empty without --ca */
+    struct slice identity; /* the certificate, its chain and its key; empty without --cert */
+    uint64_t version;      /* increases when either changes */
+};
+
+/* Reads the files, or returns false with the file's name and the cause in `error`. Once it has succeeded, it
+ * does nothing. */
+bool credentials_open(const struct cluster *cluster, char *error, size_t error_size);
+/* Reads the regular files again. If one is missing or unusable, its previous content stays in use. */
+void credentials_reload(const struct cluster *cluster);
+/* The slices are valid until the next reload. */
+struct credentials credentials_current(void);
+
+/* Returns true if `curl_error` reports a TLS alert by which a node rejects this client, and explains it in
+ * `why`. */
+bool credentials_rejected(const struct cluster *cluster, const char *node, const char *curl_error, char *why,
+                          size_t why_size);
+
+#endif
