@@ -152,7 +152,7 @@ static void identify_token(struct apply *apply, struct identity *identity)
 
 static void identify_jwt(struct apply *apply, struct identity *identity)
 {
-    struct issuer_identity jwt = issuer_resolve(apply, apply->caller->key);
+    struct issuer_identity jwt = issuer_resolve(apply, apply->caller->key, apply->caller->refreshed);
     *identity = (struct identity){.name = jwt.name,
                                   .unknown = jwt.refusal != NULL,
                                   .refusal = jwt.refusal,

@@ -41,6 +41,9 @@ struct caller {
     /* This caller was authenticated earlier and stored. It stands for the identity, so it outlives the
      * rotation of an access token, but not the replacement of an admin token. The flag is never encoded. */
     bool stored;
+    /* The client keeps presenting newer credentials, as a group member does with its heartbeats. A stored JWT
+     * then outlives its expiry and its signing key, but not its bindings. The flag is never encoded. */
+    bool refreshed;
     /* A bearer token that looks like a JWT arrives as a TOKEN. If the node accepts it, it becomes a JWT whose
      * key is a proof (primitive/issuer/README.md). These two fields are never encoded. */
     struct slice jwt;    /* The token itself, until it has been verified. */

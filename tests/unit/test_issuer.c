@@ -249,6 +249,34 @@ static void later_work_needs_a_jwt_that_is_still_valid(void **state)
     }
 }
 
+/* Returns whether a member that joined with a JWT succeeds the leader after that JWT has expired. */
+static bool member_takes_over(struct coord_world *world, const char *issuer)
+{
+    begin(world);
+    run_as(world, &admin, "policy.put", "{'name':'locks','rules':[{'path':'/groups/g','may':['use']}]}");
+    run_as(world, &admin, "group.put", "{'group':'g','leader':true}");
+    run_as(world, &admin, "group.join", "{'group':'g','id':'first'}");
+    present(world, HEADER, CLAIMS(""), "one");
+    assert_int_equal(run_as(world, &client, "group.join", "{'group':'g','id':'ann'}"), OUTCOME_CREATED);
+    put(world, issuer);
+    run_as(world, NULL, "clock.set", "{'time':1700000061}");
+    run_as(world, &admin, "group.leave", "{'group':'g','id':'first','force':true}");
+    world->time_ms += 1000;
+    run_as(world, NULL, "due", "{}");
+    assert_int_equal(run_as(world, &admin, "group.get", "{'group':'g'}"), OUTCOME_OK);
+    return coord_world_says(world, "\"leader\":\"ann\"");
+}
+
+static void a_group_member_outlives_its_jwt_and_the_signing_key(void **state)
+{
+    assert_true(member_takes_over(*state, ISSUER("ci", "coordd", KEY("two"), EVERYONE("locks"))));
+}
+
+static void a_group_member_needs_the_bindings_of_its_jwt(void **state)
+{
+    assert_false(member_takes_over(*state, ISSUER("ci", "coordd", KEY("one"), EVERYONE("keys"))));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -261,6 +289,8 @@ int main(void)
         COORD_TEST(nobody_grants_more_than_they_have_through_an_issuer),
         COORD_TEST(a_jwt_expires_by_the_time_of_day),
         COORD_TEST(a_token_that_a_jwt_creates_expires_with_it),
+        COORD_TEST(a_group_member_outlives_its_jwt_and_the_signing_key),
+        COORD_TEST(a_group_member_needs_the_bindings_of_its_jwt),
         COORD_TEST(later_work_needs_a_jwt_that_is_still_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

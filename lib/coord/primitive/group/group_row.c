@@ -320,5 +320,7 @@ bool member_has_rights(const struct group *group, const struct member *member)
 {
     if (!member->caller) return true;
     struct slice path = member_path(group->apply, group->name, member->id);
-    return !access_recheck(group->apply, member->caller, MAY_USE, (struct list){&path, 1});
+    struct caller caller = *member->caller;
+    caller.refreshed = true;
+    return !access_recheck(group->apply, &caller, MAY_USE, (struct list){&path, 1});
 }

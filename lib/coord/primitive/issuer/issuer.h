@@ -49,8 +49,9 @@ struct issuer_identity {
     uint64_t account;
 };
 
-/* Returns the identity that a proof has in the current rows, at apply->time_ms. */
-struct issuer_identity issuer_resolve(struct apply *apply, struct slice proof);
+/* Returns the identity that a proof has in the current rows, at apply->time_ms. With `refreshed`, the expiry
+ * of the JWT and the removal of its signing key are ignored. */
+struct issuer_identity issuer_resolve(struct apply *apply, struct slice proof, bool refreshed);
 
 /* --- issuer_rows.c --- */
 

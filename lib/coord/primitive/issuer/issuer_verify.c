@@ -161,7 +161,7 @@ static struct list policies_of(struct apply *apply, const struct proof *proof)
     return list;
 }
 
-struct issuer_identity issuer_resolve(struct apply *apply, struct slice encoded)
+struct issuer_identity issuer_resolve(struct apply *apply, struct slice encoded, bool refreshed)
 {
     struct proof proof;
     if (!record_decode(&proof_record, &proof, encoded, apply->arena) || proof.issuer.size > ISSUER_NAME_MAX ||
@@ -172,9 +172,9 @@ struct issuer_identity issuer_resolve(struct apply *apply, struct slice encoded)
                                                         SLICE_ARGS(proof.issuer), SLICE_ARGS(proof.subject)),
                                        .expires_ms = proof.expires_ms,
                                        .account = issuer_account(apply->rows, proof.issuer)};
-    if (daytime_ms(apply) >= proof.expires_ms)
+    if (!refreshed && daytime_ms(apply) >= proof.expires_ms)
         identity.refusal = ISSUER_JWT_EXPIRED;
-    else if (!has_key(apply, proof.issuer, proof.key_id))
+    else if (!refreshed && !has_key(apply, proof.issuer, proof.key_id))
         identity.refusal = "the JWT's issuer, or the key that signed it, is no longer trusted";
     else
         identity.policies = policies_of(apply, &proof);
