@@ -1,5 +1,6 @@
 /* peers.h over a simulated network: packets are lost, doubled, delayed and overtake each other; links are cut
  * in one direction or both. Two nodes are linked while one of them dials the other where it is. */
+#include "tests/sim/digest.h"
 #include "tests/sim/schemes.h"
 
 #include "base/check.h"
@@ -248,6 +249,7 @@ bool peers_send(struct peers *peers, uint64_t to, struct slice body)
     struct sim_node *sim = of_peers(peers);
     unsigned number = number_of(to);
     witness_said(sim, body);
+    digest_add(body);
     if (!number || !is_linked(sim, &nodes[number])) return false;
     post(sim, number, to, NO_GREETING, body);
     return true;

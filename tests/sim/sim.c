@@ -1,9 +1,14 @@
-/* The world: time, faults, turns. sim [-v | -c] [SEED [COUNT [FAILURES [JOBS]]]]: lives the seeds from SEED
- * on, each in a process of its own, until that many have failed; status 1 when one did, or when of 1,000 or
- * more some situation never arose. Each failure is named with the command that shows it again. -c names what
- * no client ever succeeded with, status 1 when it is a whole operation. */
+/* The simulator's main loop and command line:
+ *
+ *   sim [-v | -c | --digest] [SEED [COUNT [FAILURES [JOBS]]]]
+ *
+ * It runs COUNT seeds from SEED on, each in its own process, until FAILURES of them have failed, and prints
+ * the command that replays each failure. The exit status is 1 if a seed failed, or if 1,000 or more seeds
+ * never reached one of the marks. -v prints the trace. -c lists the operations and options with which no
+ * client succeeded, and fails if an operation is among them. --digest prints only the digest of each run. */
 #include "tests/sim/believers.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/digest.h"
 #include "tests/sim/schemes.h"
 
 #include "base/check.h"
@@ -81,6 +86,13 @@ void mark(enum mark which)
 void sim_trace(const char *format, ...)
 {
     va_list arguments;
+    if (world.digests) {
+        char line[4096];
+        va_start(arguments, format);
+        vsnprintf(line, sizeof line, format, arguments);
+        va_end(arguments);
+        digest_add(slice_of(line, strlen(line)));
+    }
     if (!world.verbose) return;
     va_start(arguments, format);
     printf("%8llu ", (unsigned long long)(sim_current ? sim_local_ms(sim_current) : world.now_ms));
@@ -463,6 +475,7 @@ static bool run_seed(uint64_t seed, struct totals *totals)
     if (child == 0) {
         live(seed);
         add_up(totals);
+        if (world.digests) digest_print();
         fflush(stdout);
         quick_exit(0);
     }
@@ -502,7 +515,8 @@ int main(int argc, char **argv)
 {
     bool names_gaps = argc > 1 && strcmp(argv[1], "-c") == 0;
     world.verbose = argc > 1 && strcmp(argv[1], "-v") == 0;
-    if (names_gaps || world.verbose) {
+    world.digests = argc > 1 && strcmp(argv[1], "--digest") == 0;
+    if (names_gaps || world.verbose || world.digests) {
         argc--;
         argv++;
     }
@@ -519,7 +533,7 @@ int main(int argc, char **argv)
     run_job(from, from + count, most, jobs, totals);
     while (wait(NULL) > 0) {
     }
-    report(totals);
+    if (!world.digests) report(totals);
     bool complete = !names_gaps || coverage_complete(totals->covered);
     return totals->failed || !complete || (totals->lived >= MARKS_FROM && !every_mark_seen(totals));
 }

@@ -55,7 +55,7 @@ struct world {
     size_t founders, node_count, client_count;
     uint64_t fault_at_ms;
     uint64_t acked; /* newest revision that a client was told */
-    bool verbose;
+    bool verbose, digests;
     uint64_t counts[32]; /* faults injected, by kind */
 };
 extern struct world world;
