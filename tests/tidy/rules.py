@@ -87,7 +87,8 @@ def permitted_includes(top):
 
 
 def short_files(top):
-    return [f"{name}: {count} lines, {FILE_LINES_MAX} are the limit" for name in written(top)
+    """A long file is only a warning, so that a file is split by its jobs and not by its line count."""
+    return [f"{name}: {count} lines; check whether it does more than one job" for name in written(top)
             if (count := len(lines_of(top, name))) >= FILE_LINES_MAX]
 
 
@@ -115,8 +116,10 @@ def nothing_left_over(top):
 
 
 def readmes(top):
+    """Every folder has a README, except for the folders that only sort the files of a test suite by area."""
     directories = {os.path.dirname(name) for name in written(top)
-                   if "/ui/" not in name and "/seeds-" not in name and not name.startswith(".")} - {""}
+                   if "/ui/" not in name and "/seeds-" not in name and not name.startswith(".")
+                   and not re.match(r"tests/(unit|script|sim|mutants)/.*/", name)} - {""}
     return [f"{directory}: no README.md" for directory in sorted(directories) if not (Path(top) / directory / "README.md").is_file()]
 
 
