@@ -58,7 +58,7 @@ function(layer name)
   endif()
 endfunction()
 
-layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/primitive/*.c lib/coord/primitive/*/*.c)
+layer(lib GLOBS lib/base/*.c lib/raft/*.c lib/coord/*.c lib/coord/*/*.c lib/coord/primitive/*/*.c)
 target_include_directories(lib PUBLIC lib)
 layer(storage GLOBS storage/*.c USES lib PkgConfig::LMDB)
 layer(api GLOBS api/*.c api/metrics/*.c USES lib h2o PkgConfig::JANSSON OpenSSL::SSL Threads::Threads)

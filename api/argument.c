@@ -1,7 +1,7 @@
 #include "api/argument.h"
 
-#include "coord/number_text.h"
-#include "coord/time_text.h"
+#include "coord/codec/number_text.h"
+#include "coord/codec/time_text.h"
 
 /* Names come from outside; what is shown of them is short and printable. */
 static struct slice shown(struct argument *argument, struct slice name)

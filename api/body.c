@@ -4,7 +4,7 @@
 #include "api/query.h"
 #include "base/base64.h"
 #include "base/json_read.h"
-#include "coord/number_text.h"
+#include "coord/codec/number_text.h"
 #include "coord/operation.h"
 
 static bool refuse_json(struct argument *argument, size_t offset, struct slice detail)

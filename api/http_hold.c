@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/primitive/backup.h"
 
 #include <errno.h>

@@ -44,7 +44,7 @@ struct call {
     struct slice detail;
     bool replayed;      /* of an earlier request with the same Idempotency-Key */
     uint64_t revision;  /* index of the entry that answered, or of the state that was read */
-    uint64_t ahead_ms;  /* of the entries' times in the result: the time of day (coord/daytime.h) */
+    uint64_t ahead_ms;  /* of the entries' times in the result: the time of day (coord/wall_time.h) */
     uint64_t age_ms;    /* stale reads: since this node last knew itself up to date */
     uint64_t file_size; /* a backup: the answer is the file with the descriptor `file`. 0: there is none */
     int file;

@@ -4,7 +4,7 @@
 
 #include "base/buffer.h"
 #include "coord/outcome.h"
-#include "coord/record.h"
+#include "coord/codec/record.h"
 
 struct problem {
     enum outcome outcome;

@@ -1,8 +1,8 @@
 #include "api/query.h"
 
 #include "api/percent.h"
-#include "coord/number_text.h"
-#include "coord/time_text.h"
+#include "coord/codec/number_text.h"
+#include "coord/codec/time_text.h"
 
 static bool take_pair(struct slice *raw, struct slice *name, struct slice *value)
 {

@@ -4,7 +4,7 @@
 #include "coord/access.h"
 #include "coord/coord.h"
 #include "coord/primitive/object.h"
-#include "coord/time_text.h"
+#include "coord/codec/time_text.h"
 
 static uint64_t number_at(const struct field *field, const void *data)
 {

@@ -1,7 +1,7 @@
 #include "coordd/config.h"
 
 #include "base/check.h"
-#include "coord/time_text.h"
+#include "coord/codec/time_text.h"
 #include "coordd/config_check.h"
 #include "coordd/config_file.h"
 
@@ -300,7 +300,7 @@ static const char *without_quotes(struct reading *reading, const char *value)
     return (const char *)arena_printf(&reading->config->texts, "%.*s", (int)size - 2, value + 1).data;
 }
 
-/* What the commands that are clients read (coordd/client/line.c). */
+/* What the commands that are clients read (coordd/client/cli_args.c). */
 static bool is_of_clients(const char *variable, size_t size)
 {
     static const char *const names[] = {"COORDD_ENDPOINTS", "COORDD_CA",         "COORDD_CERT",

@@ -2,8 +2,8 @@
 
 #include "api/mailbox.h"
 #include "base/memory.h"
-#include "coord/time_text.h"
-#include "coord/tzif.h"
+#include "coord/codec/time_text.h"
+#include "coord/calendar/tzif.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 

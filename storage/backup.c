@@ -3,7 +3,7 @@
 
 #include "base/crc32c.h"
 #include "base/memory.h"
-#include "coord/rows.h"
+#include "coord/store/rows.h"
 #include "storage/snapshot_chunk.h"
 
 #include <stdio.h>

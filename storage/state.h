@@ -2,7 +2,7 @@
  * time and digest in the same transaction.
  *
  * One write transaction stays open across turns; state_commit makes it last. A crash loses at most what came
- * since, and perhaps the last commit; the log replays it. What lies beneath the rows (lib/coord/stored.h) is
+ * since, and perhaps the last commit; the log replays it. What lies beneath the rows (lib/coord/store/stored.h) is
  * here: each row carries a CRC-32C, a wrong one ends the process; so does every error of LMDB but a full disk
  * at commit.
  *
@@ -11,7 +11,7 @@
 #ifndef COORDD_STORAGE_STATE_H
 #define COORDD_STORAGE_STATE_H
 
-#include "coord/rows.h"
+#include "coord/store/rows.h"
 
 struct state;
 

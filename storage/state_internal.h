@@ -2,8 +2,8 @@
 #ifndef COORDD_STORAGE_STATE_INTERNAL_H
 #define COORDD_STORAGE_STATE_INTERNAL_H
 
-#include "coord/key.h"
-#include "coord/stored.h"
+#include "coord/store/key.h"
+#include "coord/store/stored.h"
 #include "storage/state.h"
 
 #include <lmdb.h>

@@ -1,4 +1,4 @@
-/* What lies beneath the rows (lib/coord/stored.h), in LMDB: key -> value and CRC-32C of key and value (4
+/* What lies beneath the rows (lib/coord/store/stored.h), in LMDB: key -> value and CRC-32C of key and value (4
  * bytes, little-endian). */
 #include "storage/state_internal.h"
 

@@ -8,7 +8,7 @@
 #include "api/mailbox.h"
 #include "api/metrics/busiest.h"
 #include "coord/event.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 
 #include <pthread.h>
 

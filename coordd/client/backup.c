@@ -1,6 +1,6 @@
 /* coordd backup: fetches a backup from the first node that gives one, checks it while it is written, and
  * gives it its name only when all of it is good and on the disk. */
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/client/signals.h"
 #include "coordd/commands.h"
 

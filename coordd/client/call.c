@@ -1,11 +1,11 @@
 /* coordd call: any operation, by its name in the tables of lib/coord. */
 #include "base/json_read.h"
 #include "base/json.h"
-#include "coord/time_text.h"
+#include "coord/codec/time_text.h"
 #include "coordd/client/describe.h"
 #include "coordd/client/events.h"
 #include "coordd/client/hold_deadline.h"
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/commands.h"
 
 #include <stdlib.h>

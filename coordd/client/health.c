@@ -1,5 +1,5 @@
 /* coordd health: tells by its exit code if a node serves. For containers. */
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/commands.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef COORDD_CLIENT_HOLD_H
 #define COORDD_CLIENT_HOLD_H
 
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 
 struct hold {
     struct usage usage;

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "coordd/client/events.h"
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 
 #include <errno.h>
 #include <jansson.h>

@@ -1,5 +1,5 @@
 /* coordd events: what happened to the cluster itself. */
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"
 

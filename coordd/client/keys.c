@@ -1,5 +1,5 @@
 /* coordd get, put, delete, list: keys and their values. */
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"
 

@@ -2,7 +2,7 @@
 #ifndef COORDD_CLIENT_LEASE_H
 #define COORDD_CLIENT_LEASE_H
 
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 
 /* It lasts for ttl_ms from sent_ms on, less 1 % for clocks that run apart. */
 struct client_lease {

@@ -2,7 +2,7 @@
 #include "coordd/client/lists.h"
 
 #include "coordd/client/events.h"
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/commands.h"
 
 #include <jansson.h>

@@ -1,6 +1,6 @@
 #include "coordd/client/run.h"
 
-#include "coordd/client/keeper.h"
+#include "coordd/client/supervisor.h"
 #include "coordd/client/signals.h"
 #include "coordd/client/tree.h"
 

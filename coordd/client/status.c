@@ -1,7 +1,7 @@
 /* coordd status: the nodes of the cluster. */
 #include "coordd/client/status.h"
 
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"
 

@@ -1,6 +1,6 @@
 /* coordd top: nodes, queues, locks, elections and groups on one screen. */
 #include "coordd/client/events.h"
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/client/lists.h"
 #include "coordd/client/status.h"
 #include "coordd/commands.h"

@@ -1,6 +1,6 @@
 /* coordd watch: prints changes as they happen, and goes on at another node when one ends. */
 #include "coordd/client/events.h"
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"
 

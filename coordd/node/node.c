@@ -4,7 +4,7 @@
 #include "api/metrics/figures.h"
 #include "base/check.h"
 #include "base/mutant.h"
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"

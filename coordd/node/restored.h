@@ -18,7 +18,7 @@
 
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
-#include "storage/refound.h"
+#include "storage/force_new_cluster.h"
 
 struct node;
 struct restored;

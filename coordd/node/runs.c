@@ -1,7 +1,7 @@
 /* Data that went back in time: a member whose data directory was replaced by an older copy of itself has
  * forgotten what it voted for and what it acknowledged, so it must not go on as if nothing had happened.
  *
- * A run of a node is a part of its life, with a number and a random id (storage/runs.h). One begins with each
+ * A run of a node is a part of its life, with a number and a random id (storage/incarnation_file.h). One begins with each
  * start, and another one from time to time, so that copies of a running node's disk are told apart as well.
  * The others keep on their disks the newest run that they know of each node, and tell the node of it. When
  * its own data do not have that run, they are an older copy: it stops. Otherwise the other node vouches for

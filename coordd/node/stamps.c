@@ -1,4 +1,4 @@
-/* The time of entries: what a leader stamps on them; and the time of day beside it (coord/daytime.h).
+/* The time of entries: what a leader stamps on them; and the time of day beside it (coord/wall_time.h).
  *
  * The time of entries never falls, and what was promised for some minutes (Idempotency-Keys, retention,
  * delays) ends by it. So it does not jump when a clock does, nor when the next leader has another: it goes on
@@ -12,7 +12,7 @@
 #include "coordd/node/node_internal.h"
 
 #include "base/mutant.h"
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/level.h"
 #include "coordd/log.h"
 

@@ -7,7 +7,7 @@
 #include "coordd/clock.h"
 #include "coordd/log.h"
 #include "coordd/node/client_names.h"
-#include "storage/refound.h"
+#include "storage/force_new_cluster.h"
 
 #include <stdio.h>
 

@@ -7,8 +7,8 @@
 #ifndef COORDD_WIRE_H
 #define COORDD_WIRE_H
 
-#include "coord/record.h"
-#include "storage/runs.h"
+#include "coord/codec/record.h"
+#include "storage/incarnation_file.h"
 
 enum wire_kind {
     WIRE_RAFT = 1,

@@ -2,7 +2,7 @@
 #ifndef COORDD_NODE_ZONE_UPDATES_H
 #define COORDD_NODE_ZONE_UPDATES_H
 
-#include "coord/key.h"
+#include "coord/store/key.h"
 
 /* Which schedules are looked at next, whether they have the newest rules. */
 struct zone_updates {

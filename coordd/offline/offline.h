@@ -3,7 +3,7 @@
 #define COORDD_OFFLINE_H
 
 #include "coordd/config.h"
-#include "storage/refound.h"
+#include "storage/force_new_cluster.h"
 
 #include <stdbool.h>
 

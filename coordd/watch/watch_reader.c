@@ -1,7 +1,7 @@
 /* Who reads streams, and what it may see: one reader for each credential. */
 #include "base/memory.h"
 #include "coord/coord.h"
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/primitive/issuer/issuer.h"
 #include "coordd/watch/watch_internal.h"
 

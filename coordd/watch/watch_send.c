@@ -1,7 +1,7 @@
 /* Events to watchers: what they look like is made once, for the first who gets it. */
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coordd/watch/watch_internal.h"
 
 void send_chunk(struct watches *watches, struct watcher *watcher, struct chunk *chunk, bool last)

@@ -53,7 +53,7 @@ void buffer_add_decimal(struct buffer *buffer, uint64_t value)
     buffer_add(buffer, digits + at, sizeof digits - at);
 }
 
-/* Little-endian machines only, as the build checks (coord/rows.c). */
+/* Little-endian machines only, as the build checks (coord/store/rows.c). */
 void buffer_add_u32le(struct buffer *buffer, uint32_t value)
 {
     buffer_add(buffer, &value, sizeof value);

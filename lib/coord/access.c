@@ -4,7 +4,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "coord/access_admins.h"
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/level.h"
 #include "coord/primitive/issuer/issuer.h"
 #include "coord/primitive/lease/lease.h"

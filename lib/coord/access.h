@@ -17,7 +17,7 @@
 #define COORDD_COORD_ACCESS_H
 
 #include "coord/apply.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 
 enum {
     ACCESS_LEVEL = 3,          /* which the cluster must have for it */

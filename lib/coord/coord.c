@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/event.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/primitive/journal.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"

@@ -1,7 +1,7 @@
 #include "coord/event.h"
 
 #include "base/check.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/primitive/watch.h"
 

@@ -7,8 +7,8 @@
 #define COORDD_COORD_OPERATION_H
 
 #include "coord/outcome.h"
-#include "coord/record.h"
-#include "coord/rows.h"
+#include "coord/codec/record.h"
+#include "coord/store/rows.h"
 
 enum operation_kind {
     OPERATION_COMMAND = 1, /* goes through the log; `apply` runs on every replica */

@@ -3,7 +3,7 @@
  *
  * Rows:  '~' name -> how often it was counted */
 #include "coord/apply.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 
 extern const struct primitive next_primitive;

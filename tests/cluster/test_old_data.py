@@ -21,7 +21,7 @@ def copy_of(cluster, name, where):
 
 
 def newest_run(cluster, name):
-    """Its number and id, as they lie in the node's directory (storage/runs.h)."""
+    """Its number and id, as they lie in the node's directory (storage/incarnation_file.h)."""
     data = (cluster[name].data / "runs").read_bytes()
     return max((data[at:at + 24] for at in (0, 4096)), key=lambda copy: int.from_bytes(copy[:8], "little"))[8:]
 

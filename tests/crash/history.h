@@ -4,7 +4,7 @@
 #define COORDD_TESTS_CRASH_HISTORY_H
 
 #include "base/arena.h"
-#include "coord/rows.h"
+#include "coord/store/rows.h"
 #include "raft/raft.h"
 
 enum { INDEX_MAX = 6000, KEYS = 60, KEY_SIZE = 16 };

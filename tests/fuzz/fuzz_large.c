@@ -6,7 +6,7 @@
  * of a backup. */
 #include "base/check.h"
 #include "coord/coord.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/primitive/lease/lease.h"
 #include "coordd/zones.h"
 #include "raft/raft.h"

@@ -11,10 +11,10 @@
  * it critically. */
 #include "coord/coord.h"
 #include "coord/event.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
-#include "coord/time_text.h"
+#include "coord/codec/time_text.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"
 

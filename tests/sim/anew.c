@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/event.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/primitive/backup.h"
 #include "coord/primitive/lease/lease.h"
 #include "coordd/clock.h"

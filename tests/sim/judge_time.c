@@ -3,7 +3,7 @@
  * before begins with its wall clock. */
 #include "tests/sim/sim.h"
 
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 
 enum { LEAP_MS = 60000 /* clocks that drift, and entries that come late, make less */ };
 

@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/lock/lock.h"
 #include "raft/internal.h"

@@ -10,7 +10,7 @@
 #include "base/memory.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/lock/lock.h"
-#include "coord/primitive/small.h"
+#include "coord/primitive/simple_object.h"
 #include "coord/primitive/txn.h"
 #include "tests/sim/believers.h"
 #include "tests/sim/kept.h"

@@ -3,7 +3,7 @@
  * answer comes they go on with something else, and keep their lease. */
 #include "tests/sim/clients.h"
 
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "tests/sim/believers.h"
 #include "tests/sim/ledger.h"
 #include "tests/sim/schemes.h"

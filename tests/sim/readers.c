@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "coord/coord.h"
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/primitive/watch.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/stored.h"
+#include "coord/store/stored.h"
 #include "storage/datadir_internal.h"
 #include "storage/state_view.h"
 #include "storage/worker.h"

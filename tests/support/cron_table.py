@@ -1,5 +1,5 @@
 """Prints tests/unit/cron_table.h: what cron patterns must give, found by brute force with Python's zoneinfo, which
-shares neither code nor arithmetic with lib/coord/cron.c.
+shares neither code nor arithmetic with lib/coord/calendar/cron.c.
 
     /usr/bin/python3 tests/support/cron_table.py | clang-format > tests/unit/cron_table.h
 

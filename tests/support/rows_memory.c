@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
-#include "coord/stored.h"
+#include "coord/store/stored.h"
 
 /* What lies beneath the rows: sorted, in blocks, none of them empty: a put moves few rows, however many there
  * are. What a put or delete replaces is freed at the next one: slices handed out stay valid just as long as

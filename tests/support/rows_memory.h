@@ -2,7 +2,7 @@
 #ifndef COORDD_TESTS_ROWS_MEMORY_H
 #define COORDD_TESTS_ROWS_MEMORY_H
 
-#include "coord/rows.h"
+#include "coord/store/rows.h"
 
 struct rows *rows_memory_new(void);
 /* Of a cluster at the newest level (coord/level.h). */

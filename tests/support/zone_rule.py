@@ -1,4 +1,4 @@
-"""The offset that a POSIX TZ rule gives at an instant, reckoned with Python's datetime: an oracle for lib/coord/zone.c
+"""The offset that a POSIX TZ rule gives at an instant, reckoned with Python's datetime: an oracle for lib/coord/calendar/zone.c
 that shares none of its arithmetic."""
 
 import re

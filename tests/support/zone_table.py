@@ -1,6 +1,6 @@
-"""Prints lib/coord/zone_table.c: the rules of the time zones in this machine's tzdata (or TZDIR), as POSIX TZ strings.
+"""Prints lib/coord/calendar/zone_table.c: the rules of the time zones in this machine's tzdata (or TZDIR), as POSIX TZ strings.
 
-    /usr/bin/python3 tests/support/zone_table.py | clang-format > lib/coord/zone_table.c
+    /usr/bin/python3 tests/support/zone_table.py | clang-format > lib/coord/calendar/zone_table.c
 
 A zone file (RFC 8536) ends in the rule that holds after its last listed change. Zones whose listed changes go on and
 contradict that rule (their clocks follow Ramadan) get an empty one."""
@@ -52,7 +52,7 @@ def main():
     version = (TOP / "tzdata.zi").read_text(encoding="utf-8").split("\n", 1)[0].split()[-1]
     print(f"/* Made by tests/support/zone_table.py from tzdata {version}: do not edit.\n *\n"
           " * The names of time zones, by the rule that holds from now on. */\n"
-          '#include "coord/zone.h"\n\n'
+          '#include "coord/calendar/zone.h"\n\n'
           f'const char zone_table_version[] = "{version}";\n\nconst struct zone_table_row zone_table[] = {{')
     for rule, names in sorted(names_of.items()):
         lines = textwrap.wrap(" ".join(names), 96, break_on_hyphens=False)

@@ -6,7 +6,7 @@
 #include "coord/primitive/lease/lease.h"
 
 #include "base/check.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 
 enum { QUORUM_CODE = 99, KEY_QUORUM = 'J' };
 

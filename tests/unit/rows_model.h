@@ -2,8 +2,8 @@
 #ifndef COORDD_TESTS_ROWS_MODEL_H
 #define COORDD_TESTS_ROWS_MODEL_H
 
-#include "coord/key.h"
-#include "coord/stored.h"
+#include "coord/store/key.h"
+#include "coord/store/stored.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdlib.h>

@@ -3,7 +3,7 @@
 #define COORDD_TESTS_UNIT_SCHEDULE_TEST_H
 
 #include "coord/event.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "tests/unit/cmocka_all.h"

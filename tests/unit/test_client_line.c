@@ -1,6 +1,6 @@
 // links: daemon
 /* The command lines of clients: as meant, or refused. What a refusal says goes to standard error. */
-#include "coordd/client/line.h"
+#include "coordd/client/cli_args.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <jansson.h>

@@ -1,7 +1,7 @@
 // links: lib
 /* Cron patterns: what is read, what is refused, and when they fire; the table was reckoned by other means. */
 #include "base/arena.h"
-#include "coord/cron.h"
+#include "coord/calendar/cron.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/cron_table.h"
 

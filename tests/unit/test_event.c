@@ -4,7 +4,7 @@
 #include "coord/event.h"
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
-#include "coord/undo.h"
+#include "coord/store/undo.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"
 

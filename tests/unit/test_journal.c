@@ -2,7 +2,7 @@
 /* The journal keeps the newest entries, each text in its bounds. */
 #include "coord/access.h"
 #include "coord/event.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/primitive/journal.h"
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/coord_world.h"

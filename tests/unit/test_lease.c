@@ -1,7 +1,7 @@
 // links: lib support
 /* How much may be attached to a lease. */
 #include "coord/coord.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/lock/lock.h"

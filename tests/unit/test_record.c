@@ -1,6 +1,6 @@
 // links: lib
 /* The codec of records, and setting fields from outside. */
-#include "coord/record.h"
+#include "coord/codec/record.h"
 #include "tests/unit/cmocka_all.h"
 
 struct inner {

@@ -1,6 +1,6 @@
 // links: storage lib
 /* A new cluster of one with the state of another: received from a backup, or the survivor's own. */
-#include "storage/refound.h"
+#include "storage/force_new_cluster.h"
 #include "tests/unit/snapshot_test.h"
 
 #define HOUR_MS UINT64_C(3600000)

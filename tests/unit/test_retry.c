@@ -1,6 +1,6 @@
 // links: api lib support
 /* Safe retries (Idempotency-Key) and fences (Coord-Fence): the command around a command. */
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 #include "tests/unit/coord_world.h"
 #include "tests/unit/cmocka_all.h"

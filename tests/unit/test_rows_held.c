@@ -1,6 +1,6 @@
 // links: lib support
 /* Rows that hold back what was put are the rows that a plain table has, whatever is stored of them. */
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/rows_model.h"
 

@@ -1,7 +1,7 @@
 // links: storage lib
 /* The runs of a node in its data directory: what is said to be there is there after any crash, and on a full
  * disk, too. */
-#include "storage/runs.h"
+#include "storage/incarnation_file.h"
 #include "tests/unit/storage_test.h"
 
 enum { BLOCK = 4096 };

@@ -2,7 +2,7 @@
 /* The time of entries, as nodes keep it whose wall clocks differ. */
 #include "coordd/node/node_internal.h"
 
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "tests/support/rows_memory.h"

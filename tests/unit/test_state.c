@@ -1,10 +1,10 @@
 // links: storage lib
-/* The state in LMDB: rows as lib/coord/rows.h promises them, marks and commits. */
+/* The state in LMDB: rows as lib/coord/store/rows.h promises them, marks and commits. */
 #include "tests/unit/rows_model.h"
 #include "tests/unit/state_test.h"
 
 #include "coord/level.h"
-#include "coord/stored.h"
+#include "coord/store/stored.h"
 
 #include <pthread.h>
 

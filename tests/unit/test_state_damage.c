@@ -1,7 +1,7 @@
 // links: storage lib
 /* The state on a disk that is full, that fails, and that has lost or changed something. */
 #include "base/crc32c.h"
-#include "coord/stored.h"
+#include "coord/store/stored.h"
 #include "tests/unit/state_test.h"
 
 #include <lmdb.h>

@@ -1,7 +1,7 @@
 // links: lib
 /* Durations and times as people and programs write them. */
-#include "coord/time_text.h"
-#include "coord/zone.h"
+#include "coord/codec/time_text.h"
+#include "coord/calendar/zone.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 // links: lib
 /* Compiled zones: what is stored has the same offsets as the file, from then on. */
-#include "coord/tzif.h"
+#include "coord/calendar/tzif.h"
 #include "base/buffer.h"
 #include "tests/unit/cmocka_all.h"
 

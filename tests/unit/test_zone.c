@@ -1,7 +1,7 @@
 // links: lib
 /* Time zones: what rules are read, offsets beside every change, instants of local times. The offsets are
  * those of Python's zoneinfo, one zone of each rule that has changes, in 2027 and 2052. */
-#include "coord/zone.h"
+#include "coord/calendar/zone.h"
 #include "tests/unit/cmocka_all.h"
 
 enum { HOUR = 3600, DAY = 24 * HOUR };

@@ -1,7 +1,7 @@
 // links: lib
 /* Time zones as users write them and as they are stored. */
-#include "coord/record.h"
-#include "coord/zone.h"
+#include "coord/codec/record.h"
+#include "coord/calendar/zone.h"
 #include "tests/unit/cmocka_all.h"
 
 enum { HOUR = 3600 };

@@ -2,7 +2,7 @@
 /* The time zones of a machine whose clock is wrong when the node starts, or whose tzdata says no version. */
 #include "coordd/zones.h"
 #include "api/mailbox.h"
-#include "coord/zone.h"
+#include "coord/calendar/zone.h"
 #include "coordd/clock.h"
 #include "tests/unit/cmocka_all.h"
 

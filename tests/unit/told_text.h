@@ -6,7 +6,7 @@
 #include "base/json.h"
 #include "coord/apply.h"
 #include "coord/event.h"
-#include "coord/record.h"
+#include "coord/codec/record.h"
 
 static inline void tell_record(struct buffer *told, const struct record *shape, const void *data)
 {

@@ -5,8 +5,8 @@
  * when it leaves. */
 #include "base/check.h"
 #include "coord/access.h"
-#include "coord/primitive/redo.h"
-#include "coord/primitive/small.h"
+#include "coord/primitive/blocked_request.h"
+#include "coord/primitive/simple_object.h"
 
 enum { BARRIER_CODE = 24, PARTIES_MAX = 250, PEOPLE_MAX = 500, BARRIER_KEPT_MAX = 10000 };
 enum barrier_event { BARRIER_CHANGED = 1, BARRIER_OPENED, BARRIER_BROKE };

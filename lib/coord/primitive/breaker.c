@@ -10,7 +10,7 @@
  * nobody reports are let through again after open_for. */
 #include "base/check.h"
 #include "coord/level.h"
-#include "coord/primitive/small.h"
+#include "coord/primitive/simple_object.h"
 
 enum { BREAKER_CODE = 26, SPAN_MAX_MS = 24 * 3600 * 1000, CALLS_MAX = 1000000, BREAKERS_KEPT_MAX = 10000 };
 enum { PROBED_MS = 1000 /* ask again after that, while the probes are under way */ };

@@ -1,7 +1,7 @@
 /* Counters: numbers that many add to, within bounds. Operation codes 260 to 279.
  *
  * Row: KEY_COUNTER name -> counter. One that was never counted is 0. */
-#include "coord/primitive/small.h"
+#include "coord/primitive/simple_object.h"
 
 enum { COUNTER_CODE = 21 };
 enum counter_event { COUNTER_CHANGED = 1, COUNTER_DELETED };

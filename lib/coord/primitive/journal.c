@@ -5,7 +5,7 @@
 #include "coord/access.h"
 #include "coord/event.h"
 #include "coord/level.h"
-#include "coord/number_text.h"
+#include "coord/codec/number_text.h"
 #include "coord/primitive/journal_rows.h"
 #include "coord/primitive/watch.h"
 

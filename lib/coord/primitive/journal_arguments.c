@@ -4,8 +4,8 @@
  * That is why this file does not use record_json, which also prints the fields of later levels. */
 #include "base/base64.h"
 #include "coord/primitive/journal.h"
-#include "coord/record_field.h"
-#include "coord/zone.h"
+#include "coord/codec/record_field.h"
+#include "coord/calendar/zone.h"
 
 struct writer {
     struct json json;

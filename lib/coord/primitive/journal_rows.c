@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "coord/access.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* Latches: closed until they were counted down to 0, then open for all. Operation codes 280 to 299.
  *
  * Row: KEY_LATCH name -> latch. One that nobody has set is closed. */
-#include "coord/primitive/small.h"
+#include "coord/primitive/simple_object.h"
 #include "coord/primitive/watch.h"
 
 enum { LATCH_CODE = 22, LATCH_COUNT_MAX = 1000000000 };

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "coord/event.h"
 #include "coord/primitive/lease/lease.h"
-#include "coord/primitive/redo.h"
+#include "coord/primitive/blocked_request.h"
 
 const char *const object_conflict_choices[] = {"takeover", "reject", NULL};
 

@@ -11,7 +11,7 @@
 #define COORDD_COORD_PRIMITIVE_OBJECT_H
 
 #include "coord/apply.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 
 struct slice object_what(struct apply *apply, struct slice name, char kind, struct slice rest);
 bool object_parse_what(struct slice what, struct slice *name, char *kind, struct slice *rest);

@@ -4,8 +4,8 @@
  * what is done for some time only has a timer of that name. */
 #include "base/check.h"
 #include "coord/access.h"
-#include "coord/primitive/redo.h"
-#include "coord/primitive/small.h"
+#include "coord/primitive/blocked_request.h"
+#include "coord/primitive/simple_object.h"
 
 enum { ONCE_CODE = 23, ONCE_RESULT_MAX = 4096, ONCE_KEPT_MAX = 10000 };
 #define ONCE_WINDOW_MAX_MS (10 * 366ull * 24 * 3600 * 1000)

@@ -4,7 +4,7 @@
 #define COORDD_COORD_PRIMITIVE_PAGE_H
 
 #include "coord/apply.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 
 /* The arguments of a list begin with these; so the fields fit all of them. */
 struct page_args {

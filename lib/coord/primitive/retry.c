@@ -19,7 +19,7 @@
 #include "base/check.h"
 #include "base/mutant.h"
 #include "coord/access.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/primitive/election/election.h"

@@ -1,7 +1,7 @@
 #include "coord/primitive/retry_scope.h"
 
 #include "base/check.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 
 static const struct field scope_fields[] = {
     FIELD(1, UINT, retry_scope, number, "number"),

@@ -2,7 +2,7 @@
 
 #include "base/mutant.h"
 #include "coord/access_later.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
 

@@ -32,7 +32,7 @@
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/object.h"
 #include "coord/primitive/waiters.h"
-#include "coord/told.h"
+#include "coord/grant_delivery.h"
 
 enum {
     ELECTION_CODE = 5,

@@ -34,7 +34,7 @@
 #ifndef COORDD_COORD_PRIMITIVE_GROUP_H
 #define COORDD_COORD_PRIMITIVE_GROUP_H
 
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/event.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/object.h"

@@ -11,7 +11,7 @@
 
 #include "base/jwt.h"
 #include "coord/apply.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 
 /* The identity of a JWT is "jwt:NAME:SUBJECT". The name of an issuer has no colon. */
 #define ISSUER_IDENTITY_PREFIX "jwt:"

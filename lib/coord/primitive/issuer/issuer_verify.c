@@ -2,7 +2,7 @@
 #include "coord/primitive/issuer/issuer.h"
 
 #include "base/check.h"
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 
 enum {
     NOT_BEFORE_SKEW_MS = 5000, /* Issuers set nbf to the current time, and their clocks may be ahead. */

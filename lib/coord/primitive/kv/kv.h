@@ -33,7 +33,7 @@
 #define COORDD_COORD_PRIMITIVE_KV_H
 
 #include "coord/event.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/primitive/lease/lease.h"
 
 enum {

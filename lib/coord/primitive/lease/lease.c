@@ -11,7 +11,7 @@
 
 #include "base/check.h"
 #include "coord/access.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 
 const char *const lease_kind_choices[] = {"named", "own", "delay", "session", "member", NULL};

@@ -5,7 +5,7 @@
 #include "base/mutant.h"
 #include "coord/access.h"
 #include "coord/budget.h"
-#include "coord/key.h"
+#include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/primitive/txn.h"
 

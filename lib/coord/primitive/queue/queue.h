@@ -39,7 +39,7 @@
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_H
 
-#include "coord/daytime.h"
+#include "coord/wall_time.h"
 #include "coord/event.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/object.h"

@@ -29,8 +29,8 @@
 #ifndef COORDD_COORD_PRIMITIVE_SCHEDULE_H
 #define COORDD_COORD_PRIMITIVE_SCHEDULE_H
 
-#include "coord/cron.h"
-#include "coord/daytime.h"
+#include "coord/calendar/cron.h"
+#include "coord/wall_time.h"
 #include "coord/event.h"
 #include "coord/primitive/object.h"
 

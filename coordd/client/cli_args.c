@@ -1,0 +1,350 @@
+#include "coordd/client/cli_args.h"
+#include "coordd/client/table.h"
+
+#include "coord/codec/time_text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+/* What all commands have: option and variable of the environment. */
+static const struct {
+    const char *name, *value, *variable;
+    size_t offset;
+    const char *help;
+} common[] = {
+    {"endpoints", "URL,...", "COORDD_ENDPOINTS", offsetof(struct cluster, endpoints),
+     "nodes, tried in turn (http://127.0.0.1:7400); also https:// and unix:/PATH"},
+    {"ca", "FILE", "COORDD_CA", offsetof(struct cluster, ca),
+     "certificates to trust instead of the system's"},
+    {"cert", "FILE", "COORDD_CERT", offsetof(struct cluster, cert), "this client's certificate"},
+    {"key", "FILE", "COORDD_KEY", offsetof(struct cluster, key), "its key"},
+    {"token-file", "FILE", "COORDD_TOKEN_FILE", offsetof(struct cluster, token_file),
+     "this client's token, which COORDD_TOKEN may hold, too"},
+};
+enum { COMMON = sizeof common / sizeof *common };
+
+static const char **common_place(struct line *line, size_t i)
+{
+    return (const char **)(void *)((char *)&line->cluster + common[i].offset);
+}
+
+static int wrong(const struct usage *usage)
+{
+    return usage->runs ? EXIT_FAILED : EXIT_USAGE;
+}
+
+/* --- help --- */
+
+static void show_option(FILE *out, const char *name, const char *value, const char *help)
+{
+    char flag[64];
+    snprintf(flag, sizeof flag, "--%s%s%s", name, value ? " " : "", value ? value : "");
+    fprintf(out, "  %-26s %s\n", flag, help);
+}
+
+static void show_usage(const struct usage *usage, FILE *out)
+{
+    fprintf(out, "usage: coordd %s%s%s [--OPTION VALUE]...%s\n", usage->name, *usage->operands ? " " : "",
+            usage->operands, usage->runs ? " -- COMMAND [ARGUMENT]..." : "");
+}
+
+static int help(const struct usage *usage)
+{
+    show_usage(usage, stdout);
+    printf("\n%s\n\n", usage->text);
+    for (const struct option *option = usage->options; option->name; option++)
+        show_option(stdout, option->name, option->value, option->help);
+    if (usage->json)
+        show_option(stdout, "json", NULL,
+                    usage->runs ? "payload and result are JSON, not text"
+                                : "for programs: one JSON object a line");
+    for (size_t i = 0; i < COMMON; i++) show_option(stdout, common[i].name, common[i].value, common[i].help);
+    puts("\nCOORDD_ENDPOINTS, COORDD_CA and so on stand for the last ones.");
+    return EXIT_DONE;
+}
+
+/* --- reading --- */
+
+/* Where the value of that option goes; NULL: there is none of the name. */
+static const char **place_of(struct line *line, const char *name, size_t size, bool *is_switch)
+{
+    *is_switch = false;
+    for (size_t i = 0; i < COMMON; i++)
+        if (strncmp(common[i].name, name, size) == 0 && !common[i].name[size]) return common_place(line, i);
+    for (size_t i = 0; line->usage->options[i].name; i++) {
+        const struct option *option = &line->usage->options[i];
+        if (strncmp(option->name, name, size) != 0 || option->name[size]) continue;
+        *is_switch = !option->value;
+        return &line->given[i];
+    }
+    return NULL;
+}
+
+/* The URLs of nodes: a mistake in them is wrong use, not a node that does not answer. */
+static bool check_endpoints(const struct line *line)
+{
+    const char *at = line->cluster.endpoints;
+    bool any = !at || !*at;
+    for (size_t size; at && *(at += strspn(at, ", ")); at += size) {
+        size = strcspn(at, ", ");
+        const char *scheme = strstr(at, "://");
+        any = true;
+        if (!scheme || scheme >= at + size || strncasecmp(at, "http://", 7) == 0 ||
+            strncasecmp(at, "https://", 8) == 0 || strncmp(at, "unix:/", 6) == 0)
+            continue;
+        line_say(line, "%.*s is no endpoint: http://HOST:PORT, https://HOST:PORT or unix:/PATH", (int)size,
+                 at);
+        return false;
+    }
+    if (!any) line_say(line, "--endpoints or COORDD_ENDPOINTS names none");
+    return any;
+}
+
+/* Takes an option off the front. */
+static bool read_option(struct line *line, int *argc, char ***argv)
+{
+    const char *name = **argv + 2;
+    size_t size = strcspn(name, "=");
+    bool is_switch;
+    --*argc, ++*argv;
+    if (line->usage->json && strcmp(name, "json") == 0) return line->json = true;
+    const char **place = place_of(line, name, size, &is_switch);
+    if (!place) {
+        line_say(line, "there is no option --%.*s", (int)size, name);
+        return false;
+    }
+    if (is_switch && name[size]) {
+        line_say(line, "--%.*s takes no value", (int)size, name);
+        return false;
+    }
+    if (is_switch) {
+        *place = "true";
+    } else if (name[size]) {
+        *place = name + size + 1;
+    } else if (*argc && strcmp(**argv, "--") != 0) {
+        *place = **argv;
+        --*argc, ++*argv;
+    } else {
+        line_say(line, "--%s needs a value", name);
+        return false;
+    }
+    return true;
+}
+
+static bool read_operand(struct line *line, const char *text, int *count)
+{
+    if (*count < line->usage->most) {
+        line->operands[(*count)++] = text;
+        return true;
+    }
+    line_say(line, "%s is one argument too many%s", text, line->usage->runs ? ": is -- missing?" : "");
+    return false;
+}
+
+/* Behind -- is the command; where there is none, operands that may begin with --. */
+static bool read_all(struct line *line, int argc, char **argv)
+{
+    int operands = 0;
+    bool options = true;
+    line->literal = OPERANDS_MAX;
+    while (argc && !(options && line->usage->runs && strcmp(*argv, "--") == 0)) {
+        if (options && strncmp(*argv, "--", 2) == 0 && (*argv)[2]) {
+            if (!read_option(line, &argc, &argv)) return false;
+            continue;
+        }
+        if (options && strcmp(*argv, "--") == 0) {
+            options = false;
+            line->literal = operands;
+        } else if (!read_operand(line, *argv, &operands))
+            return false;
+        argc--, argv++;
+    }
+    line->command = argc ? argv + 1 : NULL;
+    bool empty = false; /* an unset variable of a shell */
+    for (int i = 0; i < line->usage->least && i < operands; i++) empty |= !*line->operands[i];
+    if (operands < line->usage->least || empty)
+        line_say(line, "%s is %s", line->usage->operands, empty ? "empty" : "missing");
+    else if (argc < 2 && line->usage->runs)
+        line_say(line, "needs -- and a command");
+    else
+        return true;
+    return false;
+}
+
+/* A number alone is milliseconds, here as in requests. What durations are for shows one in the help. */
+static void warn_of_numbers(const struct line *line)
+{
+    enum { MEANT_MS = 10000 };
+    for (size_t i = 0; line->usage->options[i].name; i++) {
+        const struct option *option = &line->usage->options[i];
+        uint64_t ms;
+        if (!line->given[i] || !option->value || !duration_from_text(slice_text(option->value), &ms))
+            continue;
+        ms = duration_bare_ms(slice_text(line->given[i]));
+        if (ms && ms < MEANT_MS)
+            line_say(line, "--%s %s is read as milliseconds; write %llus for seconds", option->name,
+                     line->given[i], (unsigned long long)ms);
+    }
+}
+
+bool line_read(struct line *line, const struct usage *usage, int argc, char **argv, int *status)
+{
+    *line = (struct line){.usage = usage};
+    for (size_t i = 0; i < COMMON; i++) {
+        const char *value = getenv(common[i].variable);
+        if (value && *value) *common_place(line, i) = value;
+    }
+    for (int i = 0; i < argc && strcmp(argv[i], "--") != 0; i++)
+        if (strcmp(argv[i], "--help") == 0) {
+            *status = help(usage);
+            return false;
+        }
+    *status = wrong(usage);
+    if (read_all(line, argc, argv) && check_endpoints(line)) {
+        warn_of_numbers(line);
+        return true;
+    }
+    show_usage(usage, stderr);
+    return false;
+}
+
+const char *line_option(const struct line *line, const char *name)
+{
+    for (size_t i = 0; line->usage->options[i].name; i++)
+        if (strcmp(line->usage->options[i].name, name) == 0) return line->given[i];
+    return NULL;
+}
+
+bool line_duration(const struct line *line, const char *name, uint64_t absent, uint64_t *ms)
+{
+    const char *text = line_option(line, name);
+    *ms = absent;
+    if (!text || duration_from_text(slice_text(text), ms)) return true;
+    line_say(line, "--%s %s is no duration: 500ms, 30s, 10m, 2h", name, text);
+    return false;
+}
+
+bool line_count(const struct line *line, const char *name, unsigned long *count)
+{
+    const char *text = line_option(line, name);
+    char *end = NULL;
+    *count = text ? strtoul(text, &end, 10) : 0;
+    if (!text || (*count && !*end && *text != '-')) return true;
+    line_say(line, "--%s %s is no number above 0", name, text);
+    return false;
+}
+
+static void copy(const char **text)
+{
+    if (*text) *text = strdup(*text);
+}
+
+void line_hide(struct line *line, const char *name)
+{
+    char *start = program_invocation_name, *end = start;
+    for (size_t i = 0; i < OPERANDS_MAX; i++) copy(&line->operands[i]);
+    for (size_t i = 0; i < OPTIONS_MAX; i++) copy(&line->given[i]);
+    for (size_t i = 0; i < COMMON; i++) copy(common_place(line, i));
+    for (char **last = line->command; *last; last++) end = *last + strlen(*last);
+    memset(start, 0, (size_t)(end - start));
+    snprintf(start, (size_t)(end - start), "%s", name);
+    line->command = NULL;
+}
+
+/* The command may go to another directory before it calls coordd. */
+void line_export(struct line *line)
+{
+    char directory[PATH_MAX], path[2 * PATH_MAX];
+    bool known = getcwd(directory, sizeof directory);
+    for (size_t i = 0; i < COMMON; i++) {
+        const char *value = *common_place(line, i);
+        if (!value) continue;
+        bool relative = strcmp(common[i].value, "FILE") == 0 && *value != '/';
+        if (relative && known) snprintf(path, sizeof path, "%s/%s", directory, value);
+        setenv(common[i].variable, relative && known ? path : value, 1);
+    }
+}
+
+void line_parameters(const struct line *line, struct buffer *target)
+{
+    for (size_t i = 0; line->usage->options[i].name; i++) {
+        if (!line->given[i] || line->usage->options[i].own) continue;
+        char name[64];
+        snprintf(name, sizeof name, "%s", line->usage->options[i].name);
+        for (char *c = name; *c; c++) /* on-conflict is called on_conflict there */
+            if (*c == '-') *c = '_';
+        target_parameter(target, name);
+        target_add(target, "%s", line->given[i]);
+    }
+}
+
+const char *line_fence(const struct line *line, struct buffer *fence)
+{
+    const char *text = line_option(line, "fence"), *token = text ? strrchr(text, ':') : NULL;
+    if (!text) return NULL;
+    char *lock = strndup(text, token ? (size_t)(token - text) : strlen(text));
+    target_add(fence, "%s:%s", lock, token ? token + 1 : "");
+    free(lock);
+    return target_text(fence);
+}
+
+bool line_input(const struct line *line, const char *file, size_t max, struct buffer *content)
+{
+    enum { PIECE = 65536 };
+    bool given = strcmp(file, "-") == 0;
+    int from = given ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC);
+    ssize_t got = from;
+    while (got >= 0 && content->size <= max && (got = read(from, buffer_reserve(content, PIECE), PIECE)) > 0)
+        content->size += (size_t)got;
+    if (got < 0)
+        line_say(line, "%s: %s", given ? "standard input" : file, strerror(errno));
+    else if (got)
+        line_say(line, "%s has more than %zu bytes", given ? "standard input" : file, max);
+    if (!given && from >= 0) close(from);
+    return got == 0;
+}
+
+/* --- telling --- */
+
+void line_value(const struct buffer *value)
+{
+    bool ends = value->size && value->data[value->size - 1] == '\n';
+    fwrite(value->data, 1, value->size, stdout);
+    if (!ends && isatty(STDOUT_FILENO)) putchar('\n');
+}
+
+void line_say(const struct line *line, const char *format, ...)
+{
+    char text[2048];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    struct buffer safe = {0}; /* it may have texts of other users */
+    table_add_text(&safe, text);
+    fprintf(stderr, "coordd %s: %.*s\n", line->usage->name, SLICE_ARGS(buffer_slice(&safe)));
+    buffer_free(&safe);
+}
+
+int line_failed(const struct line *line, const struct answer *answer)
+{
+    line_say(line, "%s%s", answer->why, answer_hint(answer));
+    if (line->usage->runs) return EXIT_FAILED;
+    if (strcmp(answer_text(answer, "code"), "bad_field") == 0) return EXIT_USAGE;
+    bool refused = (answer->status && answer->status < 500) || answer_refuses(answer);
+    return refused ? EXIT_REFUSED : EXIT_NO_ANSWER;
+}
+
+struct client *line_client(struct line *line)
+{
+    char error[512];
+    struct client *client = client_open(&line->cluster, error, sizeof error);
+    if (!client) line_say(line, "%s", error);
+    return client;
+}

@@ -1,0 +1,113 @@
+#include "coord/calendar/tzif.h"
+
+#include "base/buffer.h"
+
+enum { HEADER = 44, TYPE = 6 };
+
+/* How many there are of what, in the order of the header. */
+struct counts {
+    size_t isut, isstd, leap, times, types, chars;
+};
+
+/* The block of 64 bits: times, the place of the type of each, types; and the rule behind them. */
+struct tzif {
+    const uint8_t *times, *places, *types;
+    size_t count, type_count;
+    struct slice rule;
+};
+
+static int64_t number_at(const uint8_t *bytes, size_t size)
+{
+    uint64_t number = bytes[0] & 0x80 ? UINT64_MAX : 0;
+    for (size_t i = 0; i < size; i++) number = number << 8 | bytes[i];
+    return (int64_t)number;
+}
+
+static bool take_header(struct slice *file, struct counts *counts)
+{
+    size_t *const all[] = {&counts->isut,  &counts->isstd, &counts->leap,
+                           &counts->times, &counts->types, &counts->chars};
+    if (file->size < HEADER || memcmp(file->data, "TZif", 4) != 0 || file->data[4] < '2') return false;
+    for (size_t i = 0; i < 6; i++) {
+        *all[i] = (size_t)number_at(file->data + 20 + 4 * i, 4);
+        if (*all[i] > 100000) return false;
+    }
+    *file = slice_skip(*file, HEADER);
+    return counts->types > 0;
+}
+
+static size_t block_size(const struct counts *counts, size_t time_size)
+{
+    return counts->times * (time_size + 1) + counts->types * TYPE + counts->chars +
+           counts->leap * (time_size + 4) + counts->isstd + counts->isut;
+}
+
+static bool parse(struct slice file, struct tzif *tzif)
+{
+    struct counts counts;
+    if (!take_header(&file, &counts) || block_size(&counts, 4) > file.size) return false;
+    file = slice_skip(file, block_size(&counts, 4));
+    if (!take_header(&file, &counts) || block_size(&counts, 8) > file.size) return false;
+    *tzif = (struct tzif){.times = file.data, .count = counts.times, .type_count = counts.types};
+    tzif->places = tzif->times + 8 * tzif->count;
+    tzif->types = tzif->places + tzif->count;
+    for (size_t i = 0; i < tzif->count; i++)
+        if (tzif->places[i] >= tzif->type_count) return false;
+    file = slice_skip(file, block_size(&counts, 8));
+    if (file.size < 2 || file.data[0] != '\n' || file.data[file.size - 1] != '\n') return false;
+    tzif->rule = slice_of(file.data + 1, file.size - 2);
+    return true;
+}
+
+static int64_t time_at(const struct tzif *tzif, size_t i)
+{
+    return number_at(tzif->times + 8 * i, 8);
+}
+
+/* From that change on. */
+static int64_t offset_at(const struct tzif *tzif, size_t i)
+{
+    return number_at(tzif->types + (size_t)TYPE * (tzif->count ? tzif->places[i] : 0), 4);
+}
+
+/* Has the rule the same offset from that change, or that time, to the next one? */
+static bool follows(const struct tzif *tzif, size_t i, int64_t from_s, struct zone *rule)
+{
+    size_t next = i + 1;
+    while (next < tzif->count && offset_at(tzif, next) == offset_at(tzif, i)) next++;
+    int64_t at_s = time_at(tzif, i) > from_s ? time_at(tzif, i) : from_s;
+    return zone_offset(rule, at_s) == offset_at(tzif, i) &&
+           (next == tzif->count || zone_next_change(rule, at_s) >= time_at(tzif, next));
+}
+
+/* Behind the rule, those from `first` until it holds, or nobody can tell them apart. */
+static void list(const struct tzif *tzif, size_t first, size_t last, struct buffer *out)
+{
+    buffer_printf(out, " %lld", (long long)offset_at(tzif, first));
+    int64_t before_s = INT64_MIN / 2;
+    for (size_t i = first + 1, listed = 0; i <= last && i < tzif->count && listed < ZONE_LISTED_MAX; i++) {
+        int64_t at_s = time_at(tzif, i);
+        if (offset_at(tzif, i) == offset_at(tzif, i - 1)) continue;
+        if (at_s - before_s < ZONE_LISTED_APART_S) return;
+        buffer_printf(out, ",%lld=%lld", (long long)at_s, (long long)offset_at(tzif, i));
+        before_s = at_s;
+        listed++;
+    }
+}
+
+bool tzif_read(struct slice file, struct slice name, int64_t from_s, struct arena *arena,
+               struct slice *stored)
+{
+    struct tzif tzif;
+    struct zone zone;
+    struct buffer text = {0};
+    if (!parse(file, &tzif) || !zone_parse(tzif.rule, &zone)) return false;
+    size_t first = 0, last = tzif.count;
+    while (first + 1 < tzif.count && time_at(&tzif, first + 1) <= from_s) first++;
+    while (last > first && follows(&tzif, last - 1, from_s, &zone)) last--;
+    buffer_printf(&text, "%.*s %.*s", SLICE_ARGS(name), SLICE_ARGS(tzif.rule));
+    if (last > first) list(&tzif, first, last, &text);
+    *stored = arena_copy(arena, buffer_slice(&text));
+    buffer_free(&text);
+    return zone_of(*stored, &zone);
+}

@@ -1,0 +1,433 @@
+/* The codec of records: binary both ways, deep copies. JSON out is record_json.c, setting fields from outside
+ * setting.c. */
+#include "coord/codec/record_field.h"
+
+#include "base/check.h"
+#include "base/json_read.h"
+#include "coord/calendar/cron.h"
+#include "coord/operation.h"
+
+size_t record_item_size(const struct field *field)
+{
+    if (field->type == FIELD_TEXTS) return sizeof(struct slice);
+    if (field->type == FIELD_LEASES) return sizeof(uint64_t);
+    if (field->type == FIELD_OPERATIONS) return sizeof(struct operation_item);
+    if (field->type == FIELD_RESULTS) return sizeof(struct operation_result);
+    return field->record->size;
+}
+
+/* --- binary --- */
+
+static void encode_sized(struct buffer *out, struct slice bytes)
+{
+    buffer_add_varint(out, bytes.size);
+    buffer_add_slice(out, bytes);
+}
+
+/* Its size is known only once it is written: it is written behind, then moved by the size's own length. */
+void record_encode_sized(const struct record *record, const void *data, uint64_t level, struct buffer *out)
+{
+    size_t start = out->size;
+    record_encode_at(record, data, level, out);
+    size_t size = out->size - start;
+    uint8_t room[10];
+    struct buffer head = BUFFER_ON(room);
+    buffer_add_varint(&head, size);
+    buffer_reserve(out, head.size);
+    memmove(out->data + start + head.size, out->data + start, size);
+    memcpy(out->data + start, room, head.size);
+    out->size += head.size;
+}
+
+static void encode_operation(const struct operation_item *item, uint64_t level, struct buffer *out)
+{
+    struct buffer bytes = {0};
+    buffer_add_varint(&bytes, item->operation->code);
+    record_encode_at(item->operation->args, item->args, level, &bytes);
+    encode_sized(out, buffer_slice(&bytes));
+    buffer_free(&bytes);
+}
+
+enum { SHAPE_NONE, SHAPE_RESULT, SHAPE_REFUSAL };
+
+static void encode_result(const struct operation_result *result, uint64_t level, struct buffer *out)
+{
+    struct buffer bytes = {0}, data = {0};
+    uint64_t shape = !result->shape                               ? SHAPE_NONE
+                     : result->shape == result->operation->result ? SHAPE_RESULT
+                                                                  : SHAPE_REFUSAL;
+    CHECK(shape != SHAPE_REFUSAL || result->shape == result->operation->refusal);
+    if (shape) record_encode_at(result->shape, result->data, level, &data);
+    buffer_add_varint(&bytes, result->operation->code);
+    buffer_add_varint(&bytes, result->outcome);
+    buffer_add_varint(&bytes, shape);
+    encode_sized(&bytes, buffer_slice(&data));
+    encode_sized(&bytes, result->detail);
+    encode_sized(out, buffer_slice(&bytes));
+    buffer_free(&bytes);
+    buffer_free(&data);
+}
+
+static void encode_list(const struct field *field, struct list list, uint64_t level, struct buffer *out)
+{
+    for (size_t i = 0; i < list.count; i++) {
+        if (field->type == FIELD_TEXTS) encode_sized(out, ((const struct slice *)list.items)[i]);
+        if (field->type == FIELD_LEASES) buffer_add_varint(out, ((const uint64_t *)list.items)[i]);
+        if (field->type == FIELD_LIST)
+            record_encode_sized(field->record, item_at(field, list, i), level, out);
+        if (field->type == FIELD_OPERATIONS)
+            encode_operation(&((const struct operation_item *)list.items)[i], level, out);
+        if (field->type == FIELD_RESULTS)
+            encode_result(&((const struct operation_result *)list.items)[i], level, out);
+    }
+}
+
+static void tag(const struct field *field, bool sized, struct buffer *out)
+{
+    buffer_add_varint(out, (uint64_t)field->number << 1 | sized);
+}
+
+static void encode_list_field(const struct field *field, struct list list, uint64_t level, struct buffer *out)
+{
+    uint8_t room[256];
+    struct buffer items = BUFFER_ON(room);
+    encode_list(field, list, level, &items);
+    tag(field, true, out);
+    encode_sized(out, buffer_slice(&items));
+    buffer_free(&items);
+}
+
+/* Most fields of most records are empty. Else the number, or another one than 0. */
+static uint64_t what_is_in(const struct field *field, const void *data)
+{
+    if (is_number(field)) return number_at(field, data);
+    if (field->type == FIELD_BOOL) return bool_at(field, data);
+    if (field->type == FIELD_RECORD) return pointer_at(field, data) != NULL;
+    return field->type >= FIELD_TEXTS ? list_at(field, data).count : slice_at(field, data).size;
+}
+
+static void encode_bytes(const struct field *field, struct slice bytes, uint64_t level, struct buffer *out)
+{
+    struct buffer shortest = {0};
+    if ((field->flags & FIELD_SECRET) && level == RECORD_ALIKE)
+        return; /* made anew for each request: it says nothing of what was asked */
+    if (field->type == FIELD_ZONE) bytes = zone_stored_at(bytes, level);
+    if (field->type == FIELD_JSON && (level < 3 || level == RECORD_ALIKE))
+        bytes = json_shortest(bytes, &shortest);
+    tag(field, true, out);
+    encode_sized(out, bytes);
+    buffer_free(&shortest);
+}
+
+void record_encode_at(const struct record *record, const void *data, uint64_t level, struct buffer *out)
+{
+    for (size_t i = 0; i < record->field_count; i++) {
+        const struct field *field = &record->fields[i];
+        uint64_t number = what_is_in(field, data);
+        if (!number || field->level > level) continue;
+        if (field->type <= FIELD_BOOL) {
+            if (level == RECORD_ALIKE && field->level >= 3 && number == field->initial) continue;
+            tag(field, false, out);
+            buffer_add_varint(out, number);
+        } else if (field->type == FIELD_RECORD) {
+            tag(field, true, out);
+            record_encode_sized(field->record, pointer_at(field, data), level, out);
+        } else if (field->type >= FIELD_TEXTS) {
+            encode_list_field(field, list_at(field, data), level, out);
+        } else {
+            encode_bytes(field, slice_at(field, data), level, out);
+        }
+    }
+}
+
+void record_encode(const struct record *record, const void *data, struct buffer *out)
+{
+    record_encode_at(record, data, UINT64_MAX, out);
+}
+
+static bool take_sized(struct slice *from, struct slice *bytes)
+{
+    uint64_t size;
+    return take_varint(from, &size) && size <= from->size && take_bytes(from, (size_t)size, bytes);
+}
+
+/* Walks the items once to count them, so that the list is one allocation of the right size. */
+static bool count_items(const struct field *field, struct slice from, size_t *count)
+{
+    struct slice bytes;
+    uint64_t number;
+    for (*count = 0; from.size; ++*count)
+        if (field->type == FIELD_LEASES ? !take_varint(&from, &number) : !take_sized(&from, &bytes))
+            return false;
+    return true;
+}
+
+/* Operations may hold operations. Released versions wrote as many into the log as fit into JSON, and could
+ * not read them: now they are read, and none comes in that they could not read. */
+enum { DEPTH_MAX = 40 };
+struct decoding {
+    struct arena *arena;
+    unsigned depth;
+};
+
+static bool decode_record(const struct record *record, void *data, struct slice from,
+                          const struct decoding *in);
+
+static bool decode_operation(const struct field *field, struct slice from, const struct decoding *in,
+                             struct operation_item *item)
+{
+    uint64_t code;
+    if (!take_varint(&from, &code)) return false;
+    item->operation = operation_among(field->among, code, NULL);
+    if (!item->operation) return false;
+    item->args = arena_alloc(in->arena, item->operation->args->size);
+    return decode_record(item->operation->args, item->args, from, in);
+}
+
+static bool decode_result(const struct field *field, struct slice from, const struct decoding *in,
+                          struct operation_result *result)
+{
+    uint64_t code, outcome, shape;
+    struct slice data;
+    if (!take_varint(&from, &code) || !take_varint(&from, &outcome) || !take_varint(&from, &shape) ||
+        shape > SHAPE_REFUSAL || !take_sized(&from, &data) || !take_sized(&from, &result->detail) ||
+        from.size)
+        return false;
+    result->operation = operation_among(field->among, code, NULL);
+    if (!result->operation || !outcome_exists(outcome)) return false;
+    result->outcome = (enum outcome)outcome;
+    if (shape == SHAPE_NONE) return data.size == 0;
+    result->shape = shape == SHAPE_RESULT ? result->operation->result : result->operation->refusal;
+    if (!result->shape) return false;
+    void *decoded = arena_alloc(in->arena, result->shape->size);
+    result->data = decoded;
+    return decode_record(result->shape, decoded, data, in);
+}
+
+static bool decode_list(const struct field *field, struct slice from, const struct decoding *in,
+                        struct list *list)
+{
+    struct slice bytes;
+    if (!count_items(field, from, &list->count)) return false;
+    size_t size = record_item_size(field);
+    char *items = arena_alloc(in->arena, list->count * size);
+    list->items = items;
+    for (size_t i = 0; i < list->count; i++) {
+        if (field->type == FIELD_LEASES) {
+            if (!take_varint(&from, &((uint64_t *)list->items)[i])) return false;
+            continue;
+        }
+        if (!take_sized(&from, &bytes)) return false;
+        bool done = true;
+        if (field->type == FIELD_TEXTS)
+            ((struct slice *)list->items)[i] = bytes;
+        else if (field->type == FIELD_OPERATIONS)
+            done = decode_operation(field, bytes, in, &((struct operation_item *)list->items)[i]);
+        else if (field->type == FIELD_RESULTS)
+            done = decode_result(field, bytes, in, &((struct operation_result *)list->items)[i]);
+        else
+            done = decode_record(field->record, items + i * size, bytes, in);
+        if (!done) return false;
+    }
+    return true;
+}
+
+static bool decode_sized(const struct field *field, void *place, struct slice *from,
+                         const struct decoding *in)
+{
+    struct slice bytes;
+    if (!take_sized(from, &bytes)) return false;
+    if (field->type == FIELD_RECORD) {
+        void *nested = arena_alloc(in->arena, field->record->size);
+        memcpy(place, &nested, sizeof nested);
+        return decode_record(field->record, nested, bytes, in);
+    }
+    if (bytes.size == 0) return false; /* empty is absent: one form for one value */
+    if (field->type < FIELD_TEXTS) {
+        memcpy(place, &bytes, sizeof bytes);
+        return true;
+    }
+    struct list list;
+    if (!decode_list(field, bytes, in, &list)) return false;
+    memcpy(place, &list, sizeof list);
+    return true;
+}
+
+static bool decode_number(const struct field *field, void *place, struct slice *from)
+{
+    uint64_t number;
+    if (!take_varint(from, &number) || number == 0) return false;
+    if (field->type == FIELD_BOOL) {
+        if (number != 1) return false;
+        memcpy(place, &(bool){true}, sizeof(bool));
+    } else {
+        memcpy(place, &number, sizeof number);
+    }
+    return true;
+}
+
+static bool decode_record(const struct record *record, void *data, struct slice from,
+                          const struct decoding *in)
+{
+    struct decoding inner = {in->arena, in->depth + 1};
+    if (inner.depth > DEPTH_MAX) return false;
+    memset(data, 0, record->size);
+    size_t next = 0;
+    while (from.size) {
+        uint64_t key;
+        if (!take_varint(&from, &key)) return false;
+        while (next < record->field_count && record->fields[next].number < key >> 1) next++;
+        if (next == record->field_count || record->fields[next].number != key >> 1) return false;
+        const struct field *field = &record->fields[next++];
+        void *place = (char *)data + field->offset;
+        bool sized = field->type > FIELD_BOOL;
+        if (sized != (key & 1)) return false;
+        if (sized ? !decode_sized(field, place, &from, &inner) : !decode_number(field, place, &from))
+            return false;
+    }
+    return true;
+}
+
+bool record_decode(const struct record *record, void *data, struct slice from, struct arena *arena)
+{
+    return decode_record(record, data, from, &(struct decoding){arena, 0});
+}
+
+/* --- copies and look-ups --- */
+
+struct copying {
+    struct arena *arena;
+    record_remaining *remaining;
+    void *context;
+};
+
+static void copy_fields(const struct record *record, void *data, const struct copying *copying);
+
+static const void *copy_of(const struct record *record, const void *data, const struct copying *copying)
+{
+    return record_copy(record, data, copying->arena, copying->remaining, copying->context);
+}
+
+static void copy_operation(struct operation_item *item, const struct copying *copying)
+{
+    item->args = (void *)(uintptr_t)copy_of(item->operation->args, item->args, copying);
+}
+
+static void copy_result(struct operation_result *result, const struct copying *copying)
+{
+    if (result->shape) result->data = copy_of(result->shape, result->data, copying);
+    result->detail = arena_copy(copying->arena, result->detail);
+}
+
+static void copy_list(const struct field *field, void *place, const struct copying *copying)
+{
+    struct list list;
+    memcpy(&list, place, sizeof list);
+    if (!list.count) return;
+    size_t size = record_item_size(field);
+    list.items = (void *)(uintptr_t)arena_copy(copying->arena, slice_of(list.items, list.count * size)).data;
+    for (size_t i = 0; i < list.count; i++) {
+        if (field->type == FIELD_LIST) copy_fields(field->record, (char *)list.items + i * size, copying);
+        if (field->type == FIELD_TEXTS) {
+            struct slice *text = &((struct slice *)list.items)[i];
+            *text = arena_copy(copying->arena, *text);
+        }
+        if (field->type == FIELD_OPERATIONS)
+            copy_operation(&((struct operation_item *)list.items)[i], copying);
+        if (field->type == FIELD_RESULTS) copy_result(&((struct operation_result *)list.items)[i], copying);
+    }
+    memcpy(place, &list, sizeof list);
+}
+
+static void copy_field(const struct field *field, void *place, const struct copying *copying)
+{
+    if (field->type == FIELD_REMAINING) {
+        uint64_t lease;
+        memcpy(&lease, place, sizeof lease);
+        uint64_t left = lease && copying->remaining ? copying->remaining(copying->context, lease) : 0;
+        memcpy(place, &left, sizeof left);
+    } else if (field->type == FIELD_RECORD) {
+        void *nested;
+        memcpy(&nested, place, sizeof nested);
+        if (!nested) return;
+        nested = record_copy(field->record, nested, copying->arena, copying->remaining, copying->context);
+        memcpy(place, &nested, sizeof nested);
+    } else if (field->type >= FIELD_TEXTS) {
+        copy_list(field, place, copying);
+    } else if (field->type > FIELD_BOOL) {
+        struct slice text;
+        memcpy(&text, place, sizeof text);
+        text = arena_copy(copying->arena, text);
+        memcpy(place, &text, sizeof text);
+    }
+}
+
+static void copy_fields(const struct record *record, void *data, const struct copying *copying)
+{
+    for (size_t i = 0; i < record->field_count; i++)
+        copy_field(&record->fields[i], (char *)data + record->fields[i].offset, copying);
+}
+
+void *record_copy(const struct record *record, const void *data, struct arena *arena,
+                  record_remaining *remaining, void *context)
+{
+    void *copy = arena_alloc(arena, record->size);
+    memcpy(copy, data, record->size);
+    copy_fields(record, copy, &(struct copying){arena, remaining, context});
+    return copy;
+}
+
+uint64_t record_number(const struct record *record, const void *data, const char *name)
+{
+    const struct field *field = record_field(record, slice_text(name));
+    return field && is_number(field) ? number_at(field, data) : 0;
+}
+
+/* --- levels --- */
+
+static void raise(uint64_t *level, uint64_t to)
+{
+    if (to > *level) *level = to;
+}
+
+static uint64_t level_of_list(const struct field *field, struct list list)
+{
+    uint64_t level = 0;
+    for (size_t i = 0; i < list.count; i++) {
+        const struct operation_item *item = &((const struct operation_item *)list.items)[i];
+        if (field->type == FIELD_LIST) raise(&level, record_level(field->record, item_at(field, list, i)));
+        if (field->type == FIELD_OPERATIONS) raise(&level, operation_level(item->operation, item->args));
+    }
+    return level;
+}
+
+/* Of one field; 0 when it says no more than an absent one. */
+static uint64_t level_of_field(const struct field *field, const void *data)
+{
+    uint64_t level = 0;
+    if (is_number(field) && field->max_first && number_at(field, data) > field->max_first)
+        return field->max_level;
+    if (is_number(field)) return number_at(field, data) != field->initial ? field->level : 0;
+    if (field->type == FIELD_BOOL) return bool_at(field, data) ? field->level : 0;
+    if (field->type == FIELD_RECORD) {
+        const void *nested = pointer_at(field, data);
+        level = nested ? record_level(field->record, nested) : 0;
+        if (nested) raise(&level, field->level);
+    } else if (field->type >= FIELD_TEXTS) {
+        level = level_of_list(field, list_at(field, data));
+        if (list_at(field, data).count) raise(&level, field->level);
+    } else if (slice_at(field, data).size) {
+        level = field->max_first && slice_at(field, data).size > field->max_first ? field->max_level
+                                                                                  : field->level;
+        if (field->type == FIELD_CRON) raise(&level, cron_level(slice_at(field, data)));
+        if (field->type == FIELD_ZONE) raise(&level, zone_level(slice_at(field, data)));
+    }
+    return level;
+}
+
+uint64_t record_level(const struct record *record, const void *data)
+{
+    uint64_t level = 0;
+    for (size_t i = 0; i < record->field_count; i++) raise(&level, level_of_field(&record->fields[i], data));
+    return level;
+}

@@ -1,0 +1,20 @@
+/* A look at an encoded record: thousands are read for a few of their numbers. */
+#include "coord/codec/record.h"
+
+#include "base/buffer.h"
+
+bool record_numbers(struct slice from, const uint8_t *fields, uint64_t *numbers, size_t count)
+{
+    size_t next = 0;
+    memset(numbers, 0, count * sizeof *numbers);
+    while (from.size && next < count) {
+        struct slice passed;
+        uint64_t key, number;
+        if (!take_varint(&from, &key) || !take_varint(&from, &number)) return false;
+        bool sized = key & 1;
+        if (sized && !take_bytes(&from, (size_t)number, &passed)) return false;
+        while (next < count && fields[next] < key >> 1) next++;
+        if (next < count && fields[next] == key >> 1) numbers[next++] = sized ? 0 : number;
+    }
+    return true;
+}

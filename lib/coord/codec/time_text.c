@@ -1,0 +1,323 @@
+#include "coord/codec/time_text.h"
+
+#include "coord/calendar/zone.h"
+
+static const uint64_t most = ((uint64_t)1 << 53) - 1;
+
+/* --- characters --- */
+
+/* The size of the white space that the text begins with; 0: none. */
+static size_t blank_size(struct slice text)
+{
+    static const char *const wide[] = {"\xc2\xa0", "\xe2\x80\x89",
+                                       "\xe2\x80\xaf"}; /* not to be broken; thin */
+    uint8_t first = text.size ? text.data[0] : 0;
+    if (first < 0x80) return first == ' ' || (first >= '\t' && first <= '\r');
+    for (size_t i = 0; i < sizeof wide / sizeof *wide; i++)
+        if (slice_starts_with(text, slice_text(wide[i]))) return strlen(wide[i]);
+    return 0;
+}
+
+static bool skip_blanks(struct slice *text)
+{
+    size_t size, before = text->size;
+    while ((size = blank_size(*text))) *text = slice_skip(*text, size);
+    return text->size < before;
+}
+
+struct slice text_trim(struct slice text)
+{
+    skip_blanks(&text);
+    while (text.size) {
+        size_t size = 1; /* of the last character, if it can be a blank */
+        while (size < 3 && size < text.size && (text.data[text.size - size] & 0xc0) == 0x80) size++;
+        if (blank_size(slice_skip(text, text.size - size)) != size) break;
+        text.size -= size;
+    }
+    return text;
+}
+
+struct slice text_blanks(struct slice text, struct arena *arena)
+{
+    text = text_trim(text);
+    uint8_t *out = arena_alloc(arena, text.size + 1);
+    struct slice whole = {.data = out};
+    while (text.size) {
+        bool blank = skip_blanks(&text);
+        out[whole.size++] = blank ? ' ' : text.data[0];
+        if (!blank) text = slice_skip(text, 1);
+    }
+    return whole;
+}
+
+uint8_t text_lower(uint8_t letter)
+{
+    return letter >= 'A' && letter <= 'Z' ? (uint8_t)(letter + 'a' - 'A') : letter;
+}
+
+bool text_is(struct slice text, const char *word)
+{
+    if (text.size != strlen(word)) return false;
+    for (size_t i = 0; i < text.size; i++)
+        if (text_lower(text.data[i]) != (uint8_t)word[i]) return false;
+    return true;
+}
+
+static bool is_digit(struct slice text)
+{
+    return text.size && text.data[0] >= '0' && text.data[0] <= '9';
+}
+
+static bool take(struct slice *text, const char *any)
+{
+    if (!text->size || !text->data[0] || !strchr(any, text->data[0])) return false;
+    *text = slice_skip(*text, 1);
+    return true;
+}
+
+/* A number of at most so many digits. */
+static bool take_digits(struct slice *text, size_t digits, uint64_t *number)
+{
+    size_t size = 0;
+    *number = 0;
+    for (; is_digit(*text); *text = slice_skip(*text, 1), size++) {
+        if (size == digits) return false;
+        *number = *number * 10 + (uint64_t)(text->data[0] - '0');
+    }
+    return size > 0;
+}
+
+/* Behind a point or a comma: billionths, rounded up. */
+static bool take_fraction(struct slice *text, uint64_t *billionths)
+{
+    uint64_t scale = 100000000;
+    bool more = false;
+    *billionths = 0;
+    if (!take(text, ".,")) return true;
+    if (!is_digit(*text)) return false;
+    for (; is_digit(*text); *text = slice_skip(*text, 1), scale /= 10) {
+        unsigned digit = (unsigned)(text->data[0] - '0');
+        *billionths += digit * scale;
+        more |= !scale && digit;
+    }
+    *billionths += more;
+    return true;
+}
+
+/* --- durations --- */
+
+struct unit {
+    const char *names; /* between blanks, with one before the first and after the last */
+    uint64_t ns;
+};
+enum { SECOND_MS = 1000, MINUTE_MS = 60 * SECOND_MS, HOUR_MS = 60 * MINUTE_MS, DAY_MS = 24 * HOUR_MS };
+static const struct unit units[] = {
+    {" w week weeks ", 7 * (uint64_t)DAY_MS * 1000000},
+    {" d day days ", (uint64_t)DAY_MS * 1000000},
+    {" h hr hrs hour hours ", (uint64_t)HOUR_MS * 1000000},
+    {" m min mins minute minutes ", (uint64_t)MINUTE_MS * 1000000},
+    {" s sec secs second seconds ", (uint64_t)SECOND_MS * 1000000},
+    {" ms msec msecs millisecond milliseconds ", 1000000},
+    {" us \xc2\xb5s \xce\xbcs microsecond microseconds ", 1000},
+    {" ns nanosecond nanoseconds ", 1},
+};
+enum { UNITS = sizeof units / sizeof *units };
+
+/* What has been read: in whole milliseconds, and what is left of one. */
+struct span {
+    uint64_t ms, ns;
+};
+
+static bool add(struct span *span, uint64_t count, uint64_t billionths, uint64_t unit_ns)
+{
+    uint64_t unit_ms = unit_ns / 1000000;
+    if (unit_ms) {
+        if (count > most / unit_ms) return false;
+        uint64_t part = billionths * unit_ms; /* in billionths of a millisecond */
+        span->ms += count * unit_ms + part / 1000000000;
+        span->ns += (part % 1000000000 + 999) / 1000;
+    } else {
+        uint64_t each_ms = 1000000 / unit_ns;
+        span->ms += count / each_ms;
+        span->ns += count % each_ms * unit_ns + (billionths > 0);
+    }
+    return span->ms <= most;
+}
+
+static bool finish(const struct span *span, uint64_t *ms)
+{
+    *ms = span->ms + (span->ns + 999999) / 1000000;
+    return *ms <= most;
+}
+
+/* The place of the unit whose name the text begins with, which is taken off; UNITS: there is none. */
+static size_t take_unit(struct slice *text)
+{
+    char name[16] = " ";
+    size_t size = 0, unit = 0;
+    while (size < text->size && size < 13 && text->data[size] && !is_digit(slice_skip(*text, size)) &&
+           !blank_size(slice_skip(*text, size)) && text->data[size] != ',')
+        size++;
+    if (!size || (size == 1 && text->data[0] == 'M')) return UNITS; /* minutes, or months? */
+    for (size_t i = 0; i < size; i++) name[i + 1] = (char)text_lower(text->data[i]);
+    name[size + 1] = ' ';
+    while (unit < UNITS && !strstr(units[unit].names, name)) unit++;
+    *text = slice_skip(*text, size);
+    return unit;
+}
+
+/* Of H:MM:SS, what is behind the hours. */
+static bool take_clock(struct slice *text, uint64_t hours, struct span *span)
+{
+    uint64_t minutes, seconds, billionths;
+    return take(text, ":") && take_digits(text, 2, &minutes) && minutes < 60 && take(text, ":") &&
+           take_digits(text, 2, &seconds) && seconds < 60 && take_fraction(text, &billionths) &&
+           add(span, hours, 0, units[2].ns) && add(span, minutes * 60 + seconds, billionths, units[4].ns);
+}
+
+/* "1,500 ms": one and a half, or thousands? */
+static bool is_thousands(struct slice text)
+{
+    size_t digits = 0;
+    if (!take(&text, ",")) return false;
+    while (is_digit(slice_skip(text, digits))) digits++;
+    return digits == 3;
+}
+
+/* Parts from the largest unit to the smallest; only the last has a fraction. */
+static bool parts(struct slice text, struct span *span)
+{
+    uint64_t count, billionths = 0;
+    for (size_t least = 0; text.size; least++) {
+        if (billionths || !take_digits(&text, 16, &count)) return false;
+        if (text.size && text.data[0] == ':')
+            return least <= 2 && take_clock(&text, count, span) && !text.size;
+        if (is_thousands(text) || !take_fraction(&text, &billionths)) return false;
+        skip_blanks(&text);
+        size_t unit = take_unit(&text);
+        if (unit < least || unit == UNITS || !add(span, count, billionths, units[unit].ns)) return false;
+        least = unit;
+        bool more = take(&text, ",");
+        skip_blanks(&text);
+        if (more && !text.size) return false;
+    }
+    return true;
+}
+
+/* ISO 8601, behind the P. */
+static bool designators(struct slice text, struct span *span)
+{
+    static const char days[] = "WD", times[] = "..HMS"; /* as units has them */
+    uint64_t count, billionths = 0;
+    bool time = false, any = false;
+    for (size_t least = 0; text.size; any = true) {
+        if (!time && take(&text, "Tt")) time = true;
+        if (billionths || !take_digits(&text, 16, &count) || !take_fraction(&text, &billionths) || !text.size)
+            return false;
+        const char *found = strchr(time ? times : days, text.data[0] & ~0x20);
+        size_t unit = found && *found ? (size_t)(found - (time ? times : days)) : UNITS;
+        if (unit < least || unit == UNITS || !add(span, count, billionths, units[unit].ns)) return false;
+        least = unit + 1;
+        text = slice_skip(text, 1);
+    }
+    return any;
+}
+
+uint64_t duration_bare_ms(struct slice text)
+{
+    uint64_t ms;
+    text = text_trim(text);
+    return take_digits(&text, 16, &ms) && !text.size ? ms : 0;
+}
+
+bool duration_from_text(struct slice text, uint64_t *ms)
+{
+    struct slice rest = text = text_trim(text);
+    struct span span = {0};
+    if (take_digits(&rest, 16, ms) && !rest.size) return *ms <= most;
+    rest = text;
+    return text.size && (take(&rest, "Pp") ? designators(rest, &span) : parts(text, &span)) &&
+           finish(&span, ms);
+}
+
+/* --- times --- */
+
+uint64_t time_from_number(uint64_t number)
+{
+    enum { FIRST = 1000 * 1000 * 1000 };
+    return number >= FIRST && number < 100ull * FIRST ? number * 1000 : number;
+}
+
+/* Two digits, behind the sign where there is one: 2026-12-24 or 20261224. */
+static bool take_two(struct slice *text, const char *sign, uint64_t least, uint64_t highest, uint64_t *number)
+{
+    if (sign && !take(text, sign)) return false;
+    struct slice two = slice_of(text->data, text->size < 2 ? text->size : 2);
+    if (two.size < 2 || !take_digits(&two, 2, number) || two.size) return false;
+    *text = slice_skip(*text, 2);
+    return *number >= least && *number <= highest;
+}
+
+static bool take_date(struct slice *text, int64_t *days)
+{
+    uint64_t century, year, month, day;
+    if (!take_two(text, NULL, 0, 99, &century) || !take_two(text, NULL, 0, 99, &year)) return false;
+    const char *sign = text->size && text->data[0] == '-' ? "-" : NULL;
+    if (!take_two(text, sign, 1, 12, &month) || !take_two(text, sign, 1, 31, &day)) return false;
+    year += century * 100;
+    *days = date_days((int64_t)year, (unsigned)month, (unsigned)day);
+    return year >= 1970 && day <= date_month_size((int64_t)year, (unsigned)month);
+}
+
+static bool take_time_of_day(struct slice *text, uint64_t *seconds, uint64_t *billionths)
+{
+    uint64_t hours, minutes, rest = 0;
+    *billionths = 0;
+    if (!take_two(text, NULL, 0, 23, &hours)) return false;
+    const char *sign = text->size && text->data[0] == ':' ? ":" : NULL;
+    if (!take_two(text, sign, 0, 59, &minutes)) return false;
+    bool more = sign ? text->size && text->data[0] == ':' : is_digit(*text);
+    if (more && (!take_two(text, sign, 0, 60, &rest) || !take_fraction(text, billionths))) return false;
+    *seconds = hours * 3600 + minutes * 60 + rest;
+    return true;
+}
+
+/* What is behind the time of day: how far that clock is ahead of UTC. */
+static bool offset_of(struct slice text, int64_t *seconds)
+{
+    uint64_t hours, minutes = 0;
+    *seconds = 0;
+    bool blank = skip_blanks(&text);
+    if (text_is(text, "z") || text_is(text, "utc") || text_is(text, "gmt")) return true;
+    bool minus = text.size && text.data[0] == '-';
+    if (!take(&text, "+-") && !blank) return false;
+    if (!take_two(&text, NULL, 0, 23, &hours)) return false;
+    take(&text, ":");
+    if (text.size && !take_two(&text, NULL, 0, 59, &minutes)) return false;
+    *seconds = (int64_t)(hours * 3600 + minutes * 60) * (minus ? -1 : 1);
+    return !text.size;
+}
+
+static bool number_of(struct slice text, uint64_t *ms)
+{
+    uint64_t number, billionths;
+    if (!take_digits(&text, 16, &number) || !take_fraction(&text, &billionths) || text.size) return false;
+    *ms = time_from_number(number);
+    if (billionths && *ms == number) return false; /* milliseconds are whole */
+    *ms += (billionths + 999999) / 1000000;
+    return true;
+}
+
+bool time_from_text(struct slice text, uint64_t *ms)
+{
+    int64_t days, offset;
+    uint64_t seconds, billionths;
+    text = text_trim(text);
+    if (number_of(text, ms)) return true;
+    if (!take_date(&text, &days) || (!take(&text, "Tt") && !skip_blanks(&text)) ||
+        !take_time_of_day(&text, &seconds, &billionths) || !offset_of(text, &offset))
+        return false;
+    int64_t at_s = days * 86400 + (int64_t)seconds - offset;
+    *ms = (uint64_t)at_s * 1000 + (billionths + 999999) / 1000000;
+    return at_s >= 0;
+}

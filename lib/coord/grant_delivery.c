@@ -1,0 +1,112 @@
+#include "coord/grant_delivery.h"
+
+#include "base/check.h"
+
+enum { STEP_BITS = 2 };
+
+struct step {
+    uint64_t entry;
+    enum told_step kind;
+};
+
+/* Takes the next one; `step` is the one before, at first of the entry `heard`. */
+static bool take_step(struct slice *steps, struct step *step)
+{
+    uint64_t mark;
+    if (!steps->size) return false;
+    CHECK(take_varint(steps, &mark));
+    step->entry += mark >> STEP_BITS;
+    step->kind = (enum told_step)(mark & ((1 << STEP_BITS) - 1));
+    return true;
+}
+
+static uint64_t count_after(uint64_t count, enum told_step step)
+{
+    switch (step) {
+    case TOLD_ONCE:
+        return count ? count : 1;
+    case TOLD_AGAIN:
+        return count + 1;
+    case TOLD_RELEASED:
+        break;
+    }
+    return count ? count - 1 : 0;
+}
+
+uint64_t told_count(const struct told *told)
+{
+    struct slice steps = told->steps;
+    struct step step = {.entry = told->heard};
+    uint64_t count = told->before;
+    while (take_step(&steps, &step)) count = count_after(count, step.kind);
+    return count;
+}
+
+/* Takes the oldest steps into `before`, once there are too many. */
+static void fold(struct told *told)
+{
+    struct step step = {.entry = told->heard};
+    while (told->steps.size >= TOLD_BYTES && take_step(&told->steps, &step)) {
+        told->before = count_after(told->before, step.kind);
+        told->heard = step.entry;
+    }
+}
+
+/* In place of those that it has. */
+static void put_steps(struct apply *apply, struct told *told, struct slice kept, const struct step *steps,
+                      size_t count)
+{
+    uint8_t room[TOLD_BYTES + 10];
+    struct buffer bytes = BUFFER_ON(room);
+    buffer_add_slice(&bytes, kept);
+    for (size_t i = 0; i < count; i++) {
+        buffer_add_varint(&bytes, (steps[i].entry - told->last) << STEP_BITS | steps[i].kind);
+        told->last = steps[i].entry;
+    }
+    told->steps = arena_copy(apply->arena, buffer_slice(&bytes));
+    buffer_free(&bytes);
+}
+
+void told_add(struct apply *apply, struct told *told, enum told_step step)
+{
+    fold(told);
+    put_steps(apply, told, told->steps, &(struct step){apply->index, step}, 1);
+}
+
+/* Without what the entry took; `once`: without the last that it took once more. */
+static bool leave_out(struct apply *apply, struct told *told, uint64_t entry, bool once)
+{
+    struct step *steps = arena_alloc(apply->arena, told->steps.size * sizeof *steps);
+    struct slice rest = told->steps;
+    struct step step = {.entry = told->heard};
+    size_t count = 0, kept = 0, last = SIZE_MAX;
+    for (; take_step(&rest, &step); steps[count++] = step)
+        if (step.entry == entry && step.kind == TOLD_AGAIN) last = count;
+    for (size_t i = 0; i < count; i++) {
+        bool taken = steps[i].entry == entry && steps[i].kind != TOLD_RELEASED;
+        if (once ? i != last : !taken) steps[kept++] = steps[i];
+    }
+    if (kept == count) return false;
+    told->last = told->heard;
+    put_steps(apply, told, slice_of(NULL, 0), steps, kept);
+    return true;
+}
+
+bool told_forget(struct apply *apply, struct told *told, uint64_t entry)
+{
+    return leave_out(apply, told, entry, false);
+}
+
+bool told_release_own(struct apply *apply, struct told *told)
+{
+    return told->last == apply->index && leave_out(apply, told, apply->index, true);
+}
+
+bool told_since(const struct told *told, uint64_t entry)
+{
+    struct slice steps = told->steps;
+    struct step step = {.entry = told->heard};
+    while (take_step(&steps, &step))
+        if (step.entry >= entry && step.kind != TOLD_RELEASED) return true;
+    return told->heard >= entry;
+}

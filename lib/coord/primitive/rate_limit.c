@@ -1,0 +1,209 @@
+/* Rate limits: token buckets that all clients share. Operation codes 320 to 339.
+ *
+ * A bucket holds `burst` tokens, and gets back `rate` of them each `per`, evenly. What was taken is counted
+ * in parts: a token is per_ms of them, and each millisecond brings back `rate`; so nothing is rounded away.
+ * The newest request says what the limit is.
+ *
+ * Who waits has its tokens at once, and is answered when they would have been there. So that time is known
+ * when it comes: who would wait in vain is refused, nobody overtakes, and an entry that comes late costs
+ * nobody anything. What is attached, waits and has a timer is: name 0 time, entry index, session. */
+#include "base/check.h"
+#include "coord/access_later.h"
+#include "coord/primitive/simple_object.h"
+#include "coord/primitive/waiters.h"
+
+enum { LIMIT_CODE = 25, TOKENS_MAX = 1000000, PER_MAX_MS = 24 * 3600 * 1000, LIMITS_KEPT_MAX = 10000 };
+enum { LIMIT_REACHED = 1 };
+
+struct limit {
+    struct small small;
+    uint64_t rate, per_ms, burst;
+    uint64_t used, at_ms; /* parts that were taken and not back yet, then */
+    bool reached;         /* somebody was refused, or had to wait, since it was full */
+    uint64_t left, retry_after_ms;
+};
+static const struct field limit_fields[] = {
+    SMALL_NAME(1, "of the limit"),
+    FIELD(2, UINT, limit, rate, "rate", .flags = FIELD_NULL, .about = "tokens that come back each per_ms"),
+    FIELD(3, UINT, limit, per_ms, "per_ms", .flags = FIELD_NULL, .about = "see rate"),
+    FIELD(4, UINT, limit, burst, "burst", .flags = FIELD_NULL, .about = "how many it holds"),
+    FIELD(5, UINT, limit, left, "left", .about = "tokens that are there now"),
+    FIELD(6, UINT, limit, retry_after_ms, "retry_after_ms", .about = "until there are enough; 0: there are"),
+    SMALL_REVISION(7),
+    FIELD(8, UINT, limit, used, "used", .flags = FIELD_HIDDEN),
+    FIELD(9, UINT, limit, at_ms, "at", .flags = FIELD_HIDDEN),
+    FIELD(10, BOOL, limit, reached, "reached", .flags = FIELD_HIDDEN),
+};
+static const struct record limit_record = RECORD("limit", limit, limit_fields);
+
+/* For who takes so many next. */
+static void show(struct limit *limit, uint64_t cost)
+{
+    uint64_t full = limit->burst * limit->per_ms, wanted = limit->used + cost * limit->per_ms;
+    limit->left = limit->used < full ? (full - limit->used) / limit->per_ms : 0;
+    limit->retry_after_ms = wanted > full ? (wanted - full + limit->rate - 1) / limit->rate : 0;
+}
+
+static void look(const struct apply *apply, void *object)
+{
+    struct limit *limit = object;
+    if (!limit->rate || apply->time_ms < limit->at_ms) return;
+    uint64_t back = (apply->time_ms - limit->at_ms) * limit->rate;
+    limit->used = limit->used > back ? limit->used - back : 0;
+    limit->at_ms = apply->time_ms;
+    limit->reached &= limit->used > 0;
+    show(limit, 1);
+}
+
+static bool is_full(const void *limit)
+{
+    return !((const struct limit *)limit)->used;
+}
+
+SMALL_KEPT(KEY_LIMIT, KEY_LIMIT_KEPT, LIMITS_KEPT_MAX, is_full);
+SMALL_KIND(limit, "/limits/", "limits", limit_record, KEY_LIMIT, .kept = &kept, .look = look);
+
+/* --- who waits --- */
+
+static void wait_until(struct apply *apply, struct slice name, uint64_t at_ms)
+{
+    struct key what = {.size = 0};
+    key_name(&what, name);
+    key_number(&what, at_ms);
+    key_number(&what, apply->index);
+    key_number(&what, apply->origin);
+    waiter_attach(apply, (struct waiter){0, apply->origin, apply->index}, LIMIT_CODE, key_slice(&what));
+    timer_set(apply, at_ms, LIMIT_CODE, key_slice(&what));
+    apply_waits(apply);
+}
+
+static void end_wait(struct apply *apply, struct slice what, enum outcome outcome)
+{
+    struct slice rest = what, name = slice_take_until(&rest, 0);
+    struct waiter waiter = {0};
+    struct limit limit;
+    uint64_t at_ms;
+    CHECK(take_u64be(&rest, &at_ms) && take_u64be(&rest, &waiter.request) &&
+          take_u64be(&rest, &waiter.session));
+    enum outcome refusal = access_wait_refusal(apply, waiter.request);
+    if (outcome == OUTCOME_OK && waiter_ended(apply, waiter)) outcome = waiter_ended(apply, waiter);
+    timer_clear(apply, at_ms, LIMIT_CODE, what);
+    waiter_detach(apply, waiter, LIMIT_CODE, what);
+    small_load(apply, &kind, name, &limit);
+    if (outcome != OUTCOME_NOTHING)
+        apply_answer_to(apply, waiter.request, outcome, &limit_record, small_copy(apply, &kind, &limit));
+    if (refusal) access_wait_conceal(apply, waiter.request, refusal);
+}
+
+static void timer(struct apply *apply, uint64_t at_ms, struct slice what)
+{
+    (void)at_ms;
+    end_wait(apply, what, OUTCOME_OK);
+}
+
+/* Who has waited as long as it would is a moment before its time, since its request took one to come here: it
+ * waits on. */
+static void wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason)
+{
+    if (reason == END_TIMEOUT)
+        wait_register(apply, index, LIMIT_CODE, what);
+    else
+        end_wait(apply, what, OUTCOME_NOTHING);
+}
+
+static void lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+{
+    (void)lease, (void)reason;
+    end_wait(apply, what, OUTCOME_SESSION_OVER);
+}
+
+/* --- take --- */
+
+struct take_args {
+    struct slice name;
+    uint64_t rate, per_ms, burst, cost, wait_ms;
+};
+static const struct field take_fields[] = {
+    SMALL_NAME_ARG(1, take_args),
+    FIELD(2, UINT, take_args, rate, "rate", .flags = FIELD_REQUIRED, .min = 1, .max = TOKENS_MAX,
+          .about = "tokens that come back each per"),
+    FIELD(3, DURATION, take_args, per_ms, "per", .min = 1, .max = PER_MAX_MS, .initial = 1000,
+          .about = "see rate"),
+    FIELD(4, UINT, take_args, burst, "burst", .min = 1, .max = TOKENS_MAX,
+          .about = "how many it holds; absent: rate"),
+    FIELD(5, UINT, take_args, cost, "cost", .min = 1, .max = TOKENS_MAX, .initial = 1,
+          .about = "how many to take"),
+    SMALL_WAIT_ARG(6, take_args, "at most that long; who would wait longer is refused at once"),
+};
+static const struct record take_record = RECORD("limit_take", take_args, take_fields);
+
+/* As many tokens, where each is of another number of parts. */
+static uint64_t recount(uint64_t parts, uint64_t before, uint64_t now)
+{
+    return parts / before * now + (parts % before * now + before - 1) / before;
+}
+
+/* Of another rate as many tokens are missing, but no more than it holds and who waits has. Another burst
+ * alone gives nothing back: some may ask with one, and some with another. */
+static void adopt(const struct apply *apply, struct limit *limit, const struct take_args *args)
+{
+    uint64_t burst = args->burst ? args->burst : args->rate;
+    if (limit->rate && (limit->rate != args->rate || limit->per_ms != args->per_ms)) {
+        uint64_t full = limit->burst * limit->per_ms, waiting = limit->used > full ? limit->used - full : 0;
+        uint64_t most = burst * args->per_ms + recount(waiting, limit->per_ms, args->per_ms);
+        limit->used = recount(limit->used, limit->per_ms, args->per_ms);
+        if (limit->used > most) limit->used = most;
+    }
+    limit->rate = args->rate;
+    limit->per_ms = args->per_ms;
+    limit->burst = burst;
+    limit->at_ms = apply->time_ms;
+    show(limit, args->cost);
+}
+
+static void take(struct apply *apply, const void *arguments)
+{
+    const struct take_args *args = arguments;
+    struct limit limit;
+    small_load(apply, &kind, args->name, &limit);
+    adopt(apply, &limit, args);
+    uint64_t turn_ms = limit.retry_after_ms;
+    bool waits = turn_ms && turn_ms <= args->wait_ms && !apply->in_txn, news = turn_ms && !limit.reached;
+    if (args->cost > limit.burst) {
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            SLICE("it never holds so many: raise burst"));
+        return;
+    }
+    if (waits && !waiter_is_heard(apply, (struct waiter){0, apply->origin, apply->index})) {
+        apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
+        return;
+    }
+    bool taken = !turn_ms || waits;
+    limit.reached |= news;
+    if (taken) {
+        limit.used += args->cost * limit.per_ms;
+        show(&limit, 1);
+    }
+    if (taken || news) small_save(apply, &kind, &limit, news ? LIMIT_REACHED : 0);
+    if (waits)
+        wait_until(apply, args->name, apply->time_ms + turn_ms);
+    else
+        small_answer(apply, &kind, turn_ms ? OUTCOME_RATE_LIMITED : OUTCOME_OK, &limit);
+}
+
+SMALL_FUNCTIONS
+
+static const struct operation operations[] = {
+    SMALL_COMMAND(320, "limit.take", MAY_USE, "POST", "/limits/{name}", "/take", limit_record,
+                  .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &take_record, .apply = take,
+                  .plain = "left", .about = "Takes tokens, or says when there are enough."),
+    SMALL_GET(321, "limit.get", "/limits/{name}", limit_record, .args = &small_name_record, .apply = get,
+              .plain = "left", .about = "A limit, as it was last asked for."),
+    SMALL_LIST(322, "limit.list", "/limits", list_record, .plain = "limits: name left retry_after_ms",
+               .about = "Limits by the prefix of their names."),
+};
+static const struct event_kind events[] = {
+    {.code = LIMIT_REACHED, .name = "reached", .kept = &limit_record},
+};
+const struct primitive limit_primitive = SMALL_PRIMITIVE("limit", LIMIT_CODE, .lease_ended = lease_ended,
+                                                         .wait_ended = wait_ended, .timer = timer);

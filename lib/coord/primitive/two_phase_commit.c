@@ -1,0 +1,246 @@
+/* Two-phase commits whose coordinator cannot be lost: these rows are it. Operation codes 360 to 379.
+ *
+ * Each participant makes ready what it can then do or drop whatever befalls it, and votes. The entry with the
+ * last yes commits; one with a no, or behind the time, aborts. Votes and decisions never change. */
+#include "base/check.h"
+#include "coord/primitive/simple_object.h"
+
+enum { COMMIT_CODE = 27, PARTICIPANTS_MAX = 100, TIMEOUT_MAX_MS = 7 * 24 * 3600 * 1000, KEPT_MAX = 10000 };
+enum state { PREPARING = 1, COMMITTED, ABORTED };
+enum vote { YES = 1, NO };
+enum event_code { BEGAN = 1, VOTED, DECIDED, DONE };
+static const char *const states[] = {"preparing", "committed", "aborted", NULL};
+static const char *const votes[] = {"yes", "no", NULL};
+
+struct participant {
+    struct slice name;
+    uint64_t vote;
+    bool done;
+};
+static const struct field participant_fields[] = {
+    FIELD(1, TEXT, participant, name, "participant", .about = "its name"),
+    FIELD(2, CHOICE, participant, vote, "vote", .choices = votes, .about = "null: none yet"),
+    FIELD(3, BOOL, participant, done, "done", .about = "it is done with what was decided"),
+};
+static const struct record participant_record = RECORD("commit_participant", participant, participant_fields);
+
+struct commit {
+    struct small small;
+    struct slice meta;
+    uint64_t state, since_ms, until_ms, decided_ms;
+    struct list participants, missing; /* struct participant, struct slice */
+};
+static const struct field commit_fields[] = {
+    SMALL_NAME(1, "of the commit"),
+    FIELD(2, CHOICE, commit, state, "state", .choices = states, .about = "committed, aborted: for good"),
+    FIELD(3, LIST, commit, participants, "participants", .record = &participant_record, .about = "as given"),
+    FIELD(4, TEXTS, commit, missing, "missing", .about = "who has not voted; once decided: who is not done"),
+    FIELD(5, JSON, commit, meta, "meta", .about = "as given"),
+    FIELD(6, TIME, commit, since_ms, "since", .about = "when it began"),
+    FIELD(7, TIME, commit, until_ms, "until", .about = "then it is aborted; null: it is decided"),
+    FIELD(8, TIME, commit, decided_ms, "decided", .about = "when; null: not yet"),
+    SMALL_REVISION(9),
+};
+static const struct record commit_record = RECORD("commit", commit, commit_fields);
+
+static bool is_settled(const void *object)
+{
+    return ((const struct commit *)object)->state >= COMMITTED;
+}
+
+static void check_commit(const void *object)
+{
+    const struct commit *commit = object;
+    const struct participant *all = commit->participants.items;
+    size_t yes = 0;
+    for (size_t i = 0; i < commit->participants.count; i++) yes += all[i].vote == YES;
+    CHECK((commit->state == COMMITTED) == (yes == commit->participants.count));
+    CHECK(is_settled(commit) ? !commit->until_ms && commit->decided_ms : commit->until_ms);
+}
+
+static bool is_idle(const void *object)
+{
+    return is_settled(object) && !((const struct commit *)object)->missing.count;
+}
+
+SMALL_KEPT(KEY_COMMIT, KEY_COMMIT_KEPT, KEPT_MAX, is_idle);
+SMALL_KIND(commit, "/commits/", "commits", commit_record, KEY_COMMIT, .kept = &kept, .check = check_commit);
+
+static void save(struct apply *apply, struct commit *commit, enum event_code event)
+{
+    const struct participant *all = commit->participants.items;
+    struct slice *names = arena_alloc(apply->arena, commit->participants.count * sizeof *names);
+    commit->missing = (struct list){names, 0};
+    for (size_t i = 0; i < commit->participants.count; i++)
+        if (is_settled(commit) ? !all[i].done : !all[i].vote) names[commit->missing.count++] = all[i].name;
+    small_save(apply, &kind, commit, event);
+}
+
+static void decide(struct apply *apply, struct commit *commit, enum state state)
+{
+    commit->state = state;
+    commit->decided_ms = apply->time_ms;
+    timer_move(apply, &commit->until_ms, 0, COMMIT_CODE, commit->small.name);
+    save(apply, commit, DECIDED);
+}
+
+static void timer(struct apply *apply, uint64_t at_ms, struct slice name)
+{
+    struct commit commit;
+    CHECK(small_load(apply, &kind, name, &commit) && commit.until_ms == at_ms);
+    decide(apply, &commit, ABORTED);
+}
+
+struct begin_args {
+    struct slice name, meta;
+    struct list participants; /* struct slice */
+    uint64_t timeout_ms;
+};
+static const struct field begin_fields[] = {
+    SMALL_NAME_ARG(1, begin_args),
+    FIELD(2, TEXTS, begin_args, participants, "participants", .flags = FIELD_REQUIRED, .min = 1,
+          .max = PARTICIPANTS_MAX, .about = "whose votes it takes"),
+    FIELD(3, DURATION, begin_args, timeout_ms, "timeout", .min = 1, .max = TIMEOUT_MAX_MS, .initial = 30000,
+          .about = "then it is aborted, unless all have voted"),
+    FIELD(4, JSON, begin_args, meta, "meta", .max = 4096, .about = "what participants are to know"),
+};
+static const struct record begin_record = RECORD("commit_begin", begin_args, begin_fields);
+
+static struct participant *find(const struct commit *commit, struct slice name)
+{
+    struct participant *all = commit->participants.items;
+    for (size_t i = 0; i < commit->participants.count; i++)
+        if (slice_equal(all[i].name, name)) return &all[i];
+    return NULL;
+}
+
+/* False: the request is answered. */
+static bool take_names(struct apply *apply, struct list given, struct commit *commit)
+{
+    struct participant *all = arena_alloc(apply->arena, given.count * sizeof *all);
+    commit->participants = (struct list){all, 0};
+    for (size_t i = 0; i < given.count; i++) {
+        struct slice name = ((const struct slice *)given.items)[i];
+        if (find(commit, name)) {
+            apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, SLICE("a participant is named twice"));
+            return false;
+        }
+        all[commit->participants.count++].name = name;
+    }
+    return true;
+}
+
+/* Whoever comes first begins it: for the others, and for who asks again, it is there. */
+static void begin(struct apply *apply, const void *arguments)
+{
+    const struct begin_args *args = arguments;
+    struct commit commit, asked;
+    if (!take_names(apply, args->participants, &asked)) return;
+    if (small_load(apply, &kind, args->name, &commit)) {
+        const struct participant *all = asked.participants.items;
+        bool same = asked.participants.count == commit.participants.count;
+        for (size_t i = 0; i < asked.participants.count; i++) same &= find(&commit, all[i].name) != NULL;
+        small_answer(apply, &kind, same ? OUTCOME_OK : OUTCOME_COMMIT_EXISTS, &commit);
+        return;
+    }
+    commit.participants = asked.participants;
+    commit.meta = args->meta;
+    commit.state = PREPARING;
+    commit.since_ms = apply->time_ms;
+    timer_move(apply, &commit.until_ms, apply->time_ms + args->timeout_ms, COMMIT_CODE, args->name);
+    save(apply, &commit, BEGAN);
+    small_answer(apply, &kind, OUTCOME_CREATED, &commit);
+}
+
+/* --- vote, done --- */
+
+struct part_args {
+    struct slice name, participant;
+    uint64_t vote;
+};
+static const struct field part_fields[] = {
+    SMALL_NAME_ARG(1, part_args),
+    FIELD(2, TEXT, part_args, participant, "participant", .flags = FIELD_REQUIRED, .min = 1, .max = 255,
+          .about = "whose word it is"),
+    FIELD(3, CHOICE, part_args, vote, "vote", .flags = FIELD_REQUIRED, .choices = votes,
+          .about = "yes: it can do its part whatever befalls it; no: nobody shall"),
+};
+static const struct record vote_record = RECORD("commit_vote", part_args, part_fields);
+static const struct record done_record = RECORD_ALL("commit_done", part_args, part_fields); /* no vote */
+
+/* Who comes behind the time finds it aborted, though its timer is still to come. NULL: it is answered. */
+static struct participant *load(struct apply *apply, const struct part_args *args, struct commit *commit)
+{
+    struct participant *who = NULL;
+    if (!small_load(apply, &kind, args->name, commit))
+        apply_answer(apply, OUTCOME_COMMIT_NOT_FOUND, NULL, NULL);
+    else if (!(who = find(commit, args->participant)))
+        small_answer(apply, &kind, OUTCOME_NO_PARTICIPANT, commit);
+    else if (!is_settled(commit) && apply->time_ms >= commit->until_ms)
+        decide(apply, commit, ABORTED);
+    return who;
+}
+
+/* A vote that comes too late is none: the answer says what was decided. */
+static void vote(struct apply *apply, const void *arguments)
+{
+    const struct part_args *args = arguments;
+    struct commit commit;
+    struct participant *who = load(apply, args, &commit);
+    if (!who) return;
+    bool differs = who->vote && who->vote != args->vote;
+    if (!is_settled(&commit) && !who->vote) {
+        who->vote = args->vote;
+        save(apply, &commit, VOTED);
+        if (args->vote == NO || !commit.missing.count)
+            decide(apply, &commit, args->vote == NO ? ABORTED : COMMITTED);
+    }
+    small_answer(apply, &kind, differs ? OUTCOME_VOTE_IS_FINAL : OUTCOME_OK, &commit);
+}
+
+static void done(struct apply *apply, const void *arguments)
+{
+    struct commit commit;
+    struct participant *who = load(apply, arguments, &commit);
+    if (!who) return;
+    bool settled = is_settled(&commit), news = settled && !who->done;
+    who->done = settled;
+    if (news) save(apply, &commit, DONE);
+    small_answer(apply, &kind, settled ? OUTCOME_OK : OUTCOME_COMMIT_UNDECIDED, &commit);
+}
+
+SMALL_FUNCTIONS
+
+static const struct operation operations[] = {
+    SMALL_COMMAND(360, "commit.begin", MAY_USE, "POST", "/commits/{name}", "", commit_record,
+                  .flags = OPERATION_GROWS, .args = &begin_record, .apply = begin, .plain = "state",
+                  .about = "Begins a two-phase commit."),
+    SMALL_COMMAND(361, "commit.vote", MAY_USE, "POST", "/commits/{name}", "/vote", commit_record,
+                  .args = &vote_record, .apply = vote, .plain = "state",
+                  .about = "Votes, once and for good; the answer may be the decision already."),
+    SMALL_COMMAND(362, "commit.done", MAY_USE, "POST", "/commits/{name}", "/done", commit_record,
+                  .args = &done_record, .apply = done, .plain = "state",
+                  .about = "Says that a participant is done with what was decided."),
+    SMALL_GET(363, "commit.get", "/commits/{name}", commit_record, .args = &small_name_record, .apply = get,
+              .settled = is_settled, .plain = "state",
+              .about = "A commit; with wait alone the answer comes when it is decided."),
+    SMALL_LIST(364, "commit.list", "/commits", list_record, .plain = "commits: name state",
+               .about = "Commits by the prefix of their names."),
+};
+
+static const struct event_kind events[] = {
+    {.code = BEGAN, .name = "began", .kept = &commit_record},
+    {.code = VOTED, .name = "voted", .kept = &commit_record},
+    {.code = DECIDED, .name = "decided", .kept = &commit_record},
+    {.code = DONE, .name = "done", .kept = &commit_record},
+};
+
+static bool is_decided(struct apply *apply, const struct condition *condition)
+{
+    return small_is(apply, &kind, condition->name, is_settled);
+}
+static const struct condition_kind conditions[] = {
+    {"commit", "decided", CONDITION_PLAIN, 3, "commit.get", is_decided}, {0}};
+
+const struct primitive commit_primitive =
+    SMALL_PRIMITIVE("commit", COMMIT_CODE, .timer = timer, .conditions = conditions);

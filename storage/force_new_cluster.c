@@ -1,0 +1,87 @@
+#include "storage/force_new_cluster.h"
+
+#include "base/mutant.h"
+#include "coord/coord.h"
+#include "coord/event.h"
+
+#include <stdio.h>
+#include <time.h>
+
+/* The rows as the new cluster has them from entry mark->applied on. */
+static void adopt(struct next_state *next, const struct state_mark *mark, uint64_t gap)
+{
+    struct arena arena = {0};
+    struct apply apply;
+    apply_begin(&apply, state_rows(next->state), &arena, mark->applied, mark->term, mark->time_ms);
+    coord_refound(&apply, gap);
+    arena_free(&arena);
+    state_adopt_mark(next->state, mark);
+}
+
+static uint64_t first_index(uint64_t applied, uint64_t now_ms)
+{
+    if (MUTANT(170)) return applied + REFOUND_GAP;
+    uint64_t index = now_ms > REFOUND_EPOCH_MS ? (now_ms - REFOUND_EPOCH_MS) * REFOUND_PER_MS : 0;
+    return index > applied ? index : applied + REFOUND_GAP;
+}
+
+static void write_time(uint64_t time_ms, char text[40])
+{
+    time_t seconds = (time_t)(time_ms / 1000);
+    struct tm parts;
+    gmtime_r(&seconds, &parts);
+    strftime(text, 40, "%Y-%m-%dT%H:%M:%SZ", &parts);
+}
+
+static bool trusts_clock(const struct state_mark *mark, uint64_t index, uint64_t now_ms, char *error,
+                         size_t error_size)
+{
+    char now[40], newest[40];
+    if (index <= REFOUND_INDEX_MAX && mark->time_ms <= now_ms + REFOUND_BEHIND_MS) return true;
+    write_time(now_ms, now);
+    write_time(mark->time_ms, newest);
+    snprintf(error, error_size,
+             "the clock of this machine says %s, and the newest entry here is of %s: set the clock, then try "
+             "again; tokens that nobody has yet come from the time",
+             now, newest);
+    return false;
+}
+
+bool refound(struct next_state *next, struct datadir_contents *contents, uint64_t cluster,
+             const struct raft_member *self, uint64_t now_ms, char *error, size_t error_size)
+{
+    struct state_mark mark = state_mark(next->state);
+    uint64_t before = mark.applied;
+    mark.applied = first_index(before, now_ms);
+    if (!trusts_clock(&mark, mark.applied, now_ms, error, error_size)) return false;
+    adopt(next, &mark, mark.applied - before);
+    int full = state_commit(next->state);
+    if (!full) next_state_sync(next);
+    uint64_t term = contents->found.hard.term > mark.term ? contents->found.hard.term : mark.term;
+    struct raftlog_beginning beginning = {.cluster = cluster,
+                                          .index = mark.applied,
+                                          .term = mark.term,
+                                          .chain = (uint32_t)cluster,
+                                          .config = {.members = {*self}, .member_count = 1},
+                                          .hard = {.term = term + 1, .commit = mark.applied}};
+    beginning.config.members[0].membership = RAFT_VOTER;
+    if (!full) full = next_state_switch(next, contents, beginning);
+    if (full)
+        snprintf(error, error_size, "%s has no room for it; make room on its disk", next->directory->path);
+    return !full;
+}
+
+/* There is no marker file, so this also recognizes what older versions restored. A recovered member differs
+ * from a restored one in that it keeps its peer address. */
+bool refound_is_unused_restore(const struct datadir_contents *contents, struct refound_origin *origin)
+{
+    const struct raftlog_found *found = &contents->found;
+    struct state_mark mark = state_mark(contents->state);
+    if (found->entry_count || found->config.member_count != 1 || found->config.members[0].address[0])
+        return false;
+    *origin = (struct refound_origin){.first_index = mark.applied,
+                                      .index = events_last_before(state_rows(contents->state), mark.applied),
+                                      .term = mark.term,
+                                      .time_ms = mark.time_ms};
+    return origin->index != 0;
+}

@@ -1,0 +1,122 @@
+#include "storage/incarnation_file.h"
+
+#include "base/buffer.h"
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "storage/disk.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+enum { BLOCK = 4096, CRC_AT = 8 + 16 * RUNS_KEPT + 24 * RUNS_MET, COPY_SIZE = CRC_AT + 4, PATH_SIZE = 1024 };
+
+void runs_add(struct runs *runs, uint64_t id)
+{
+    uint64_t number = runs->own[0].number + 1;
+    memmove(runs->own + 1, runs->own, sizeof runs->own - sizeof *runs->own);
+    runs->own[0] = (struct node_run){number, id};
+}
+
+bool runs_have(const struct runs *runs, struct node_run run)
+{
+    if (!run.id) return true;
+    for (size_t i = 0; i < RUNS_KEPT; i++)
+        if (runs->own[i].number <= run.number) return runs->own[i].id == run.id;
+    return true;
+}
+
+/* --- the bytes --- */
+
+static void encode(const struct runs *runs, struct buffer *out)
+{
+    buffer_add_u64le(out, runs->edition);
+    for (size_t i = 0; i < RUNS_KEPT; i++) {
+        buffer_add_u64le(out, runs->own[i].number);
+        buffer_add_u64le(out, runs->own[i].id);
+    }
+    for (size_t i = 0; i < RUNS_MET; i++) {
+        buffer_add_u64le(out, runs->met[i].node);
+        buffer_add_u64le(out, runs->met[i].newest.number);
+        buffer_add_u64le(out, runs->met[i].newest.id);
+    }
+    buffer_add_u32le(out, crc32c(0, out->data, CRC_AT));
+}
+
+static bool decode(const uint8_t bytes[COPY_SIZE], struct runs *runs)
+{
+    struct slice rest = slice_of(bytes, COPY_SIZE);
+    uint32_t crc = 0;
+    bool good = take_u64le(&rest, &runs->edition);
+    for (size_t i = 0; i < RUNS_KEPT; i++)
+        good = good && take_u64le(&rest, &runs->own[i].number) && take_u64le(&rest, &runs->own[i].id);
+    for (size_t i = 0; i < RUNS_MET; i++)
+        good = good && take_u64le(&rest, &runs->met[i].node) &&
+               take_u64le(&rest, &runs->met[i].newest.number) && take_u64le(&rest, &runs->met[i].newest.id);
+    return good && take_u32le(&rest, &crc) && runs->edition && crc == crc32c(0, bytes, CRC_AT);
+}
+
+/* --- the file --- */
+
+/* With all the room it will ever need: later it can be written on a full disk, too. */
+static int make(const char *directory, const char *path)
+{
+    int file = disk_open(path, true);
+    int error = file < 0 ? file : disk_allocate(file, (uint64_t)2 * BLOCK);
+    if (!error) error = disk_sync(file);
+    if (!error) error = disk_sync_directory(directory);
+    if (!error) return file;
+    if (file >= 0) disk_close(file);
+    disk_remove(path);
+    return error;
+}
+
+static int open_file(struct runs_file *file)
+{
+    char path[PATH_SIZE];
+    snprintf(path, sizeof path, "%s/runs", file->directory);
+    int opened = disk_open(path, false);
+    if (opened == -ENOENT) opened = make(file->directory, path);
+    file->is_open = opened >= 0;
+    file->file = opened;
+    return opened < 0 ? opened : 0;
+}
+
+bool runs_open(struct runs_file *file, const char *directory, struct runs *runs, char *error,
+               unsigned long error_size)
+{
+    *runs = (struct runs){0};
+    snprintf(file->directory, sizeof file->directory, "%s", directory);
+    int failed = open_file(file);
+    for (uint64_t copy = 0; !failed && copy < 2; copy++) {
+        uint8_t bytes[COPY_SIZE];
+        struct runs found;
+        failed = disk_read(file->file, copy * BLOCK, bytes, sizeof bytes);
+        if (failed == -ENODATA)
+            failed = 0; /* a crash came before it had its size */
+        else if (!failed && decode(bytes, &found) && found.edition > runs->edition)
+            *runs = found;
+    }
+    if (!failed || failed == -ENOSPC) return true;
+    snprintf(error, error_size, "%s/runs cannot be read: %s; check the disk and who may use it", directory,
+             strerror(-failed));
+    return false;
+}
+
+bool runs_save(struct runs_file *file, struct runs *runs)
+{
+    struct buffer bytes = {0};
+    int error = file->is_open ? 0 : open_file(file);
+    runs->edition++;
+    encode(runs, &bytes);
+    if (!error) error = disk_write(file->file, runs->edition % 2 * BLOCK, buffer_slice(&bytes));
+    if (!error) error = disk_sync(file->file);
+    buffer_free(&bytes);
+    if (error && error != -ENOSPC) fatal("%s/runs cannot be written: %s", file->directory, strerror(-error));
+    return !error;
+}
+
+void runs_close(struct runs_file *file)
+{
+    if (file->is_open) disk_close(file->file);
+    file->is_open = false;
+}
