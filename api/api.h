@@ -3,11 +3,11 @@
 #ifndef COORDD_API_API_H
 #define COORDD_API_API_H
 
-#include "api/caller.h"
-#include "api/mailbox.h"
+#include "api/call/caller.h"
+#include "api/call/mailbox.h"
 #include "api/metrics/metrics.h"
-#include "api/quota.h"
-#include "api/room.h"
+#include "api/call/quota.h"
+#include "api/call/capacity.h"
 
 struct ssl_ctx_st; /* of OpenSSL */
 

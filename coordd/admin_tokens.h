@@ -2,7 +2,7 @@
 #ifndef COORDD_ADMIN_TOKENS_H
 #define COORDD_ADMIN_TOKENS_H
 
-#include "api/caller.h"
+#include "api/call/caller.h"
 #include "coordd/config.h"
 #include "coordd/secret_file.h"
 

@@ -1,6 +1,6 @@
 #include "coordd/api_tls.h"
 
-#include "api/certificate.h"
+#include "api/call/certificate.h"
 #include "coordd/certificates.h"
 #include "coordd/clock.h"
 #include "coordd/file_watch.h"

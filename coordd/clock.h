@@ -1,4 +1,4 @@
-/* The clocks and the randomness of the node. The simulator links its own. boottime_ms is in api/mailbox.h:
+/* The clocks and the randomness of the node. The simulator links its own. boottime_ms is in api/call/mailbox.h:
  * both threads measure with it. */
 #ifndef COORDD_CLOCK_H
 #define COORDD_CLOCK_H

@@ -1,6 +1,6 @@
 #include "coordd/secret_file.h"
 
-#include "api/gate.h"
+#include "api/http/origin_check.h"
 #include "base/json.h"
 #include "base/slice.h"
 #include "coordd/log.h"

@@ -1,6 +1,6 @@
 #include "coordd/zones.h"
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "base/memory.h"
 #include "coord/codec/time_text.h"
 #include "coord/calendar/tzif.h"

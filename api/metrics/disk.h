@@ -1,5 +1,5 @@
 /* What /metrics tells of the node's disk. The node thread fills it in; it travels in the window
- * (api/mailbox.h). */
+ * (api/call/mailbox.h). */
 #ifndef COORDD_API_METRICS_DISK_H
 #define COORDD_API_METRICS_DISK_H
 

@@ -5,7 +5,7 @@
 #ifndef COORDD_API_FIGURES_H
 #define COORDD_API_FIGURES_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "api/metrics/busiest.h"
 #include "coord/event.h"
 #include "coord/store/key.h"

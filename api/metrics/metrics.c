@@ -3,7 +3,7 @@
 #include "api/metrics/disk.h"
 #include "api/metrics/figures.h"
 #include "base/memory.h"
-#include "api/problem.h"
+#include "api/call/problem.h"
 
 #include <dirent.h>
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #ifndef COORDD_API_METRICS_H
 #define COORDD_API_METRICS_H
 
-#include "api/mailbox.h"
-#include "api/route.h"
+#include "api/call/mailbox.h"
+#include "api/http/route.h"
 
 #include <stdatomic.h>
 
@@ -16,7 +16,7 @@ enum metrics_refusal {
     REFUSED_CONNECTION,         /* the node has as many connections as it may */
     REFUSED_ADDRESS,            /* the client's address has */
     REFUSED_BYTES,              /* large requests and answers: too much is in flight */
-    REFUSED_CLIENT_CONNECTIONS, /* api/quota.h, as the next three */
+    REFUSED_CLIENT_CONNECTIONS, /* api/call/quota.h, as the next three */
     REFUSED_CLIENT_WAITING,
     REFUSED_CLIENT_REQUESTS,
     REFUSED_CLIENT_BYTES,

@@ -1,6 +1,6 @@
 #include "api/metrics/stats.h"
 
-#include "api/problem.h"
+#include "api/call/problem.h"
 #include "base/json.h"
 #include "base/memory.h"
 

@@ -4,7 +4,7 @@
 #ifndef COORDD_AUDIT_H
 #define COORDD_AUDIT_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "coord/coord.h"
 
 enum { AUDIT_REFUSALS_MAX = 100 }; /* lines in one minute */

@@ -14,7 +14,7 @@
 #ifndef COORDD_FOREIGN_PEERS_H
 #define COORDD_FOREIGN_PEERS_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 
 struct node;
 

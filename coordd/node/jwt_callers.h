@@ -9,7 +9,7 @@
 #ifndef COORDD_NODE_JWT_CALLERS_H
 #define COORDD_NODE_JWT_CALLERS_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "base/map.h"
 
 struct node;

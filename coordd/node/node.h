@@ -5,7 +5,7 @@
 #ifndef COORDD_NODE_H
 #define COORDD_NODE_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 
 struct node_settings {
     const char *data_dir;

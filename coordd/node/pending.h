@@ -14,7 +14,7 @@
 #ifndef COORDD_PENDING_H
 #define COORDD_PENDING_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "coord/coord.h"
 #include "coord/primitive/lease/lease_clock.h"
 #include "coord/wait.h"

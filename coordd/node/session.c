@@ -4,7 +4,7 @@
  * 1. `session_until_ms` is what a leader surely keeps to: its time counts from the first asking for the
  *    session, then from the first sending of a renewal that was confirmed.
  * 2. Streams that hold something are told of its end before that time, by the node or else by the api threads
- *    (api/http_stream.c); and before another session is asked for, whose beginning ends the one before. A
+ *    (api/http/http_stream.c); and before another session is asked for, whose beginning ends the one before. A
  *    frozen or dead process can tell nothing, so keepalive events give clients that time in advance
  *    (watch_hold.c), and a session that still holds a grant outlives its successor's beginning until it
  *    expires (open_session in lease_operations.c).

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "api/h2o_tls.h"
-#include "api/mailbox.h"
+#include "api/http/h2o_tls.h"
+#include "api/call/mailbox.h"
 #include "coordd/clock.h"
 
 #include <errno.h>

@@ -7,7 +7,7 @@
 #include "coordd/peers/peers_internal.h"
 
 #include "base/check.h"
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 

@@ -1,6 +1,6 @@
 #include "coordd/peers/peer_tls.h"
 
-#include "api/certificate.h"
+#include "api/call/certificate.h"
 #include "coordd/certificates.h"
 #include "coordd/log.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "base/heap.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"

@@ -4,7 +4,7 @@
 #ifndef COORDD_HELD_H
 #define COORDD_HELD_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "coord/event.h"
 #include "coord/primitive/watch.h"
 

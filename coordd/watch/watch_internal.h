@@ -4,7 +4,7 @@
 #ifndef COORDD_WATCH_INTERNAL_H
 #define COORDD_WATCH_INTERNAL_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "base/heap.h"
 #include "base/map.h"
 #include "coord/access.h"

@@ -108,7 +108,7 @@ struct operation {
     const char *array;
     /* With Accept: text/plain, a success is these fields of the result in one line: "state result"; or a line
      * for each of a list of it: "tasks: id token payload". Where texts may have spaces, with tabs between
-     * them. NULL: by its tokens, see api/reply.h. */
+     * them. NULL: by its tokens, see api/http/reply.h. */
     const char *plain;
     const char *type; /* RAW, QUERY: content type of the value, which is then the answer whatever a client
                        * accepts; NULL: any bytes, application/octet-stream, or JSON */

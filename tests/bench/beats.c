@@ -1,7 +1,7 @@
 /* What 100,000 members cost a leader, without sockets and disks: becoming leader, and batches of heartbeats.
  *
  *     bench_beats DIR [MEMBERS]       DIR does not exist yet */
-#include "api/body.h"
+#include "api/call/body.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/primitive/group/heartbeats.h"

@@ -2,9 +2,9 @@
 #ifndef COORDD_TESTS_FUZZ_REQUEST_H
 #define COORDD_TESTS_FUZZ_REQUEST_H
 
-#include "api/body.h"
-#include "api/query.h"
-#include "api/route.h"
+#include "api/call/body.h"
+#include "api/http/query.h"
+#include "api/http/route.h"
 
 static bool read_arguments(const struct route_match *match, struct slice query, struct slice body,
                            struct argument *argument)

@@ -6,7 +6,7 @@
 #ifndef COORDD_TESTS_SIM_H
 #define COORDD_TESTS_SIM_H
 
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "base/heap.h"
 #include "coordd/node/node_internal.h"
 

@@ -1,4 +1,4 @@
-/* Streams on their way to clients, as the api threads take them (api/http_stream.c): what the node posts
+/* Streams on their way to clients, as the api threads take them (api/http/http_stream.c): what the node posts
  * arrives in order, when its turn has come so far, unless its process is frozen or dies before. What streams
  * hold is surely theirs until a time that the node shows; beyond it the api ends them, also while the node's
  * thread hangs. */

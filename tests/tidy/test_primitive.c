@@ -1,8 +1,8 @@
 /* A primitive is one file and one line in the list: linked with the archives as they ship, beside a list that
  * has the line, the quorum is routed, parsed, documented, logged, applied and told of its leases' ends. */
-#include "api/body.h"
-#include "api/openapi.h"
-#include "api/query.h"
+#include "api/call/body.h"
+#include "api/openapi/openapi.h"
+#include "api/http/query.h"
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "coord/primitive/lease/lease.h"

@@ -3,7 +3,7 @@
 #ifndef COORDD_TESTS_UNIT_BEATS_TEST_H
 #define COORDD_TESTS_UNIT_BEATS_TEST_H
 
-#include "api/body.h"
+#include "api/call/body.h"
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/primitive/group/heartbeats.h"

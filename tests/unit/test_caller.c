@@ -1,6 +1,6 @@
 // links: api lib
 /* Who sends a request: what is known of it outlives the request. */
-#include "api/caller.h"
+#include "api/call/caller.h"
 #include "tests/unit/cmocka_all.h"
 
 static void what_is_known_outlives_the_head(void **state)

@@ -1,6 +1,6 @@
 // links: api
 /* Which name a client's certificate gives it. */
-#include "api/certificate.h"
+#include "api/call/certificate.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <openssl/x509v3.h>

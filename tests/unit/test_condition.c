@@ -1,6 +1,6 @@
 // links: api lib support
 /* Headers that make a request conditional: into arguments, and into a guard around a command. */
-#include "api/condition.h"
+#include "api/call/condition.h"
 #include "coord/primitive/txn.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -124,7 +124,7 @@ static void conditions_where_there_are_none(void **state)
         says(apply_to(others[i], (struct request_head){.if_match = SLICE("\"1\"")}), "If-Match",
              "cannot be a condition here");
     says(TRY(bare, .if_none_match = SLICE("*")), "If-None-Match", "cannot be a condition here");
-    assert_true(TRY(query, .if_none_match = SLICE("\"1\"")).done); /* of long polls: api/query.c */
+    assert_true(TRY(query, .if_none_match = SLICE("\"1\"")).done); /* of long polls: api/http/query.c */
     assert_true(TRY(stream, .if_none_match = SLICE("\"1\"")).done);
 }
 

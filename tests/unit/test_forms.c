@@ -1,8 +1,8 @@
 // links: api lib support
 /* Every field of every operation: the forms in which clients write a value all mean the same, in a JSON body,
  * a query and a form. */
-#include "api/body.h"
-#include "api/query.h"
+#include "api/call/body.h"
+#include "api/http/query.h"
 #include "coord/operation.h"
 #include "tests/unit/cmocka_all.h"
 

@@ -1,6 +1,6 @@
 // links: api lib
 /* The scanner finds the same request boundaries and the same faults however the bytes are split. */
-#include "api/framing.h"
+#include "api/http/framing.h"
 #include "tests/unit/cmocka_all.h"
 
 #define CHUNKED "PUT /k HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"

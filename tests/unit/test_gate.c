@@ -1,6 +1,6 @@
 // links: api lib
 /* Which requests are let in by their head alone. */
-#include "api/gate.h"
+#include "api/http/origin_check.h"
 #include "tests/unit/cmocka_all.h"
 
 static struct request_head head_for(const char *host)

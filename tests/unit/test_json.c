@@ -1,6 +1,6 @@
 // links: api lib
 /* JSON bodies into arguments. */
-#include "api/body.h"
+#include "api/call/body.h"
 #include "base/json_read.h"
 #include "tests/unit/api_tables.h"
 #include "tests/unit/cmocka_all.h"

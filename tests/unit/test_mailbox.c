@@ -1,7 +1,7 @@
 // links: api lib
 /* The mailboxes: order, one wake-up for many, barriers, the window; and two threads at once (TSan watches).
  */
-#include "api/inbox.h"
+#include "api/call/inbox.h"
 #include "base/memory.h"
 #include "tests/unit/cmocka_all.h"
 

@@ -1,7 +1,7 @@
 // links: api lib support
 /* Operations within operations: what comes in can be read where it lies in the log, or no node would ever
  * start again. */
-#include "api/body.h"
+#include "api/call/body.h"
 #include "base/json_read.h"
 #include "coord/primitive/txn.h"
 #include "tests/unit/cmocka_all.h"

@@ -1,7 +1,7 @@
 // links: api lib support
 /* The OpenAPI document: complete, consistent and true to the tables. */
-#include "api/openapi.h"
-#include "api/problem.h"
+#include "api/openapi/openapi.h"
+#include "api/call/problem.h"
 #include "tests/unit/api_tables.h"
 #include "tests/unit/cmocka_all.h"
 

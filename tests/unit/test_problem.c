@@ -1,7 +1,7 @@
 // links: api lib
 /* Problem documents, replies in JSON and in plain text, and which of the two a client gets. */
-#include "api/problem.h"
-#include "api/reply.h"
+#include "api/call/problem.h"
+#include "api/http/reply.h"
 #include "tests/unit/api_tables.h"
 #include "tests/unit/cmocka_all.h"
 

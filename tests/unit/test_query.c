@@ -1,7 +1,7 @@
 // links: api lib
 /* Query parameters into arguments. */
-#include "api/body.h"
-#include "api/query.h"
+#include "api/call/body.h"
+#include "api/http/query.h"
 #include "tests/unit/api_tables.h"
 #include "tests/unit/cmocka_all.h"
 

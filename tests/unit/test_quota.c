@@ -1,7 +1,7 @@
 // links: api lib
 /* What each client may take: buckets on a clock that the test holds, the table, and several threads at once
  * (TSan watches). */
-#include "api/quota.h"
+#include "api/call/quota.h"
 #include "base/memory.h"
 #include "tests/unit/cmocka_all.h"
 

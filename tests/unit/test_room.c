@@ -1,6 +1,6 @@
 // links: api lib
 /* How much of a node its clients may take: addresses, counts, and several threads at once (TSan watches). */
-#include "api/room.h"
+#include "api/call/capacity.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <arpa/inet.h>

@@ -1,6 +1,6 @@
 // links: api lib
 /* Paths to operations: literals before parts, one decoding, and what is no path at all. */
-#include "api/route.h"
+#include "api/http/route.h"
 #include "tests/unit/api_tables.h"
 #include "tests/unit/cmocka_all.h"
 

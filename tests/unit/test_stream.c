@@ -1,9 +1,9 @@
 // links: api lib support
 /* What streams look like to clients, what they go on from, and how their bytes get from one thread to the
  * other. */
-#include "api/inbox.h"
-#include "api/query.h"
-#include "api/reply.h"
+#include "api/call/inbox.h"
+#include "api/http/query.h"
+#include "api/http/reply.h"
 #include "base/memory.h"
 #include "tests/unit/cmocka_all.h"
 

@@ -1,7 +1,7 @@
 // links: daemon
 /* The time zones of a machine whose clock is wrong when the node starts, or whose tzdata says no version. */
 #include "coordd/zones.h"
-#include "api/mailbox.h"
+#include "api/call/mailbox.h"
 #include "coord/calendar/zone.h"
 #include "coordd/clock.h"
 #include "tests/unit/cmocka_all.h"

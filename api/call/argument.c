@@ -1,0 +1,166 @@
+#include "api/call/argument.h"
+
+#include "coord/codec/number_text.h"
+#include "coord/codec/time_text.h"
+
+/* Names come from outside; what is shown of them is short and printable. */
+static struct slice shown(struct argument *argument, struct slice name)
+{
+    enum { SHOWN_MAX = 64 };
+    if (!name.size) return SLICE("\"\"");
+    struct slice cut = slice_of(name.data, name.size < SHOWN_MAX ? name.size : SHOWN_MAX);
+    struct slice copy = arena_copy(argument->setting.arena, cut);
+    for (size_t i = 0; i < copy.size; i++)
+        if (copy.data[i] < 0x20 || copy.data[i] >= 0x7f) ((uint8_t *)(uintptr_t)copy.data)[i] = '?';
+    return copy;
+}
+
+static void add_path(const struct argument *argument, struct buffer *path)
+{
+    if (!argument->outer) return;
+    add_path(argument->outer, path);
+    buffer_add_text(path, argument->record->name);
+    if (argument->item) buffer_printf(path, "[%zu]", argument->item - 1);
+    buffer_add_byte(path, '.');
+}
+
+struct slice argument_path(const struct argument *argument, struct slice name)
+{
+    uint8_t room[256];
+    struct buffer path = BUFFER_ON(room);
+    add_path(argument, &path);
+    buffer_add_slice(&path, name);
+    struct slice copy = arena_copy(argument->setting.arena, buffer_slice(&path));
+    buffer_free(&path);
+    return copy;
+}
+
+bool argument_refuse(struct argument *argument, struct slice name, const char *what)
+{
+    struct slice path = argument_path(argument, shown(argument, name));
+    argument->problem->outcome = OUTCOME_BAD_FIELD;
+    argument->problem->field = path;
+    argument->problem->detail = arena_printf(argument->setting.arena, "%.*s %s", SLICE_ARGS(path), what);
+    return false;
+}
+
+bool argument_refuse_complaint(struct argument *argument, const struct field *field)
+{
+    argument->problem->outcome = OUTCOME_BAD_FIELD;
+    argument->problem->field = argument_path(argument, field ? slice_text(field->name) : (struct slice){0});
+    argument->problem->detail = argument_path(argument, argument->setting.complaint);
+    return false;
+}
+
+const struct field *argument_field(struct argument *argument, struct slice name)
+{
+    const struct field *field = record_field(argument->setting.record, name);
+    if (!field) {
+        argument_refuse(argument, name, "is unknown here");
+        return NULL;
+    }
+    size_t position = (size_t)(field - argument->setting.record->fields);
+    if (argument->setting.given >> position & 1) {
+        argument_refuse(argument, name, "is given twice");
+        return NULL;
+    }
+    return field;
+}
+
+static void add_warning(struct argument *argument, const char *name, struct slice text)
+{
+    enum { WARNING_MAX = 400 };
+    struct slice *warning = &argument->problem->warning, path = argument_path(argument, slice_text(name));
+    if (warning->size > WARNING_MAX) return;
+    *warning = arena_printf(argument->setting.arena, "%.*s%s%.*s: %.*s", SLICE_ARGS(*warning),
+                            warning->size ? "; " : "", SLICE_ARGS(path), SLICE_ARGS(text));
+}
+
+void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms)
+{
+    enum { MEANT_MS = 10000 };
+    unsigned long long number = bare_ms;
+    if (number && number < MEANT_MS)
+        add_warning(argument, name,
+                    arena_printf(argument->setting.arena, "%llu was read as %llu ms; write %llus for seconds",
+                                 number, number, number));
+}
+
+/* Who writes so few may have meant a span from now. */
+static void warn_of_1970(struct argument *argument, const char *name, uint64_t number)
+{
+    if (number && number < 1000000000)
+        add_warning(argument, name,
+                    arena_printf(argument->setting.arena,
+                                 "%llu was read as a time in 1970; write one such as 2026-12-24T08:00:00Z",
+                                 (unsigned long long)number));
+}
+
+bool argument_text(struct argument *argument, const struct field *field, struct slice text)
+{
+    struct arena *arena = argument->setting.arena;
+    if (field->type == FIELD_DURATION)
+        argument_warn(argument, field->name, duration_bare_ms(number_plain(text, arena)));
+    if (field->type == FIELD_TIME)
+        warn_of_1970(argument, field->name, duration_bare_ms(number_plain(text, arena)));
+    return setting_text(&argument->setting, field, text) || argument_refuse_complaint(argument, field);
+}
+
+/* The record that is given by its members; this is the first, or one after it. NULL: refused. */
+static struct argument *nested_of(struct argument *argument, const struct field *record)
+{
+    struct argument *nested = argument->nested;
+    while (nested && nested->record != record) nested = nested->next_nested;
+    if (nested) return nested;
+    struct arena *arena = argument->setting.arena;
+    if (!argument_field(argument, slice_text(record->name))) return NULL;
+    nested = arena_alloc(arena, sizeof *nested);
+    *nested = (struct argument){
+        .setting = {.record = record->record,
+                    .data = setting_record(&argument->setting, record),
+                    .arena = arena},
+        .outer = argument,
+        .record = record,
+        .problem = argument->problem,
+        .next_nested = argument->nested,
+    };
+    argument->nested = nested;
+    return nested;
+}
+
+/* "names=a&names=b", or "names[]=a&names[]=b": libraries write lists so. NULL: it is no list. */
+static const struct field *list_called(const struct argument *argument, struct slice name)
+{
+    bool brackets = name.size > 2 && memcmp(name.data + name.size - 2, "[]", 2) == 0;
+    if (brackets) name.size -= 2;
+    const struct field *field = record_field(argument->setting.record, name);
+    return field && (field->type == FIELD_TEXTS || field->type == FIELD_LEASES) ? field : NULL;
+}
+
+bool argument_named(struct argument *argument, struct slice name, struct slice text)
+{
+    const uint8_t *dot = name.size ? memchr(name.data, '.', name.size) : NULL;
+    size_t before = dot ? (size_t)(dot - name.data) : 0;
+    const struct field *record =
+        dot ? record_field(argument->setting.record, slice_of(name.data, before)) : NULL;
+    if (record && record->type == FIELD_RECORD) {
+        struct argument *nested = nested_of(argument, record);
+        return nested && argument_named(nested, slice_skip(name, before + 1), text);
+    }
+    const struct field *list = list_called(argument, name);
+    const struct field *field = list ? list : argument_field(argument, name);
+    return field && argument_text(argument, field, text);
+}
+
+bool argument_done(struct argument *argument)
+{
+    for (struct argument *nested = argument->nested; nested; nested = nested->next_nested)
+        if (!argument_done(nested)) return false;
+    if (setting_done(&argument->setting)) return true;
+    const struct field *field = setting_missing(&argument->setting);
+    argument_refuse_complaint(argument, field);
+    if (field) return false;
+    argument->problem->outcome = OUTCOME_SENSELESS; /* each may be given, but not all of them */
+    argument->problem->field = (struct slice){0};
+    return false;
+}

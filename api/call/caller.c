@@ -1,0 +1,170 @@
+#include "api/call/caller.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+
+#include <openssl/crypto.h>
+#include <openssl/rand.h>
+#include <openssl/sha.h>
+#include <pthread.h>
+#include <strings.h>
+
+enum { SECRET_SIZE = 32, REASON_MAX = 255, TRACE_SIZE = 55 };
+#define SECRET_PREFIX "coordd_" /* for those who look for lost secrets */
+
+struct admin {
+    pthread_rwlock_t lock;
+    struct digests {
+        size_t count;
+        uint8_t list[ADMIN_TOKENS_MAX][SHA256_DIGEST_LENGTH];
+    } tokens;
+};
+
+struct admin *admin_new(void)
+{
+    struct admin *admin = memory_new(sizeof *admin);
+    CHECK(pthread_rwlock_init(&admin->lock, NULL) == 0);
+    return admin;
+}
+
+void admin_free(struct admin *admin)
+{
+    pthread_rwlock_destroy(&admin->lock);
+    free(admin);
+}
+
+static bool has_digest(const struct digests *digests, const uint8_t *digest)
+{
+    bool found = false;
+    for (size_t i = 0; i < digests->count; i++)
+        found |= CRYPTO_memcmp(digest, digests->list[i], SHA256_DIGEST_LENGTH) == 0;
+    return found;
+}
+
+void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX])
+{
+    struct digests next = {0};
+    for (size_t i = 0; i < ADMIN_TOKENS_MAX; i++)
+        if (tokens[i].size) SHA256(tokens[i].data, tokens[i].size, next.list[next.count++]);
+    pthread_rwlock_wrlock(&admin->lock);
+    admin->tokens = next;
+    pthread_rwlock_unlock(&admin->lock);
+}
+
+static bool is_admin(struct admin *admin, const uint8_t *digest)
+{
+    pthread_rwlock_rdlock(&admin->lock);
+    bool is = has_digest(&admin->tokens, digest);
+    pthread_rwlock_unlock(&admin->lock);
+    return is;
+}
+
+struct admin_ids admin_ids(struct admin *admin)
+{
+    struct admin_ids ids = {.size = 0};
+    pthread_rwlock_rdlock(&admin->lock);
+    for (size_t i = 0; i < admin->tokens.count; i++, ids.size += ADMIN_ID_SIZE)
+        memcpy(ids.bytes + ids.size, admin->tokens.list[i], ADMIN_ID_SIZE);
+    pthread_rwlock_unlock(&admin->lock);
+    return ids;
+}
+
+static struct slice digest_of(struct slice token, struct arena *arena)
+{
+    uint8_t *digest = arena_alloc(arena, SHA256_DIGEST_LENGTH);
+    SHA256(token.data, token.size, digest);
+    return slice_of(digest, SHA256_DIGEST_LENGTH);
+}
+
+const struct caller *caller_of(const struct request_head *head, struct slice certificate, struct admin *admin,
+                               struct arena *arena)
+{
+    static const struct caller nobody, unknown = {.kind = CALLER_TOKEN};
+    struct slice token = head->authorization;
+    if (!token.data && !certificate.size) return &nobody;
+    struct caller *caller = arena_alloc(arena, sizeof *caller);
+    *caller = (struct caller){.kind = CALLER_CERTIFICATE, .key = certificate};
+    if (!token.data) return caller;
+    if (token.size < 7 || strncasecmp((const char *)token.data, "bearer ", 7) != 0) return &unknown;
+    while (token.size && token.data[0] != ' ') token = slice_skip(token, 1);
+    while (token.size && token.data[0] == ' ') token = slice_skip(token, 1);
+    struct slice digest = digest_of(token, arena);
+    *caller = is_admin(admin, digest.data)
+                  ? (struct caller){.kind = CALLER_ADMIN, .key = slice_of(digest.data, ADMIN_ID_SIZE)}
+                  : (struct caller){.kind = CALLER_TOKEN, .key = digest};
+    /* The access tokens that coordd creates have no dots. */
+    if (caller->kind == CALLER_TOKEN && token.size && memchr(token.data, '.', token.size))
+        caller->jwt = arena_copy(arena, token);
+    return caller;
+}
+
+static struct slice hexadecimal(const uint8_t *bytes, size_t size, const char *prefix, struct arena *arena)
+{
+    struct buffer text = {0};
+    buffer_add_text(&text, prefix);
+    for (size_t i = 0; i < size; i++) buffer_printf(&text, "%02x", bytes[i]);
+    struct slice copy = arena_copy(arena, buffer_slice(&text));
+    buffer_free(&text);
+    return copy;
+}
+
+static struct slice random_text(size_t size, const char *prefix, struct arena *arena)
+{
+    uint8_t bytes[SECRET_SIZE];
+    CHECK(size <= sizeof bytes && RAND_bytes(bytes, (int)size) == 1);
+    struct slice text = hexadecimal(bytes, size, prefix, arena);
+    OPENSSL_cleanse(bytes, sizeof bytes);
+    return text;
+}
+
+/* Returns the trace ID of a W3C traceparent header (00-TRACE-PARENT-FLAGS). An ID of zeros is invalid. */
+static struct slice trace_of(struct slice parent, struct arena *arena)
+{
+    bool valid = parent.size >= TRACE_SIZE && parent.data[2] == '-' && parent.data[35] == '-', zeros = true;
+    for (size_t i = 3; valid && i < 35; i++) {
+        valid = hex_value(parent.data[i]) >= 0;
+        zeros &= parent.data[i] == '0';
+    }
+    return valid && !zeros ? arena_copy(arena, slice_of(parent.data + 3, 32)) : (struct slice){0};
+}
+
+/* Returns at most REASON_MAX bytes of UTF-8, with a question mark for each control character. A header that
+ * is not UTF-8 is read as ISO 8859-1, which browsers and Python send. */
+static struct slice reason_of(struct slice header, struct arena *arena)
+{
+    uint8_t *bytes = arena_alloc(arena, REASON_MAX + 1);
+    bool latin1 = !utf8_valid(header);
+    size_t size = 0;
+    for (size_t i = 0; i < header.size && size < REASON_MAX; i++) {
+        uint8_t byte = header.data[i];
+        bool c1 = latin1 ? byte >= 0x80 && byte < 0xa0 : byte == 0xc2 && header.data[i + 1] < 0xa0;
+        if (c1 || byte < ' ' || byte == 0x7f) {
+            bytes[size++] = '?';
+            i += c1 && !latin1;
+        } else if (latin1 && byte >= 0x80) {
+            bytes[size++] = (uint8_t)(0xc0 | byte >> 6);
+            bytes[size++] = (uint8_t)(0x80 | (byte & 0x3f));
+        } else {
+            bytes[size++] = byte;
+        }
+    }
+    return slice_of(bytes, utf8_size(slice_of(bytes, size < REASON_MAX ? size : REASON_MAX)));
+}
+
+const struct caller *caller_noted(const struct caller *caller, const struct request_head *head,
+                                  struct slice address, struct arena *arena)
+{
+    struct caller *noted = arena_alloc(arena, sizeof *noted);
+    *noted = *caller;
+    noted->address = address;
+    noted->request = trace_of(head->trace, arena);
+    if (!noted->request.size) noted->request = random_text(16, "", arena);
+    if (head->reason.size) noted->reason = reason_of(head->reason, arena);
+    return noted;
+}
+
+void secret_make(struct arena *arena, struct slice *token, struct slice *digest)
+{
+    *token = random_text(SECRET_SIZE, SECRET_PREFIX, arena);
+    *digest = digest_of(*token, arena);
+}

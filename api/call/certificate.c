@@ -1,0 +1,40 @@
+#include "api/call/certificate.h"
+
+#include <openssl/x509v3.h>
+#include <stdbool.h>
+#include <string.h>
+
+/* The name may stand in logs and policies, and nothing of it is cut or changed. */
+static char *copy(const ASN1_STRING *string)
+{
+    unsigned char *text = NULL;
+    int size = ASN1_STRING_to_UTF8(&text, string);
+    bool good = size > 0 && size <= CERTIFICATE_NAME_MAX;
+    for (int i = 0; good && i < size; i++) good = text[i] >= ' ' && text[i] != 0x7f;
+    char *name = good ? strndup((const char *)text, (size_t)size) : NULL;
+    OPENSSL_free(text);
+    return name;
+}
+
+static char *alternative(const X509 *certificate)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+    char *name = NULL;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *each = sk_GENERAL_NAME_value(names, i);
+        if (each->type != GEN_DNS && each->type != GEN_URI) continue;
+        name = copy(each->d.ia5);
+        break;
+    }
+    GENERAL_NAMES_free(names);
+    return name;
+}
+
+char *certificate_name(const X509 *certificate)
+{
+    const X509_NAME *subject = X509_get_subject_name(certificate);
+    int first = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (first < 0) return alternative(certificate);
+    if (X509_NAME_get_index_by_NID(subject, NID_commonName, first) >= 0) return NULL;
+    return copy(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, first)));
+}

@@ -1,0 +1,216 @@
+#include "api/call/quota.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/map.h"
+#include "base/memory.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define SECOND_NS UINT64_C(1000000000)
+
+/* A bucket fills at a rate, and holds what comes in QUOTA_SAVED_S. It is one number: when it will be full
+ * again. Taking from it moves that on. */
+struct client {
+    uint64_t key;
+    struct client *newer, *older; /* of those that are idle */
+    uint64_t connections, waiting, refused;
+    uint64_t requests_ns, bytes_ns, refusals_ns; /* buckets */
+};
+
+struct quota {
+    atomic_bool on;
+    pthread_mutex_t mutex;
+    struct quota_limits limits;
+    struct map clients;
+    struct client idle; /* a ring of those with nothing open: idle.older was seen last, idle.newer first */
+};
+
+uint64_t quota_client(struct slice identity)
+{
+    uint64_t hash = hash_bytes(HASH_BEGIN, identity);
+    return hash ? hash : 1;
+}
+
+struct quota *quota_new(const struct quota_limits *limits)
+{
+    struct quota *quota = memory_new(sizeof *quota);
+    quota->idle.newer = quota->idle.older = &quota->idle;
+    CHECK(pthread_mutex_init(&quota->mutex, NULL) == 0);
+    quota_set(quota, limits);
+    return quota;
+}
+
+void quota_free(struct quota *quota)
+{
+    for (size_t i = 0; i < quota->clients.capacity; i++) free(quota->clients.slots[i].value);
+    map_free(&quota->clients);
+    pthread_mutex_destroy(&quota->mutex);
+    free(quota);
+}
+
+void quota_set(struct quota *quota, const struct quota_limits *limits)
+{
+    pthread_mutex_lock(&quota->mutex);
+    quota->limits = *limits;
+    for (size_t i = 0; i < quota->clients.capacity; i++) {
+        struct client *client = quota->clients.slots[i].value;
+        if (client) client->requests_ns = client->bytes_ns = 0;
+    }
+    atomic_store_explicit(&quota->on,
+                          limits->connections || limits->waiting || limits->requests || limits->bytes,
+                          memory_order_relaxed);
+    pthread_mutex_unlock(&quota->mutex);
+}
+
+bool quota_is_on(const struct quota *quota)
+{
+    return atomic_load_explicit(&quota->on, memory_order_relaxed);
+}
+
+/* --- clients --- */
+
+static bool is_idle(const struct client *client)
+{
+    return !client->connections && !client->waiting;
+}
+
+static void delist(struct client *client)
+{
+    client->newer->older = client->older;
+    client->older->newer = client->newer;
+}
+
+static void enlist(struct quota *quota, struct client *client)
+{
+    client->newer = &quota->idle;
+    client->older = quota->idle.older;
+    client->newer->older = client->older->newer = client;
+}
+
+static struct client *find(struct quota *quota, uint64_t key)
+{
+    struct client *client = map_get(&quota->clients, key), *oldest = quota->idle.newer;
+    if (client) {
+        if (is_idle(client)) delist(client);
+    } else {
+        if (quota->clients.count >= QUOTA_CLIENTS_MAX && oldest != &quota->idle) {
+            delist(oldest);
+            free(map_remove(&quota->clients, oldest->key));
+        }
+        client = memory_new(sizeof *client);
+        client->key = key;
+        map_put(&quota->clients, key, client);
+    }
+    if (is_idle(client)) enlist(quota, client);
+    return client;
+}
+
+/* --- buckets --- */
+
+/* How long until there is one more in it; 0: there is. */
+static uint64_t one_more_ns(uint64_t full_ns, uint64_t rate, uint64_t now_ns)
+{
+    uint64_t missing_ns = (full_ns > now_ns ? full_ns - now_ns : 0) + SECOND_NS / rate;
+    return missing_ns > QUOTA_SAVED_S * SECOND_NS ? missing_ns - QUOTA_SAVED_S * SECOND_NS : 0;
+}
+
+static void take(uint64_t *full_ns, uint64_t count, uint64_t rate, uint64_t now_ns)
+{
+    *full_ns = (*full_ns > now_ns ? *full_ns : now_ns) + count * SECOND_NS / rate;
+}
+
+static struct quota_answer refusal(enum quota_kind kind, uint64_t limit, uint64_t after_ns)
+{
+    return (struct quota_answer){kind, limit, (after_ns + SECOND_NS - 1) / SECOND_NS};
+}
+
+static struct quota_answer ask(struct client *client, const struct quota_limits *limits, size_t bytes,
+                               uint64_t now_ns)
+{
+    uint64_t requests_ns = limits->requests ? one_more_ns(client->requests_ns, limits->requests, now_ns) : 0;
+    uint64_t bytes_ns = limits->bytes ? one_more_ns(client->bytes_ns, limits->bytes, now_ns) : 0;
+    if (bytes_ns > requests_ns) return refusal(QUOTA_BYTES, limits->bytes, bytes_ns);
+    if (requests_ns) return refusal(QUOTA_REQUESTS, limits->requests, requests_ns);
+    if (limits->requests) take(&client->requests_ns, 1, limits->requests, now_ns);
+    if (limits->bytes) take(&client->bytes_ns, bytes, limits->bytes, now_ns);
+    return (struct quota_answer){.over = QUOTA_LEFT};
+}
+
+struct quota_answer quota_request(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns)
+{
+    pthread_mutex_lock(&quota->mutex);
+    struct quota_answer answer = ask(find(quota, client), &quota->limits, bytes, now_ns);
+    pthread_mutex_unlock(&quota->mutex);
+    return answer;
+}
+
+void quota_bytes(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns)
+{
+    pthread_mutex_lock(&quota->mutex);
+    if (quota->limits.bytes) take(&find(quota, client)->bytes_ns, bytes, quota->limits.bytes, now_ns);
+    pthread_mutex_unlock(&quota->mutex);
+}
+
+bool quota_refusal(struct quota *quota, uint64_t address, unsigned count, uint64_t now_ns)
+{
+    pthread_mutex_lock(&quota->mutex);
+    struct client *client = find(quota, address);
+    client->refused++;
+    bool many = one_more_ns(client->refusals_ns, QUOTA_REFUSALS, now_ns) > 0;
+    if (!many) take(&client->refusals_ns, count, QUOTA_REFUSALS, now_ns);
+    pthread_mutex_unlock(&quota->mutex);
+    return many;
+}
+
+/* --- what is open --- */
+
+static uint64_t *open_ones(struct client *client, enum quota_kind kind)
+{
+    return kind == QUOTA_WAITING ? &client->waiting : &client->connections;
+}
+
+struct quota_answer quota_open(struct quota *quota, uint64_t key, enum quota_kind kind)
+{
+    struct quota_answer answer = {.over = QUOTA_LEFT};
+    pthread_mutex_lock(&quota->mutex);
+    struct client *client = find(quota, key);
+    uint64_t limit = kind == QUOTA_WAITING ? quota->limits.waiting : quota->limits.connections;
+    uint64_t *count = open_ones(client, kind);
+    if (limit && *count >= limit) {
+        answer = refusal(kind, limit, SECOND_NS); /* nobody knows */
+    } else {
+        if (is_idle(client)) delist(client);
+        ++*count;
+    }
+    pthread_mutex_unlock(&quota->mutex);
+    return answer;
+}
+
+void quota_leave(struct quota *quota, uint64_t key, enum quota_kind kind)
+{
+    pthread_mutex_lock(&quota->mutex);
+    struct client *client = map_get(&quota->clients, key);
+    CHECK(client && *open_ones(client, kind));
+    --*open_ones(client, kind);
+    if (is_idle(client)) enlist(quota, client);
+    pthread_mutex_unlock(&quota->mutex);
+}
+
+uint64_t quota_worst(struct quota *quota)
+{
+    uint64_t worst = 0, most = 0;
+    pthread_mutex_lock(&quota->mutex);
+    for (size_t i = 0; i < quota->clients.capacity; i++) {
+        struct client *client = quota->clients.slots[i].value;
+        if (!client) continue;
+        if (client->refused > most) {
+            most = client->refused;
+            worst = client->key;
+        }
+        client->refused = 0;
+    }
+    pthread_mutex_unlock(&quota->mutex);
+    return worst;
+}

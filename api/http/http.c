@@ -1,0 +1,470 @@
+#include "api/http/http.h"
+
+#include "api/call/caller.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "coord/primitive/backup.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <malloc.h>
+#include <signal.h>
+#include <stdio.h>
+#include <sys/epoll.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <sys/timerfd.h>
+#include <time.h>
+#include <unistd.h>
+
+enum {
+    EVENTS_PER_PASS = 256, /* compiled into h2o's loop */
+    DRAIN_PASS_MS = 10,
+    DRAIN_FORCED_MS = 200,
+};
+
+/* --- clock and view, once a pass --- */
+
+uint64_t loop_now_ns(struct loop *loop)
+{
+    if (!loop->now_ns) {
+        struct timespec now;
+        clock_gettime(CLOCK_BOOTTIME, &now);
+        loop->now_ns = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+    }
+    return loop->now_ns;
+}
+
+const struct node_view *loop_view(struct loop *loop)
+{
+    if (loop->view_checked) return &loop->view;
+    loop->view_checked = true;
+    if (mailbox_view_newer(loop->api->mailbox, &loop->view_version, &loop->view)) {
+        loop->leader_size = strnlen(loop->view.leader, sizeof loop->leader);
+        memcpy(loop->leader, loop->view.leader, loop->leader_size);
+        int size = snprintf(loop->term, sizeof loop->term, "%llu", (unsigned long long)loop->view.term);
+        loop->term_size = (size_t)size;
+    }
+    return &loop->view;
+}
+
+/* --- what wakes the loop beside its connections --- */
+
+static void on_wake(h2o_socket_t *socket, const char *error)
+{
+    struct loop *loop = socket->data;
+    (void)error;
+    struct inbox inbox = inbox_take(&loop->inbox);
+    struct notice **end = &loop->barriers_asked;
+    while (*end) end = &(*end)->next;
+    *end = inbox.barriers;
+    hold_answer(loop, inbox.calls);
+    stream_take(loop, inbox.parcels);
+}
+
+static void on_alarm(h2o_socket_t *socket, const char *error)
+{
+    struct loop *loop = socket->data;
+    uint64_t times;
+    (void)error;
+    if (read(loop->timer_fd, &times, sizeof times) < 0 && errno != EAGAIN && errno != EINTR)
+        fatal("timerfd: %s", strerror(errno));
+    loop->alarm_ms = 0;
+    hold_expire(loop);
+    flight_expire(loop);
+    file_expire(loop);
+    refuse_late(loop, loop_now_ms(loop));
+}
+
+static h2o_socket_t *add_descriptor(struct loop *loop, int fd, h2o_socket_cb callback)
+{
+    h2o_socket_t *socket = h2o_evloop_socket_create(loop->evloop, fd, H2O_SOCKET_FLAG_DONT_READ);
+    socket->data = loop;
+    h2o_socket_read_start(socket, callback);
+    return socket;
+}
+
+/* --- a pass and what follows it --- */
+
+/* An alarm that rings early finds nothing due and is set anew: so it is set once in seconds, not for each
+ * call. */
+static void set_alarm(struct loop *loop)
+{
+    const struct heap *const heaps[] = {&loop->deadlines, &loop->silences, &loop->rests, &loop->late};
+    const struct timer *first = NULL;
+    for (size_t i = 0; i < sizeof heaps / sizeof *heaps; i++) {
+        const struct timer *each = heap_first(heaps[i]);
+        if (!first || (each && each->at_ms < first->at_ms)) first = each;
+    }
+    if (!first || (loop->alarm_ms && loop->alarm_ms <= first->at_ms)) return;
+    loop->alarm_ms = first->at_ms ? first->at_ms : 1;
+    struct itimerspec at = {
+        .it_value = {(time_t)(loop->alarm_ms / 1000), (long)(loop->alarm_ms % 1000) * 1000000}};
+    if (timerfd_settime(loop->timer_fd, TFD_TIMER_ABSTIME, &at, NULL)) fatal("timerfd: %s", strerror(errno));
+}
+
+static void submit(struct loop *loop)
+{
+    if (!loop->submitted) return;
+    metric_set(&loop->metrics->under_way, loop->calls_out);
+    metric_set(&loop->metrics->waiting, loop->waiting_out);
+    mailbox_submit(loop->api->mailbox, loop->submitted);
+    loop->submitted = NULL;
+    loop->submitted_end = &loop->submitted;
+}
+
+/* One pass polls for so many readable sockets at most, those that waited longest first; and a connection
+ * accepted in one pass is read in the next. */
+static void follow_barriers(struct loop *loop)
+{
+    if (loop->barriers && --loop->barrier_passes == 0)
+        while (loop->barriers) {
+            struct notice *notice = loop->barriers;
+            loop->barriers = notice->next;
+            mailbox_notify(loop->api->mailbox, notice);
+        }
+    if (!loop->barriers && loop->barriers_asked) {
+        loop->barriers = loop->barriers_asked;
+        loop->barriers_asked = NULL;
+        loop->barrier_passes = 2 + loop->connection_count / EVENTS_PER_PASS;
+    }
+}
+
+static void pass(struct loop *loop, int32_t wait_ms)
+{
+    loop->now_ns = 0;
+    loop->left_bytes = 0;
+    loop->view_checked = false;
+    bool busy = loop->barriers || loop->large;
+    wait_ms = secure_wait_ms(loop, wait_ms);
+    hold_answer_large(loop); /* before the loop runs: there h2o hears that it was written */
+    if (h2o_evloop_run(loop->evloop, busy ? 0 : wait_ms) && errno != EINTR)
+        fatal("event loop: %s", strerror(errno));
+    secure_proceed(loop);
+    submit(loop);
+    set_alarm(loop);
+    follow_barriers(loop);
+    stats_tend(loop->api->pages.stats, loop_now_ms(loop));
+}
+
+/* --- a thread's life --- */
+
+static void open_loop(struct loop *loop)
+{
+    struct api *api = loop->api;
+    inbox_open(&loop->inbox, api->mailbox);
+    loop->evloop = h2o_evloop_create();
+    h2o_context_init(&loop->context, loop->evloop, &api->config);
+    loop->config = api->config;
+    loop->context.globalconf = &loop->config;
+    loop->accept = (h2o_accept_ctx_t){.ctx = &loop->context, .hosts = api->config.hosts};
+    loop->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
+    loop->hangup_epoll = epoll_create1(EPOLL_CLOEXEC);
+    CHECK(loop->timer_fd >= 0 && loop->hangup_epoll >= 0);
+    loop->wake = add_descriptor(loop, fcntl(loop->inbox.event_fd, F_DUPFD_CLOEXEC, 0), on_wake);
+    loop->alarm = add_descriptor(loop, loop->timer_fd, on_alarm);
+    loop->hangups = add_descriptor(loop, loop->hangup_epoll, on_hangups);
+    loop->submitted_end = &loop->submitted;
+    loop->large_end = &loop->large;
+    loop->parcels_end = &loop->parcels;
+    loop->view = mailbox_view(api->mailbox);
+    loop->term_size =
+        (size_t)snprintf(loop->term, sizeof loop->term, "%llu", (unsigned long long)loop->view.term);
+    accept_start(loop);
+}
+
+/* Everything that was answered leaves, and who is sending a request hears that it is refused; then what is
+ * left is cut off. */
+static void drain(struct loop *loop)
+{
+    uint64_t until_ms = atomic_load(&loop->api->stop_ms);
+    loop->context.shutdown_requested =
+        1; /* h2o's own call also starts a timer for HTTP/2, which we do not speak */
+    accept_stop(loop);
+    on_wake(loop->wake, NULL);
+    while (loop->large) hold_answer_large(loop);
+    while (loop->parcels) stream_proceed(loop);
+    hold_refuse_all(loop);
+    refuse_late(loop, UINT64_MAX);
+    hold_end_streams(loop);
+    while (loop->connection_count && boottime_ms() < until_ms) {
+        connections_shut_idle(loop);
+        pass(loop, DRAIN_PASS_MS);
+    }
+    if (!loop->connection_count) return;
+    connections_shut(loop);
+    until_ms += DRAIN_FORCED_MS;
+    while (loop->connection_count && boottime_ms() < until_ms) pass(loop, DRAIN_PASS_MS);
+}
+
+static void close_loop(struct loop *loop)
+{
+    h2o_socket_close(loop->wake);
+    h2o_socket_close(loop->alarm);
+    h2o_socket_close(loop->hangups);
+    if (!loop->connection_count) { /* h2o aborts when connections outlive it; the process ends soon anyway */
+        h2o_multithread_queue_t *queue = loop->context.queue;
+        h2o_context_dispose(&loop->context);
+        h2o_evloop_destroy(loop->evloop);
+        free(queue);
+    }
+    for (struct notice *notice = loop->barriers, *next; notice; notice = next) {
+        next = notice->next;
+        free(notice);
+    }
+    for (struct notice *notice = loop->barriers_asked, *next; notice; notice = next) {
+        next = notice->next;
+        free(notice);
+    }
+    stream_forget(loop);
+    heap_free(&loop->deadlines);
+    heap_free(&loop->silences);
+    heap_free(&loop->handshakes);
+    heap_free(&loop->rests);
+    heap_free(&loop->late);
+    buffer_free(&loop->scratch);
+}
+
+void api_free_thread_caches(void)
+{
+    enum { PAGES_KEPT = 16 };
+    h2o_mem_recycle_t *buffers = &h2o_socket_buffer_prototype.allocator;
+    while (buffers->cnt) free(h2o_mem_alloc_recycle(buffers, 1));
+    for (int i = 0; i < PAGES_KEPT; i++) {
+        h2o_mem_pool_t pool;
+        h2o_mem_init_pool(&pool);
+        h2o_mem_alloc_pool(&pool, 1);
+        free(pool.chunks);
+    }
+}
+
+static void *run(void *arg)
+{
+    struct loop *loop = arg;
+    prctl(PR_SET_NAME, "api");
+    open_loop(loop);
+    pthread_barrier_wait(&loop->api->started);
+    while (!atomic_load_explicit(&loop->api->stop_ms, memory_order_relaxed)) pass(loop, STATS_TEND_MS);
+    drain(loop);
+    close_loop(loop);
+    api_free_thread_caches();
+    return NULL;
+}
+
+/* --- start and stop --- */
+
+static void configure(struct api *api)
+{
+    h2o_config_init(&api->config);
+    api->config.server_name = h2o_iovec_init(H2O_STRLIT("")); /* http_send.c has it: h2o would printf it */
+    api->config.max_request_entity_size = HTTP_ENTITY_MAX;
+    api->config.http1.upgrade_to_http2 = 0;
+    api->host = h2o_config_register_host(&api->config, h2o_iovec_init(H2O_STRLIT("default")), 65535);
+    h2o_pathconf_t *path = h2o_config_register_path(api->host, "/", 0);
+    h2o_create_handler(path, sizeof(h2o_handler_t))->on_req = on_request;
+    h2o_create_handler(&api->host->fallback_path, sizeof(h2o_handler_t))->on_req = on_request;
+    send_register_filter(&api->host->fallback_path);
+}
+
+static void free_api(struct api *api)
+{
+    stats_free(api->pages.stats);
+    for (unsigned i = 0; i < api->loop_count; i++) metrics_free(api->metrics[i]);
+    free(api->metrics);
+    free(api->loops);
+    routes_free(api->routes);
+    buffer_free(&api->openapi);
+    gate_free(api->gate);
+    admin_free(api->admin);
+    room_free(api->room);
+    buffer_free(&api->listens);
+    quota_free(api->quota);
+    SSL_CTX_free(api->tls);
+    pthread_mutex_destroy(&api->tls_mutex);
+    free(api->node);
+    free(api);
+}
+
+/* Descriptors for connections, raising the process's limit when it may be raised: some are needed for spare
+ * connections and the rest, and a kernel that has none left for accept() makes the loop spin. */
+static size_t possible_connections(size_t wanted)
+{
+    enum { RESERVED = 64 + HTTP_SPARES_MAX };
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit)) return wanted;
+    if (limit.rlim_cur < wanted + RESERVED && limit.rlim_cur < limit.rlim_max) {
+        limit.rlim_cur = wanted + RESERVED < limit.rlim_max ? wanted + RESERVED : limit.rlim_max;
+        if (setrlimit(RLIMIT_NOFILE, &limit) || getrlimit(RLIMIT_NOFILE, &limit)) return 1;
+    }
+    if (limit.rlim_cur >= wanted + RESERVED) return wanted;
+    return limit.rlim_cur > 2 * RESERVED ? limit.rlim_cur - RESERVED : limit.rlim_cur / 2;
+}
+
+/* Of the state machine, and what the api knows beside it. */
+static struct routes *all_routes(void)
+{
+    size_t count = 0;
+    while (primitives[count]) count++;
+    const struct primitive **all = memory_new((count + 2) * sizeof *all);
+    memcpy(all, primitives, count * sizeof *all);
+    all[count] = &backup_primitive;
+    struct routes *routes = routes_new(all);
+    free(all);
+    return routes;
+}
+
+static void make_loop(struct api *api, struct loop *loop, const struct api_settings *settings)
+{
+    loop->metrics = metrics_new(api->routes);
+    loop->api = api;
+    loop->spares_max = HTTP_SPARES_MAX / api->loop_count;
+    if (loop->spares_max < 2) loop->spares_max = 2;
+    loop->calls_max = HTTP_CALLS_MAX / api->loop_count;
+    loop->waiting_max = HTTP_WAITING_MAX / api->loop_count;
+    loop->streams_max = settings->streams_max / api->loop_count;
+    if (!loop->streams_max) loop->streams_max = settings->streams_max ? 1 : HTTP_STREAMS_MAX;
+}
+
+static void notify_admins(struct api *api)
+{
+    struct notice *notice = memory_new(sizeof *notice);
+    notice->kind = NOTICE_ADMIN;
+    notice->admins = admin_ids(api->admin);
+    mailbox_notify(api->mailbox, notice);
+}
+
+static struct api *make_api(const struct api_settings *settings)
+{
+    struct api *api = memory_new(sizeof *api);
+    api->mailbox = settings->mailbox;
+    api->node = h2o_strdup(NULL, settings->node, SIZE_MAX).base;
+    api->node_size = strlen(api->node);
+    api->gate = gate_new(settings->listen, settings->node, settings->hosts);
+    api->admin = admin_new();
+    admin_set(api->admin, settings->admin);
+    if (admin_ids(api->admin).size) notify_admins(api);
+    api->routes = all_routes();
+    openapi_json(api->routes, &api->openapi);
+    api->loop_count = settings->threads ? settings->threads : 1;
+    api->loops = memory_new(api->loop_count * sizeof *api->loops);
+    api->metrics = memory_new(api->loop_count * sizeof *api->metrics);
+    size_t wanted = settings->connections_max, possible = possible_connections(wanted + wanted / 8);
+    size_t bytes_max = settings->bytes_max ? settings->bytes_max : HTTP_BYTES_MAX;
+    api->connections_max = possible < wanted ? possible : wanted;
+    api->address_max = settings->address_max;
+    api->idle_ms = settings->idle_ms ? settings->idle_ms : HTTP_IDLE_MS;
+    api->room = room_new(&(struct room_limits){.connections = api->connections_max,
+                                               .others = possible - api->connections_max,
+                                               .address = api->address_max,
+                                               .bytes = bytes_max});
+    api->quota = quota_new(&settings->client);
+    for (unsigned i = 0; i < api->loop_count; i++) {
+        make_loop(api, &api->loops[i], settings);
+        api->metrics[i] = api->loops[i].metrics;
+    }
+    metric_set(&api->metrics[0]->connections_max, api->connections_max);
+    metric_set(&api->metrics[0]->bytes_in_flight_max, bytes_max);
+    CHECK(pthread_mutex_init(&api->tls_mutex, NULL) == 0);
+    api_secure(api, settings->tls);
+    api->pages = (struct pages){
+        api->node,    api->routes,     buffer_slice(&api->openapi),
+        api->metrics, api->loop_count, stats_new(api->metrics, api->loop_count, api->routes, boottime_ms())};
+    return api;
+}
+
+struct api *api_start(const struct api_settings *settings, char *error, size_t error_size)
+{
+    struct api *api = make_api(settings);
+    if (!listen_all(api, settings, error, error_size)) {
+        free_api(api);
+        return NULL;
+    }
+    configure(api);
+    CHECK(pthread_barrier_init(&api->started, NULL, api->loop_count + 1) == 0);
+    sigset_t all, before;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all,
+                    &before); /* inherited: api threads take no signals, SIGPIPE included */
+    for (unsigned i = 0; i < api->loop_count; i++)
+        CHECK(pthread_create(&api->loops[i].thread, NULL, run, &api->loops[i]) == 0);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_barrier_wait(&api->started);
+    return api;
+}
+
+unsigned api_port(const struct api *api)
+{
+    return api->port;
+}
+
+const char *api_listens(const struct api *api)
+{
+    return (const char *)api->listens.data;
+}
+
+size_t api_connections_max(const struct api *api)
+{
+    return api->connections_max;
+}
+
+void api_limit(struct api *api, const struct quota_limits *client)
+{
+    quota_set(api->quota, client);
+}
+
+uint64_t api_refused(const struct api *api, enum metrics_refusal refusal)
+{
+    uint64_t sum = 0;
+    for (unsigned i = 0; i < api->loop_count; i++) sum += atomic_load(&api->metrics[i]->refused[refusal]);
+    return sum;
+}
+
+const char *api_worst_client(struct api *api, char text[ROOM_ADDRESS_TEXT])
+{
+    uint64_t client = quota_worst(api->quota);
+    return client ? room_address_text(client, text) : "none";
+}
+
+void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX])
+{
+    admin_set(api->admin, tokens);
+    notify_admins(api);
+}
+
+struct api_tls_trouble api_tls_trouble(struct api *api)
+{
+    struct api_tls_trouble trouble = {0};
+    for (unsigned i = 0; i < api->loop_count; i++) {
+        const struct metrics *metrics = api->metrics[i];
+        trouble.failed += atomic_load(&metrics->handshakes_failed);
+        trouble.wrong_tls += atomic_load(&metrics->wrong_tls);
+        trouble.wrong_plain += atomic_load(&metrics->wrong_plain);
+    }
+    pthread_mutex_lock(&api->tls_mutex);
+    memcpy(trouble.why, api->tls_failure, sizeof trouble.why);
+    pthread_mutex_unlock(&api->tls_mutex);
+    return trouble;
+}
+
+void api_tend(struct api *api)
+{
+    if (room_is_quiet_again(api->room)) malloc_trim(0);
+}
+
+void api_stop(struct api *api, uint64_t limit_ms)
+{
+    atomic_store(&api->stop_ms, boottime_ms() + limit_ms);
+    for (unsigned i = 0; i < api->loop_count; i++) inbox_wake(&api->loops[i].inbox);
+    size_t left = 0;
+    for (unsigned i = 0; i < api->loop_count; i++) {
+        pthread_join(api->loops[i].thread, NULL);
+        inbox_close(&api->loops[i].inbox); /* not before: it is woken from here */
+        left += api->loops[i].connection_count;
+    }
+    pthread_barrier_destroy(&api->started);
+    listen_forget(api);
+    if (left) return; /* h2o still points into it */
+    h2o_config_dispose(&api->config);
+    free_api(api);
+}

@@ -1,0 +1,221 @@
+#include "api/http/http.h"
+
+#include "base/memory.h"
+
+#include <errno.h>
+#include <sys/socket.h>
+
+enum {
+    ACCEPTS_PER_PASS = 256, /* each takes some 10 us, and others wait meanwhile */
+    ACCEPT_AGAIN_MS = 100,  /* after the kernel had no descriptor or memory for one more */
+};
+
+static void on_accept(h2o_socket_t *socket, const char *error);
+
+static void listen_again(struct loop *loop)
+{
+    if (loop->listening || loop->draining || loop->spare_count >= loop->spares_max) return;
+    for (size_t i = 0; i < loop->listener_count; i++)
+        h2o_socket_read_start(loop->listeners[i].socket, on_accept);
+    loop->listening = true;
+}
+
+static void listen_pause(struct loop *loop)
+{
+    for (size_t i = 0; i < loop->listener_count; i++) h2o_socket_read_stop(loop->listeners[i].socket);
+    loop->listening = false;
+}
+
+/* --- room --- */
+
+static void count_connections(struct loop *loop)
+{
+    metric_set(&loop->metrics->connections, loop->connection_count);
+}
+
+static void enlist(struct connection *connection, struct connection **list)
+{
+    connection->next = *list;
+    connection->place = list;
+    if (*list) (*list)->place = &connection->next;
+    *list = connection;
+}
+
+static void delist(struct connection *connection)
+{
+    if (connection->next) connection->next->place = connection->place;
+    *connection->place = connection->next;
+}
+
+static enum metrics_refusal look_for_room(const struct connection *connection)
+{
+    enum room_answer answer = room_enter(connection->loop->api->room, connection->address);
+    return answer == ROOM_LEFT ? REFUSED_NOT : answer == ROOM_FULL ? REFUSED_CONNECTION : REFUSED_ADDRESS;
+}
+
+bool connection_has_room(struct connection *connection)
+{
+    struct loop *loop = connection->loop;
+    if (connection->why == REFUSED_NOT) return true;
+    connection->why = look_for_room(connection);
+    if (connection->why != REFUSED_NOT) return false;
+    delist(connection);
+    enlist(connection, &loop->connections);
+    loop->spare_count--;
+    listen_again(loop);
+    return true;
+}
+
+void connection_shut(struct connection *connection)
+{
+    connection->leaving = true;
+    shutdown(h2o_socket_get_fd(connection->socket), SHUT_RD);
+}
+
+/* Spare connections are for those who ask at once: the one that has been silent for longest makes way. */
+static void make_way(struct loop *loop)
+{
+    struct connection *oldest = NULL;
+    for (struct connection *connection = loop->spares; connection; connection = connection->next)
+        if (!connection->held && !connection->leaving) oldest = connection;
+    if (oldest) connection_shut(oldest);
+}
+
+static void take_in(struct connection *connection)
+{
+    struct loop *loop = connection->loop;
+    connection->why = look_for_room(connection);
+    if (connection->why != REFUSED_NOT) {
+        flight_make_room(loop, connection->why == REFUSED_ADDRESS ? connection->address : 0);
+        connection->why = look_for_room(connection);
+    }
+    loop->connection_count++;
+    if (connection->why == REFUSED_NOT) {
+        enlist(connection, &loop->connections);
+        return;
+    }
+    enlist(connection, &loop->spares);
+    if (++loop->spare_count > loop->spares_max / 2) make_way(loop);
+}
+
+/* --- connections --- */
+
+static void on_close(void *arg)
+{
+    struct connection *connection = arg;
+    struct loop *loop = connection->loop;
+    secure_close(connection);
+    flight_close(connection);
+    delist(connection);
+    client_gone(connection);
+    loop->connection_count--;
+    if (connection->why == REFUSED_NOT)
+        room_leave(loop->api->room, connection->address);
+    else
+        loop->spare_count--;
+    free(connection);
+    count_connections(loop);
+    listen_again(loop);
+}
+
+static uint64_t address_of(h2o_socket_t *socket)
+{
+    struct sockaddr_storage address = {0};
+    h2o_socket_getpeername(socket, (struct sockaddr *)&address);
+    return room_address((struct sockaddr *)&address);
+}
+
+static void open_connection(const struct listener *listener, h2o_socket_t *socket)
+{
+    struct loop *loop = listener->loop;
+    struct connection *connection = memory_new(sizeof *connection);
+    connection->loop = loop;
+    connection->local = listener->local;
+    connection->socket = socket;
+    connection->address = address_of(socket);
+    take_in(connection);
+    count_connections(loop);
+    metric_add(&loop->metrics->accepted, 1);
+    socket->on_close.cb = on_close;
+    socket->on_close.data = connection;
+    flight_expect(connection);
+    if (listener->secure)
+        secure_open(connection);
+    else
+        flight_open(connection);
+}
+
+/* An accept that fails for want of descriptors would spin: the listener stays readable. */
+static void pause_on_shortage(struct loop *loop)
+{
+    if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM) return;
+    listen_pause(loop);
+    heap_set(&loop->deadlines, &loop->accept_again, loop_now_ms(loop) + ACCEPT_AGAIN_MS);
+}
+
+/* A barrier promises that all that came before it was read: then the whole backlog is taken. */
+static void on_accept(h2o_socket_t *socket, const char *error)
+{
+    const struct listener *listener = socket->data;
+    struct loop *loop = listener->loop;
+    if (error) return;
+    bool all = loop->barriers || loop->draining;
+    for (size_t i = 0; (all || i < ACCEPTS_PER_PASS) && loop->spare_count < loop->spares_max; i++) {
+        h2o_socket_t *accepted = h2o_evloop_socket_accept(socket);
+        if (!accepted) {
+            pause_on_shortage(loop);
+            return;
+        }
+        open_connection(listener, accepted);
+    }
+    if (loop->spare_count >= loop->spares_max) listen_pause(loop);
+}
+
+void accept_start(struct loop *loop)
+{
+    for (size_t i = 0; i < loop->listener_count; i++) {
+        struct listener *listener = &loop->listeners[i];
+        if (listener->socket) continue;
+        listener->socket = h2o_evloop_socket_create(loop->evloop, listener->fd, H2O_SOCKET_FLAG_DONT_READ);
+        listener->socket->data = listener;
+    }
+    listen_again(loop);
+}
+
+void accept_stop(struct loop *loop)
+{
+    loop->draining = true;
+    for (size_t i = 0; i < loop->listener_count; i++) {
+        on_accept(loop->listeners[i].socket, NULL);
+        h2o_socket_close(loop->listeners[i].socket);
+    }
+    loop->listener_count = 0;
+    loop->listening = false;
+}
+
+static void shut_idle(struct connection *connection)
+{
+    for (struct connection *next; connection; connection = next) {
+        next = connection->next;
+        if (!secure_give_up(connection) && !connection->leaving && flight_is_idle(connection))
+            connection_shut(connection);
+    }
+}
+
+static void shut_all(const struct connection *connection)
+{
+    for (; connection; connection = connection->next)
+        shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
+}
+
+void connections_shut_idle(struct loop *loop)
+{
+    shut_idle(loop->connections);
+    shut_idle(loop->spares);
+}
+
+void connections_shut(struct loop *loop)
+{
+    shut_all(loop->connections);
+    shut_all(loop->spares);
+}

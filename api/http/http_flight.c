@@ -1,0 +1,330 @@
+/* Bytes in flight: large requests until they are answered, and large answers until their clients have taken
+ * them. h2o keeps both in memory, however many there are, and tells nobody. So this stands between its loop
+ * and its callbacks on the sockets: before a read h2o is told how large a body there is room for, and refuses
+ * larger ones by their head; after it, what a request has announced is counted.
+ *
+ * It also watches the time that clients take, on a clock that does not jump as the one of h2o's timers does.
+ *
+ * A request that is refused before all of it was read has a client that still sends. Closing then resets the
+ * connection, and the client may never see why: so the rest is thrown away for a while first. */
+#include "api/http/http.h"
+
+#include <errno.h>
+#include <sys/mman.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+enum { EMPTY_LINE = 2 /* some clients send one after a body */ };
+
+static void count(struct connection *connection, size_t bytes)
+{
+    struct loop *loop = connection->loop;
+    if (bytes <= HTTP_SMALL) bytes = 0;
+    if (bytes == connection->bytes) return;
+    metric_add(&loop->metrics->bytes_in_flight, bytes - connection->bytes);
+    if (bytes > connection->bytes)
+        room_take(loop->api->room, bytes - connection->bytes);
+    else
+        room_give(loop->api->room, connection->bytes - bytes);
+    connection->bytes = bytes;
+}
+
+void flight_begin(struct connection *connection)
+{
+    connection->begun = false;
+    connection->requests++;
+    connection->loop->served_others = true;
+    count(connection, connection->socket->input->size);
+}
+
+void flight_add(struct connection *connection, size_t bytes)
+{
+    if (bytes > HTTP_SMALL) count(connection, connection->bytes + bytes);
+}
+
+bool flight_has_room(const struct loop *loop, size_t bytes)
+{
+    return bytes <= HTTP_SMALL || bytes <= room_left(loop->api->room);
+}
+
+/* What a request will have, head and body, as far as its head says. h2o has read the head, and left its names
+ * in lower case. */
+static size_t announced(const h2o_buffer_t *input)
+{
+    struct slice rest = slice_of(input->bytes, input->size), line;
+    size_t length = 0;
+    bool begun = false; /* empty lines before a request are passed over */
+    while (head_line(&rest, &line)) {
+        if (begun && !line.size) break;
+        begun |= line.size > 0;
+        if (!slice_starts_with(line, SLICE("content-length:"))) continue;
+        for (size_t i = sizeof "content-length:" - 1; i < line.size && length <= HTTP_ENTITY_MAX; i++)
+            if (line.data[i] >= '0' && line.data[i] <= '9') length = length * 10 + line.data[i] - '0';
+    }
+    return input->size - rest.size + (length > rest.size ? length : rest.size);
+}
+
+/* --- a client that still sends --- */
+
+static void end_lingering(struct connection *connection)
+{
+    h2o_socket_t *socket = connection->socket;
+    h2o_socket_read_stop(socket);
+    connection->write(socket, NULL); /* closes */
+}
+
+/* The kernel throws away what TCP has, but no more than it is given room for of a Unix socket. */
+static void on_rest(h2o_socket_t *socket, const char *error)
+{
+    enum { PER_PASS = 4 * 1024 * 1024 };
+    const struct connection *connection = socket->on_close.data;
+    char room[64 * 1024];
+    (void)error;
+    ssize_t got = connection->local
+                      ? recv(h2o_socket_get_fd(socket), room, sizeof room, MSG_DONTWAIT)
+                      : recv(h2o_socket_get_fd(socket), NULL, PER_PASS, MSG_TRUNC | MSG_DONTWAIT);
+    if (got > 0 || (got < 0 && (errno == EAGAIN || errno == EINTR))) return;
+    end_lingering(socket->on_close.data);
+}
+
+void flight_linger(struct connection *connection, h2o_socket_cb then)
+{
+    connection->write = then;
+    h2o_buffer_consume(&connection->socket->input, connection->socket->input->size);
+    count(connection, 0);
+    shutdown(h2o_socket_get_fd(connection->socket), SHUT_WR);
+    struct loop *loop = connection->loop;
+    heap_set(&loop->silences, &connection->silence, loop_now_ms(loop) + HTTP_LINGER_MS);
+    h2o_socket_read_start(connection->socket, on_rest);
+}
+
+/* --- between h2o's loop and its callbacks --- */
+
+static void follow(struct connection *connection);
+
+bool flight_is_malformed(const struct connection *connection)
+{
+    return framing_is_malformed(&connection->framing, connection->requests);
+}
+
+/* Of a request that this connection begins now: what it has had so far makes room, too. */
+static void set_body_limit(const struct connection *connection)
+{
+    struct loop *loop = connection->loop;
+    if (flight_is_malformed(connection)) {
+        /* A limit of 0 makes h2o reject any chunked body. http_send.c turns its 413 into a 400. */
+        loop->config.max_request_entity_size = 0;
+        return;
+    }
+    size_t room = room_left(loop->api->room) + connection->bytes;
+    loop->config.max_request_entity_size = room > HTTP_ENTITY_MAX ? HTTP_ENTITY_MAX
+                                           : room > HTTP_SMALL    ? room
+                                                                  : HTTP_SMALL;
+}
+
+/* After an answer h2o goes on with the next request, when it was sent early. While nothing follows it may
+ * still poll for a write that began outside its loop, and aborts when it hears of that: it is told to look
+ * again. */
+static void on_write(h2o_socket_t *socket, const char *error)
+{
+    struct connection *connection = socket->on_close.data;
+    struct loop *loop = connection->loop;
+    if (connection->sends && !error) {
+        flight_linger(connection, connection->write);
+        return;
+    }
+    set_body_limit(connection);
+    loop->served = connection;
+    connection->write(socket, error);
+    if (!loop->served) return;
+    if (!socket->_cb.write && !socket->_cb.read) h2o_socket_read_stop(socket);
+    follow(connection);
+}
+
+/* h2o would read on for as long as there is something, while all others wait, and would copy what it has each
+ * time that its buffer is full. */
+static const char *fill(struct connection *connection)
+{
+    enum { AT_ONCE = 64 * 1024, LEAST = 4096 };
+    h2o_socket_t *socket = connection->socket;
+    size_t size = socket->input->size, wanted = connection->bytes > size ? connection->bytes - size : LEAST;
+    h2o_iovec_t space = h2o_buffer_reserve(&socket->input, wanted);
+    if (!space.base) return h2o_socket_error_out_of_memory;
+    size_t most = space.len < AT_ONCE ? space.len : AT_ONCE;
+    ssize_t got = connection->secure ? secure_read(connection, space.base, most)
+                                     : read(h2o_socket_get_fd(socket), space.base, most);
+    if (got == 0) return h2o_socket_error_closed;
+    if (got < 0 && errno != EAGAIN && errno != EINTR) return h2o_socket_error_io;
+    if (got > 0) {
+        framing_scan(&connection->framing, slice_of(space.base, (size_t)got));
+        socket->bytes_read += (size_t)got;
+        socket->input->size += (size_t)got;
+    }
+    return secure_has_more(connection) ? fill(connection) : NULL;
+}
+
+/* The client is gone, and what it has sent is of no use. Its pages go back to the system before the allocator
+ * has them, since that gives back all at once, while every thread waits. One megabyte takes 0.3 ms: of a
+ * crowd that breaks off, a few leave in each pass, and the others stay readable. */
+static bool may_leave(const struct connection *connection)
+{
+    enum { PER_PASS = 8 * 1024 * 1024 };
+    struct loop *loop = connection->loop;
+    const h2o_buffer_t *input = connection->socket->input;
+    if (!connection->bytes) return true;
+    if (loop->left_bytes >= PER_PASS) return false;
+    loop->left_bytes += input->size;
+    size_t page = (size_t)sysconf(_SC_PAGESIZE), before = -(uintptr_t)input->bytes % page;
+    if (input->size >= before + page)
+        madvise(input->bytes + before, (input->size - before) / page * page, MADV_DONTNEED);
+    return true;
+}
+
+static void on_read(h2o_socket_t *socket, const char *error)
+{
+    struct connection *connection = socket->on_close.data;
+    struct loop *loop = connection->loop;
+    socket->bytes_read = 0;
+    error = fill(connection);
+    if (error ? !may_leave(connection) : !socket->bytes_read) return;
+    if (socket->input->size && *socket->input->bytes == HTTP_TLS_BYTE)
+        metric_add(&loop->metrics->wrong_tls, 1);
+    set_body_limit(connection);
+    loop->served = connection;
+    loop->read(socket, error);
+    if (loop->served) follow(connection);
+}
+
+static bool is_reading(const struct connection *connection)
+{
+    return connection->socket->_cb.read == on_read && !connection->socket->_cb.write;
+}
+
+/* A timer that stands earlier stays: when it rings it is set anew. So a request costs none. */
+static void allow(struct connection *connection, uint64_t ms)
+{
+    struct loop *loop = connection->loop;
+    connection->since_ms = loop_now_ms(loop);
+    connection->until_ms = connection->since_ms + ms;
+    if (!connection->silence.place || connection->silence.at_ms > connection->until_ms)
+        heap_set(&loop->silences, &connection->silence, connection->until_ms);
+}
+
+static void watch_time(struct connection *connection)
+{
+    bool begun = connection->socket->input->size > EMPTY_LINE;
+    if (!begun || !connection->begun)
+        allow(connection, begun ? HTTP_REQUEST_MS : connection->loop->api->idle_ms);
+    connection->begun = begun;
+}
+
+/* The kernel gives up who takes nothing over TCP (TCP_USER_TIMEOUT), but not over a Unix socket. */
+static void watch_writing(struct connection *connection, uint64_t now_ms)
+{
+    if (!connection->local || !connection->socket->_cb.write) return;
+    if (connection->until_ms > now_ms)
+        heap_set(&connection->loop->silences, &connection->silence, connection->until_ms);
+    else
+        shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
+}
+
+void flight_expire(struct loop *loop)
+{
+    uint64_t now_ms = loop_now_ms(loop);
+    for (struct timer *first; (first = heap_first(&loop->silences)) && first->at_ms <= now_ms;) {
+        struct connection *connection = CONTAINER_OF(first, struct connection, silence);
+        heap_remove(&loop->silences, first);
+        if (connection->socket->_cb.read == on_rest)
+            end_lingering(connection);
+        else if (secure_give_up(connection))
+            continue;
+        else if (!is_reading(connection))
+            watch_writing(connection, now_ms); /* it is set anew when the request is answered */
+        else if (connection->until_ms > now_ms)
+            heap_set(&loop->silences, first, connection->until_ms);
+        else if (connection->begun || flight_is_idle(connection))
+            connection_shut(connection);
+        else { /* what has come is read next; the rest of a record may never be there */
+            connection->begun = true;
+            allow(connection, HTTP_REQUEST_MS);
+        }
+    }
+}
+
+void flight_make_room(struct loop *loop, uint64_t address)
+{
+    uint64_t now_ms = loop_now_ms(loop);
+    struct connection *oldest = NULL;
+    for (size_t i = 0; i < loop->silences.count; i++) {
+        struct connection *connection = CONTAINER_OF(loop->silences.timers[i], struct connection, silence);
+        bool waits = is_reading(connection) && connection->since_ms + HTTP_REQUEST_MS <= now_ms;
+        if (waits && (!address || connection->address == address) &&
+            (!oldest || connection->since_ms < oldest->since_ms))
+            oldest = connection;
+    }
+    if (!oldest || !flight_is_idle(oldest)) return;
+    loop->served = oldest;
+    secure_part(oldest);
+    loop->read(oldest->socket, h2o_socket_error_closed);
+}
+
+static void forget_timers_of_h2o(struct loop *loop)
+{
+    h2o_linklist_t *entries = &loop->context.http1.req_timeout._entries;
+    while (!h2o_linklist_is_empty(entries))
+        h2o_timeout_unlink(H2O_STRUCT_FROM_MEMBER(h2o_timeout_entry_t, _link, entries->next));
+}
+
+static void follow(struct connection *connection)
+{
+    forget_timers_of_h2o(connection->loop);
+    h2o_socket_t *socket = connection->socket;
+    if (socket->_cb.write && socket->_cb.write != on_write) {
+        connection->write = socket->_cb.write;
+        socket->_cb.write = on_write;
+    }
+    if (socket->_cb.read == connection->loop->read) socket->_cb.read = on_read;
+    if (connection->local && socket->_cb.write) allow(connection, HTTP_LOCAL_READER_MS);
+    if (!is_reading(connection)) return;
+    count(connection, announced(socket->input));
+    watch_time(connection);
+}
+
+bool flight_is_idle(const struct connection *connection)
+{
+    const h2o_socket_t *socket = connection->socket;
+    char byte;
+    return is_reading(connection) && socket->input->size <= EMPTY_LINE && !secure_is_amid(connection) &&
+           recv(h2o_socket_get_fd(connection->socket), &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0;
+}
+
+void flight_send(struct connection *connection, h2o_req_t *req, h2o_iovec_t *parts, size_t count,
+                 h2o_send_state_t state)
+{
+    struct loop *loop = connection->loop;
+    loop->served = connection;
+    h2o_send(req, parts, count, state);
+    if (loop->served) follow(connection);
+}
+
+void flight_expect(struct connection *connection)
+{
+    allow(connection, HTTP_REQUEST_MS);
+}
+
+void flight_open(struct connection *connection)
+{
+    h2o_accept(&connection->loop->accept, connection->socket);
+    connection->loop->read = connection->socket->_cb.read;
+    h2o_socket_dont_read(connection->socket, 1);
+    follow(connection);
+    flight_expect(connection);
+}
+
+void flight_close(struct connection *connection)
+{
+    struct loop *loop = connection->loop;
+    if (loop->served == connection) loop->served = NULL;
+    heap_remove(&loop->silences, &connection->silence);
+    count(connection, 0);
+}

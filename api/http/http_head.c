@@ -1,0 +1,126 @@
+#include "api/http/http.h"
+
+#include <strings.h>
+
+bool head_line(struct slice *rest, struct slice *line)
+{
+    const uint8_t *end = rest->size ? memchr(rest->data, '\n', rest->size) : NULL;
+    if (!end) return false;
+    *line = slice_of(rest->data, (size_t)(end - rest->data));
+    *rest = slice_skip(*rest, line->size + 1);
+    if (line->size && line->data[line->size - 1] == '\r') line->size--;
+    return true;
+}
+
+static bool read_condition(const h2o_header_t *header, struct request_head *head)
+{
+    static const struct {
+        h2o_iovec_t name;
+        size_t offset;
+    } conditions[] = {
+        {{H2O_STRLIT("if-match")}, offsetof(struct request_head, if_match)},
+        {{H2O_STRLIT("if-none-match")}, offsetof(struct request_head, if_none_match)},
+        {{H2O_STRLIT("idempotency-key")}, offsetof(struct request_head, retry_key)},
+        {{H2O_STRLIT("coord-fence")}, offsetof(struct request_head, fence)},
+        {{H2O_STRLIT("authorization")}, offsetof(struct request_head, authorization)},
+    };
+    for (size_t i = 0; i < sizeof conditions / sizeof *conditions; i++) {
+        if (!h2o_memis(header->name->base, header->name->len, conditions[i].name.base,
+                       conditions[i].name.len))
+            continue;
+        struct slice *value = (struct slice *)(void *)((char *)head + conditions[i].offset);
+        head->repeated |= value->data != NULL;
+        *value = slice_of_iovec(header->value);
+        return true;
+    }
+    return false;
+}
+
+static void read_connection(struct slice options, struct request_head *head)
+{
+    head->close |= h2o_contains_token((const char *)options.data, options.size, H2O_STRLIT("close"), ',');
+    head->keep |= h2o_contains_token((const char *)options.data, options.size, H2O_STRLIT("keep-alive"), ',');
+}
+
+/* Headers that hold a list may come in several lines. */
+static void join(h2o_mem_pool_t *pool, struct slice *list, struct slice more)
+{
+    if (list->size) {
+        h2o_iovec_t both = h2o_concat(pool, h2o_iovec_init(list->data, list->size),
+                                      h2o_iovec_init(H2O_STRLIT(",")), h2o_iovec_init(more.data, more.size));
+        more = slice_of_iovec(both);
+    }
+    *list = more;
+}
+
+static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct request_head *head)
+{
+    const h2o_iovec_t *name = header->name;
+    head->header_bytes += name->len + header->value.len;
+    head->nameless |= name->len == 0;
+    if (name == &H2O_TOKEN_ACCEPT->buf)
+        join(pool, &head->accept, slice_of_iovec(header->value));
+    else if (name == &H2O_TOKEN_CONNECTION->buf)
+        read_connection(slice_of_iovec(header->value), head);
+    else if (name->len >= sizeof "if-match" - 1 && read_condition(header, head))
+        return;
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("last-event-id")))
+        head->last_event_id = slice_of_iovec(header->value);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("traceparent")))
+        head->trace = slice_of_iovec(header->value);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("coord-reason")))
+        head->reason = slice_of_iovec(header->value);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("origin")))
+        head->origin = slice_of_iovec(header->value);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("sec-fetch-site")))
+        head->site = slice_of_iovec(header->value);
+}
+
+/* h2o keeps these to itself, and of several takes one. It has left their names in lower case. */
+static void read_lines(const h2o_buffer_t *input, struct request_head *head)
+{
+    struct slice rest = slice_of(input->bytes, input->size), line = {0};
+    while (head_line(&rest, &line) && !line.size) continue;
+    while (head_line(&rest, &line) && line.size) {
+        if (line.data[0] == 'h')
+            head->hosts += slice_starts_with(line, SLICE("host:"));
+        else if (line.data[0] == 'c')
+            head->lengths += slice_starts_with(line, SLICE("content-length:"));
+        else if (line.data[0] == 't')
+            head->codings += slice_starts_with(line, SLICE("transfer-encoding:"));
+    }
+}
+
+/* GET http://host/path: as proxies are asked, and everybody must understand it. Its host counts. */
+static void read_absolute(struct request_head *head)
+{
+    struct slice target = head->target;
+    const char *text = (const char *)target.data;
+    size_t scheme = target.size > 7 && strncasecmp(text, "http://", 7) == 0    ? 7
+                    : target.size > 8 && strncasecmp(text, "https://", 8) == 0 ? 8
+                                                                               : 0;
+    size_t end = scheme;
+    if (!scheme) return;
+    while (end < target.size && target.data[end] != '/' && target.data[end] != '?') end++;
+    if (head->host.data || head->version < GATE_VERSION_1_1)
+        head->host = slice_of(target.data + scheme, end - scheme);
+    head->target = end < target.size ? slice_skip(target, end) : SLICE("/");
+}
+
+struct request_head read_head(h2o_req_t *req)
+{
+    struct request_head head = {
+        .method = slice_of_iovec(req->input.method),
+        .target = slice_of_iovec(req->input.path),
+        .version = req->version,
+    };
+    /* h2o fills in the name of its virtual host when the client sent none. */
+    if (req->input.authority.base != req->hostconf->authority.hostport.base)
+        head.host = slice_of_iovec(req->input.authority);
+    read_lines(connection_of(req)->socket->input, &head);
+    head.header_bytes = head.target.size + head.host.size;
+    for (size_t i = 0; i < req->headers.size; i++) read_header(&req->pool, &req->headers.entries[i], &head);
+    read_absolute(&head);
+    req->http1_is_persistent = !head.close && (head.keep || head.version >= GATE_VERSION_1_1);
+    return head;
+}

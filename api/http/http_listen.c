@@ -1,0 +1,256 @@
+/* Where clients come in: every address of --listen, in each thread. */
+#include "api/http/http.h"
+
+#include "base/check.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+enum { SOCKET_MODE = 0660, PATH_BYTES = sizeof((struct sockaddr_un *)0)->sun_path };
+
+/* --- names and ports --- */
+
+/* One socket of IPv6 takes IPv4 too, where the machine has both. */
+static const char *every_address(void)
+{
+    struct sockaddr_in6 any = {.sin6_family = AF_INET6};
+    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool six = fd >= 0 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)) == 0 &&
+               bind(fd, (const struct sockaddr *)&any, sizeof any) == 0;
+    if (fd >= 0) close(fd);
+    return six ? "::" : "0.0.0.0";
+}
+
+/* "HOST:PORT" or "[ADDRESS]:PORT"; ":PORT" and "*:PORT" are every address */
+static struct addrinfo *resolve(const char *listen, char *error, size_t error_size)
+{
+    char host[256];
+    const char *colon = strrchr(listen, ':');
+    size_t size = colon ? (size_t)(colon - listen) : 0;
+    bool port = colon && colon[1] && strlen(colon + 1) <= 5 &&
+                strspn(colon + 1, "0123456789") == strlen(colon + 1) &&
+                strtoul(colon + 1, NULL, 10) <= 65535; /* getaddrinfo takes 99999 for 34463 */
+    if (!port || size >= sizeof host) {
+        snprintf(error, error_size, "listen address %s is not HOST:PORT", listen);
+        return NULL;
+    }
+    bool brackets = size > 2 && listen[0] == '[' && listen[size - 1] == ']';
+    memcpy(host, listen + brackets, size);
+    host[size - (brackets ? 2 : 0)] = 0;
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV},
+                    *address = NULL;
+    int rc =
+        getaddrinfo(host[0] && strcmp(host, "*") != 0 ? host : every_address(), colon + 1, &hints, &address);
+    if (rc) snprintf(error, error_size, "listen address %s: %s", listen, gai_strerror(rc));
+    return rc ? NULL : address;
+}
+
+/* Inherited by accepted connections. h2o has no limit for a client that does not read; and one whose machine
+ * or network is gone while it waits for a lock says nothing: it is asked whether it is there. */
+static void limit_silence(int fd)
+{
+    setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){HTTP_READER_MS}, sizeof(unsigned));
+    setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){HTTP_READER_MS / 2000}, sizeof(int));
+    setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &(int){1}, sizeof(int));
+}
+
+static int listen_at(const struct sockaddr *address, socklen_t size, bool shared)
+{
+    int fd = socket(address->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), on = 1;
+    if (fd < 0) return -1;
+    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    if (shared) setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
+    if (address->sa_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
+    limit_silence(fd);
+    if (bind(fd, address, size) == 0 && listen(fd, INT_MAX /* as many as the system allows */) == 0)
+        return fd;
+    int saved = errno;
+    close(fd);
+    errno = saved;
+    return -1;
+}
+
+static uint16_t *port_in(struct sockaddr_storage *address)
+{
+    return address->ss_family == AF_INET6 ? &((struct sockaddr_in6 *)address)->sin6_port
+                                          : &((struct sockaddr_in *)address)->sin_port;
+}
+
+static void add_listener(struct loop *loop, const struct listener *listener)
+{
+    loop->listeners[loop->listener_count] = *listener;
+    loop->listeners[loop->listener_count++].loop = loop;
+}
+
+/* In every thread. Port 0 becomes one, which all share. */
+static bool listen_in_loops(struct api *api, const struct addrinfo *info, bool secure, unsigned *port)
+{
+    struct sockaddr_storage address = {0};
+    socklen_t size = info->ai_addrlen;
+    memcpy(&address, info->ai_addr, size);
+    if (*port) *port_in(&address) = htons((uint16_t)*port);
+    for (unsigned i = 0; i < api->loop_count; i++) {
+        int fd = listen_at((struct sockaddr *)&address, size, api->loop_count > 1);
+        if (fd < 0) return false;
+        add_listener(&api->loops[i], &(struct listener){.fd = fd, .secure = secure});
+        CHECK(getsockname(fd, (struct sockaddr *)&address, &size) == 0);
+    }
+    *port = ntohs(*port_in(&address));
+    return true;
+}
+
+/* /etc/hosts may name an address twice. */
+static bool came_before(const struct addrinfo *all, const struct addrinfo *info)
+{
+    while (all != info && (all->ai_addrlen != info->ai_addrlen ||
+                           memcmp(all->ai_addr, info->ai_addr, info->ai_addrlen) != 0))
+        all = all->ai_next;
+    return all != info;
+}
+
+/* At all addresses that the name has: localhost is 127.0.0.1 and ::1, where the machine has both. */
+static bool listen_on_port(struct api *api, const char *listen, bool secure, char *error, size_t error_size)
+{
+    struct addrinfo *all = resolve(listen, error, error_size);
+    if (!all) return false;
+    bool done = true;
+    unsigned port = 0;
+    for (const struct addrinfo *info = all; info && done; info = info->ai_next) {
+        if (came_before(all, info)) continue;
+        if (api->loops[0].listener_count == HTTP_LISTENERS_MAX) break;
+        done = listen_in_loops(api, info, secure, &port) || errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT;
+    }
+    int why = errno;
+    freeaddrinfo(all);
+    if (!done || !port) {
+        snprintf(error, error_size, "cannot listen on %s: %s", listen, strerror(why));
+        return false;
+    }
+    if (!api->port) api->port = port;
+    buffer_printf(&api->listens, "%s%.*s:%u", secure ? "https://" : "", (int)(strrchr(listen, ':') - listen),
+                  listen, port);
+    return true;
+}
+
+/* --- Unix sockets --- */
+
+/* What a process left that is no more: nobody listens there. */
+static bool is_stale(const struct sockaddr_un *address)
+{
+    struct stat file;
+    if (lstat(address->sun_path, &file) || !S_ISSOCK(file.st_mode)) return false;
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0) return false;
+    bool refused =
+        connect(fd, (const struct sockaddr *)address, sizeof *address) != 0 && errno == ECONNREFUSED;
+    close(fd);
+    return refused;
+}
+
+static int bind_file(const struct sockaddr_un *address, unsigned mode)
+{
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0) return -1;
+    const struct sockaddr *name = (const struct sockaddr *)address;
+    bool bound = bind(fd, name, sizeof *address) == 0 ||
+                 (errno == EADDRINUSE && is_stale(address) && unlink(address->sun_path) == 0 &&
+                  bind(fd, name, sizeof *address) == 0);
+    if (bound && chmod(address->sun_path, mode) == 0 && listen(fd, INT_MAX) == 0) return fd;
+    int saved = errno;
+    if (bound) unlink(address->sun_path);
+    close(fd);
+    errno = saved;
+    return -1;
+}
+
+/* All threads accept from the one socket. */
+static bool listen_on_file(struct api *api, const char *path, unsigned mode, char *error, size_t error_size)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct stat file;
+    if (*path != '/' || strlen(path) >= PATH_BYTES) {
+        snprintf(error, error_size,
+                 *path == '/' ? "listen address unix:%s: the path of a socket has at most %d bytes"
+                              : "listen address unix:%s: write the path in full, from /",
+                 path, PATH_BYTES - 1);
+        return false;
+    }
+    memcpy(address.sun_path, path, strlen(path));
+    int fd = bind_file(&address, mode ? mode : SOCKET_MODE);
+    if (fd < 0) {
+        bool used = errno == EADDRINUSE;
+        bool other = used && lstat(path, &file) == 0 && !S_ISSOCK(file.st_mode);
+        snprintf(error, error_size, "cannot listen on unix:%s: %s", path,
+                 other  ? "there is a file of that name, which is no socket"
+                 : used ? "another process listens there, or may"
+                        : strerror(errno));
+        return false;
+    }
+    for (unsigned i = 0; i < api->loop_count; i++) {
+        struct listener listener = {.fd = i ? fcntl(fd, F_DUPFD_CLOEXEC, 0) : fd, .local = true};
+        CHECK(listener.fd >= 0);
+        add_listener(&api->loops[i], &listener);
+    }
+    if (lstat(path, &file) == 0)
+        api->files[api->file_count++] = (struct socket_file){address, file.st_dev, file.st_ino};
+    buffer_printf(&api->listens, "unix:%s", path);
+    return true;
+}
+
+/* Another process may have put its own there since. */
+void listen_forget(struct api *api)
+{
+    for (size_t i = 0; i < api->file_count; i++) {
+        const struct socket_file *mine = &api->files[i];
+        struct stat file;
+        if (lstat(mine->address.sun_path, &file) == 0 && file.st_dev == mine->device &&
+            file.st_ino == mine->inode)
+            unlink(mine->address.sun_path);
+    }
+    api->file_count = 0;
+}
+
+/* --- all of them --- */
+
+static bool listen_on(struct api *api, const struct api_settings *settings, const char *listen, char *error,
+                      size_t error_size)
+{
+    if (api->loops[0].listener_count == HTTP_LISTENERS_MAX) {
+        snprintf(error, error_size, "%s is one listen address too many: %d are the most", listen,
+                 HTTP_LISTENERS_MAX);
+        return false;
+    }
+    if (api->listens.size) buffer_add_byte(&api->listens, ',');
+    if (strncmp(listen, "unix:", 5) == 0)
+        return listen_on_file(api, listen + 5, settings->socket_mode, error, error_size);
+    bool secure = api->tls != NULL, plain = strncmp(listen, "http://", 7) == 0;
+    if (strncmp(listen, "https://", 8) != 0)
+        return listen_on_port(api, listen + (plain ? 7 : 0), secure && !plain, error, error_size);
+    if (secure) return listen_on_port(api, listen + 8, true, error, error_size);
+    snprintf(error, error_size, "listen address %s needs --tls-cert and --tls-key", listen);
+    return false;
+}
+
+bool listen_all(struct api *api, const struct api_settings *settings, char *error, size_t error_size)
+{
+    char *all = h2o_strdup(NULL, settings->listen, SIZE_MAX).base, *rest = all, *each;
+    bool done = true;
+    while (done && (each = strsep(&rest, ",")))
+        done = listen_on(api, settings, each + strspn(each, " "), error, error_size);
+    free(all);
+    buffer_add_byte(&api->listens, 0);
+    if (done) return true;
+    for (unsigned i = 0; i < api->loop_count; i++)
+        while (api->loops[i].listener_count)
+            close(api->loops[i].listeners[--api->loops[i].listener_count].fd);
+    listen_forget(api);
+    return false;
+}

@@ -1,0 +1,328 @@
+/* TLS before HTTP. OpenSSL reads from the socket and shakes hands there by itself; h2o only encrypts what it
+ * sends, by the same connection of OpenSSL.
+ *
+ * A handshake takes as long as a hundred requests. So those that are ready wait in a queue, and one step of
+ * one is done in a pass. While others are served, steps take half of the thread's time at most. When most of
+ * the last handshakes failed they get less, down to a twentieth: nobody can tell beforehand which one will
+ * fail, and many good clients that come at once fail no more often than few. Addresses from which some failed
+ * lately come last, the newest first: when there are too many, some get through in time. */
+#include "api/http/http.h"
+
+#include "api/call/certificate.h"
+#include "api/http/h2o_tls.h"
+#include "base/check.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
+#include <poll.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <time.h>
+
+enum {
+    LEAST_SHARE = 20,      /* when all fail, handshakes get a twentieth of the time */
+    ALL = 1024,            /* of the last handshakes, in loop->failing */
+    NEWEST = 8,            /* one counts for an eighth of them */
+    FORGET_MS = 1000,      /* after the last failure all get half of the time again */
+    FORGIVE_MS = 10 * 1000 /* after the last failure from an address */
+};
+
+struct secure {
+    struct connection *connection;
+    SSL *tls;             /* goes with h2o's socket; NULL: the client has said nothing yet */
+    BIO *direct, *of_h2o; /* the socket itself; and what collects for h2o's next write */
+    struct timer turn;    /* in loop->handshakes: a step can be done */
+    bool done;            /* the handshake */
+    char *name;           /* of the client, in its certificate, which was verified; NULL: it showed none */
+};
+
+static uint64_t clock_ns(clockid_t clock)
+{
+    struct timespec now;
+    clock_gettime(clock, &now);
+    return (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
+}
+
+/* --- between OpenSSL and the socket --- */
+
+/* What OpenSSL writes from now on. */
+static void write_to(struct secure *secure, BIO *target)
+{
+    BIO_up_ref(target);
+    SSL_set0_wbio(secure->tls, target);
+}
+
+/* h2o makes the connection, and what it needs to encrypt with it, when it would begin with a handshake. */
+static void make(struct secure *secure)
+{
+    h2o_socket_t *socket = secure->connection->socket;
+    struct api *api = secure->connection->loop->api;
+    pthread_mutex_lock(&api->tls_mutex);
+    SSL_CTX *context = api->tls;
+    SSL_CTX_up_ref(context);
+    pthread_mutex_unlock(&api->tls_mutex);
+    h2o_socket_ssl_handshake(socket, context, NULL, NULL);
+    socket->_cb.read(socket, NULL);
+    h2o_socket_read_stop(socket);
+    SSL_CTX_free(context);
+    secure->tls = h2o_tls(socket);
+    secure->direct = BIO_new_socket(h2o_socket_get_fd(socket), BIO_NOCLOSE);
+    CHECK(secure->tls && secure->direct);
+    secure->of_h2o = SSL_get_wbio(secure->tls);
+    BIO_up_ref(secure->of_h2o);
+    BIO_up_ref(secure->direct);
+    SSL_set0_rbio(secure->tls, secure->direct);
+    write_to(secure, secure->direct);
+}
+
+/* OpenSSL may have to write while it reads (new keys, refusals): at once, since h2o knows nothing of it. */
+ssize_t secure_read(const struct connection *connection, void *space, size_t size)
+{
+    struct secure *secure = connection->secure;
+    ERR_clear_error();
+    write_to(secure, secure->direct);
+    int got = SSL_read(secure->tls, space, size > INT32_MAX ? INT32_MAX : (int)size);
+    int why = got > 0 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, got);
+    write_to(secure, secure->of_h2o);
+    if (got > 0) return got;
+    errno = why == SSL_ERROR_WANT_READ ? EAGAIN : EPROTO;
+    return why == SSL_ERROR_ZERO_RETURN ? 0 : -1;
+}
+
+bool secure_has_more(const struct connection *connection)
+{
+    return connection->secure && SSL_pending(connection->secure->tls) > 0;
+}
+
+bool secure_is_amid(const struct connection *connection)
+{
+    return connection->secure && SSL_has_pending(connection->secure->tls);
+}
+
+/* Some clients wait for ours before they close the connection, and read nothing else. TLS 1.2 shows what a
+ * record is; in 1.3 none of a request is as short. OpenSSL is not asked: it would take what it reads. */
+bool secure_is_over(const struct connection *connection)
+{
+    enum { ALERT = 21, ALERT_SIZE = 2 + 1 + 16 /* with its kind and a tag */ };
+    uint8_t head[5];
+    int fd = h2o_socket_get_fd(connection->socket);
+    if (secure_is_amid(connection) || recv(fd, head, sizeof head, MSG_PEEK | MSG_DONTWAIT) != sizeof head)
+        return false;
+    bool hidden = SSL_version(connection->secure->tls) == TLS1_3_VERSION;
+    return hidden ? head[3] == 0 && head[4] == ALERT_SIZE : head[0] == ALERT;
+}
+
+void secure_say(const struct connection *connection, const char *text, size_t size)
+{
+    struct secure *secure = connection->secure;
+    write_to(secure, secure->direct);
+    if (SSL_write(secure->tls, text, (int)size) <= 0) ERR_clear_error();
+    write_to(secure, secure->of_h2o);
+}
+
+void secure_part(const struct connection *connection)
+{
+    if (connection->secure && connection->secure->tls) SSL_set_quiet_shutdown(connection->secure->tls, 1);
+}
+
+const char *connection_certificate(const struct connection *connection)
+{
+    return connection->secure ? connection->secure->name : NULL;
+}
+
+/* Our part of its handshake, which takes long, is done. */
+static bool is_answered(const struct secure *secure)
+{
+    return secure->tls && BIO_number_written(secure->direct) > 0;
+}
+
+/* --- ends --- */
+
+static void close_socket(h2o_socket_t *socket, const char *error)
+{
+    (void)error;
+    secure_part(socket->on_close.data);
+    h2o_socket_close(socket);
+}
+
+void secure_close(struct connection *connection)
+{
+    struct secure *secure = connection->secure;
+    if (!secure) return;
+    heap_remove(&connection->loop->handshakes, &secure->turn);
+    BIO_free(secure->direct);
+    BIO_free(secure->of_h2o);
+    free(secure->name);
+    free(secure);
+    connection->secure = NULL;
+}
+
+static void weigh(struct loop *loop, int failed)
+{
+    loop->failing += (failed - loop->failing) / NEWEST;
+}
+
+static void note_failure(struct secure *secure)
+{
+    struct loop *loop = secure->connection->loop;
+    uint64_t address = secure->connection->address;
+    long verdict = SSL_get_verify_result(secure->tls);
+    unsigned long error = ERR_peek_last_error();
+    const char *reason = error ? ERR_reason_error_string(error) : NULL;
+    if (verdict == X509_V_ERR_APPLICATION_VERIFICATION)
+        reason = "the client's certificate has no name";
+    else if (verdict != X509_V_OK)
+        reason = X509_verify_cert_error_string(verdict);
+    loop->offenders[address % HTTP_OFFENDERS] = (struct offender){address, loop_now_ms(loop) + FORGIVE_MS};
+    weigh(loop, ALL);
+    loop->failed_ms = loop_now_ms(loop);
+    metric_add(&loop->metrics->handshakes_failed, 1);
+    pthread_mutex_lock(&loop->api->tls_mutex);
+    snprintf(loop->api->tls_failure, sizeof loop->api->tls_failure, "%s", reason ? reason : "broken off");
+    pthread_mutex_unlock(&loop->api->tls_mutex);
+}
+
+bool secure_give_up(const struct connection *connection)
+{
+    struct secure *secure = connection->secure;
+    if (!secure || secure->done) return false;
+    ERR_clear_error();
+    if (is_answered(secure) && !connection->loop->draining) note_failure(secure);
+    close_socket(connection->socket, NULL);
+    return true;
+}
+
+/* OpenSSL has told the client why. Whatever that sends meanwhile must not make the kernel reset the
+ * connection before it has read it. */
+static void fail(struct secure *secure)
+{
+    if (!secure->connection->leaving) note_failure(secure);
+    ERR_clear_error();
+    flight_linger(secure->connection, close_socket);
+}
+
+/* --- the handshake --- */
+
+static void on_ready(h2o_socket_t *socket, const char *error)
+{
+    const struct connection *connection = socket->on_close.data;
+    struct loop *loop = connection->loop;
+    const struct offender *offender = &loop->offenders[connection->address % HTTP_OFFENDERS];
+    uint64_t now_ms = loop_now_ms(loop);
+    bool last = offender->address == connection->address && now_ms < offender->until_ms;
+    (void)error;
+    h2o_socket_read_stop(socket);
+    heap_set(&loop->handshakes, &connection->secure->turn,
+             is_answered(connection->secure) ? 0
+             : last                          ? UINT64_MAX - now_ms
+                                             : now_ms);
+}
+
+static void finish(struct secure *secure)
+{
+    X509 *certificate = SSL_get0_peer_certificate(secure->tls);
+    secure->done = true;
+    secure->name = certificate ? certificate_name(certificate) : NULL;
+    write_to(secure, secure->of_h2o);
+    weigh(secure->connection->loop, 0);
+    metric_add(&secure->connection->loop->metrics->handshakes, 1);
+    flight_open(secure->connection);
+}
+
+static void step(struct secure *secure)
+{
+    h2o_socket_t *socket = secure->connection->socket;
+    if (!secure->tls) make(secure);
+    ERR_clear_error();
+    int fd = h2o_socket_get_fd(socket);
+    int done = SSL_accept(secure->tls), why = done == 1 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, done);
+    /* A client may keep its next words back until the last ones are acknowledged, which else takes 40 ms. */
+    setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
+    if (done == 1)
+        finish(secure);
+    else if (why == SSL_ERROR_WANT_READ)
+        h2o_socket_read_start(socket, on_ready);
+    else if (why == SSL_ERROR_WANT_WRITE)
+        h2o_socket_notify_write(socket, on_ready);
+    else
+        fail(secure);
+}
+
+static bool others_come_first(const struct loop *loop)
+{
+    uint64_t until_ns = loop->served_others ? loop->handshakes_yield_ns : loop->handshakes_ns;
+    return clock_ns(CLOCK_MONOTONIC) < until_ns;
+}
+
+int32_t secure_wait_ms(const struct loop *loop, int32_t wait_ms)
+{
+    return !loop->handshakes.count ? wait_ms : others_come_first(loop) ? 1 : 0;
+}
+
+/* Its turn came too late: it would get an answer that costs a signature. */
+static bool has_left(const struct secure *secure)
+{
+    struct pollfd end = {.fd = h2o_socket_get_fd(secure->connection->socket), .events = POLLRDHUP};
+    return !secure->tls && poll(&end, 1, 0) == 1;
+}
+
+void secure_proceed(struct loop *loop)
+{
+    struct timer *first = heap_first(&loop->handshakes);
+    if (!first || others_come_first(loop)) return;
+    struct secure *secure = CONTAINER_OF(first, struct secure, turn);
+    uint64_t from_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
+    heap_remove(&loop->handshakes, first);
+    if (has_left(secure)) {
+        close_socket(secure->connection->socket, NULL);
+        return;
+    }
+    loop->served_others = false;
+    step(secure);
+    uint64_t took_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - from_ns;
+    uint64_t failing = loop_now_ms(loop) < loop->failed_ms + FORGET_MS ? (uint64_t)loop->failing : 0;
+    loop->handshakes_ns =
+        clock_ns(CLOCK_MONOTONIC) + took_ns * (LEAST_SHARE - 2) * failing / ALL * failing / ALL;
+    loop->handshakes_yield_ns = loop->handshakes_ns + took_ns;
+}
+
+/* --- beginnings --- */
+
+/* Who speaks plain HTTP here is told so by HTTP. */
+static void on_first(h2o_socket_t *socket, const char *error)
+{
+    struct connection *connection = socket->on_close.data;
+    uint8_t byte;
+    ssize_t got = recv(h2o_socket_get_fd(socket), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
+    if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
+    if (got <= 0) {
+        close_socket(socket, error);
+    } else if (byte == HTTP_TLS_BYTE) {
+        on_ready(socket, error);
+    } else {
+        secure_close(connection);
+        connection->astray = true;
+        flight_open(connection);
+    }
+}
+
+void secure_open(struct connection *connection)
+{
+    connection->secure = memory_new(sizeof *connection->secure);
+    connection->secure->connection = connection;
+    h2o_socket_dont_read(connection->socket, 1);
+    h2o_socket_read_start(connection->socket, on_first);
+}
+
+void api_secure(struct api *api, struct api_tls tls)
+{
+    if (tls.context) SSL_CTX_up_ref(tls.context);
+    pthread_mutex_lock(&api->tls_mutex);
+    SSL_CTX *before = api->tls;
+    api->tls = tls.context;
+    pthread_mutex_unlock(&api->tls_mutex);
+    SSL_CTX_free(before);
+    metric_set(&api->metrics[0]->certificate_ends, tls.ends_ms / 1000);
+}

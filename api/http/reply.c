@@ -1,0 +1,250 @@
+#include "api/http/reply.h"
+
+#include "api/http/plain.h"
+#include "coord/access.h"
+#include "coord/coord.h"
+#include "coord/primitive/object.h"
+#include "coord/codec/time_text.h"
+
+static uint64_t number_at(const struct field *field, const void *data)
+{
+    uint64_t number;
+    memcpy(&number, (const char *)data + field->offset, sizeof number);
+    return number;
+}
+
+/* --- which form --- */
+
+static struct slice take_until(struct slice *from, char end)
+{
+    const uint8_t *at = from->size ? memchr(from->data, end, from->size) : NULL;
+    struct slice taken = slice_of(from->data, at ? (size_t)(at - from->data) : from->size);
+    *from = slice_skip(*from, taken.size + (at != NULL));
+    return text_trim(taken);
+}
+
+/* "q=0.5" among the parameters, in thousandths. */
+static unsigned quality(struct slice parameters)
+{
+    while (parameters.size) {
+        struct slice parameter = take_until(&parameters, ';');
+        if (parameter.size < 2 || (parameter.data[0] | 0x20) != 'q' || parameter.data[1] != '=') continue;
+        if (parameter.size > 2 && parameter.data[2] == '1') return 1000;
+        unsigned value = 0, digit = 100;
+        for (size_t i = 4; i < parameter.size && digit; i++, digit /= 10)
+            if (parameter.data[i] >= '0' && parameter.data[i] <= '9')
+                value += (unsigned)(parameter.data[i] - '0') * digit;
+        return value;
+    }
+    return 1000;
+}
+
+static enum reply_form stream_reply_form(struct slice accept)
+{
+    if (!accept.size) return REPLY_SSE;
+    unsigned lines = 0, events = 0;
+    while (accept.size) {
+        struct slice parameters = take_until(&accept, ','), type = take_until(&parameters, ';');
+        unsigned q = quality(parameters);
+        bool json = text_is(type, "application/x-ndjson") || text_is(type, "application/ndjson") ||
+                    text_is(type, "application/jsonl");
+        bool any = text_is(type, "*/*") || text_is(type, "text/*") || text_is(type, "text/event-stream");
+        unsigned *place = json ? &lines : any ? &events : NULL;
+        if (place && q > *place) *place = q;
+    }
+    return lines > events ? REPLY_NDJSON : events ? REPLY_SSE : lines ? REPLY_NDJSON : REPLY_NOT_ACCEPTABLE;
+}
+
+enum reply_form reply_form(struct slice accept, const struct operation *operation)
+{
+    if (operation->kind == OPERATION_STREAM) return stream_reply_form(accept);
+    bool raw = (operation->flags & OPERATION_RAW) && operation->kind == OPERATION_QUERY;
+    if (raw && operation->type) return REPLY_RAW; /* made for one reader, who has no use for an envelope */
+    if (text_is(accept, "application/json")) return REPLY_JSON;
+    if (!accept.size || text_is(accept, "*/*")) return raw ? REPLY_RAW : REPLY_JSON;
+    unsigned json = 0, plain = 0, any = 0;
+    while (accept.size) {
+        struct slice parameters = take_until(&accept, ','), type = take_until(&parameters, ';');
+        unsigned q = quality(parameters);
+        unsigned *place = text_is(type, "text/plain")                                           ? &plain
+                          : text_is(type, "*/*")                                                ? &any
+                          : text_is(type, "application/json") || text_is(type, "application/*") ? &json
+                                                                                                : NULL;
+        if (place && q > *place) *place = q;
+    }
+    if (raw) return json > any ? REPLY_JSON : REPLY_RAW; /* its type is whatever the client put there */
+    bool plainly = plain && plain_exists(operation) && (json ? plain > json : plain >= any);
+    return plainly ? REPLY_PLAIN : json || any ? REPLY_JSON : REPLY_NOT_ACCEPTABLE;
+}
+
+/* --- replies --- */
+
+static void write_success(const struct call *call, enum reply_form form, struct reply *reply,
+                          struct buffer *body)
+{
+    if (reply->status == 204 || reply->status == 304) return;
+    reply->type = form == REPLY_PLAIN ? "text/plain; charset=utf-8"
+                  : form == REPLY_RAW ? operation_raw_type(call->operation)
+                                      : "application/json";
+    if (form == REPLY_RAW && call->shape) {
+        struct slice value;
+        const struct field *field = record_field(call->shape, SLICE("value"));
+        memcpy(&value, (const char *)call->result + field->offset, sizeof value);
+        buffer_add_slice(body, value);
+        return;
+    }
+    if (form == REPLY_PLAIN && call->shape && call->shape == call->operation->result) {
+        plain_write(call->operation, call->result, body);
+        return;
+    }
+    struct json json = {body, false};
+    json_open(&json, '{');
+    if (call->shape) record_json_members(call->shape, call->result, &json);
+    if (call->warning.size) {
+        json_key(&json, "warning");
+        json_text(&json, call->warning);
+    }
+    json_close(&json, '}');
+    buffer_add_byte(body, '\n');
+}
+
+/* A header takes no other bytes. */
+static bool is_printable(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] <= ' ' || text.data[i] >= 0x7f) return false;
+    return text.size > 0;
+}
+
+static void set_id(const struct field *field, const void *data, struct reply *reply)
+{
+    struct slice id;
+    memcpy(&id, (const char *)data + field->offset, sizeof id);
+    if (is_printable(id)) reply->id = id;
+}
+
+/* Of the first of several: what a shell that takes one at a time needs. */
+static void set_first_headers(const struct route *route, const struct call *call, struct reply *reply)
+{
+    struct list list;
+    memcpy(&list, (const char *)call->result + route->listed->offset, sizeof list);
+    if (!list.count) return;
+    const struct field *expires = record_field(route->listed->record, SLICE("expires_in_ms"));
+    if (route->listed_id) set_id(route->listed_id, list.items, reply);
+    if (!expires || route->expires_in_ms) return;
+    reply->expires_in_ms = number_at(expires, list.items);
+    reply->has_expires = reply->expires_in_ms != RECORD_UNKNOWN;
+}
+
+/* A name has no control characters; it may have spaces, and letters of any language. */
+static void set_cursor(const struct field *field, const void *data, struct reply *reply)
+{
+    memcpy(&reply->cursor, (const char *)data + field->offset, sizeof reply->cursor);
+}
+
+static void set_result_headers(const struct route *route, const struct call *call, struct reply *reply)
+{
+    if (call->shape != route->operation->result || !call->result) return;
+    if (route->id) set_id(route->id, call->result, reply);
+    if (route->listed) set_first_headers(route, call, reply);
+    if (route->cursor) set_cursor(route->cursor, call->result, reply);
+    if (route->token) reply->token = number_at(route->token, call->result);
+    if (route->lease) reply->lease = number_at(route->lease, call->result);
+    if (route->revision) reply->revision = number_at(route->revision, call->result);
+    reply->has_revision |= route->revision != NULL;
+    if (route->expires_in_ms) reply->expires_in_ms = number_at(route->expires_in_ms, call->result);
+    if (route->version) reply->version = number_at(route->version, call->result);
+    if (route->create_revision) reply->create_revision = number_at(route->create_revision, call->result);
+    bool none = route->expires_in_ms && (route->expires_in_ms->flags & FIELD_NULL) && !reply->expires_in_ms;
+    if (route->expires_in_ms) reply->has_expires = !none && reply->expires_in_ms != RECORD_UNKNOWN;
+}
+
+/* As its facts say, in whole seconds that are enough; else it is not known. */
+static uint64_t retry_s(const struct problem *problem, int status)
+{
+    if (status != 429 && status != 503) return 0;
+    if (problem->retry_s) return problem->retry_s;
+    uint64_t ms = problem->shape ? record_number(problem->shape, problem->facts, "retry_after_ms") : 0;
+    return ms ? (ms + 999) / 1000 : 1;
+}
+
+struct reply reply_to_problem(const struct problem *problem, struct buffer *body)
+{
+    int status = problem_facts(problem->outcome)->status;
+    problem_json(problem, body);
+    return (struct reply){
+        .status = status,
+        .type = "application/problem+json",
+        .retry_s = retry_s(problem, status),
+        .close = problem->outcome == OUTCOME_SHUTTING_DOWN,
+        .allow = problem->allow,
+        .warning = problem->warning,
+    };
+}
+
+/* The result is the call's own. */
+static void show_secret(const struct route *route, const struct call *call)
+{
+    memcpy((char *)(uintptr_t)call->result + route->shown_secret->offset, &call->secret, sizeof call->secret);
+}
+
+/* Of the record that begins with a text, such as {"owner":"n1"}: was the same given as an argument? */
+static bool names_who_asks(const struct call *call, const struct field *field)
+{
+    const struct field *who = field->type == FIELD_RECORD ? &field->record->fields[0] : NULL;
+    const struct field *given = who ? record_field(call->operation->args, slice_text(who->name)) : NULL;
+    const char *holder;
+    struct slice name, asked;
+    if (!given || who->type != FIELD_TEXT || given->type != FIELD_TEXT) return false;
+    memcpy(&holder, (const char *)call->result + field->offset, sizeof holder);
+    if (!holder) return false;
+    memcpy(&name, holder + who->offset, sizeof name);
+    memcpy(&asked, (const char *)call->args + given->offset, sizeof asked);
+    return name.size && slice_equal(name, asked);
+}
+
+/* Somebody has it who is called like who asks: nobody but the client knows whether that is itself. */
+static struct slice detail_of(const struct call *call)
+{
+    const struct operation *operation = call->operation;
+    bool held =
+        problem_facts(call->outcome)->status == 423 && call->result && call->shape == operation->refusal;
+    if (!held || call->detail.size || !record_field(operation->args, SLICE("on_conflict")))
+        return call->detail;
+    bool takes_over = record_number(operation->args, call->args, "on_conflict") == OBJECT_TAKEOVER;
+    for (size_t i = 0; i < call->shape->field_count; i++)
+        if (names_who_asks(call, &call->shape->fields[i]))
+            return takes_over
+                       ? SLICE("somebody of the same name keeps it: nobody takes over what has a delay, "
+                               "too few permits, or was granted to another token of access")
+                       : SLICE("somebody of the same name has it: if that is you before a crash, ask "
+                               "with on_conflict=takeover");
+    return call->detail;
+}
+
+struct reply reply_to_call(const struct route *route, const struct call *call, enum reply_form form,
+                           struct buffer *body)
+{
+    struct reply reply = {.status = problem_facts(call->outcome)->status};
+    if (route->shown_secret && reply.status < 300 && !call->replayed) show_secret(route, call);
+    if (reply.status < 400) {
+        write_success(call, form, &reply, body);
+    } else {
+        struct problem problem = {call->outcome, detail_of(call), .shape = call->shape, .facts = call->result,
+                                  .warning = call->warning};
+        if (call->outcome == OUTCOME_BODY_TOO_LARGE) problem.limit = COMMAND_ARGS_MAX;
+        reply = reply_to_problem(&problem, body);
+    }
+    reply.revision = call->revision;
+    reply.has_revision = call->revision != 0;
+    if (reply.status < 400) {
+        set_result_headers(route, call, &reply);
+        reply.tagged = route->tagged;
+    }
+    reply.warning = call->warning;
+    if (call->caller) reply.request = call->caller->request;
+    reply.replayed = call->replayed;
+    reply.has_age = call->stale;
+    reply.age_ms = call->age_ms;
+    return reply;
+}
