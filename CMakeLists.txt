@@ -69,7 +69,7 @@ if(TARGET api)
   target_include_directories(api PUBLIC ${CMAKE_SOURCE_DIR})
 endif()
 
-file(GLOB daemon_sources CONFIGURE_DEPENDS coordd/*.c coordd/*/*.c)
+file(GLOB daemon_sources CONFIGURE_DEPENDS coordd/*.c coordd/*/*.c coordd/node/*/*.c)
 list(REMOVE_ITEM daemon_sources ${CMAKE_SOURCE_DIR}/coordd/main.c)
 if(daemon_sources)
   add_library(daemon STATIC ${daemon_sources})

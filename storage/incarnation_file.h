@@ -1,4 +1,4 @@
-/* The runs of a node, and the newest ones of others that it has met; coordd/node/runs.c has what they are
+/* The runs of a node, and the newest ones of others that it has met; coordd/node/cluster/incarnation.c has what they are
  * for.
  *
  * A run has a number, one higher than that of the run before, and a random id. They lie in the file `runs` of

@@ -59,7 +59,7 @@ struct call {
     uint64_t looked_at;     /* the state in which that began */
     struct call_hold *hold; /* STREAM that is to hold something: coordd/watch/held.h; NULL: none */
     size_t weight;          /* counted by answer_made */
-    /* If it sent a JWT (coordd/node/jwt_callers.h): the original caller, and the revision of the issuers
+    /* If it sent a JWT (coordd/node/request/jwt_callers.h): the original caller, and the revision of the issuers
      * against which the JWT was verified. */
     const struct caller *bearer;
     uint64_t issuers_revision;

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "coord/level.h"
 #include "coordd/log.h"
-#include "coordd/node/audit.h"
+#include "coordd/node/request/audit.h"
 
 enum {
     APPLY_MS = 50,

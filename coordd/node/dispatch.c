@@ -3,7 +3,7 @@
 #include "coordd/node/node_internal.h"
 
 #include "coordd/log.h"
-#include "coordd/node/space.h"
+#include "coordd/node/disk/space.h"
 #include "raft/message.h"
 
 static void take_raft(struct node *node, const struct peer_frame *frame, struct slice body)

@@ -6,7 +6,7 @@
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
-#include "coordd/node/client_names.h"
+#include "coordd/node/request/client_names.h"
 #include "storage/force_new_cluster.h"
 
 #include <stdio.h>

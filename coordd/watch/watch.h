@@ -16,7 +16,7 @@
 #include "coord/apply.h"
 #include "coord/event.h"
 #include "coordd/watch/held.h"
-#include "coordd/node/pending.h"
+#include "coordd/node/request/pending.h"
 
 enum {
     WATCH_HEARTBEAT_MS = 5000,

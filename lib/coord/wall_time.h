@@ -3,7 +3,7 @@
  * The time of an entry (apply->time_ms) follows elapsed time: it never falls and does not leap, so all spans
  * are counted by it. What clocks show may be corrected, forward or back. So the state keeps by how much the
  * time of day is ahead of the entries' time: row KEY_DAYTIME, set by `clock.set`, which the leader proposes
- * when the right clock says something else (coordd/node/stamps.c). Times of day in arguments and rows
+ * when the right clock says something else (coordd/node/time/entry_time.c). Times of day in arguments and rows
  * (FIELD_TIME with FIELD_DAYTIME) are compared with daytime_ms; all other times are the entries' and become
  * times of day when they are shown.
  *

@@ -1,6 +1,6 @@
 /* Disks that go back in time: what lay on a node's disk a while ago is there again when it starts next.
  *
- * Only where coordd/node/runs.c promises that nothing comes of it: a quorum of the other voters' disks know a
+ * Only where coordd/node/cluster/incarnation.c promises that nothing comes of it: a quorum of the other voters' disks know a
  * run of that node which is not in the copy, and there were as many voters when it was made; or all of them
  * know one, however the cluster has changed since. Then the node says nothing of Raft as long as it is a
  * member, and everything else holds as always. It stops by itself, and its machine comes back with an empty

@@ -21,7 +21,7 @@
 
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
-#include "coordd/node/pending.h"
+#include "coordd/node/request/pending.h"
 #include "tests/sim/ledger.h"
 
 enum scheme { NONE, SNAPSHOT, LATE, HANG, DEATH, OFFER, REFUSAL, STALE, BRIEF, HELD, NEST, UPGRADE, UNTAKEN };

@@ -1,6 +1,6 @@
 // links: api lib support
 /* The node's cache and queue of JWTs, with stand-ins for the rest of the node. */
-#include "coordd/node/jwt_callers.c" // NOLINT(bugprone-suspicious-include): linking it would link all of the node
+#include "coordd/node/request/jwt_callers.c" // NOLINT(bugprone-suspicious-include): linking it would link all of the node
 
 #include "tests/unit/cmocka_all.h"
 #include "tests/unit/jwt_world.h"

@@ -1,6 +1,6 @@
 // links: daemon
 /* Requests between the mailbox and their answers: each leaves exactly once. */
-#include "coordd/node/pending.h"
+#include "coordd/node/request/pending.h"
 #include "tests/unit/cmocka_all.h"
 
 static struct call *delivered[64];

@@ -4,7 +4,7 @@
 #include "coord/access.h"
 #include "tests/unit/proposals_test.h"
 
-#include "coordd/node/space.h"
+#include "coordd/node/disk/space.h"
 
 /* --- the node's own commands --- */
 

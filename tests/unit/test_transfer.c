@@ -1,6 +1,6 @@
 // links: daemon
 /* A snapshot's chunks on their way to a member: answers may be late, members may begin anew. */
-#include "coordd/node/snapshot_transfer.h"
+#include "coordd/node/disk/snapshot_transfer.h"
 #include "tests/unit/cmocka_all.h"
 
 enum { CHUNKS = 10, BEGIN_MS = 50000 };

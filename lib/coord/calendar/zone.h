@@ -1,7 +1,7 @@
 /* Time zones as POSIX TZ rules (IEEE 1003.1, 8.3, with the hours of RFC 8536): which offset holds when, and
  * which instant a local time is. The names of the IANA database are resolved once, where a request is parsed,
  * so that the log holds the rule itself and all replicas reckon alike; the leader brings standing schedules
- * up to date (coordd/node/zone_updates.c).
+ * up to date (coordd/node/leader/zone_updates.c).
  *
  * What is stored of a zone is "NAME RULE", or the rule alone when a rule was given; empty: UTC. Where the
  * next changes are not those of the rule, they are listed behind it, and it holds from the last of them on:

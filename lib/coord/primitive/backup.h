@@ -1,5 +1,5 @@
 /* GET /v1/snapshot: all rows of a node as a file. It is no operation of the state machine: the node that has
- * the client writes it (coordd/node/backups.c). So it stands in no log, in no transaction and in no level of
+ * the client writes it (coordd/node/disk/backups.c). So it stands in no log, in no transaction and in no level of
  * the cluster, and is not among `primitives`; only the api routes it beside them. */
 #ifndef COORDD_COORD_PRIMITIVE_BACKUP_H
 #define COORDD_COORD_PRIMITIVE_BACKUP_H

@@ -1,5 +1,5 @@
 /* Operations on the cluster itself: who its members are, who leads. They are no commands of the state
- * machine; the leader's node does them (coordd/node/members.c) and other nodes pass them on to it. Here stand
+ * machine; the leader's node does them (coordd/node/cluster/members.c) and other nodes pass them on to it. Here stand
  * their tables. One is a command: the leader's own, by which the cluster's level rises (coord/level.h). */
 #ifndef COORDD_COORD_PRIMITIVE_CLUSTER_H
 #define COORDD_COORD_PRIMITIVE_CLUSTER_H

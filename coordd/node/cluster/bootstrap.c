@@ -1,0 +1,574 @@
+/* A node whose data directory is empty: it founds a cluster with others (--initial-cluster), or enters one
+ * that is there, by either flag.
+ *
+ * Founding: all greet each other. One of them, once it knows the ids of all, makes the cluster's id and the
+ * bootstrap configuration, and its log with it; every other takes them from whoever has them. It is the one
+ * whose name is least, in whatever order they are given. Version 0.1.0 takes the first named, and says
+ * nothing of it: while one of them is of that version, so do the others. So that there are never two, nobody
+ * founds a cluster before each of the newer ones has said that it knows the same members, and is not about to
+ * do it.
+ *
+ * All of them may have lost their disks, while others that joined later live and have the data. Nobody here
+ * knows those; but they go on calling the members that they miss, each at least every LISTEN_MS, and whoever
+ * has no cluster is told of theirs. So each founder listens for so long, and says so, before one of them
+ * founds the cluster. Version 0.1.0 does not wait: a newer node enters what it has made only after listening,
+ * too.
+ *
+ * Entering: it asks to be added, and begins as a learner. When the cluster has a member of its name with
+ * another id, that one's disk was lost, or it is elsewhere. This node never votes as who it was: the leader
+ * removes the old id when it does not hear it any more (cluster_admin.c). Whoever is alive is not replaced.
+ */
+#include "coordd/node/node_internal.h"
+
+#include "base/memory.h"
+#include "coord/level.h"
+#include "coordd/clock.h"
+#include "coordd/log.h"
+#include "coordd/node/cluster/restored.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum {
+    TURN_MS = 200,
+    LISTEN_MS = 2000, /* a dial without an answer takes 1000 ms, the longest pause before the next one 500 */
+    ASK_MS = 1000,
+    LOG_MS = 10000,
+    FOUNDING_LEVEL = 2,
+    NAMES_SIZE = 512
+};
+
+struct founder {    /* one of --initial-cluster, as it greeted */
+    uint64_t node;  /* 0: it has not, or it has a cluster */
+    uint64_t level; /* the most that it can do; 0: not known */
+    bool was_empty; /* it greeted without a cluster: what it had before is lost */
+    bool said;      /* struct wire_founding: */
+    bool alone;
+    char names[NAMES_SIZE], whom[RAFT_NAME_SIZE];
+};
+
+struct bootstrap {
+    struct restored *restored;                /* NULL: the data directory is empty */
+    struct founder founders[RAFT_VOTERS_MAX]; /* as in addresses.named */
+    uint64_t listened_ms;                     /* for how long members of a cluster could call this node */
+    struct raft_config cluster;               /* which is there already; no members: none is known */
+    uint64_t member;                          /* somebody who is in it */
+    uint64_t untold;    /* somebody who is in a cluster, and has not said yet in which */
+    uint64_t neighbour; /* the same, living at an address of --initial-cluster */
+    uint64_t founded;   /* the cluster that another one has founded with this node; 0: none */
+    struct raft_config founding;
+    bool has_old;              /* members of version 0.1.0 */
+    bool differ;               /* the lists of --initial-cluster */
+    char whom[RAFT_NAME_SIZE]; /* as the others were last told */
+    bool alone;
+    uint64_t asked_ms, said_ms, told_ms;
+    size_t asked;
+};
+
+_Static_assert(NAMES_SIZE > RAFT_VOTERS_MAX * RAFT_NAME_SIZE, "all names, with a comma behind each");
+
+bool bootstrap_wanted(const struct node_settings *settings)
+{
+    return settings->initial_cluster || settings->join;
+}
+
+struct bootstrap *bootstrap_open(const struct node *node, const struct refound_origin *origin, char *error,
+                                 size_t error_size)
+{
+    if (origin && node->settings.join)
+        snprintf(
+            error, error_size,
+            "the data directory holds a restored backup, which starts a new cluster, but --join enters an "
+            "existing one: remove --join to use the backup, or empty the directory to join");
+    else if (node->settings.initial_cluster && node->settings.join)
+        snprintf(error, error_size,
+                 "--initial-cluster founds a cluster, --join enters one: give one of them");
+    else if (node->settings.initial_cluster && !addresses_named(node, node->identity.name))
+        snprintf(error, error_size, "--initial-cluster does not name this node, %s (--name)",
+                 node->identity.name);
+    else {
+        struct bootstrap *bootstrap = memory_new(sizeof *bootstrap);
+        if (origin) bootstrap->restored = restored_new(origin);
+        return bootstrap;
+    }
+    return NULL;
+}
+
+void bootstrap_free(struct bootstrap *bootstrap)
+{
+    free(bootstrap->restored);
+    free(bootstrap);
+}
+
+static bool is_self(const struct node *node, const char *name)
+{
+    return strcmp(name, node->identity.name) == 0;
+}
+
+/* The member of this node's name in the cluster that is there, or NULL. */
+static const struct raft_member *namesake(const struct node *node)
+{
+    const struct raft_config *cluster = &node->bootstrap->cluster;
+    for (size_t i = 0; i < cluster->member_count; i++)
+        if (is_self(node, cluster->members[i].name)) return &cluster->members[i];
+    return NULL;
+}
+
+/* --- who founds --- */
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static void list_names(const struct raft_config *named, char text[NAMES_SIZE])
+{
+    const char *names[RAFT_VOTERS_MAX];
+    size_t size = 0;
+    for (size_t i = 0; i < named->member_count; i++) names[i] = named->members[i].name;
+    qsort(names, named->member_count, sizeof *names, compare_names);
+    text[0] = 0;
+    for (size_t i = 0; i < named->member_count; i++)
+        size += (size_t)snprintf(text + size, NAMES_SIZE - size, "%s,", names[i]);
+}
+
+static const char *least_name(const struct raft_config *named)
+{
+    const char *least = named->members[0].name;
+    for (size_t i = 1; i < named->member_count; i++)
+        if (strcmp(named->members[i].name, least) < 0) least = named->members[i].name;
+    return least;
+}
+
+/* NULL: somebody has not greeted. */
+static const char *founder(const struct node *node)
+{
+    const struct raft_config *named = &node->addresses.named;
+    bool old = node->settings.level < FOUNDING_LEVEL;
+    for (size_t i = 0; i < named->member_count; i++) {
+        const struct founder *each = &node->bootstrap->founders[i];
+        if (is_self(node, named->members[i].name)) continue;
+        if (!each->node) return NULL;
+        old |= each->level < FOUNDING_LEVEL && !each->said;
+    }
+    return old ? named->members[0].name : least_name(named);
+}
+
+/* Whom this node lets do it. Who could do it by neither rule lets anybody. */
+static const char *whom(const struct node *node)
+{
+    const struct raft_config *named = &node->addresses.named;
+    const char *known = founder(node);
+    if (!is_self(node, named->members[0].name) && !is_self(node, least_name(named))) return "";
+    return known ? known : node->identity.name;
+}
+
+static bool agrees(const struct node *node, const struct founder *other, const char *names)
+{
+    if (other->level < FOUNDING_LEVEL && !other->said) return true;
+    return other->said && other->alone && strcmp(other->names, names) == 0 &&
+           (!other->whom[0] || is_self(node, other->whom));
+}
+
+static struct founder *founder_named(const struct node *node, const char *name)
+{
+    const struct raft_config *named = &node->addresses.named;
+    for (size_t i = 0; i < named->member_count; i++)
+        if (strcmp(named->members[i].name, name) == 0 && !is_self(node, name))
+            return &node->bootstrap->founders[i];
+    return NULL;
+}
+
+/* Some member has its data, or may have them and come back: all but those that are here without. */
+static bool cluster_lives(const struct node *node)
+{
+    const struct raft_config *cluster = &node->bootstrap->cluster;
+    uint64_t untold = node->bootstrap->untold;
+    bool lives = untold && peers_state(node->peers, untold).up;
+    for (size_t i = 0; i < cluster->member_count; i++) {
+        const struct founder *other = founder_named(node, cluster->members[i].name);
+        lives |= !is_self(node, cluster->members[i].name) && !(other && other->was_empty);
+    }
+    return lives;
+}
+
+static bool is_alone(const struct node *node)
+{
+    return node->bootstrap->listened_ms >= LISTEN_MS && !cluster_lives(node);
+}
+
+static bool may_found(const struct node *node)
+{
+    const struct raft_config *named = &node->addresses.named;
+    const char *by = named->member_count ? founder(node) : NULL;
+    char names[NAMES_SIZE];
+    if (!by || !is_self(node, by) || !is_alone(node)) return false;
+    list_names(named, names);
+    for (size_t i = 0; i < named->member_count; i++)
+        if (!is_self(node, named->members[i].name) && !agrees(node, &node->bootstrap->founders[i], names))
+            return false;
+    return true;
+}
+
+static void say_whom(struct node *node)
+{
+    struct bootstrap *bootstrap = node->bootstrap;
+    const struct raft_config *named = &node->addresses.named;
+    char names[NAMES_SIZE];
+    if (!named->member_count || node->settings.level < FOUNDING_LEVEL) return;
+    const char *now = whom(node);
+    bool alone = is_alone(node), news = alone != bootstrap->alone || strcmp(now, bootstrap->whom) != 0;
+    if (node->now_ms < bootstrap->said_ms + ASK_MS && !news) return;
+    bootstrap->said_ms = node->now_ms;
+    bootstrap->alone = alone;
+    snprintf(bootstrap->whom, sizeof bootstrap->whom, "%s", now);
+    list_names(named, names);
+    struct wire_founding founding = {slice_text(names), slice_text(now), alone};
+    for (size_t i = 0; i < named->member_count; i++)
+        if (bootstrap->founders[i].node)
+            node_send(node, bootstrap->founders[i].node, WIRE_FOUNDING, &founding);
+}
+
+/* --- while it waits --- */
+
+static size_t add_target(struct peers_target *targets, size_t count, uint64_t node, const char *address)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(targets[i].address, address) == 0) return count;
+    targets[count] = (struct peers_target){node, address};
+    return count + 1;
+}
+
+/* Who was named, whoever lives there now; and the members of the cluster where they are said to be, also the
+ * one of this node's name: it may be alive. */
+static void follow(struct node *node)
+{
+    const struct raft_config *named = &node->addresses.named, *cluster = &node->bootstrap->cluster;
+    struct peers_target targets[PEERS_TARGETS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < named->member_count; i++)
+        if (!is_self(node, named->members[i].name))
+            count = add_target(targets, count, 0, named->members[i].address);
+    if (node->settings.join) count = add_target(targets, count, 0, node->settings.join);
+    for (size_t i = 0; i < cluster->member_count; i++)
+        if (cluster->members[i].address[0])
+            count = add_target(targets, count, cluster->members[i].node, cluster->members[i].address);
+    peers_follow(node->peers, targets, count);
+}
+
+static void say_founders(const struct node *node, struct buffer *text)
+{
+    const struct raft_config *named = &node->addresses.named;
+    char names[NAMES_SIZE];
+    size_t begin = text->size, missing = 0;
+    list_names(named, names);
+    buffer_add_text(text, "waiting for the other founding members:");
+    for (size_t i = 0; i < named->member_count; i++) {
+        const struct founder *each = &node->bootstrap->founders[i];
+        const struct raft_member *member = &named->members[i];
+        if (is_self(node, member->name)) continue;
+        if (!each->node)
+            buffer_printf(text, " %s (%s)", member->name, member->address);
+        else if (each->said && strcmp(each->names, names) != 0)
+            buffer_printf(text, " %s (its --initial-cluster names %.*s, and not %.*s: give all the same)",
+                          member->name, (int)strlen(each->names) - 1, each->names, (int)strlen(names) - 1,
+                          names);
+        else if (each->said && !each->alone)
+            buffer_printf(text, " %s (a cluster may be there already: it waits for members of it)",
+                          member->name);
+        else
+            continue;
+        missing++;
+    }
+    if (missing) return;
+    text->size = begin;
+    buffer_add_text(text, "listening whether members of a cluster call, before one is founded");
+}
+
+static void say_missing(const struct node *node, struct buffer *text)
+{
+    const struct bootstrap *bootstrap = node->bootstrap;
+    const struct raft_member *old = namesake(node);
+    if (bootstrap->restored)
+        buffer_printf(text, "this node was restored from a backup: %s", restored_reason(bootstrap->restored));
+    else if (old)
+        buffer_printf(text,
+                      "the cluster has a member of this name with another id, %016llx: this node takes its "
+                      "place when the leader does not hear that one any more",
+                      (unsigned long long)old->node);
+    else if (bootstrap->cluster.member_count || node->settings.join)
+        buffer_printf(text, "waiting to be added by %s",
+                      node->settings.join ? node->settings.join : "the cluster, which is there already");
+    else
+        say_founders(node, text);
+    if (old && bootstrap->has_old)
+        buffer_printf(
+            text,
+            "; a leader of version 0.1.0 does not do so: upgrade it, or remove the old member (curl "
+            "-X DELETE HOST:7400/v1/cluster/members/%s)",
+            old->name);
+    buffer_add_byte(text, 0);
+}
+
+static void refuse_calls(struct node *node, struct call *calls)
+{
+    struct buffer text = {0};
+    say_missing(node, &text);
+    for (struct call *call = calls, *next; call; call = next) {
+        next = call->next;
+        pending_refuse(node->pending, call, OUTCOME_STARTING, (const char *)text.data);
+    }
+    pending_deliver(node->pending);
+    buffer_free(&text);
+}
+
+static void take_notices(struct node *node, struct notice *notices)
+{
+    for (struct notice *notice = notices, *next; notice; notice = next) {
+        next = notice->next;
+        if (notice->call) call_free(notice->call);
+        if (notice->kind == NOTICE_ADMIN) admission_admins(node, &notice->admins);
+        if (notice->kind == NOTICE_STOP) node->stopped = true;
+        free(notice);
+    }
+}
+
+static void log_waiting(struct node *node)
+{
+    struct buffer text = {0};
+    if (node->bootstrap->restored) return;
+    if (node->bootstrap->told_ms && node->now_ms < node->bootstrap->told_ms + LOG_MS) return;
+    node->bootstrap->told_ms = node->now_ms;
+    say_missing(node, &text);
+    LOG(INFO, "this node belongs to no cluster yet", {"so", (const char *)text.data},
+        {"id", log_hex(node->identity.node)}, {"name", node->identity.name});
+    buffer_free(&text);
+}
+
+/* --- becoming a member --- */
+
+static void enter(struct node *node, uint64_t cluster, const struct raft_config *config)
+{
+    char error[512] = "";
+    struct datadir_bootstrap beginning = {.cluster = cluster};
+    if (config) beginning.config = *config;
+    if (!node_enter(node, &beginning, error, sizeof error)) {
+        LOG(ERROR, "refused to start", {"why", error});
+        _exit(1);
+    }
+    bootstrap_free(node->bootstrap);
+    node->bootstrap = NULL;
+    peers_identify(node->peers, node->identity.cluster);
+}
+
+static void found(struct node *node)
+{
+    if (!may_found(node)) return;
+    struct raft_config config = node->addresses.named;
+    for (size_t i = 0; i < config.member_count; i++)
+        config.members[i].node =
+            is_self(node, config.members[i].name) ? node->identity.node : node->bootstrap->founders[i].node;
+    uint64_t cluster = random_number();
+    LOG(INFO, "founding the cluster", {"cluster", log_hex(cluster)},
+        {"members", log_number(config.member_count)});
+    enter(node, cluster, &config);
+    node->members.founds = true;
+}
+
+/* The cluster is there without this node, which asks to be added from now on. */
+static void know_cluster(struct node *node, uint64_t from, const struct raft_config *config)
+{
+    struct bootstrap *bootstrap = node->bootstrap;
+    bool known = node->settings.join != NULL;
+    for (size_t i = 0; i < config->member_count; i++)
+        known |= addresses_named(node, config->members[i].name) != NULL;
+    if (!known && from != bootstrap->neighbour) return; /* of whoever had this node's address before */
+    if (!known) {
+        LOG(ERROR, "refused to start: another cluster lives at the addresses of --initial-cluster",
+            {"why", "it has no member that is named there"}, {"name", node->identity.name});
+        _exit(1);
+    }
+    if (!bootstrap->cluster.member_count) bootstrap->told_ms = 0; /* it waits for something else now */
+    bootstrap->cluster = *config;
+}
+
+static void take_founded(struct node *node, uint64_t from, const struct wire_founded *founded)
+{
+    struct bootstrap *bootstrap = node->bootstrap;
+    struct raft_config now, founding;
+    if (!founded->cluster || !raft_config_decode(founded->config, &now)) return;
+    bool has_founding = founded->bootstrap.size && raft_config_decode(founded->bootstrap, &founding);
+    if (bootstrap->untold == from) bootstrap->untold = 0;
+    if (has_founding && raft_config_member(&founding, node->identity.node)) {
+        bootstrap->founded = founded->cluster;
+        bootstrap->founding = founding;
+    } else if (raft_config_member(&now, node->identity.node)) {
+        enter(node, founded->cluster, NULL);
+    } else {
+        know_cluster(node, from, &now);
+    }
+}
+
+/* --- what the others say --- */
+
+static bool is_named_there(const struct node *node, const char *address)
+{
+    const struct raft_config *named = &node->addresses.named;
+    for (size_t i = 0; i < named->member_count; i++)
+        if (strcmp(named->members[i].address, address) == 0) return true;
+    return false;
+}
+
+static void take_greeting(struct node *node, const struct peer_frame *frame)
+{
+    struct bootstrap *bootstrap = node->bootstrap;
+    struct founder *other = founder_named(node, frame->name);
+    if (other)
+        *other = (struct founder){.node = frame->cluster ? 0 : frame->from,
+                                  .level = frame->level,
+                                  .was_empty = other->was_empty || !frame->cluster};
+    bootstrap->said_ms = 0;
+    if (!frame->cluster) return;
+    bootstrap->member = bootstrap->untold = frame->from;
+    if (is_named_there(node, frame->address)) bootstrap->neighbour = frame->from;
+    bootstrap->has_old |= frame->level == LEVEL_OLDEST;
+}
+
+static void take_founding(struct node *node, uint64_t from, const struct wire_founding *founding)
+{
+    struct bootstrap *bootstrap = node->bootstrap;
+    char names[NAMES_SIZE];
+    list_names(&node->addresses.named, names);
+    for (size_t i = 0; i < RAFT_VOTERS_MAX; i++) {
+        struct founder *other = &bootstrap->founders[i];
+        if (other->node != from || founding->names.size >= NAMES_SIZE) continue;
+        other->said = true;
+        other->alone = founding->alone;
+        snprintf(other->names, sizeof other->names, "%.*s", SLICE_ARGS(founding->names));
+        snprintf(other->whom, sizeof other->whom, "%.*s", SLICE_ARGS(founding->founder));
+        if (strcmp(other->names, names) == 0 || bootstrap->differ) continue;
+        bootstrap->differ = true;
+        bootstrap->told_ms = 0; /* that is worth a line at once */
+    }
+}
+
+static void take_frame(struct node *node, const struct peer_frame *frame)
+{
+    struct slice body = frame->body;
+    enum wire_kind kind = wire_take_kind(&body);
+    char names[NAMES_SIZE];
+    list_names(&node->addresses.named, names);
+    if (node->bootstrap->restored) {
+        restored_take(node, node->bootstrap->restored, frame, names);
+    } else if (frame->greeting) {
+        take_greeting(node, frame);
+    } else if (kind == WIRE_RESTORED) {
+        restored_answer(node, frame, names);
+    } else if (frame->cluster ? kind == WIRE_FOUNDED : kind == WIRE_FOUNDING) {
+        void *data = arena_alloc(&node->turn, wire_record(kind)->size);
+        if (!record_decode(wire_record(kind), data, body, &node->turn)) return;
+        if (kind == WIRE_FOUNDED)
+            take_founded(node, frame->from, data);
+        else
+            take_founding(node, frame->from, data);
+    }
+}
+
+/* --- being added --- */
+
+/* Two nodes of one name: whoever came second gives way. */
+static void check_namesake(const struct node *node)
+{
+    const struct raft_member *old = namesake(node);
+    if (!old || !peers_state(node->peers, old->node).up) return;
+    LOG(ERROR, "refused to start: the cluster has a member of this name, and it is alive",
+        {"name", old->name}, {"peer", old->address}, {"its_id", log_hex(old->node)},
+        {"id", log_hex(node->identity.node)},
+        {"do", "give this node another --name, or stop the other one first: this one takes its place then"});
+    _exit(1);
+}
+
+/* One member after the other, as far as they are linked. */
+static uint64_t next_member(struct node *node)
+{
+    struct bootstrap *bootstrap = node->bootstrap;
+    const struct raft_config *cluster = &bootstrap->cluster;
+    for (size_t i = 0; i < cluster->member_count; i++) {
+        uint64_t member = cluster->members[bootstrap->asked++ % cluster->member_count].node;
+        if (peers_state(node->peers, member).up) return member;
+    }
+    return bootstrap->member;
+}
+
+static void ask_to_join(struct node *node)
+{
+    struct bootstrap *bootstrap = node->bootstrap;
+    bool joins = node->settings.join || bootstrap->cluster.member_count;
+    if (!joins || !bootstrap->member || node->now_ms < bootstrap->asked_ms + ASK_MS) return;
+    bootstrap->asked_ms = node->now_ms;
+    struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers))};
+    uint64_t member = next_member(node);
+    levels_send(node, member); /* whether it may */
+    node_send(node, member, WIRE_JOIN, &join);
+}
+
+/* A node that discards its copy reconnects, so that it learns about the others as any empty node does. */
+static void tend_restored(struct node *node, uint64_t elapsed_ms)
+{
+    char names[NAMES_SIZE], error[512] = "";
+    list_names(&node->addresses.named, names);
+    enum restored_step step = restored_turn(node, node->bootstrap->restored, names, elapsed_ms);
+    if (step == RESTORED_START) enter(node, 0, NULL);
+    if (step != RESTORED_DISCARD) return;
+    if (!datadir_discard(node->directory, error, sizeof error)) {
+        LOG(ERROR, "refused to start", {"why", error});
+        _exit(1);
+    }
+    free(node->bootstrap->restored);
+    node->bootstrap->restored = NULL;
+    peers_identify(node->peers, 0);
+}
+
+/* Not while the process was stopped. */
+static void listen(struct node *node, uint64_t now_ms)
+{
+    uint64_t time_ms = now_ms - node->now_ms;
+    node->bootstrap->listened_ms += time_ms < TURN_MS ? time_ms : TURN_MS;
+    node->now_ms = now_ms;
+}
+
+/* A turn of a node without a cluster. */
+bool bootstrap_turn(struct node *node)
+{
+    follow(node);
+    log_waiting(node);
+    peers_wait(node->peers, node->now_ms + TURN_MS);
+    uint64_t listened_ms = node->bootstrap->listened_ms;
+    listen(node, boottime_ms());
+    arena_reset(&node->turn);
+    for (const struct peer_frame *frame = peers_take(node->peers); frame && node->bootstrap;
+         frame = frame->next)
+        take_frame(node, frame);
+    if (node->bootstrap && node->bootstrap->restored)
+        tend_restored(node, node->bootstrap->listened_ms - listened_ms);
+    if (node->bootstrap && node->bootstrap->founded && is_alone(node))
+        enter(node, node->bootstrap->founded, &node->bootstrap->founding);
+    struct mail mail = mailbox_take(node->settings.mailbox, PROPOSED_BYTES_MAX);
+    take_notices(node, mail.notices);
+    if (!node->bootstrap) { /* it is a member since a moment ago */
+        node_see(node);
+        requests_calls(node, mail.calls);
+        return !node->stopped;
+    }
+    refuse_calls(node, mail.calls);
+    check_namesake(node);
+    ask_to_join(node);
+    say_whom(node);
+    found(node);
+    peers_flush(node->peers);
+    node->view.turn_ms = node->now_ms;
+    node->view.phase = node->stopped ? NODE_STOPPING : NODE_STARTING;
+    mailbox_show(node->settings.mailbox, &node->view);
+    return !node->stopped;
+}

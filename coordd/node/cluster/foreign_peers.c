@@ -1,0 +1,77 @@
+#include "coordd/node/cluster/foreign_peers.h"
+
+#include "coord/primitive/backup.h"
+#include "coordd/log.h"
+#include "coordd/node/node_internal.h"
+
+enum { PROBE_MS = 1000 }; /* the timeout of a connection attempt */
+
+#define PROBLEM "peers named by --initial-cluster or --join belong to another cluster"
+
+/* The number of other nodes that the flags name. */
+static size_t named_peers(const struct node *node)
+{
+    size_t count = node->addresses.named.member_count + (node->settings.join != NULL);
+    return count - (addresses_named(node, node->identity.name) != NULL);
+}
+
+bool foreign_peers_wanted(const struct node *node)
+{
+    return node_is_alone(node) && named_peers(node) && peers_port(node->peers);
+}
+
+void foreign_peers_begin(struct node *node)
+{
+    if (foreign_peers_wanted(node)) node->foreign_peers.stage = FOREIGN_PROBING;
+}
+
+static enum foreign_peers_stage next_stage(const struct node *node)
+{
+    if (!foreign_peers_wanted(node)) return FOREIGN_SERVING;
+    if (node->foreign_peers.stage == FOREIGN_REFUSING) return FOREIGN_REFUSING;
+    size_t foreign = peers_state(node->peers, 0).foreign;
+    if (node->foreign_peers.stage == FOREIGN_SERVING)
+        return 2 * foreign > named_peers(node) ? FOREIGN_REFUSING : FOREIGN_SERVING;
+    if (foreign) return FOREIGN_REFUSING;
+    return node->now_ms >= node->foreign_peers.dialed_ms + PROBE_MS ? FOREIGN_SERVING
+                                                                    : node->foreign_peers.stage;
+}
+
+void foreign_peers_tend(struct node *node)
+{
+    enum foreign_peers_stage before = node->foreign_peers.stage;
+    if (!node->foreign_peers.dialed_ms) node->foreign_peers.dialed_ms = node->now_ms;
+    node->foreign_peers.stage = next_stage(node);
+    if (node->foreign_peers.stage == before) return;
+    if (node->foreign_peers.stage == FOREIGN_REFUSING)
+        LOG(ERROR, "not serving: " PROBLEM, {"cluster", log_hex(node->identity.cluster)},
+            {"do", "choose the cluster to keep, stop all nodes of the others, empty their data directories "
+                   "and start "
+                   "them again. If this node is meant to be separate, start it without those flags"});
+    else if (before == FOREIGN_REFUSING)
+        LOG_FACT(INFO, "serving again: another node has joined this cluster");
+}
+
+bool foreign_peers_allow_serving(const struct node *node)
+{
+    return node->foreign_peers.stage == FOREIGN_SERVING;
+}
+
+/* The operator needs these to compare the clusters and to save the data of the one that is given up. */
+static bool is_for_diagnosis(const struct call *call)
+{
+    const struct operation *operation = call->operation;
+    return operation == operation_backup ||
+           (operation->kind == OPERATION_CLUSTER && strcmp(operation->method, "GET") == 0);
+}
+
+bool foreign_peers_hold(struct node *node, struct call *call)
+{
+    if (foreign_peers_allow_serving(node) || is_for_diagnosis(call)) return false;
+    if (node->foreign_peers.stage == FOREIGN_PROBING)
+        levels_wait(node, call);
+    else
+        pending_refuse(node->pending, call, OUTCOME_NO_LEADER,
+                       PROBLEM "; the log of this node says what to do");
+    return true;
+}

@@ -1,0 +1,229 @@
+#include "coordd/node/cluster/restored.h"
+
+#include "base/memory.h"
+#include "coordd/log.h"
+#include "coordd/node/node_internal.h"
+
+#include <stdio.h>
+
+enum {
+    LISTEN_MS = 2000, /* longer than the interval at which a member redials a missing peer */
+    ASK_MS = 200,
+    LOG_MS = 10000,
+    PEERS_MAX = 2 * RAFT_MEMBERS_MAX,
+    REASON_SIZE = 768
+};
+
+enum holding { UNKNOWN, EMPTY, SAME_BACKUP, OTHER_BACKUP, OTHER_LIST, OTHER_CLUSTER };
+
+struct peer {
+    uint64_t node, process;
+    char name[RAFT_NAME_SIZE];
+    enum holding holding;
+    uint64_t first_index; /* of its restored copy */
+};
+
+struct restored {
+    struct refound_origin origin;
+    struct peer peers[PEERS_MAX];
+    uint64_t quiet_ms; /* for how long no member of a cluster has been connected */
+    uint64_t asked_ms, logged_ms;
+    char reason[REASON_SIZE];
+};
+
+struct restored *restored_new(const struct refound_origin *origin)
+{
+    struct restored *restored = memory_new(sizeof *restored);
+    restored->origin = *origin;
+    snprintf(restored->reason, sizeof restored->reason, "contacting the nodes of --initial-cluster");
+    return restored;
+}
+
+const char *restored_reason(const struct restored *restored)
+{
+    return restored->reason;
+}
+
+/* --- what the others hold --- */
+
+static bool is_connected(const struct node *node, const struct peer *peer)
+{
+    return peer->node && peers_state(node->peers, peer->node).up;
+}
+
+static struct peer *peer_by_id(struct restored *restored, uint64_t id)
+{
+    for (size_t i = 0; i < PEERS_MAX; i++)
+        if (restored->peers[i].node == id) return &restored->peers[i];
+    return NULL;
+}
+
+static void take_greeting(struct node *node, struct restored *restored, const struct peer_frame *frame)
+{
+    struct peer *peer = peer_by_id(restored, frame->from);
+    for (size_t i = 0; !peer && i < PEERS_MAX; i++)
+        if (!is_connected(node, &restored->peers[i])) peer = &restored->peers[i];
+    if (frame->cluster) restored->quiet_ms = 0;
+    if (!peer) return;
+    bool known = peer->node == frame->from && frame->process && peer->process == frame->process;
+    if (known && !frame->cluster) return; /* Each pair of nodes has two connections. */
+    *peer = (struct peer){
+        .node = frame->from, .process = frame->process, .holding = frame->cluster ? OTHER_CLUSTER : UNKNOWN};
+    snprintf(peer->name, sizeof peer->name, "%s", frame->name);
+}
+
+static enum holding holding_of(const struct restored *restored, const struct wire_restored *report,
+                               const char *names)
+{
+    const struct refound_origin *own = &restored->origin;
+    if (report->names.size && !slice_is(report->names, names)) return OTHER_LIST;
+    if (!report->first_index) return EMPTY;
+    bool same = report->index == own->index && report->term == own->term && report->time_ms == own->time_ms;
+    return same ? SAME_BACKUP : OTHER_BACKUP;
+}
+
+void restored_take(struct node *node, struct restored *restored, const struct peer_frame *frame,
+                   const char *names)
+{
+    if (frame->greeting) take_greeting(node, restored, frame);
+    struct slice body = frame->body;
+    enum wire_kind kind = wire_take_kind(&body);
+    struct peer *peer = peer_by_id(restored, frame->from);
+    struct wire_restored report = {0};
+    struct wire_founding founding = {0};
+    if (!peer || frame->cluster || peer->holding == OTHER_CLUSTER) return;
+    /* Only empty nodes send WIRE_FOUNDING. It is all that older versions send. */
+    if (kind == WIRE_FOUNDING && record_decode(wire_record(kind), &founding, body, &node->turn))
+        report.names = founding.names;
+    else if (kind != WIRE_RESTORED || !record_decode(wire_record(kind), &report, body, &node->turn))
+        return;
+    peer->holding = holding_of(restored, &report, names);
+    peer->first_index = report.first_index;
+}
+
+void restored_answer(struct node *node, const struct peer_frame *frame, const char *names)
+{
+    struct wire_restored report = {0};
+    bool good = record_decode(wire_record(WIRE_RESTORED), &report, slice_skip(frame->body, 1), &node->turn);
+    if (good && report.first_index) /* Two empty nodes must not answer each other forever. */
+        node_send(node, frame->from, WIRE_RESTORED, &(struct wire_restored){.names = slice_text(names)});
+}
+
+static void ask(struct node *node, struct restored *restored, const char *names)
+{
+    const struct refound_origin *own = &restored->origin;
+    struct wire_restored report = {own->first_index, own->index, own->term, own->time_ms, slice_text(names)};
+    if (node->now_ms < restored->asked_ms + ASK_MS) return;
+    restored->asked_ms = node->now_ms;
+    for (size_t i = 0; i < PEERS_MAX; i++) {
+        const struct peer *peer = &restored->peers[i];
+        if (peer->holding != OTHER_CLUSTER && is_connected(node, peer))
+            node_send(node, peer->node, WIRE_RESTORED, &report);
+    }
+}
+
+/* --- the decision --- */
+
+struct survey {
+    const struct peer *conflict;       /* a node that holds something incompatible; a cluster comes first */
+    const struct peer *better;         /* the highest-ranking copy of the backup, unless it is this node's */
+    const struct raft_member *missing; /* a named node that has not reported */
+    bool copies;                       /* another node holds the same backup */
+};
+
+static bool outranks(const struct peer *peer, uint64_t first_index, const char *name)
+{
+    return peer->first_index != first_index ? peer->first_index > first_index : strcmp(peer->name, name) < 0;
+}
+
+static bool has_reported(const struct node *node, const struct restored *restored, const char *name)
+{
+    for (size_t i = 0; i < PEERS_MAX; i++) {
+        const struct peer *peer = &restored->peers[i];
+        if (peer->holding != UNKNOWN && strcmp(peer->name, name) == 0 && is_connected(node, peer))
+            return true;
+    }
+    return false;
+}
+
+static struct survey survey(const struct node *node, const struct restored *restored)
+{
+    const struct raft_config *named = &node->addresses.named;
+    struct survey found = {0};
+    for (size_t i = 0; i < PEERS_MAX; i++) {
+        const struct peer *peer = &restored->peers[i], *best = found.better;
+        if (peer->holding == UNKNOWN || peer->holding == EMPTY || !is_connected(node, peer)) continue;
+        if (peer->holding != SAME_BACKUP) {
+            if (!found.conflict || peer->holding > found.conflict->holding) found.conflict = peer;
+            continue;
+        }
+        found.copies = true;
+        if (best ? outranks(peer, best->first_index, best->name)
+                 : outranks(peer, restored->origin.first_index, node->identity.name))
+            found.better = peer;
+    }
+    for (size_t i = 0; !found.missing && i < named->member_count; i++) {
+        const char *name = named->members[i].name;
+        if (strcmp(name, node->identity.name) != 0 && !has_reported(node, restored, name))
+            found.missing = &named->members[i];
+    }
+    return found;
+}
+
+static void describe(const struct survey *found, char reason[REASON_SIZE])
+{
+    static const char *const conflicts[] = {
+        [OTHER_BACKUP] =
+            "was restored from a different backup. Choose one backup, then stop each node that has "
+            "the other one, empty its data directory and start it again",
+        [OTHER_LIST] = "was started with a different --initial-cluster. Give all nodes the same list",
+        [OTHER_CLUSTER] =
+            "belongs to another cluster, which is running. To replace that cluster with the "
+            "backup, stop all of its nodes and empty their data directories. To join it instead, "
+            "stop this node, empty its data directory and start it again"};
+    if (found->conflict)
+        snprintf(reason, REASON_SIZE, "%s %s", found->conflict->name, conflicts[found->conflict->holding]);
+    else if (found->missing)
+        snprintf(
+            reason, REASON_SIZE,
+            "waiting for %s (%s). Start it with the same backup restored or with an empty data directory. If "
+            "it no longer exists, remove it from --initial-cluster on all nodes",
+            found->missing->name, found->missing->address);
+    else
+        snprintf(reason, REASON_SIZE,
+                 "all nodes of --initial-cluster have responded; the cluster is forming");
+}
+
+static void explain(const struct node *node, struct restored *restored, const struct survey *found)
+{
+    char reason[REASON_SIZE];
+    describe(found, reason);
+    if (strcmp(reason, restored->reason) == 0 && node->now_ms < restored->logged_ms + LOG_MS) return;
+    memcpy(restored->reason, reason, sizeof reason);
+    restored->logged_ms = node->now_ms;
+    if (found->conflict)
+        LOG(ERROR, "not serving: the restored data conflicts with another node", {"why", reason});
+    else
+        LOG(INFO, "not serving yet: this node was restored from a backup", {"why", reason});
+}
+
+enum restored_step restored_turn(struct node *node, struct restored *restored, const char *names,
+                                 uint64_t elapsed_ms)
+{
+    struct survey found = survey(node, restored);
+    bool cluster_runs = found.conflict && found.conflict->holding == OTHER_CLUSTER;
+    restored->quiet_ms = cluster_runs ? 0 : restored->quiet_ms + elapsed_ms;
+    ask(node, restored, names);
+    explain(node, restored, &found);
+    if (found.conflict || found.missing || restored->quiet_ms < LISTEN_MS) return RESTORED_WAIT;
+    if (found.better) {
+        LOG(INFO,
+            "another node starts the cluster from the same backup: deleting the local copy and joining it",
+            {"name", found.better->name});
+        return RESTORED_DISCARD;
+    }
+    if (found.copies) return RESTORED_WAIT;
+    LOG(INFO, "starting the cluster from the restored backup",
+        {"revision", log_number(restored->origin.first_index)});
+    return RESTORED_START;
+}

@@ -1,0 +1,29 @@
+#include "coordd/node/disk/space.h"
+
+#include "coordd/node/node_internal.h"
+#include "storage/raftlog.h"
+
+enum space space_of(struct node *node)
+{
+    if (node->commit_blocked || raftlog_full(node->contents.log, node->now_ms)) return SPACE_DISK_FULL;
+    return node->disk.map_full ? SPACE_MAP_FULL : SPACE_AVAILABLE;
+}
+
+const char *space_detail(enum space space)
+{
+    if (space == SPACE_MAP_FULL)
+        return "the memory map of the state is full and cannot grow; delete data, raise the node's limit on "
+               "address space, or wait for a running backup or snapshot to finish";
+    return "make room on the disk of the data directory; no restart is needed";
+}
+
+/* Workers may finish their tasks in a full store, although results and dead-letter copies need space. A node
+ * survives the end of its disk but not the end of its map, so it stops dispatching tasks before that. */
+const char *space_refusal(struct node *node, const struct operation *operation)
+{
+    if ((operation->flags & OPERATION_STARTS_WORK) && node->disk.map_critical)
+        return space_detail(SPACE_MAP_FULL);
+    if (!(operation->flags & OPERATION_GROWS)) return NULL;
+    enum space space = space_of(node);
+    return space == SPACE_AVAILABLE ? NULL : space_detail(space);
+}

@@ -1,0 +1,285 @@
+#include "coordd/node/leader/contacts.h"
+
+#include "base/mutant.h"
+#include "coordd/clock.h"
+#include "coordd/node/node_internal.h"
+
+enum {
+    REQUEST_HEARTBEATS = 2, /* The pause between two requests for a copy. */
+    LEASES_PER_MS = 50,     /* The leader sends copies at this rate at most. */
+    RENEWALS_MAX = 400000   /* The most leases that fit into one announcement. */
+};
+
+/* A renewal can be older than the machine's clock, so times are signed. The map cannot store a zero, so this
+ * offset of 35 years is added to each time. */
+#define TIME_OFFSET_MS (INT64_C(1) << 40)
+
+/* --- the table --- */
+
+static void record(struct contacts *contacts, uint64_t lease, int64_t at_ms)
+{
+    uintptr_t value = at_ms > -TIME_OFFSET_MS ? (uintptr_t)(at_ms + TIME_OFFSET_MS) : 1;
+    if (value <= (uintptr_t)map_get(&contacts->times, lease)) return;
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): the value is never dereferenced
+    map_put(&contacts->times, lease, (void *)value);
+}
+
+static int64_t time_of(const struct map_slot *slot)
+{
+    return (int64_t)(uintptr_t)slot->value - TIME_OFFSET_MS;
+}
+
+static int64_t time_before(const struct node *node, uint64_t age_ms)
+{
+    return (int64_t)node->now_ms - (age_ms < TIME_OFFSET_MS ? (int64_t)age_ms : TIME_OFFSET_MS);
+}
+
+static void advance_heard(const struct node *node, uint64_t *heard_ms, uint64_t age_ms)
+{
+    int64_t at_ms = time_before(node, age_ms);
+    if (at_ms > (int64_t)*heard_ms) *heard_ms = (uint64_t)at_ms;
+}
+
+/* A lease is missing from a complete copy if it has ended, or if this node has not yet applied its creation.
+ */
+static void record_unless_ended(struct node *node, uint64_t lease, int64_t at_ms)
+{
+    if (lease >> LEASE_ENTRY_BITS > node->applied || map_get(&node->contacts.times, lease))
+        record(&node->contacts, lease, at_ms);
+}
+
+void contacts_discard(struct contacts *contacts)
+{
+    map_free(&contacts->times);
+    buffer_free(&contacts->renewed);
+    contacts->complete = contacts->previous = false;
+    contacts->applied = 0;
+    contacts->election.term = 0;
+}
+
+void contacts_apply(struct node *node, const struct lease_change *changes)
+{
+    for (; changes && (node->contacts.complete || node->contacts.previous); changes = changes->next) {
+        if (!changes->ttl_ms)
+            map_remove(&node->contacts.times, changes->lease);
+        else if (changes->generation > node->contacts.applied) /* The generation is the entry's index. */
+            record(&node->contacts, changes->lease, (int64_t)node->now_ms);
+    }
+}
+
+/* --- sending --- */
+
+/* The slots are visited with a large odd stride. In their own order, the leases would form long runs in the
+ * receiver's growing hash table. */
+static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t nonce)
+{
+    const struct contacts *contacts = &node->contacts;
+    if (contacts->times.count > CONTACTS_MAX) return;
+    struct wire_contact *items = arena_alloc(&node->turn, contacts->times.count * sizeof *items);
+    size_t count = 0;
+    for (size_t i = 0; i < contacts->times.capacity; i++) {
+        const struct map_slot *slot = &contacts->times.slots[i * 0x9e3779b1u % contacts->times.capacity];
+        if (!slot->key) continue;
+        int64_t age_ms = (int64_t)node->now_ms - time_of(slot);
+        items[count++] = (struct wire_contact){slot->key, age_ms > 0 ? (uint64_t)age_ms : 0};
+    }
+    struct wire_contacts copy = {.term = term,
+                                 .nonce = nonce,
+                                 .round = contacts->round,
+                                 .applied = node->applied,
+                                 .leaderless_ms = node->now_ms - contacts->heard_ms,
+                                 .items = {items, count}};
+    node_send(node, to, WIRE_CONTACTS, &copy);
+}
+
+bool contacts_add_renewal(struct node *node, uint64_t lease)
+{
+    if (lease_clock_standing(node->leases, lease) == LEASE_GONE) return false;
+    record(&node->contacts, lease, (int64_t)node->now_ms);
+    if (!node_is_alone(node)) buffer_add(&node->contacts.renewed, &lease, sizeof lease);
+    return true;
+}
+
+/* The leader also announces once per heartbeat when there is no new round, so that the followers know until
+ * when it could confirm renewals. If the renewals do not fit into a frame, the followers notice the gap. */
+static void announce(struct node *node, uint64_t round)
+{
+    struct contacts *contacts = &node->contacts;
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    size_t count = round > contacts->round ? contacts->renewed.size / sizeof(uint64_t) : 0;
+    contacts->heard_ms = node->status.heard_ms < node->now_ms ? node->status.heard_ms : node->now_ms;
+    contacts->announced_ms = node->now_ms;
+    struct wire_renewals renewals = {contacts->term,
+                                     contacts->round,
+                                     round,
+                                     {contacts->renewed.data, count},
+                                     node->now_ms - contacts->heard_ms};
+    for (size_t i = 0; count <= RENEWALS_MAX && i < config->member_count; i++)
+        if (config->members[i].node != node->identity.node)
+            node_send(node, config->members[i].node, WIRE_RENEWALS, &renewals);
+    contacts->round = round;
+    if (count) contacts->renewed.size = 0;
+}
+
+void contacts_send_message(struct node *node, const struct raft_message *message)
+{
+    const struct contacts *contacts = &node->contacts;
+    bool leads = message->term == node->leader_term;
+    bool is_new = message->round > contacts->round;
+    bool is_due = node->now_ms >= contacts->announced_ms + node->settings.heartbeat_ms / 2;
+    if (message->kind == RAFT_APPEND && leads && (is_new || is_due))
+        announce(node, is_new ? message->round : contacts->round);
+    /* A rejection also shows that this node has persisted the term and acknowledges no earlier leader. */
+    bool covers = contacts->term < message->term ? contacts->complete : contacts->previous;
+    if (message->kind == RAFT_VOTE_REPLY && covers && contacts->term <= message->term)
+        send_copy(node, message->to, message->term, 0);
+}
+
+void contacts_receive_request(struct node *node, uint64_t from, const struct wire_contacts_request *request)
+{
+    struct contacts *contacts = &node->contacts;
+    if (!node->leader_term || !contacts->complete || !request->nonce || node->now_ms < contacts->next_ms)
+        return;
+    contacts->next_ms = node->now_ms + contacts->times.count / LEASES_PER_MS;
+    send_copy(node, from, node->leader_term, request->nonce);
+}
+
+/* --- following --- */
+
+/* Notes that the leader of `term` has reached `round`, and discards the copy if it may lack a renewal.
+ * A new leader's first append can arrive while this node is still persisting its vote, so the times of the
+ * previous terms are kept for that vote. */
+static void reach(struct contacts *contacts, uint64_t term, uint64_t round)
+{
+    if (term == contacts->term && round <= contacts->round) return;
+    if (contacts->complete && term > contacts->term) {
+        contacts->previous = true;
+        contacts->complete = MUTANT(184);
+    } else if (!MUTANT(184)) {
+        contacts_discard(contacts);
+    }
+    if (term != contacts->term) contacts->next_ms = 0;
+    contacts->term = term;
+    contacts->round = round;
+}
+
+void contacts_receive_message(struct node *node, const struct raft_message *message)
+{
+    struct contacts *contacts = &node->contacts;
+    if (message->kind != RAFT_APPEND || message->term < raft_status(node->raft).term) return;
+    reach(contacts, message->term, message->round);
+    if (contacts->complete || node->now_ms < contacts->next_ms) return;
+    if (!contacts->nonce) contacts->nonce = random_number() | 1;
+    contacts->next_ms = node->now_ms + REQUEST_HEARTBEATS * node->settings.heartbeat_ms;
+    node_send(node, message->from, WIRE_CONTACTS_REQUEST, &(struct wire_contacts_request){contacts->nonce});
+}
+
+void contacts_receive_renewals(struct node *node, const struct wire_renewals *renewals)
+{
+    struct contacts *contacts = &node->contacts;
+    const uint64_t *leases = renewals->leases.items;
+    if (!contacts->complete || renewals->term != contacts->term || renewals->previous != contacts->round ||
+        renewals->round < contacts->round)
+        return;
+    advance_heard(node, &contacts->heard_ms, renewals->leaderless_ms);
+    for (size_t i = 0; i < renewals->leases.count; i++)
+        record_unless_ended(node, leases[i], (int64_t)node->now_ms);
+    contacts->round = renewals->round;
+}
+
+/* The copy must be made for this process, and cover every round and every entry that this node has seen. */
+static void adopt_leader_copy(struct node *node, const struct wire_contacts *copy)
+{
+    struct contacts *contacts = &node->contacts;
+    const struct wire_contact *items = copy->items.items;
+    if (contacts->complete || copy->nonce != contacts->nonce || copy->term != contacts->term ||
+        copy->round < contacts->round || copy->applied < node->applied)
+        return;
+    contacts_discard(contacts);
+    for (size_t i = 0; i < copy->items.count; i++)
+        if (items[i].lease) record(contacts, items[i].lease, time_before(node, items[i].age_ms));
+    advance_heard(node, &contacts->heard_ms, copy->leaderless_ms);
+    contacts->round = copy->round;
+    contacts->applied = copy->applied;
+    contacts->complete = true;
+}
+
+/* --- becoming the leader --- */
+
+static void merge_voter_copy(struct node *node, uint64_t from, const struct wire_contacts *copy)
+{
+    struct contacts *contacts = &node->contacts;
+    const struct wire_contact *items = copy->items.items;
+    if (copy->term <= contacts->term || copy->term != raft_status(node->raft).term) return;
+    if (contacts->election.term != copy->term) {
+        if (!contacts->complete) contacts_discard(contacts);
+        contacts->election.term = copy->term;
+        contacts->election.heard_ms = contacts->heard_ms;
+        contacts->election.applied = contacts->election.count = 0;
+    }
+    for (size_t i = 0; i < contacts->election.count; i++)
+        if (contacts->election.voters[i] == from) return;
+    if (contacts->election.count == RAFT_VOTERS_MAX) return;
+    contacts->election.voters[contacts->election.count++] = from;
+    for (size_t i = 0; i < copy->items.count && !MUTANT(185); i++) {
+        if (contacts->complete)
+            record_unless_ended(node, items[i].lease, time_before(node, items[i].age_ms));
+        else if (items[i].lease)
+            record(contacts, items[i].lease, time_before(node, items[i].age_ms));
+    }
+    if (copy->applied > contacts->election.applied) contacts->election.applied = copy->applied;
+    advance_heard(node, &contacts->election.heard_ms, copy->leaderless_ms);
+}
+
+void contacts_receive_copy(struct node *node, uint64_t from, const struct wire_contacts *copy)
+{
+    if (copy->nonce)
+        adopt_leader_copy(node, copy);
+    else
+        merge_voter_copy(node, from, copy);
+}
+
+static bool has_quorum(const struct node *node)
+{
+    const struct contacts *contacts = &node->contacts;
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    size_t copies = 0;
+    if (contacts->election.term != node->leader_term) return false;
+    for (size_t i = 0; i < config->member_count; i++) {
+        const struct raft_member *member = &config->members[i];
+        if (member->membership != RAFT_VOTER) continue;
+        copies += member->node == node->identity.node && contacts->complete;
+        for (size_t k = 0; k < contacts->election.count; k++)
+            copies += member->node == contacts->election.voters[k];
+    }
+    return copies >= raft_config_quorum(config);
+}
+
+static void record_from_clock(void *contacts, uint64_t lease, int64_t at_ms)
+{
+    record(contacts, lease, at_ms);
+}
+
+/* Clients could not renew while there was no leader, so that time does not count against their leases. A
+ * winner without a complete copy has not recorded the entries that it applied, so it does not shorten a lease
+ * that was touched by an entry which no voter's copy covers. */
+bool contacts_start_leading(struct node *node)
+{
+    struct contacts *contacts = &node->contacts;
+    bool known = has_quorum(node) && !MUTANT(186);
+    int64_t leaderless_ms = (int64_t)(node->now_ms - contacts->election.heard_ms);
+    uint64_t covered = contacts->complete ? UINT64_MAX : contacts->election.applied;
+    for (size_t i = 0; known && i < contacts->times.capacity; i++) {
+        const struct map_slot *slot = &contacts->times.slots[i];
+        if (slot->key && lease_clock_generation(node->leases, slot->key) <= covered)
+            lease_clock_set_last_contact(node->leases, slot->key, time_of(slot) + leaderless_ms,
+                                         node->now_ms);
+    }
+    contacts_discard(contacts);
+    lease_clock_each_contact(node->leases, record_from_clock, contacts);
+    contacts->complete = true;
+    contacts->term = node->leader_term;
+    contacts->round = contacts->next_ms = 0;
+    contacts->heard_ms = node->now_ms;
+    return known;
+}

@@ -1,0 +1,220 @@
+#include "coordd/node/request/audit.h"
+
+#include "base/hash.h"
+#include "coord/access.h"
+#include "coord/event.h"
+#include "coord/level.h"
+#include "coord/primitive/journal.h"
+#include "coord/primitive/lease/lease.h"
+#include "coord/primitive/txn.h"
+#include "coordd/log.h"
+
+#define ACTION_FACT "taken or removed on request"
+
+enum {
+    PAIRS_MAX = 24,
+    LINES_A_SECOND = 50,    /* of the audited operations that need neither `manage` nor `operate` */
+    REFUSALS_A_CLIENT = 10, /* of the AUDIT_REFUSALS_MAX of one minute */
+    REFUSAL_TEXT_MAX = 1000,
+    MINUTE_MS = 60000
+};
+
+struct line {
+    struct log_pair pairs[PAIRS_MAX]; /* the first one is no pair: see log_pairs */
+    unsigned count;
+    struct arena *arena;
+};
+
+/* A result repeats names of the arguments: each stands there once. */
+static void add(struct line *line, const char *key, const char *value)
+{
+    for (unsigned i = 1; i < line->count; i++)
+        if (strcmp(line->pairs[i].key, key) == 0) return;
+    if (line->count < PAIRS_MAX) line->pairs[line->count++] = (struct log_pair){key, value};
+}
+
+static void add_text(struct line *line, const char *key, struct slice text)
+{
+    if (text.size) add(line, key, (const char *)arena_printf(line->arena, "%.*s", SLICE_ARGS(text)).data);
+}
+
+/* Names and numbers; what is not given is left out. */
+static void add_fields(struct line *line, const struct record *record, const void *data)
+{
+    for (size_t i = 0; record && data && i < record->field_count; i++) {
+        const struct field *field = &record->fields[i];
+        const char *place = (const char *)data + field->offset;
+        struct slice text;
+        uint64_t number;
+        if (field->flags & (FIELD_HIDDEN | FIELD_SECRET)) continue;
+        if (field->type == FIELD_TEXT || field->type == FIELD_NAME || field->type == FIELD_BYTES) {
+            memcpy(&text, place, sizeof text);
+            add_text(line, field->name, text);
+        } else if (field->type == FIELD_UINT || field->type == FIELD_LEASE) {
+            memcpy(&number, place, sizeof number);
+            if (!number) continue;
+            add(line, field->name,
+                field->type == FIELD_UINT
+                    ? log_number(number)
+                    : (const char *)arena_printf(line->arena, "L%llx", (unsigned long long)number).data);
+        }
+    }
+}
+
+/* --- actions --- */
+
+static bool may_say(struct audit *audit)
+{
+    bool may = audit->lines++ < LINES_A_SECOND;
+    audit->unsaid += !may;
+    return may;
+}
+
+static struct list list_of(const struct record *record, const void *data, const char *name)
+{
+    struct list list = {0};
+    const struct field *field = record_field(record, slice_text(name));
+    if (field) memcpy(&list, (const char *)data + field->offset, sizeof list);
+    return list;
+}
+
+static void look(struct audit *audit, struct call *call, const struct operation_item *item,
+                 const struct operation_result *result);
+
+/* The branch that was done, each operation with its result. */
+static void look_into_txn(struct audit *audit, struct call *call, const struct operation_item *txn,
+                          const struct record *shape, const void *result)
+{
+    bool succeeded;
+    memcpy(&succeeded, (const char *)result + record_field(shape, SLICE("succeeded"))->offset,
+           sizeof succeeded);
+    struct list done = list_of(txn->operation->args, txn->args, succeeded ? "then" : "else");
+    struct list results = list_of(shape, result, "results");
+    const struct operation_item *items = done.items;
+    const struct operation_result *each = results.items;
+    for (size_t i = 0; i < done.count && i < results.count; i++) look(audit, call, &items[i], &each[i]);
+}
+
+static void look(struct audit *audit, struct call *call, const struct operation_item *item,
+                 const struct operation_result *result)
+{
+    struct line line = {.count = 1, .arena = &call->arena};
+    if (!operation_has_audited(item->operation, item->args)) return;
+    if (item->operation->may == MAY_PARTS) {
+        look_into_txn(audit, call, item, result->shape, result->data);
+        return;
+    }
+    bool privileged = operation_is_privileged(item->operation, item->args, result->detail);
+    if (!privileged && !may_say(audit)) return;
+    add(&line, "operation", item->operation->name);
+    add_text(&line, "by", call->by);
+    add_text(&line, "client", call->caller->address);
+    add_text(&line, "request", call->caller->request);
+    add_text(&line, "reason", call->caller->reason);
+    if (audit->unsaid) add(&line, "unsaid_before", log_number(audit->unsaid));
+    audit->unsaid = 0;
+    if (privileged)
+        add_text(&line, "arguments",
+                 journal_arguments(line.arena, LEVEL_NEWEST, item->operation, item->args));
+    add_fields(&line, item->operation->args, item->args);
+    add_fields(&line, result->shape, result->data);
+    if (item->operation->flags & OPERATION_AUDITED) add_text(&line, "detail", result->detail);
+    log_pairs(LOG_INFO, ACTION_FACT, line.pairs, line.count);
+}
+
+void audit_on_expire(const struct command *command, const struct event *events, struct arena *arena)
+{
+    if (command->operation != operation_lease_expire) return;
+    for (const struct event *event = events; event; event = event->next) {
+        const struct journal_entry *entry = event->data;
+        if (event->primitive != &journal_primitive || entry->kind != JOURNAL_ACTION) continue;
+        struct line line = {.count = 1, .arena = arena};
+        add_text(&line, "operation", entry->operation);
+        add_text(&line, "by", entry->by);
+        add_text(&line, "reason", entry->reason);
+        add_text(&line, "path", entry->path);
+        add_text(&line, "arguments", entry->arguments);
+        add_text(&line, "detail", entry->detail);
+        add(&line, "on_expire_revision", log_number(entry->revision));
+        log_pairs(LOG_INFO, ACTION_FACT, line.pairs, line.count);
+    }
+}
+
+/* --- refusals --- */
+
+static struct slice identity_of(const struct audit *audit, struct call *call)
+{
+    struct apply apply;
+    if (!call->caller || !audit->rows || !*audit->rows) return (struct slice){0};
+    apply_begin(&apply, *audit->rows, &call->arena, 0, 0, 0);
+    apply.caller = call->caller;
+    const struct identity *identity = access_identity(&apply);
+    return identity->unknown ? (struct slice){0} : identity->name;
+}
+
+/* Each pair of identity and address has a share, so that one noisy client does not hide the others. */
+static bool take_share(struct audit *audit, struct slice identity, struct slice address)
+{
+    uint64_t client = hash_bytes(hash_byte(hash_bytes(HASH_BEGIN, identity), 0), address);
+    size_t logged = 0;
+    for (size_t i = 0; i < audit->refusal_count; i++) logged += audit->refused_clients[i] == client;
+    if (logged >= REFUSALS_A_CLIENT) return false;
+    audit->refused_clients[audit->refusal_count++] = client;
+    return true;
+}
+
+static struct slice shortened(struct slice text)
+{
+    if (text.size <= REFUSAL_TEXT_MAX) return text;
+    return slice_of(text.data, REFUSAL_TEXT_MAX);
+}
+
+static bool log_refusal(struct audit *audit, struct call *call, const struct operation_result *denial)
+{
+    if (audit->refusal_count == AUDIT_REFUSALS_MAX) return false;
+    struct slice identity = identity_of(audit, call);
+    if (!take_share(audit, identity, call->address)) return false;
+    struct line line = {.count = 1, .arena = &call->arena};
+    add(&line, "status", log_number((uint64_t)outcome_facts(denial->outcome)->status));
+    add(&line, "operation", denial->operation->name);
+    add_text(&line, "by", identity);
+    add_text(&line, "client", call->address);
+    if (call->caller) add_text(&line, "request", call->caller->request);
+    add_text(&line, "path", shortened(call->path));
+    add_text(&line, "detail", shortened(denial->detail));
+    log_pairs(LOG_INFO, "access denied", line.pairs, line.count);
+    return true;
+}
+
+/* A minute begins with its first refusal. */
+static void note_refusal(struct audit *audit, struct call *call, const struct operation_result *denial,
+                         uint64_t now_ms)
+{
+    if (!audit->refusal_count) audit->minute_ms = now_ms;
+    if (!log_refusal(audit, call, denial)) audit->suppressed_refusals++;
+}
+
+static void end_minute(struct audit *audit)
+{
+    if (audit->suppressed_refusals)
+        LOG(INFO, "access denied: further requests were not logged",
+            {"count", log_number(audit->suppressed_refusals)});
+    audit->refusal_count = audit->suppressed_refusals = 0;
+}
+
+void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms)
+{
+    if (now_ms >= audit->second_ms + 1000) {
+        audit->second_ms = now_ms;
+        audit->lines = 0;
+    }
+    if (now_ms >= audit->minute_ms + MINUTE_MS) end_minute(audit);
+    for (struct call *call = calls; call; call = call->next) {
+        struct operation_result result = {call->operation, call->outcome, call->shape, call->result,
+                                          call->detail};
+        const struct operation_result *denial = txn_find_denial(&result);
+        if (denial) note_refusal(audit, call, denial, now_ms);
+        if (call->by.size && !call->replayed && outcome_facts(call->outcome)->status < 300)
+            look(audit, call, &(struct operation_item){call->operation, call->args}, &result);
+    }
+}

@@ -1,0 +1,28 @@
+/* The audit trail in the node's log (api/guide/audit.md): the actions of clients (operation_is_audited), and
+ * the requests that access control rejected. The line of an action that needs `manage` or `operate` is never
+ * dropped. All other lines are rate-limited, because any client can cause them. */
+#ifndef COORDD_NODE_REQUEST_AUDIT_H
+#define COORDD_NODE_REQUEST_AUDIT_H
+
+#include "api/call/mailbox.h"
+#include "coord/coord.h"
+
+enum { AUDIT_REFUSALS_MAX = 100 }; /* lines in one minute */
+
+struct audit {
+    struct rows *const *rows;  /* where the node keeps its current rows, to identify rejected clients */
+    uint64_t second_ms, lines; /* the start of the current second, and its rate-limited action lines */
+    uint64_t unsaid;           /* action lines that were dropped since the last one was written */
+    uint64_t minute_ms;        /* the start of the current minute of refusals */
+    uint64_t refused_clients[AUDIT_REFUSALS_MAX]; /* a hash of the client of each line of that minute */
+    size_t refusal_count, suppressed_refusals;
+};
+
+/* Takes a chain of calls that are answered and about to be delivered. Call it regularly even without calls.
+ */
+void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms);
+/* Logs the actions that an applied entry ran for the on_expire of a lease. No call exists for them, so every
+ * node logs them. */
+void audit_on_expire(const struct command *command, const struct event *events, struct arena *arena);
+
+#endif

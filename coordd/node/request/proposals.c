@@ -1,0 +1,533 @@
+/* Commands on their way into the log. See struct proposal in proposals.h.
+ *
+ * Invariants
+ * 1. A proposal is in `queued` or in `sent`, in `sent` exactly when its term is not 0 and it is in by_number.
+ * 2. Terms never fall along `sent`.
+ * 3. Numbers of the node's own commands lie above those of calls.
+ *
+ * The node's own commands (the end of a wait, of a grant that nobody received) have nobody who would ask
+ * again, and do no harm twice: they are proposed until their entry is applied here.
+ *
+ * Streams go into the log in order. So of what was sent before a command that is applied here, whatever is
+ * not applied was refused: it makes no difference whether the leader's word of that arrived. */
+#include "coordd/node/node_internal.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "base/mutant.h"
+#include "coord/access.h"
+#include "coord/level.h"
+#include "coord/primitive/lease/lease.h"
+#include "coord/primitive/txn.h"
+#include "coordd/clock.h"
+#include "coordd/node/disk/space.h"
+
+enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, REST_MS = 2 };
+
+/* A follower has at most this much, and one more command, in flight to the leader. The rest stays queued.
+ * Without the limit, a backlog would overflow the link's send queue and be encoded again for every resend. */
+enum { STREAM_BYTES_MAX = 4 * 1024 * 1024 };
+
+/* A message is filled up to its batch size, and then takes one more command. */
+_Static_assert(COMMAND_ARGS_MAX + PROPOSAL_OVERHEAD <= RAFT_PAYLOAD_MAX, "a command must fit into an entry");
+_Static_assert(FRAME_BYTES + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "proposals must fit into a frame");
+_Static_assert(APPEND_BYTES_MAX + COMMAND_ARGS_MAX < PEERS_FRAME_MAX, "entries must fit into a frame");
+
+static void ring_open(struct proposal *head)
+{
+    head->next = head->previous = head;
+}
+
+static void ring_add(struct proposal *before, struct proposal *proposal)
+{
+    proposal->next = before;
+    proposal->previous = before->previous;
+    before->previous->next = proposal;
+    before->previous = proposal;
+}
+
+static void ring_remove(struct proposal *proposal)
+{
+    proposal->previous->next = proposal->next;
+    proposal->next->previous = proposal->previous;
+}
+
+void proposals_open(struct proposals *proposals)
+{
+    ring_open(&proposals->queued);
+    ring_open(&proposals->sent);
+    proposals->own_number = COMMAND_OWN;
+}
+
+static void add(struct node *node, struct proposal *proposal)
+{
+    node->proposals.count++;
+    ring_add(&node->proposals.queued, proposal);
+}
+
+/* With who asks, where access control or the journal wants to know. NULL: none. */
+static const void *guard_of(const struct node *node, struct call *call)
+{
+    bool wanted = call->caller && (node->admission.on || call->caller->request.size);
+    if (!wanted || level_of(node->rows) < ACCESS_LEVEL) return call->guard;
+    struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
+    struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
+    *item = (struct operation_item){call->operation, call->args};
+    if (call->guard)
+        *guard = *(const struct guarded_args *)call->guard;
+    else
+        guard->operation = (struct list){item, 1};
+    guard->by = call->caller;
+    return guard;
+}
+
+void proposals_add_call(struct node *node, struct call *call)
+{
+    struct proposal *proposal = arena_alloc(&call->arena, sizeof *proposal);
+    const void *guard = guard_of(node, call);
+    *proposal = (struct proposal){.operation = guard ? operation_guarded : call->operation,
+                                  .args = guard ? guard : call->args,
+                                  .call = call,
+                                  .number = call->number};
+    if (!command_fits(proposal->operation, proposal->args, &call->arena)) {
+        pending_refuse(node->pending, call, OUTCOME_BODY_TOO_LARGE,
+                       "the request is too large for one log entry; split it into smaller requests");
+        return;
+    }
+    pending_add(node->pending, call);
+    add(node, proposal);
+}
+
+void proposals_add_own(struct node *node, const struct operation *operation, const void *args)
+{
+    struct proposal *proposal = memory_new(sizeof *proposal);
+    proposal->operation = operation;
+    proposal->args = record_copy(operation->args, args, &proposal->arena, NULL, NULL);
+    proposal->number = ++node->proposals.own_number;
+    add(node, proposal);
+}
+
+/* Takes it out of its ring; a call's lives on with the call. */
+static void drop(struct node *node, struct proposal *proposal)
+{
+    ring_remove(proposal);
+    node->proposals.count--;
+    node->proposals.stream_bytes -= proposal->bytes;
+    if (proposal->term) map_remove(&node->proposals.by_number, proposal->number);
+    if (proposal->call) return;
+    arena_free(&proposal->arena);
+    free(proposal);
+}
+
+static void queue_again(struct node *node, struct proposal *proposal, struct proposal *before)
+{
+    ring_remove(proposal);
+    map_remove(&node->proposals.by_number, proposal->number);
+    node->proposals.stream_bytes -= proposal->bytes;
+    proposal->term = proposal->bytes = 0;
+    ring_add(before, proposal);
+}
+
+/* It is not in the log, or nobody can tell any more. */
+static void end(struct node *node, struct proposal *proposal, enum outcome outcome, const char *detail)
+{
+    uint64_t number = proposal->number;
+    if (!proposal->call && !MUTANT(128)) {
+        queue_again(node, proposal, &node->proposals.queued);
+        return;
+    }
+    bool call = proposal->call != NULL;
+    drop(node, proposal);
+    if (call) CHECK(pending_end(node->pending, number, outcome, detail));
+}
+
+/* --- sending --- */
+
+static void mark_sent(struct node *node, struct proposal *proposal, uint64_t term, uint64_t place)
+{
+    ring_remove(proposal);
+    proposal->term = term;
+    proposal->place = place;
+    proposal->session = node->session;
+    ring_add(&node->proposals.sent, proposal);
+    map_put(&node->proposals.by_number, proposal->number, proposal);
+    if (proposal->call) pending_sent(node->pending, proposal->number, node->session);
+}
+
+static const char *no_room(struct node *node, const struct operation *operation, const void *args)
+{
+    return space_refusal(node, operation == operation_guarded ? guarded_operation(args) : operation);
+}
+
+static bool queues_up(struct node *node, const struct call *call)
+{
+    if (!call || !call->operation->queues || call->wait_ms < REST_MS) return false;
+    struct apply apply;
+    apply_begin(&apply, node->rows, &node->arena, node->applied, node->applied_term, 0);
+    bool queues = call->operation->queues(&apply, call->args);
+    arena_reset(&node->arena);
+    return queues;
+}
+
+static bool only_queue(struct node *node)
+{
+    enum { LOOKED_AT = 8 }; /* of more a flush is worth it */
+    const struct proposal *head = &node->proposals.queued;
+    int count = 0;
+    for (const struct proposal *at = head->next; at != head; at = at->next)
+        if (++count > LOOKED_AT || !queues_up(node, at->call)) return false;
+    return count > 0;
+}
+
+/* Whoever joins a queue is in no hurry, but a flush for it alone is one that all others wait for: when a lock
+ * is handed on, the next release comes right behind the request of who had it. So it goes with what comes
+ * next. */
+static bool rests(struct node *node)
+{
+    uint64_t until_ms = node->proposals.rest_until_ms;
+    if (!until_ms) until_ms = node->now_ms + REST_MS;
+    bool rest = node->leader_term && node->now_ms < until_ms && only_queue(node);
+    node->proposals.rest_until_ms = rest ? until_ms : 0;
+    return rest;
+}
+
+/* What is proposed between two writes fits one frame of the log; the rest stays queued. */
+static bool is_enough(const struct node *node)
+{
+    return node->saving.proposed >= PROPOSED_BYTES_MAX;
+}
+
+static void propose_here(struct node *node)
+{
+    struct proposal *head = &node->proposals.queued;
+    while (head->next != head && !is_enough(node) && !raft_transferring(node->raft)) {
+        struct proposal *proposal = head->next;
+        const char *refusal = proposal->call ? no_room(node, proposal->operation, proposal->args) : NULL;
+        if (refusal) {
+            end(node, proposal, OUTCOME_STORAGE_FULL, refusal);
+            continue;
+        }
+        mark_sent(node, proposal, node->leader_term, 0);
+        CHECK(node_propose(node, proposal->operation, proposal->args, node->session, proposal->number));
+        node->saving.proposed += node->payload.size + PROPOSAL_OVERHEAD;
+    }
+}
+
+/* The node's own commands pass a full stream, because a marker may be needed to empty it. */
+static bool stream_takes_next(const struct proposals *proposals)
+{
+    const struct proposal *next = proposals->queued.next;
+    return next != &proposals->queued && (proposals->stream_bytes < STREAM_BYTES_MAX || !next->call);
+}
+
+/* Moves the next queued proposal to the stream and returns it. Returns the head of `sent` if none can move.
+ */
+static struct proposal *extend_stream(struct node *node)
+{
+    struct proposals *proposals = &node->proposals;
+    if (!stream_takes_next(proposals)) return &proposals->sent;
+    mark_sent(node, proposals->queued.next, proposals->term, proposals->next++);
+    return proposals->sent.previous;
+}
+
+/* One frame: the proposals from `from` on that belong to the own stream and lie side by side in it. Returns
+ * the one after the last. With `first_time`, queued proposals join the stream as they are needed. */
+static struct proposal *tell(struct node *node, struct proposal *from, bool first_time)
+{
+    struct proposals *proposals = &node->proposals;
+    struct wire_proposal items[FRAME_PROPOSALS];
+    struct wire_propose propose = {.term = proposals->term,
+                                   .session = proposals->session,
+                                   .first = from->place,
+                                   .proposals = {items, 0}};
+    size_t bytes = 0;
+    while (from != &proposals->sent && propose.proposals.count < FRAME_PROPOSALS && bytes < FRAME_BYTES &&
+           from->place == propose.first + propose.proposals.count) {
+        node->payload.size = 0;
+        record_encode_at(from->operation->args, from->args, level_of(node->rows), &node->payload);
+        struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
+        items[propose.proposals.count++] = (struct wire_proposal){from->operation->code, from->number, args};
+        bytes += args.size + PROPOSAL_OVERHEAD;
+        if (first_time) {
+            from->bytes = args.size + PROPOSAL_OVERHEAD;
+            proposals->stream_bytes += from->bytes;
+        }
+        from = first_time ? extend_stream(node) : from->next;
+    }
+    node_send(node, node->status.leader, WIRE_PROPOSE, &propose);
+    return from;
+}
+
+static void tell_from(struct node *node, uint64_t place)
+{
+    struct proposals *proposals = &node->proposals;
+    struct proposal *at = proposals->sent.next;
+    while (at != &proposals->sent &&
+           (at->term != proposals->term || at->session != proposals->session || at->place < place))
+        at = at->next;
+    while (at != &proposals->sent) at = tell(node, at, false);
+    proposals->moved_ms = node->now_ms;
+}
+
+static bool stream_has_open_ones(const struct proposals *proposals)
+{
+    const struct proposal *last = proposals->sent.previous;
+    return last != &proposals->sent && last->term == proposals->term && last->place;
+}
+
+/* Something that changes nothing, for the log to tell by it what became of those before it. */
+static void add_marker(struct node *node)
+{
+    struct wait_cancel_args nothing = {node->session >> LEASE_ENTRY_BITS, END_TIMEOUT, false};
+    proposals_add_own(node, operation_wait_cancel, &nothing);
+    struct proposal *queued = &node->proposals.queued, *marker = queued->previous;
+    ring_remove(marker);
+    ring_add(queued->next, marker); /* before the commands that wait for room in the stream */
+}
+
+/* Nothing was heard for a while: a frame may be lost. Asks where the leader is; the answer tells what to send
+ * again. */
+static void ask_again(struct node *node)
+{
+    struct proposals *proposals = &node->proposals;
+    const struct call *last = proposals->sent.previous->call;
+    if (!stream_has_open_ones(proposals) || proposals->term != node->status.term ||
+        node->now_ms < proposals->moved_ms + 2 * node->settings.heartbeat_ms)
+        return;
+    struct wire_propose question = {
+        .term = proposals->term, .session = proposals->session, .first = proposals->next};
+    node_send(node, node->status.leader, WIRE_PROPOSE, &question);
+    proposals->moved_ms = node->now_ms;
+    if (last && node->now_ms >= last->arrived_ms + node_hold_ms(node)) add_marker(node);
+}
+
+static void send_to_leader(struct node *node)
+{
+    struct proposals *proposals = &node->proposals;
+    if (proposals->term != node->status.term || proposals->session != node->session) {
+        proposals->term = node->status.term;
+        proposals->session = node->session;
+        proposals->next = 1;
+    }
+    if (stream_takes_next(proposals)) proposals->moved_ms = node->now_ms;
+    for (struct proposal *at = extend_stream(node); at != &proposals->sent;) at = tell(node, at, true);
+}
+
+/* The leader takes nothing more that goes under a session before the present one; what it took before may
+ * still be on its way here. When nothing has come for a while, nobody can tell. */
+static void give_up_former(struct node *node)
+{
+    struct proposal *head = &node->proposals.sent;
+    if (node->now_ms < node->session_since_ms + node_hold_ms(node)) return;
+    while (head->next != head && head->next->session != node->session)
+        end(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
+}
+
+void proposals_send(struct node *node)
+{
+    if (rests(node)) return;
+    if (!node_open_term(node)) return;
+    if (!node->session) {
+        if (session_is_late(node)) proposals_refuse(node, OUTCOME_STARTING, NO_SESSION_DETAIL, false);
+        return;
+    }
+    give_up_former(node);
+    if (node->leader_term) {
+        propose_here(node);
+        return;
+    }
+    send_to_leader(node);
+    ask_again(node);
+}
+
+bool proposals_idle(const struct node *node)
+{
+    bool has_next = node->leader_term ? node->proposals.queued.next != &node->proposals.queued
+                                      : stream_takes_next(&node->proposals);
+    return !has_next || !node->session || !node_open_term(node) || raft_transferring(node->raft) ||
+           node->proposals.rest_until_ms || is_enough(node);
+}
+
+uint64_t proposals_next_ms(const struct node *node)
+{
+    const struct proposals *proposals = &node->proposals;
+    if (proposals->rest_until_ms) return proposals->rest_until_ms;
+    bool questions = !node->leader_term && node_open_term(node) && stream_has_open_ones(proposals);
+    return questions ? proposals->moved_ms + 2 * node->settings.heartbeat_ms : UINT64_MAX;
+}
+
+/* --- what became of them --- */
+
+static void end_refused_before(struct node *node, const struct proposal *applied)
+{
+    struct proposal *at = applied->previous, *before;
+    for (; at->place && at->term == applied->term && at->session == applied->session; at = before) {
+        before = at->previous;
+        end(node, at, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
+    }
+}
+
+void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
+{
+    struct proposal *proposal = number ? map_get(&node->proposals.by_number, number) : NULL;
+    if (!proposal || proposal->session != origin) return;
+    node->proposals.moved_ms = node->now_ms;
+    if (proposal->place && !MUTANT(145)) end_refused_before(node, proposal);
+    drop(node, proposal);
+}
+
+/* Entries of earlier terms that are not applied now never will be. What was sent in them goes again, before
+ * what is queued. */
+void proposals_term_applied(struct node *node, uint64_t term)
+{
+    struct proposals *proposals = &node->proposals;
+    struct proposal *before = proposals->queued.next;
+    while (proposals->sent.next != &proposals->sent && proposals->sent.next->term < term)
+        queue_again(node, proposals->sent.next, before);
+}
+
+void proposals_refuse(struct node *node, enum outcome outcome, const char *detail, bool all)
+{
+    struct proposal *head = MUTANT(72) ? &node->proposals.sent : &node->proposals.queued;
+    for (struct proposal *at = head->next, *next; at != head; at = next) {
+        next = at->next;
+        if (at->call && (all || node->now_ms >= at->call->arrived_ms + node_hold_ms(node)))
+            end(node, at, outcome, detail);
+    }
+}
+
+void proposals_forget_sent(struct node *node)
+{
+    struct proposal *head = &node->proposals.sent;
+    while (head->next != head) end(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
+}
+
+void proposals_free(struct node *node)
+{
+    struct proposal *heads[] = {&node->proposals.queued, &node->proposals.sent};
+    for (size_t i = 0; i < 2; i++)
+        while (heads[i]->next && heads[i]->next != heads[i]) drop(node, heads[i]->next);
+    map_free(&node->proposals.by_number);
+}
+
+/* --- the leader's side --- */
+
+static struct follower_stream *stream_of(struct node *node, uint64_t from)
+{
+    struct proposals *proposals = &node->proposals;
+    for (size_t i = 0; i < proposals->stream_count; i++)
+        if (proposals->streams[i].node == from) return &proposals->streams[i];
+    if (!raft_config_member(raft_config_in_force(node->raft), from)) return NULL;
+    if (proposals->stream_count == RAFT_MEMBERS_MAX) { /* somebody there is no member any more */
+        size_t gone = 0;
+        while (raft_config_member(raft_config_in_force(node->raft), proposals->streams[gone].node)) gone++;
+        proposals->streams[gone] = proposals->streams[--proposals->stream_count];
+    }
+    struct follower_stream *stream = &proposals->streams[proposals->stream_count++];
+    *stream = (struct follower_stream){.node = from};
+    return stream;
+}
+
+static void expect(struct node *node, const struct follower_stream *stream)
+{
+    struct wire_expect expect = {node->leader_term, stream->session, stream->next};
+    node_send(node, stream->node, WIRE_EXPECT, &expect);
+}
+
+static bool session_lives(struct node *node, uint64_t opened_at)
+{
+    struct lease_row row;
+    uint64_t session = opened_at << LEASE_ENTRY_BITS;
+    bool lives = lease_next(node->rows, &node->arena, session - 1, &row) && row.id == session;
+    arena_reset(&node->arena);
+    return lives;
+}
+
+/* A question that was answered before, perhaps by another leader: it came twice, or late. Nodes of level 1 do
+ * not say which session theirs is to follow; then only what was asked in this leadership is known. */
+static bool is_answered(struct node *node, const struct follower_stream *stream, uint64_t nonce)
+{
+    if (level_of(node->rows) < SESSION_ORDER_LEVEL)
+        return stream->nonce == nonce && session_lives(node, stream->opens_at) && !MUTANT(76);
+    return !session_follows(nonce, lease_session_of(node->rows, stream->node)) && !MUTANT(144);
+}
+
+/* A process asks for its session; again when the entry that opens it takes long to get there. One more would
+ * end the session by which it holds something by then. */
+void proposals_session(struct node *node, uint64_t from, const struct wire_session *session)
+{
+    struct follower_stream *stream = node->leader_term ? stream_of(node, from) : NULL;
+    if (!stream || is_answered(node, stream, session->nonce)) return;
+    if (stream->opens_at > node->applied && !MUTANT(76)) return; /* it is under way */
+    struct lease_session_args args = {from, session->nonce, SESSION_TTL_MS};
+    stream->nonce = session->nonce;
+    stream->opens_at = node_propose(node, operation_lease_session, &args, 0, 0);
+}
+
+static bool propose_for(struct node *node, const struct follower_stream *stream,
+                        const struct wire_proposal *item)
+{
+    const struct operation *operation = operation_by_code(item->code);
+    if (!operation || operation->kind != OPERATION_COMMAND) return false;
+    void *args = arena_alloc(&node->turn, operation->args->size);
+    bool too_large = item->args.size > COMMAND_ARGS_MAX;
+    if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
+    /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
+    if (too_large || no_room(node, operation, args)) {
+        struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader_term};
+        node_send(node, stream->node, WIRE_REFUSE, &refuse);
+        return true;
+    }
+    return node_propose(node, operation, args, stream->session, item->number) != 0;
+}
+
+void proposals_receive(struct node *node, uint64_t from, const struct wire_propose *propose)
+{
+    if (!node->leader_term || propose->term != node->leader_term) return;
+    struct follower_stream *stream = stream_of(node, from);
+    bool current = MUTANT(70) || lease_session_of(node->rows, from) == propose->session;
+    if (!stream || !current || propose->session < stream->session) return;
+    if (propose->session > stream->session) {
+        stream->session = propose->session;
+        stream->next = 1;
+    }
+    uint64_t last = propose->first + propose->proposals.count;
+    if (MUTANT(65)) stream->next = propose->first;
+    if (propose->first > stream->next || propose->proposals.count == 0) {
+        expect(node, stream);
+        return;
+    }
+    const struct wire_proposal *items = propose->proposals.items;
+    while (stream->next < last && propose_for(node, stream, &items[stream->next - propose->first]))
+        stream->next++;
+}
+
+/* Who sent before this node led was not heard. */
+void proposals_leadership(struct node *node)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    struct wire_expect expect = {.term = node->leader_term, .next = 1};
+    node->proposals.stream_count = 0;
+    for (size_t i = 0; i < config->member_count; i++)
+        if (config->members[i].node != node->identity.node)
+            node_send(node, config->members[i].node, WIRE_EXPECT, &expect);
+}
+
+/* --- the follower's side --- */
+
+void proposals_expected(struct node *node, const struct wire_expect *expect)
+{
+    const struct proposals *proposals = &node->proposals;
+    bool mine = expect->session == proposals->session || expect->session == 0;
+    if (node->leader_term || expect->term != proposals->term || expect->term != node->status.term || !mine)
+        return;
+    if (expect->next < proposals->next) tell_from(node, expect->next);
+}
+
+void proposals_refused(struct node *node, const struct wire_refuse *refuse)
+{
+    struct proposal *proposal = map_get(&node->proposals.by_number, refuse->number);
+    if (!proposal || proposal->session != refuse->session || refuse->outcome != OUTCOME_STORAGE_FULL) return;
+    if (proposal->term != refuse->term && !MUTANT(74)) return;
+    end(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
+}

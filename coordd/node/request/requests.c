@@ -1,0 +1,295 @@
+/* Requests on their way in: commands to the log, queries and renewals to the leader's round, and notices. */
+#include "coordd/node/node_internal.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "coord/level.h"
+#include "coord/offer.h"
+#include "coord/primitive/txn.h"
+#include "coord/primitive/issuer/issuer.h"
+#include "coordd/log.h"
+#include "coordd/node/disk/space.h"
+
+/* --- stale reads --- */
+
+/* How old the state may be. */
+static uint64_t age_ms(const struct node *node)
+{
+    if (node->leader_term && raft_config_in_force(node->raft)->member_count == 1) return 0;
+    return node->now_ms > node->current_ms ? node->now_ms - node->current_ms : 0;
+}
+
+static void answer_stale(struct node *node, struct call *call)
+{
+    if (backups_take(node, call)) return;
+    struct apply apply;
+    struct state_mark mark = state_mark(node->contents.state);
+    call->age_ms = age_ms(node);
+    apply_begin(&apply, node->rows, &node->arena, node->applied, mark.term, node_read_time_ms(node));
+    apply.caller = call->caller;
+    coord_query(&apply, call->operation, call->args);
+    struct answer answer;
+    if (!watches_keep(node->watches, call, &apply, &answer))
+        pending_reply_stale(node->pending, call, &answer, node->applied);
+    arena_reset(&node->arena);
+}
+
+static void answer_stale_ones(struct node *node)
+{
+    while (node->stale && !node_is_crowded(node)) {
+        struct call *call = node->stale;
+        node->stale = call->next;
+        if (!node->stale) node->stale_end = &node->stale;
+        answer_stale(node, call);
+    }
+}
+
+static void refuse_stale_ones(struct node *node, enum outcome outcome, const char *detail)
+{
+    for (struct call *call = node->stale, *next; call; call = next) {
+        next = call->next;
+        pending_refuse(node->pending, call, outcome, detail);
+    }
+    requests_open(node);
+}
+
+void requests_open(struct node *node)
+{
+    node->stale = NULL;
+    node->stale_end = &node->stale;
+}
+
+/* --- calls --- */
+
+static bool is_held_too_long(const struct node *node)
+{
+    return node->unable_since_ms &&
+           (node->now_ms >= node->unable_since_ms + node_hold_ms(node) || members_removed(node));
+}
+
+static void take_command(struct node *node, struct call *call)
+{
+    const char *keys_error = issuer_keys_error(call->operation, call->args);
+    if (keys_error)
+        pending_refuse(node->pending, call, OUTCOME_SENSELESS, keys_error);
+    else if (is_held_too_long(node))
+        pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
+    else if (node->proposals.count >= HELD_MAX)
+        pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many requests wait to be committed");
+    else
+        proposals_add_call(node, call);
+}
+
+static void take_read(struct node *node, struct call *call)
+{
+    if (call->stale && call->min_revision <= node->applied) {
+        call->next = NULL;
+        *node->stale_end = call;
+        node->stale_end = &call->next;
+    } else if (is_held_too_long(node)) /* what is missing comes with the leader's word */
+        pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
+    else
+        questions_call(node, call);
+}
+
+static bool is_blocked(const struct node *node, const struct call *call)
+{
+    bool command = call->operation->kind == OPERATION_COMMAND;
+    if (call->operation->kind == OPERATION_STREAM) return false; /* from what is applied */
+    return node->save_blocked && (command ? (call->operation->flags & OPERATION_GROWS) != 0 : !call->stale);
+}
+
+void requests_calls(struct node *node, struct call *calls)
+{
+    calls = jwt_callers_admit(node, calls);
+    for (struct call *call = calls, *next; call; call = next) {
+        next = call->next;
+        node->view.batches += call == calls;
+        held_prepare(call);
+        admission_name(node, call);
+        if (is_blocked(node, call))
+            pending_refuse(node->pending, call, OUTCOME_STORAGE_FULL, space_detail(SPACE_DISK_FULL));
+        else if (node->stopping)
+            pending_refuse(node->pending, call, OUTCOME_SHUTTING_DOWN, "");
+        else if (levels_refuse(node, call) || admission_holds(node, call))
+            continue;
+        else if ((call->doubted = admission_doubts(node, call)))
+            questions_call(node, call);
+        else if (call->operation->kind == OPERATION_COMMAND)
+            take_command(node, call);
+        else if (call->operation->kind == OPERATION_CLUSTER)
+            cluster_admin_take(node, call);
+        else if (call->operation->kind == OPERATION_STREAM)
+            watches_open(node->watches, call);
+        else
+            take_read(node, call);
+    }
+    answer_stale_ones(node);
+}
+
+/* A client whose wait is over is told of the newest state: the time that it has waited does not count. The
+ * leader's word on it is asked for in the next turn, which is not to wait for anything. */
+void requests_again(struct node *node, struct call *calls)
+{
+    node->hurry |= calls != NULL;
+    for (struct call *call = calls, *next; call; call = next) {
+        next = call->next;
+        call->arrived_ms = node->now_ms;
+        take_read(node, call);
+    }
+    answer_stale_ones(node);
+}
+
+void requests_refuse_all(struct node *node, enum outcome outcome, const char *detail)
+{
+    proposals_refuse(node, outcome, detail, true);
+    questions_refuse(node, outcome, detail, true);
+    cluster_admin_end(node, outcome);
+    backups_refuse(node, outcome);
+    refuse_stale_ones(node, outcome, detail);
+    jwt_callers_refuse(node, outcome, detail);
+}
+
+/* Renewals have a limit of their own even while a leader is known. */
+void requests_hold(struct node *node)
+{
+    if (is_held_too_long(node)) {
+        proposals_refuse(node, OUTCOME_NO_LEADER, members_missing(node), false);
+        questions_refuse(node, OUTCOME_NO_LEADER, members_missing(node), false);
+    } else if (session_is_late(node)) {
+        questions_refuse(node, OUTCOME_STARTING, NO_SESSION_DETAIL, false);
+    } else {
+        questions_refuse(node, OUTCOME_NO_QUORUM, "the lease was not renewed", false);
+    }
+}
+
+/* --- notices --- */
+
+/* Without what the cluster's level does not know. */
+static void propose_undo(struct node *node, const struct operation *undo, const void *args)
+{
+    struct buffer bytes = {0};
+    void *known = arena_alloc(&node->turn, undo->args->size);
+    record_encode_at(undo->args, args, level_of(node->rows), &bytes);
+    CHECK(record_decode(undo->args, known, arena_copy(&node->turn, buffer_slice(&bytes)), &node->turn));
+    buffer_free(&bytes);
+    proposals_add_own(node, undo, known);
+}
+
+/* Others of its lease may have been told of the same grant. The state machine knows, where the undo can say
+ * which request was never told; where it has no such argument, nobody else ever is. */
+static bool spares_others(const struct node *node, const struct operation *undo)
+{
+    for (size_t i = 0; i < undo->args->field_count; i++)
+        if (!strcmp(undo->args->fields[i].name, "request"))
+            return undo->args->fields[i].level <= level_of(node->rows);
+    return true;
+}
+
+/* What was granted is taken back; else, and in transactions, only what is attached to no lease that the
+ * client named and may still count on. */
+static void undo(struct node *node, const struct operation_result *done, bool own, uint64_t request)
+{
+    for (size_t i = 0; done->shape && i < done->shape->field_count; i++) {
+        struct list results;
+        if (done->shape->fields[i].type != FIELD_RESULTS) continue;
+        memcpy(&results, (const char *)done->data + done->shape->fields[i].offset, sizeof results);
+        const struct operation_result *each = results.items;
+        for (size_t k = 0; k < results.count; k++) undo(node, &each[k], false, request);
+    }
+    if (!done->operation->undo || !done->data || done->shape != done->operation->result) return;
+    const struct operation *back = operation_by_name(slice_text(done->operation->undo));
+    if (own || spares_others(node, back))
+        propose_undo(node, back, undo_args(&node->turn, back, done->shape, done->data, request));
+}
+
+/* Nobody received the answer. With a key for safe retries who asks again is told of it. */
+static void take_back(struct node *node, const struct call *call)
+{
+    const struct guarded_args *guard = call->guard;
+    struct operation_result done = {call->operation, call->outcome, call->shape, call->result, call->detail};
+    bool own = record_number(call->operation->args, call->args, "lease") == 0;
+    if (!guard || !guard->retry_key.size) undo(node, &done, own, call->index);
+}
+
+static void stop(struct node *node)
+{
+    LOG(INFO, "stopping: waiting requests are answered 503",
+        {"waiting", log_number(pending_waiting(node->pending))});
+    if (node->leader_term && raft_config_in_force(node->raft)->member_count > 1)
+        notes_add(node, JOURNAL_LEADER, "stopping", SLICE("stops, and hands leadership over"));
+    node->stopping = true;
+    watches_stop(node->watches);
+    pending_break(node->pending);
+    node->stopping_ms = node->now_ms;
+}
+
+/* What streams held that have ended is given back. */
+static void give_back(struct node *node)
+{
+    for (struct held *held = watches_ended(node->watches), *next; held; held = next) {
+        next = held->next;
+        propose_undo(node, held->undo, held->undo_args);
+        held_free(held);
+    }
+}
+
+/* What clients that are still there were offered since the last turn. */
+static void take_offers(struct node *node)
+{
+    struct wait_take_args take;
+    while (pending_next_take(node->pending, &take)) proposals_add_own(node, operation_wait_take, &take);
+}
+
+/* After the calls: a client may have gone as soon as it had come. */
+void requests_gone(struct node *node, struct notice *gone)
+{
+    for (struct notice *notice = gone, *next; notice; notice = next) {
+        next = notice->next;
+        pending_gone(node->pending, notice->number);
+        watches_gone(node->watches, notice->number);
+        questions_gone(node, notice->number);
+        levels_gone(node, notice->number);
+        jwt_callers_gone(node, notice->number);
+        backups_gone(node, notice->number);
+        for (struct call *call = node->stale; call; call = call->next)
+            call->last_look |= call->number == notice->number;
+        free(notice);
+    }
+    give_back(node);
+    take_offers(node);
+}
+
+struct notice *requests_notices(struct node *node, struct notice *notices)
+{
+    struct notice *gone = NULL, **end = &gone;
+    for (struct notice *notice = notices, *next; notice; notice = next) {
+        next = notice->next;
+        switch (notice->kind) {
+        case NOTICE_GONE:
+            notice->next = NULL;
+            *end = notice;
+            end = &notice->next;
+            continue;
+        case NOTICE_CREDIT:
+            watches_credit(node->watches, notice->number, notice->bytes);
+            break;
+        case NOTICE_UNDELIVERED:
+            take_back(node, notice->call);
+            call_free(notice->call);
+            break;
+        case NOTICE_BARRIER:
+            if (notice->number == node->expiry.number && node->expiry.awaited) node->expiry.awaited--;
+            break;
+        case NOTICE_ADMIN:
+            admission_admins(node, &notice->admins);
+            break;
+        case NOTICE_STOP:
+            stop(node);
+            break;
+        }
+        free(notice);
+    }
+    give_back(node);
+    return gone;
+}
