@@ -6,10 +6,10 @@ add_library(support OBJECT ${support_sources})
 target_include_directories(support PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(support PRIVATE lib)
 
-# tests/unit/test_NAME.c is one program of cmocka tests; it links the libraries its first line names:
+# tests/unit/AREA/test_NAME.c is one program of cmocka tests; it links the libraries its first line names:
 # "// links: lib storage". "support" stands for tests/support.
 find_program(gold ld.gold) # of binutils; links them in half the time
-file(GLOB unit_tests CONFIGURE_DEPENDS unit/test_*.c)
+file(GLOB unit_tests CONFIGURE_DEPENDS unit/*/test_*.c)
 foreach(source ${unit_tests})
   get_filename_component(name ${source} NAME_WE)
   file(STRINGS ${source} links LIMIT_COUNT 1 REGEX "^// links: ")

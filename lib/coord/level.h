@@ -88,7 +88,7 @@ void level_begin(struct rows *rows, uint64_t level);
 bool rule_holds(const struct apply *apply, enum rule rule);
 
 /* Of what operations and fields there are at that level: as released versions, so must all builds have it.
- * Nodes compare it, and tests/unit/test_level.c keeps what was released. */
+ * Nodes compare it, and tests/unit/engine/test_level.c keeps what was released. */
 uint64_t level_tables(uint64_t level);
 
 /* The command by which it rises; never falls. Only when all members can do it. */

@@ -8,7 +8,7 @@
  * calls", "done". */
 #include "api/api.h"
 #include "base/memory.h"
-#include "tests/unit/api_tables.h"
+#include "tests/unit/api/api_tables.h"
 
 #include <poll.h>
 #include <pthread.h>

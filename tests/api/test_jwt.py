@@ -1,4 +1,4 @@
-"""JWTs with real signatures against a real node. tests/unit/test_issuer.c has the rules for claims and bindings."""
+"""JWTs with real signatures against a real node. tests/unit/access/test_issuer.c has the rules for claims and bindings."""
 
 import base64
 import json

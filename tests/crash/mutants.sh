@@ -17,7 +17,7 @@ tests=(raftlog raftlog_anew raftlog_damage raftlog_full state datadir datadir_no
 export tests="${tests[*]}"
 mkdir "$work/crash" "$work/tests"
 (cd "$work/crash" && cc $flags -c "$top"/tests/crash/*.c)
-for test in $tests; do cc $flags -c -o "$work/tests/$test.o" "$top/tests/unit/test_$test.c"; done
+for test in $tests; do cc $flags -c -o "$work/tests/$test.o" "$top/tests/unit/storage/test_$test.c"; done
 
 try() { # a number; prints what catches it
     mkdir "$work/$1"

@@ -1,5 +1,5 @@
 # The simulator: the shipped node, log and state machine with a world of its own.
-file(GLOB sim_sources CONFIGURE_DEPENDS *.c)
+file(GLOB sim_sources CONFIGURE_DEPENDS *.c */*.c)
 file(GLOB node_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/coordd/node/*.c ${CMAKE_SOURCE_DIR}/coordd/node/*/*.c
   ${CMAKE_SOURCE_DIR}/coordd/watch/*.c)
 set(kept_sources backup ballast frame next_state raftlog raftlog_open force_new_cluster incarnation_file segment snapshot snapshot_chunk snapshot_intake state_copy)

@@ -1,7 +1,7 @@
 /* What simulated clients succeed with: every operation that clients may ask for, also in transactions, under
  * a key for safe retries, under a fence and as a long poll; every option of it that was given, and every
  * value of a choice. sim -c names those with which none did, but for the exceptions. */
-#include "tests/sim/clients.h"
+#include "tests/sim/clients/clients.h"
 
 #include "base/check.h"
 #include "coord/primitive/txn.h"

@@ -6,10 +6,10 @@
  * the command that replays each failure. The exit status is 1 if a seed failed, or if 1,000 or more seeds
  * never reached one of the marks. -v prints the trace. -c lists the operations and options with which no
  * client succeeded, and fails if an operation is among them. --digest prints only the digest of each run. */
-#include "tests/sim/believers.h"
-#include "tests/sim/clients.h"
+#include "tests/sim/judges/believers.h"
+#include "tests/sim/clients/clients.h"
 #include "tests/sim/digest.h"
-#include "tests/sim/schemes.h"
+#include "tests/sim/world/schemes.h"
 
 #include "base/check.h"
 #include "base/memory.h"

@@ -1,7 +1,7 @@
-"""Prints tests/unit/cron_table.h: what cron patterns must give, found by brute force with Python's zoneinfo, which
+"""Prints tests/unit/calendar/cron_table.h: what cron patterns must give, found by brute force with Python's zoneinfo, which
 shares neither code nor arithmetic with lib/coord/calendar/cron.c.
 
-    /usr/bin/python3 tests/support/cron_table.py | clang-format > tests/unit/cron_table.h
+    /usr/bin/python3 tests/support/cron_table.py | clang-format > tests/unit/calendar/cron_table.h
 
 A pattern of every hour: each second of real time whose local time matches. Any other: each local second that matches,
 turned into an instant: of two the first, of none the end of the jump."""

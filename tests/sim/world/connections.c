@@ -1,0 +1,315 @@
+/* Requests on their way to a node, and their answers back. Whoever asks may leave at any moment: before the
+ * answer is made, while it is on its way, seen by the node or not; and a node may die before. */
+#include "tests/sim/clients/clients.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+#include "coord/access.h"
+#include "coord/primitive/txn.h"
+#include "tests/sim/judges/believers.h"
+#include "tests/sim/judges/ledger.h"
+#include "tests/sim/world/schemes.h"
+
+#include <stdlib.h>
+
+enum { CONNECTIONS = 64 };
+
+struct due { /* an answer on its way to its client */
+    struct timer at;
+    struct call *call;
+    struct sim_node *from;
+    struct node *process;
+};
+
+static struct connection *connections[CONNECTIONS];
+static size_t connection_count;
+static struct connection nobody; /* at the other end of what nobody reads */
+static struct heap answers;
+static size_t succeeded;
+
+void connection_open(struct connection *connection)
+{
+    CHECK(connection_count < CONNECTIONS);
+    connections[connection_count++] = connection;
+}
+
+size_t clients_succeeded(void)
+{
+    return succeeded;
+}
+
+bool outcome_is_good(enum outcome outcome)
+{
+    return outcome == OUTCOME_OK || outcome == OUTCOME_CREATED || outcome == OUTCOME_NOTHING;
+}
+
+/* --- calls --- */
+
+void call_guard(struct call *call, struct slice key, struct slice fence_lock, uint64_t fence_token)
+{
+    struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
+    struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
+    *item = (struct operation_item){call->operation, call->args};
+    guard->retry_key = arena_copy(&call->arena, key);
+    guard->fence_lock = arena_copy(&call->arena, fence_lock);
+    guard->fence_token = fence_token;
+    guard->operation = (struct list){item, 1};
+    call->guard = guard;
+}
+
+struct call *call_again(const struct call *call)
+{
+    struct call *again = call_new();
+    const struct guarded_args *guard = call->guard;
+    again->operation = call->operation;
+    again->args = record_copy(call->operation->args, call->args, &again->arena, NULL, NULL);
+    again->caller = call->caller; /* static, or none */
+    again->wait_ms = call->wait_ms;
+    again->stale = call->stale;
+    again->min_revision = call->min_revision;
+    again->since_given = call->since_given;
+    again->since = call->since;
+    if (guard) call_guard(again, guard->retry_key, guard->fence_lock, guard->fence_token);
+    return again;
+}
+
+/* --- asking --- */
+
+struct sim_node *connection_node(void)
+{
+    struct sim_node *up[NODES_MAX];
+    size_t count = 0;
+    if (schemes_place() && draw(2)) return schemes_place();
+    for (size_t n = 1; n <= world.node_count; n++)
+        if (nodes[n].node) up[count++] = &nodes[n];
+    return count ? up[draw(count)] : NULL;
+}
+
+bool connection_ask(struct connection *connection, struct call *call)
+{
+    struct sim_node *at = connection_node();
+    if (!at) {
+        call_free(call);
+        return false;
+    }
+    callers_name(call);
+    call->arrived_ms = node_clock_ms(at);
+    call->request = connection;
+    connection->call = call;
+    connection->at = at;
+    connection->answered = false;
+    connection->number = call->number;
+    connection->since = call->since;
+    connection->sent_ms = world.now_ms;
+    connection->give_up_ms = world.now_ms + call->wait_ms + PATIENCE_MS;
+    connection->acked_before = judge_last();
+    connection->term_before = at->seen_term;
+    sim_trace("c%u -> %s: %s (%llu)", connection->who, at->name, call->operation->name,
+              (unsigned long long)call->number);
+    believers_ask(connection->who, call);
+    mailbox_submit((struct mailbox *)at, call);
+    return true;
+}
+
+/* --- parting --- */
+
+static void let_go(struct connection *connection, enum parting how)
+{
+    if (how == PARTING_SILENT)
+        believers_vanished(connection->who, connection->call);
+    else
+        believers_left(connection->who, connection->call);
+    connection->lost(connection);
+    connection->call = NULL;
+}
+
+void connection_part(struct connection *connection, enum parting how)
+{
+    struct call *call = connection->call;
+    if (!call) return;
+    sim_trace("c%u leaves (%llu)%s", connection->who, (unsigned long long)call->number,
+              how == PARTING_SILENT ? ", and nobody sees it" : "");
+    world.counts[FAULT_LEFT]++;
+    mark(MARK_CLIENT_LEFT);
+    let_go(connection, how);
+    call->request = how == PARTING_SILENT ? &nobody : NULL;
+    if (!call->wait_ms || how == PARTING_SILENT) return;
+    struct notice *notice = memory_new(sizeof *notice);
+    *notice = (struct notice){.kind = NOTICE_GONE, .number = connection->number};
+    mailbox_notify((struct mailbox *)connection->at, notice);
+}
+
+static void give_up(struct connection *connection)
+{
+    const struct call *call = connection->call;
+    if (world.answers_from_ms && connection->sent_ms >= world.answers_from_ms &&
+        sim_is_member(connection->at) && world.now_ms >= connection->sent_ms + call->wait_ms + PATIENCE_MS)
+        sim_fail("request %llu got no answer in the calm", (unsigned long long)call->number);
+    connection_part(connection, PARTING_CLOSED);
+}
+
+void clients_node_died(struct sim_node *sim)
+{
+    for (size_t i = 0; i < connection_count; i++)
+        if (connections[i]->call && connections[i]->at == sim && !connections[i]->answered)
+            let_go(connections[i], PARTING_CLOSED); /* whatever becomes of it */
+}
+
+/* --- what answers promise --- */
+
+/* Counted from when the request was sent; what was waited for counts from the answer. */
+static void promised(const struct record *shape, const void *data, uint64_t from_ms)
+{
+    uint64_t lease = record_number(shape, data, "lease"),
+             left_ms = record_number(shape, data, "expires_in_ms");
+    if (lease && left_ms) judge_promise(lease, from_ms + left_ms - left_ms / 50 - (left_ms > 2 ? 2 : 0));
+    for (size_t i = 0; i < shape->field_count; i++) {
+        const struct field *field = &shape->fields[i];
+        if (field->type != FIELD_LIST) continue;
+        struct list items = view_list(shape, data, field->name);
+        for (size_t k = 0; k < items.count; k++)
+            promised(field->record, (const char *)items.items + k * field->record->size, from_ms);
+    }
+}
+
+/* A lease that the request itself began or renewed lives for its whole time. */
+static void believe(const struct connection *connection, const struct call *call)
+{
+    if (!call->shape || call->operation->kind == OPERATION_QUERY) return;
+    bool later = call->index != call->revision && call->operation->kind == OPERATION_COMMAND;
+    uint64_t lease = record_number(call->shape, call->result, "lease"),
+             ttl_ms = record_number(call->operation->args, call->args, "ttl");
+    if (call->operation->kind == OPERATION_RENEWAL)
+        ttl_ms = record_number(call->shape, call->result, "ttl_ms");
+    promised(call->shape, call->result, later ? world.now_ms : connection->sent_ms);
+    if (lease && ttl_ms && !later && !call->replayed) judge_promise(lease, connection->sent_ms + ttl_ms);
+}
+
+/* --- answers --- */
+
+static bool is_denial(enum outcome outcome)
+{
+    return outcome == OUTCOME_NO_LEADER || outcome == OUTCOME_NO_QUORUM || outcome == OUTCOME_OVERLOADED ||
+           outcome == OUTCOME_SHUTTING_DOWN || outcome == OUTCOME_STARTING ||
+           outcome == OUTCOME_STORAGE_FULL || outcome == OUTCOME_MIN_REVISION_AHEAD ||
+           outcome == OUTCOME_CLUSTER_LEVEL;
+}
+
+static void note_outcome(const struct call *call)
+{
+    if (call->outcome == OUTCOME_NO_LEADER) mark(MARK_NO_LEADER_ANSWERED);
+    if (call->outcome == OUTCOME_OUTCOME_UNKNOWN) mark(MARK_OUTCOME_UNKNOWN);
+    if (call->outcome == OUTCOME_STORAGE_FULL) mark(MARK_DISK_FULL_SURVIVED);
+    if (call->outcome == OUTCOME_LOCK_HELD && call->wait_ms) mark(MARK_WAIT_TIMED_OUT);
+    if (call->outcome == OUTCOME_NO_QUORUM) mark(MARK_RENEWAL_REFUSED);
+    if (call->replayed) mark(MARK_ANSWER_REPLAYED);
+}
+
+static void note_success(const struct connection *connection, const struct call *call)
+{
+    enum operation_kind kind = call->operation->kind;
+    succeeded++;
+    coverage_note(call);
+    if (kind == OPERATION_RENEWAL && connection->follower) mark(MARK_RENEWED_ON_FOLLOWER);
+    if (kind == OPERATION_QUERY && call->stale) mark(MARK_READ_STALE);
+    if (kind == OPERATION_QUERY && !call->stale && connection->follower) mark(MARK_READ_ON_FOLLOWER);
+    if (!call->operation->undo || !call->wait_ms || world.now_ms < connection->sent_ms + 100) return;
+    mark(MARK_GRANT_AFTER_WAIT);
+    if (connection->at->seen_term > connection->term_before) mark(MARK_WAIT_SURVIVED_FAILOVER);
+}
+
+static void judge_answer(struct connection *connection, const struct call *call)
+{
+    connection->known = false;
+    note_outcome(call);
+    if (is_denial(call->outcome)) {
+        if (call->operation->kind == OPERATION_COMMAND) judge_denied(call->number);
+        return;
+    }
+    if (call->outcome == OUTCOME_OUTCOME_UNKNOWN) return;
+    connection->known = true;
+    if (call->operation->kind != OPERATION_CLUSTER) {
+        judge_told(call->number, call, connection->acked_before);
+        if (!call->stale && call->revision > world.acked) world.acked = call->revision;
+    }
+    if (!outcome_is_good(call->outcome)) return;
+    note_success(connection, call);
+    believe(connection, call);
+}
+
+/* What was answered leaves when the turn has come so far. */
+void clients_answer(struct call *call)
+{
+    struct due *due = memory_new(sizeof *due);
+    struct connection *connection = call->request;
+    *due = (struct due){.call = call, .from = sim_current, .process = sim_current->node};
+    if (connection) connection->answered = true;
+    if (call->revision) judge_query(call, node_read_time_ms(sim_current->node));
+    if (connection && connection != &nobody) judge_unchanged(call, connection->since);
+    heap_set(&answers, &due->at, sim_local_ms(sim_current));
+    sim_trace("%s answers %llu", sim_current->name, (unsigned long long)call->number);
+}
+
+/* The api hands back what it could not deliver. */
+static void hand_back(const struct due *due)
+{
+    struct asked *asked = ledger_asked(due->call->number);
+    if (due->from->node != due->process) return;
+    if (asked && due->call->shape) asked->returned_to = due->process; /* else it does not know the grant */
+    struct notice *notice = memory_new(sizeof *notice);
+    *notice = (struct notice){.kind = NOTICE_UNDELIVERED, .call = due->call};
+    if (due->call->shape && due->call->operation->undo &&
+        record_number(due->call->shape, due->call->result, "token"))
+        mark(MARK_GRANT_TAKEN_BACK);
+    mailbox_notify((struct mailbox *)due->from, notice);
+}
+
+static void arrive(struct due *due)
+{
+    struct call *call = due->call;
+    struct connection *connection = call->request;
+    if (!connection) {
+        hand_back(due);
+        return;
+    }
+    if (connection != &nobody) {
+        sim_trace("c%u <- %s: %s %d at %llu (%llu)", connection->who, connection->at->name,
+                  call->operation->name, (int)call->outcome, (unsigned long long)call->revision,
+                  (unsigned long long)call->number);
+        connection->follower = !connection->at->seen_leader;
+        connection->call = NULL;
+        believers_told(connection->who, call, connection->sent_ms);
+        judge_answer(connection, call);
+        connection->told(connection, call);
+    }
+    call_free(call);
+}
+
+void connections_step(void)
+{
+    for (struct timer *first; (first = heap_first(&answers)) && first->at_ms <= world.now_ms;) {
+        struct due *due = CONTAINER_OF(first, struct due, at);
+        heap_remove(&answers, first);
+        arrive(due);
+        free(due);
+    }
+    for (size_t i = 0; i < connection_count; i++)
+        if (connections[i]->call && world.now_ms >= connections[i]->give_up_ms) give_up(connections[i]);
+}
+
+uint64_t connections_next_ms(void)
+{
+    const struct timer *first = heap_first(&answers);
+    uint64_t next_ms = first ? first->at_ms : UINT64_MAX;
+    for (size_t i = 0; i < connection_count; i++)
+        if (connections[i]->call && connections[i]->give_up_ms < next_ms)
+            next_ms = connections[i]->give_up_ms;
+    return next_ms;
+}
+
+bool connections_idle(void)
+{
+    for (size_t i = 0; i < connection_count; i++)
+        if (connections[i]->call) return false;
+    return true;
+}

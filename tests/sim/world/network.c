@@ -1,0 +1,318 @@
+/* peers.h over a simulated network: packets are lost, doubled, delayed and overtake each other; links are cut
+ * in one direction or both. Two nodes are linked while one of them dials the other where it is. */
+#include "tests/sim/digest.h"
+#include "tests/sim/world/schemes.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+
+#include <stdio.h>
+
+enum { GREET_MS = 500 };
+
+/* A connection greets both ways. It ends with the process at its other end, or for a moment by itself;
+ * whoever then dials is refused. */
+enum greeting { NO_GREETING, GREETING, GREETING_BACK, ENDED, FLAPPED };
+
+struct packet {
+    struct timer at;
+    struct packet *next; /* The next packet on the same link, if packets arrive in order. */
+    uint64_t due_ms;
+    unsigned from, to;
+    enum greeting greeting;
+    uint64_t cluster, id, process, to_id; /* to_id 0: whoever is there */
+    uint64_t level;
+    size_t size;
+    uint8_t bytes[];
+};
+
+/* If packets arrive in order, only the first packet of each link is in the heap. */
+static struct heap packets;
+static struct packet *last_packets[NODES_MAX + 1][NODES_MAX + 1];
+
+static struct sim_node *of_peers(const struct peers *peers)
+{
+    return (struct sim_node *)(uintptr_t)peers;
+}
+
+struct peers *peers_open(const struct peers_settings *settings, char *error, size_t error_size)
+{
+    static uint64_t processes;
+    struct sim_node *sim = sim_current;
+    (void)error, (void)error_size;
+    sim->process = ++processes;
+    snprintf(sim->advertise, sizeof sim->advertise, "%s",
+             settings->advertise ? settings->advertise : sim->address);
+    sim->identity = settings->identity;
+    sim->target_count = 0;
+    sim->greet_at_ms = 0;
+    return (struct peers *)sim;
+}
+
+void network_forget(struct sim_node *sim)
+{
+    sim->frames = NULL;
+    sim->frames_end = &sim->frames;
+    arena_free(&sim->inbox);
+    arena_free(&sim->taken);
+    sim->target_count = 0;
+}
+
+void peers_close(struct peers *peers)
+{
+    network_forget(of_peers(peers));
+}
+
+unsigned peers_port(const struct peers *peers)
+{
+    (void)peers;
+    return 1;
+}
+
+const char *peers_address(const struct peers *peers)
+{
+    return of_peers(peers)->advertise;
+}
+
+void peers_know(struct peers *peers, const struct peers_member *members, size_t count)
+{
+    (void)peers, (void)members, (void)count;
+}
+
+uint64_t peers_certificate_ends_ms(const struct peers *peers)
+{
+    (void)peers;
+    return 0;
+}
+
+void peers_identify(struct peers *peers, uint64_t cluster)
+{
+    of_peers(peers)->identity.cluster = cluster;
+    of_peers(peers)->greet_at_ms = 0;
+}
+
+void peers_follow(struct peers *peers, const struct peers_target *targets, size_t count)
+{
+    struct sim_node *sim = of_peers(peers);
+    bool same = count == sim->target_count;
+    CHECK(count <= PEERS_TARGETS_MAX);
+    sim->target_count = count;
+    for (size_t i = 0; i < count; i++) {
+        same = same && sim->targets[i].node == targets[i].node &&
+               strcmp(sim->targets[i].address, targets[i].address) == 0;
+        sim->targets[i].node = targets[i].node;
+        snprintf(sim->targets[i].address, ADDRESS_SIZE, "%s", targets[i].address);
+    }
+    if (!same) sim->greet_at_ms = 0;
+}
+
+static unsigned number_at(const char *address)
+{
+    for (unsigned n = 1; n <= world.node_count; n++)
+        if (strcmp(nodes[n].address, address) == 0) return n;
+    return 0;
+}
+
+static unsigned number_of(uint64_t id)
+{
+    for (unsigned n = 1; n <= world.node_count; n++)
+        if (nodes[n].id == id) return n;
+    return 0;
+}
+
+/* One of the two has no cluster yet: it is told, whoever was called. */
+static bool one_is_new(uint64_t cluster, uint64_t other)
+{
+    return !cluster != !other;
+}
+
+static bool dials(const struct sim_node *from, const struct sim_node *to)
+{
+    bool any = one_is_new(from->identity.cluster, to->identity.cluster);
+    for (size_t i = 0; i < from->target_count; i++) {
+        uint64_t wanted = from->targets[i].node;
+        if ((any || !wanted || wanted == to->id) && strcmp(from->targets[i].address, to->address) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool is_linked(const struct sim_node *one, const struct sim_node *other)
+{
+    return other->node && (dials(one, other) || dials(other, one));
+}
+
+static void post_once(const struct sim_node *from, unsigned to, uint64_t to_id, enum greeting greeting,
+                      struct slice body)
+{
+    struct packet *packet = memory_new(sizeof *packet + body.size);
+    *packet = (struct packet){.from = from->number,
+                              .to = to,
+                              .greeting = greeting,
+                              .cluster = from->identity.cluster,
+                              .id = from->identity.node,
+                              .process = from->process,
+                              .to_id = to_id,
+                              .level = from->node->settings.level,
+                              .size = body.size};
+    if (body.size) memcpy(packet->bytes, body.data, body.size);
+    uint64_t delay_ms = draw(world.faults.latency_ms) + schemes_delay_ms(to, body.size ? body.data[0] : 0);
+    if (chance(world.faults.delayed)) {
+        world.counts[FAULT_DELAYED]++;
+        delay_ms += draw(world.faults.delay_ms);
+    }
+    uint64_t at_ms = sim_local_ms(from) + delay_ms;
+    if (at_ms < from->clogged_until_ms[to]) {
+        mark(MARK_LINK_CLOGGED);
+        at_ms = from->clogged_until_ms[to];
+    }
+    struct packet **last = &last_packets[from->number][to];
+    packet->due_ms = at_ms;
+    if (*last)
+        (*last)->next = packet;
+    else
+        heap_set(&packets, &packet->at, at_ms);
+    if (world.faults.in_order) *last = packet;
+}
+
+static void post(const struct sim_node *from, unsigned to, uint64_t to_id, enum greeting greeting,
+                 struct slice body)
+{
+    if (!to || to == from->number || from->cut[to]) return;
+    if (chance(world.faults.lost) || schemes_lose(from->number, to, body)) {
+        world.counts[FAULT_LOST]++;
+        return;
+    }
+    post_once(from, to, to_id, greeting, body);
+    uint8_t kind = body.size ? body.data[0] : 0;
+    if (kind == WIRE_EXPECT) mark(MARK_STREAM_GAP);
+    if (!chance(world.faults.doubled)) return;
+    world.counts[FAULT_DOUBLED]++;
+    if (kind == WIRE_PROPOSE) mark(MARK_STREAM_DUPLICATE);
+    post_once(from, to, to_id, greeting, body);
+}
+
+/* Of a machine that is without power nobody hears anything. */
+void network_died(const struct sim_node *sim)
+{
+    if (!sim->node || draw(4) == 0) return;
+    for (unsigned n = 1; n <= world.node_count; n++)
+        if (nodes[n].node && &nodes[n] != sim && !sim->cut[n])
+            post_once(sim, n, nodes[n].id, ENDED, slice_of(NULL, 0));
+}
+
+static void flap(const struct sim_node *sim, unsigned to)
+{
+    bool flaps = world.faults.flaps == sim->number || world.faults.flaps == to;
+    if (!flaps || !nodes[to].node || !chance(2000)) return;
+    world.counts[FAULT_FLAPPED]++;
+    post_once(&nodes[to], sim->number, sim->id, FLAPPED, slice_of(NULL, 0));
+}
+
+static void greet(struct sim_node *sim)
+{
+    if (world.now_ms < sim->greet_at_ms) return;
+    sim->greet_at_ms = world.now_ms + GREET_MS;
+    for (size_t i = 0; i < sim->target_count; i++) {
+        post(sim, number_at(sim->targets[i].address), sim->targets[i].node, GREETING, slice_of(NULL, 0));
+        flap(sim, number_at(sim->targets[i].address));
+    }
+}
+
+void peers_wait(struct peers *peers, uint64_t until_ms)
+{
+    struct sim_node *sim = of_peers(peers);
+    greet(sim);
+    sim->took_input = sim->frames || sim->calls || sim->notices;
+    uint64_t local_ms = boottime_ms();
+    uint64_t wait_ms = until_ms > local_ms ? until_ms - local_ms : 0;
+    if (sim->took_input) wait_ms = 0;
+    if (wait_ms > 1000) wait_ms = 1000;
+    sim->run_at_ms = sim_local_ms(sim) + wait_ms + (wait_ms > 0);
+    if (sim->flush.until_ms && sim->run_at_ms > sim->flush.until_ms) sim->run_at_ms = sim->flush.until_ms;
+}
+
+const struct peer_frame *peers_take(struct peers *peers)
+{
+    struct sim_node *sim = of_peers(peers);
+    arena_free(&sim->taken);
+    sim->taken = sim->inbox;
+    sim->inbox = (struct arena){0};
+    const struct peer_frame *first = sim->frames;
+    sim->frames = NULL;
+    sim->frames_end = &sim->frames;
+    return first;
+}
+
+bool peers_send(struct peers *peers, uint64_t to, struct slice body)
+{
+    struct sim_node *sim = of_peers(peers);
+    unsigned number = number_of(to);
+    witness_said(sim, body);
+    digest_add(body);
+    if (!number || !is_linked(sim, &nodes[number])) return false;
+    post(sim, number, to, NO_GREETING, body);
+    return true;
+}
+
+void peers_flush(struct peers *peers)
+{
+    (void)peers;
+}
+
+struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
+{
+    unsigned number = number_of(node);
+    struct peer_link_state link = {.error = "cut"};
+    link.up = number && is_linked(of_peers(peers), &nodes[number]) && !of_peers(peers)->cut[number];
+    return link;
+}
+
+static void deliver(const struct packet *packet)
+{
+    struct sim_node *to = &nodes[packet->to];
+    bool strangers = packet->cluster && to->identity.cluster && packet->cluster != to->identity.cluster;
+    bool called = !packet->to_id || packet->to_id == to->identity.node ||
+                  (packet->greeting && one_is_new(packet->cluster, to->identity.cluster));
+    if (!to->node || strangers || !called) return;
+    if (nodes[packet->from].cut[packet->to]) return;
+    bool gone = packet->greeting == ENDED || packet->greeting == FLAPPED;
+    if (gone && (to->cut[packet->from] || (packet->greeting == ENDED && nodes[packet->from].node))) return;
+    if (gone) {
+        witness_gone(to, packet->id);
+        judge_elections_gone(to, packet->id);
+    }
+    struct peer_frame *frame = arena_alloc(&to->inbox, sizeof *frame);
+    *frame = (struct peer_frame){.from = packet->id,
+                                 .cluster = packet->cluster,
+                                 .process = packet->process,
+                                 .greeting = packet->greeting != NO_GREETING && !gone,
+                                 .gone = gone,
+                                 .name = nodes[packet->from].name,
+                                 .address = nodes[packet->from].advertise,
+                                 .level = packet->level,
+                                 .body = arena_copy(&to->inbox, slice_of(packet->bytes, packet->size))};
+    *to->frames_end = frame;
+    to->frames_end = (struct peer_frame **)(uintptr_t)&frame->next;
+    if (to->run_at_ms > world.now_ms) to->run_at_ms = world.now_ms;
+    if (packet->greeting == GREETING) post(to, packet->from, packet->id, GREETING_BACK, slice_of(NULL, 0));
+}
+
+uint64_t network_next_ms(void)
+{
+    const struct timer *first = heap_first(&packets);
+    return first ? first->at_ms : UINT64_MAX;
+}
+
+void network_step(void)
+{
+    for (struct timer *first; (first = heap_first(&packets)) && first->at_ms <= world.now_ms;) {
+        struct packet *packet = CONTAINER_OF(first, struct packet, at);
+        heap_remove(&packets, first);
+        struct packet **last = &last_packets[packet->from][packet->to];
+        if (*last == packet) *last = NULL;
+        if (packet->next) heap_set(&packets, &packet->next->at, packet->next->due_ms);
+        deliver(packet);
+        free(packet);
+    }
+}

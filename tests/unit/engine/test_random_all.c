@@ -1,0 +1,589 @@
+// links: lib support
+/* Random commands of all primitives, drawn from their tables: inside and outside of transactions, with and
+ * without Idempotency-Keys and fences, and what nodes propose. Two replicas do the same: one keeps its rows,
+ * the other begins anew from a copy of them now and then, and its memory is dirty. After each entry: every
+ * invariant of the state, the same answers, events, changes of leases and rows on both; and every request is
+ * answered once or has a row that waits. Some lives begin at a lower level, which rises on the way. */
+#include <stdint.h>
+
+static uint64_t kept_bytes;
+#define EVENT_BYTES_KEPT kept_bytes
+#include "coord/event.c"
+
+#include "base/check.h"
+#include "coord/coord.h"
+#include "coord/level.h"
+#include "coord/offer.h"
+#include "coord/primitive/cluster.h"
+#include "coord/primitive/group/group.h"
+#include "coord/primitive/lease/lease.h"
+#include "coord/primitive/txn.h"
+#include "coord/wait.h"
+#include "tests/support/arguments.h"
+#include "tests/support/rows_memory.h"
+#include "tests/unit/cmocka_all.h"
+#include "tests/unit/engine/entries_kept.h"
+#include "tests/unit/engine/random_guests.h"
+#include "tests/unit/lock/random_locks.h"
+#include "tests/unit/lock/told_text.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    TEXT_MAX = 512,
+    STEPS = 250,
+    INDEX_MAX = 8192,
+    LEASES = 6,
+    TOKENS = 8,
+    TASKS = 12,
+    NODES = 2,
+    TRIES = 50,
+    LOST = 4
+};
+
+struct replica {
+    struct rows *rows;
+    struct arena arena;
+    struct buffer told; /* all that the last entry gave, as bytes */
+};
+
+/* An answer that nobody read: its node takes back what was granted, perhaps twice. */
+struct lost {
+    const struct operation *undo;
+    void *args;
+    struct arena arena;
+};
+
+struct world {
+    struct replica replicas[2];
+    struct lost lost[LOST];
+    struct buffer keyed[LOST]; /* requests with keys, which come again */
+    struct arena arena;
+    uint64_t index, random, time_ms, term;
+    uint64_t leases[LEASES], tokens[TOKENS], sessions[NODES];
+    size_t lease_count, token_count;
+    const struct primitive *favourite; /* NULL: none */
+    bool locks;                        /* most requests are for locks, by random_locks.h */
+    bool lengthy;                      /* names and keys are as long as they may be */
+    bool waits[INDEX_MAX];             /* by index: not answered yet */
+    bool gone[INDEX_MAX];              /* its client went away */
+    const struct operation *asked[INDEX_MAX];
+};
+
+static struct world *world;
+
+static uint64_t draw(uint64_t below)
+{
+    world->random = world->random * 6364136223846793005u + 1442695040888963407u;
+    return (world->random >> 33) % below;
+}
+
+/* --- arguments from tables --- */
+
+static bool some_lease(struct known_value *value)
+{
+    uint64_t which = draw(LEASES + 1);
+    value->number = which < world->lease_count ? world->leases[which] : 1 + draw(world->index << 20);
+    return value->number > 0;
+}
+
+static bool some_number(const struct field *field, struct known_value *value)
+{
+    bool token = strcmp(field->name, "token") == 0 || strcmp(field->name, "if_match") == 0;
+    token |= strcmp(field->name, "number") == 0 && !field->max; /* of a broadcast: an entry's index too */
+    bool known = token && world->token_count && draw(8);
+    value->number = known ? world->tokens[draw(world->token_count)] : field->max;
+    return known || (field->max && !draw(40));
+}
+
+/* Tasks have numbers for names: one that was given, or the next. */
+static bool some_task(struct known_value *value)
+{
+    struct key key = key_of(KEY_TASK_ID);
+    uint64_t known = rows_number(world->replicas[0].rows, key_slice(&key));
+    uint64_t newest = known > TASKS && draw(4) ? known - TASKS : 0;
+    value->number = newest + 1 + draw(known - newest + 1);
+    return true;
+}
+
+/* One that begins as others do, or with bytes that are no text. */
+static bool some_text(const struct field *field, struct known_value *value)
+{
+    char text[TEXT_MAX] = {(char)('a' + draw(3)), 'b'};
+    bool lengthy = world->lengthy && field->max > 1 && field->max <= sizeof text;
+    if (lengthy) memset(text, *text, field->max);
+    if (field->type == FIELD_BYTES && !draw(4)) text[0] = (char)draw(256);
+    value->text = arena_copy(&world->arena, slice_of(text, lengthy ? field->max : 2));
+    return field->min <= 1 && (lengthy || !draw(6));
+}
+
+static bool knows(struct drawing *drawing, const struct record *record, const struct field *field,
+                  struct known_value *value)
+{
+    (void)drawing;
+    *value = (struct known_value){0};
+    bool member = record_field(record, SLICE("group")), queue = record_field(record, SLICE("queue"));
+    bool task = strcmp(field->name, "id") == 0 && !member && (queue || field->type != FIELD_NAME);
+    if (field->type == FIELD_LEASE || field->type == FIELD_LEASES) return some_lease(value);
+    if (task || strcmp(field->name, "after") == 0) return some_task(value);
+    if (field->type == FIELD_UINT) return some_number(field, value);
+    return field->type != FIELD_DURATION && some_text(field, value);
+}
+
+static uint64_t one_in;
+
+static void begin(struct drawing *drawing, const struct record *record)
+{
+    (void)drawing, (void)record;
+    one_in = draw(3) ? 3 : 12; /* many fields make more sense when few of them are given */
+}
+
+static bool gives(struct drawing *drawing, const struct record *record, const struct field *field)
+{
+    (void)record;
+    if (strcmp(field->name, "wait") == 0) return !draw(drawing->depth ? 40 : 2);
+    return !draw(one_in);
+}
+
+/* Of depth 0: any that a client may ask for; deeper: what may stand in a transaction. Every second life is
+ * mostly about one primitive. */
+static const struct operation *draw_operation(unsigned depth)
+{
+    const struct operation *drawn = NULL;
+    uint64_t count = 0;
+    bool favourite = world->favourite && draw(8);
+    for (size_t p = 0; primitives[p]; p++)
+        for (size_t i = 0; i < primitives[p]->operation_count; i++) {
+            const struct operation *operation = &primitives[p]->operations[i];
+            bool usable =
+                depth ? operation_in_txn(operation)
+                      : operation->undo || (operation->path && (operation->kind == OPERATION_COMMAND ||
+                                                                operation->kind == OPERATION_QUERY));
+            bool txn = operation == &txn_primitive.operations[0];
+            if (!usable || (txn && depth > 2)) continue;
+            if (favourite && primitives[p] != world->favourite && !(txn && !depth)) continue;
+            uint64_t weight = txn && !depth ? (favourite ? 4 : 12) : 1;
+            count += weight;
+            if (draw(count) < weight) drawn = operation;
+        }
+    return drawn;
+}
+
+static const struct operation *draw_part(struct drawing *drawing, const struct field *field)
+{
+    const struct operation *operation = draw_operation(drawing->depth);
+    while (strcmp(field->name, "if") == 0 && operation->kind != OPERATION_QUERY)
+        operation = draw_operation(drawing->depth);
+    return operation;
+}
+
+static void *draw_locks(const struct operation **operation, bool waits)
+{
+    struct lock_lines lines = {draw, world->replicas[0].rows, &world->arena, world->index};
+    return lock_request_drawn(&lines, waits, operation);
+}
+
+/* A transaction of such requests. */
+static void *draw_lock_txn(void)
+{
+    const struct record *record = txn_primitive.operations[0].args;
+    struct setting setting = {
+        .record = record, .data = arena_alloc(&world->arena, record->size), .arena = &world->arena};
+    for (uint64_t count = 1 + draw(3); count--;) {
+        const struct operation *operation;
+        const void *drawn = draw_locks(&operation, false);
+        if (!drawn || !operation_in_txn(operation)) continue;
+        void *args = setting_operation(&setting, record_field(record, SLICE("then")),
+                                       slice_text(operation->name), &operation);
+        memcpy(args, drawn, operation->args->size);
+    }
+    return setting_done(&setting) ? setting.data : NULL;
+}
+
+static uint64_t some_holder(char name)
+{
+    struct lock_lines lines = {draw, world->replicas[0].rows, &world->arena, world->index};
+    uint64_t lease;
+    return token_of(&lines, name, &lease);
+}
+
+static void *draw_args(const struct operation *operation)
+{
+    struct drawing drawing = {.draw = draw,
+                              .begin = begin,
+                              .gives = gives,
+                              .knows = knows,
+                              .inner = draw_part,
+                              .time_ms = world->time_ms,
+                              .arena = &world->arena};
+    for (int try = 0; try < TRIES; try++) {
+        void *args = arena_alloc(&world->arena, operation->args->size);
+        if (arguments_draw(&drawing, operation->args, args)) return args;
+    }
+    return NULL;
+}
+
+/* --- doing it on both --- */
+
+static void soil(struct arena *arena)
+{
+    arena_reset(arena);
+    memset(arena_alloc(arena, 4096), 0xa5, 4096);
+}
+
+static void apply_on(struct replica *replica, struct slice payload, struct apply *apply)
+{
+    struct command command;
+    soil(&replica->arena);
+    apply_begin(apply, replica->rows, &replica->arena, world->index, world->term, world->time_ms);
+    CHECK(command_decode(arena_copy(&replica->arena, payload), &replica->arena, &command));
+    coord_apply(apply, &command);
+    replica->told.size = 0;
+    tell_answers(&replica->told, apply->answers);
+    for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
+        buffer_printf(&replica->told, "\nlease %llx %llu %llu", (unsigned long long)change->lease,
+                      (unsigned long long)change->ttl_ms, (unsigned long long)change->generation);
+    events_complete(replica->rows, &replica->arena, apply->events);
+    tell_events(&replica->told, apply->events);
+}
+
+static void lose(const struct answer *answer)
+{
+    const struct operation *asked = world->asked[answer->to_index];
+    struct lost *lost = &world->lost[draw(LOST)];
+    if (!asked || !asked->undo || answer->shape != asked->result || answer->offered || draw(4)) return;
+    lost->undo = operation_by_name(slice_text(asked->undo));
+    arena_reset(&lost->arena);
+    void *args = undo_args(&world->arena, lost->undo, answer->shape, answer->data, answer->to_index);
+    lost->args = record_copy(lost->undo->args, args, &lost->arena, NULL, NULL);
+}
+
+static void note_answers(const struct apply *apply)
+{
+    bool own = false;
+    for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
+        if (answer->to_index == world->index) {
+            assert_false(own);
+            own = true;
+        } else {
+            assert_true(answer->to_index < world->index && world->waits[answer->to_index]);
+            world->waits[answer->to_index] = answer->offered; /* answered once its node has taken it */
+        }
+        lose(answer);
+        uint64_t token = answer->shape ? record_number(answer->shape, answer->data, "token") : 0;
+        if (!token && answer->shape) token = record_number(answer->shape, answer->data, "revision");
+        if (token) world->tokens[world->token_count < TOKENS ? world->token_count++ : draw(TOKENS)] = token;
+    }
+    world->waits[world->index] = !own;
+    for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
+        if (change->ttl_ms && !draw(2))
+            world->leases[world->lease_count < LEASES ? world->lease_count++ : draw(LEASES)] = change->lease;
+}
+
+static bool has_row(enum key_kind kind, uint64_t index)
+{
+    struct key key = key_of(kind);
+    struct slice value;
+    key_number(&key, index);
+    return rows_get(world->replicas[0].rows, key_slice(&key), &value);
+}
+
+/* Every request waits in the rows until it is answered, or nobody waits for the answer any more. */
+static void look_at_waits(void)
+{
+    for (uint64_t index = 1; index <= world->index; index++) {
+        if (has_row(KEY_WAIT, index)) assert_true(world->waits[index] && !world->gone[index]);
+        if (has_row(KEY_RETRY_WAIT, index)) assert_true(has_row(KEY_WAIT, index));
+        if (world->waits[index] && !world->gone[index]) assert_true(has_row(KEY_WAIT, index));
+    }
+}
+
+static uint64_t level(void)
+{
+    return level_of(world->replicas[0].rows);
+}
+
+static void apply_command(const struct operation *operation, const void *args, uint64_t origin)
+{
+    struct buffer payload = {0};
+    struct command command = {world->time_ms, operation, origin, origin ? 7 : 0, args};
+    struct apply applies[2];
+    command_encode_at(&command, level(), &payload);
+    world->index++;
+    assert_true(world->index < INDEX_MAX);
+    for (int i = 0; i < 2; i++) apply_on(&world->replicas[i], buffer_slice(&payload), &applies[i]);
+    if (getenv("SHOW"))
+        printf("%llu %s\n%.*s\n", (unsigned long long)world->index, operation->name,
+               (int)world->replicas[0].told.size, (const char *)world->replicas[0].told.data);
+    assert_true(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
+    assert_true(rows_digest(world->replicas[0].rows) == rows_digest(world->replicas[1].rows));
+    if (entries_file())
+        entry_kept(world->index, world->term, world->time_ms, buffer_slice(&payload),
+                   rows_digest(world->replicas[0].rows));
+    note_answers(&applies[0]);
+    for (int i = 0; i < 2; i++) coord_check(world->replicas[i].rows, &world->replicas[i].arena);
+    look_at_waits();
+    buffer_free(&payload);
+}
+
+static void question(const struct operation *operation, const void *args)
+{
+    for (int i = 0; i < 2; i++) {
+        struct replica *replica = &world->replicas[i];
+        struct apply apply;
+        uint64_t before = rows_digest(replica->rows);
+        soil(&replica->arena);
+        apply_begin(&apply, replica->rows, &replica->arena, world->index, world->term, world->time_ms);
+        coord_query(&apply, operation, args);
+        replica->told.size = 0;
+        tell_answers(&replica->told, apply.answers);
+        assert_true(rows_digest(replica->rows) == before && !apply.events && !apply.lease_changes);
+    }
+    assert_true(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
+}
+
+/* --- steps --- */
+
+static uint64_t draw_origin(void)
+{
+    return draw(3) ? world->sessions[draw(NODES)] : 0;
+}
+
+static void client(void)
+{
+    const struct operation *operation = draw_operation(0);
+    bool locks = world->locks && draw(10);
+    bool txn = locks && !draw(8);
+    if (txn) operation = &txn_primitive.operations[0];
+    void *args = txn ? draw_lock_txn() : locks ? draw_locks(&operation, true) : draw_args(operation);
+    struct operation_item item = {operation, args};
+    if (!item.args || operation_level(operation, item.args) > level()) return;
+    if (operation->kind == OPERATION_QUERY) {
+        question(operation, item.args);
+        return;
+    }
+    struct guarded_args guarded = {.operation = {&item, 1}, .by = guest_drawn(draw, world->replicas[0].rows)};
+    if (!draw(3) && operation_in_txn(operation))
+        guarded.retry_key = arena_printf(&world->arena, "k%llu", (unsigned long long)draw(16));
+    if (!draw(locks ? 12 : 4) && world->token_count) {
+        guarded.fence_lock = draw(2) ? SLICE("a") : SLICE("b");
+        guarded.fence_token = world->tokens[draw(world->token_count)];
+        if (draw(2)) guarded.fence_token = some_holder((char)*guarded.fence_lock.data);
+    }
+    bool guard = guarded.retry_key.size || guarded.fence_lock.size || guarded.by;
+    if (guarded.retry_key.size && !draw(3)) {
+        struct buffer *keyed = &world->keyed[draw(LOST)];
+        keyed->size = 0;
+        record_encode_at(operation_guarded->args, &guarded, level(), keyed);
+    }
+    int times = guard && !draw(4) ? 2 : 1;
+    while (times--) {
+        world->asked[world->index + 1] = operation;
+        apply_command(guard ? operation_guarded : operation, guard ? (const void *)&guarded : item.args,
+                      draw_origin());
+    }
+}
+
+static void expire_some(void)
+{
+    struct lease_expire_item items[4];
+    struct lease_expire_args args = {draw(8) ? world->term : world->term - 1, {items, 0}};
+    struct lease_row row;
+    for (uint64_t from = 0;
+         args.items.count < 4 && lease_next(world->replicas[0].rows, &world->arena, from, &row);
+         from = row.id)
+        if (!draw(3))
+            items[args.items.count++] = (struct lease_expire_item){row.id, draw(5) ? row.generation : 1};
+    apply_command(operation_lease_expire, &args, 0);
+}
+
+/* What a leader says it observed of members, some of whom are others by now. */
+static void observe_some(void)
+{
+    struct observe_item items[6];
+    struct group_observe_args args = {draw(8) ? world->term : world->term - 1, {items, 0}};
+    struct apply reading;
+    struct key from = key_of(KEY_MEMBER);
+    struct slice name;
+    struct member member;
+    apply_begin(&reading, world->replicas[0].rows, &world->arena, world->index, world->term, world->time_ms);
+    while (args.items.count < 6 && member_next_of_all(&reading, &from, &name, &member))
+        if (member.lease && draw(3))
+            items[args.items.count++] = (struct observe_item){
+                member.lease, draw(8) ? member.token : 1, OBSERVED_SILENT + draw(4), HEALTH_PASS + draw(3)};
+    if (args.items.count) apply_command(operation_group_observe, &args, 0);
+}
+
+static void open_session(void)
+{
+    struct lease_session_args args = {1 + draw(NODES), world->index, 10000};
+    apply_command(operation_lease_session, &args, 0);
+    world->sessions[args.node - 1] = lease_session_of(world->replicas[0].rows, args.node);
+}
+
+static void cancel(void)
+{
+    struct wait_cancel_args args = {0, draw(2) ? END_TIMEOUT : END_CLIENT_GONE, false};
+    for (int try = 0; try < 200 && !(args.index && world->waits[args.index]); try++)
+        args.index = 1 + draw(world->index);
+    if (args.reason == END_CLIENT_GONE) world->gone[args.index] = true;
+    apply_command(operation_wait_cancel, &args, 0);
+}
+
+static uint64_t some_offer(void)
+{
+    for (uint64_t index = world->index; index; index--)
+        if (has_row(KEY_OFFER, index) && draw(2)) return index;
+    return 1 + draw(world->index);
+}
+
+static void ask_again(void)
+{
+    struct slice keyed = buffer_slice(&world->keyed[draw(LOST)]);
+    void *guarded = arena_alloc(&world->arena, operation_guarded->args->size);
+    if (!keyed.size) return;
+    CHECK(record_decode(operation_guarded->args, guarded, keyed, &world->arena));
+    world->asked[world->index + 1] = guarded_operation(guarded);
+    apply_command(operation_guarded, guarded, draw_origin());
+}
+
+static void take_or_undo(void)
+{
+    const struct lost *lost = &world->lost[draw(LOST)];
+    if (level() == LEVEL_OLDEST) return;
+    if (draw(2))
+        apply_command(operation_wait_take, &(struct wait_take_args){some_offer()}, 0);
+    else if (lost->undo)
+        apply_command(lost->undo, lost->args, 0);
+}
+
+static void catch_up(void)
+{
+    struct replica *second = &world->replicas[1];
+    struct rows *copy = rows_memory_clone(world->replicas[0].rows);
+    rows_memory_free(second->rows);
+    second->rows = copy;
+}
+
+static void read_history(void)
+{
+    struct event *events;
+    uint64_t after = events_floor(world->replicas[0].rows);
+    for (int i = 0; i < 2; i++) {
+        struct replica *replica = &world->replicas[i];
+        replica->told.size = 0;
+        soil(&replica->arena);
+        for (uint64_t at = after; (events = events_next(replica->rows, &replica->arena, at));
+             at = events->revision)
+            tell_events(&replica->told, events);
+    }
+    assert_true(slice_equal(buffer_slice(&world->replicas[0].told), buffer_slice(&world->replicas[1].told)));
+}
+
+static void step(void)
+{
+    struct rows *rows = world->replicas[0].rows;
+    uint64_t dice = draw(100);
+    if (dice < 62)
+        client();
+    else if (dice < 65)
+        ask_again();
+    else if (dice < 70)
+        take_or_undo();
+    else if (dice < 74)
+        expire_some();
+    else if (dice < 75)
+        observe_some();
+    else if (dice < 77)
+        open_session();
+    else if (dice < 82)
+        cancel();
+    else if (dice < 90 && coord_has_deferred(rows))
+        apply_command(operation_deferred, &(struct deferred_args){0}, 0);
+    else if (dice < 95) {
+        if (!draw(12)) world->time_ms += 11 * 60 * 1000;
+        if (coord_timer_ms(rows) <= world->time_ms)
+            apply_command(operation_timer, &(struct timer_args){0}, 0);
+    } else if (dice < 96)
+        world->term++;
+    else if (dice < 98)
+        catch_up();
+    else if (level() < LEVEL_NEWEST && !entries_file() && !draw(3))
+        apply_command(operation_cluster_raise,
+                      &(struct level_raise_args){level() + 1 + draw(LEVEL_NEWEST - level())}, 0);
+    else
+        read_history();
+    world->time_ms += draw(400);
+    if (!draw(5)) world->index++; /* entries of others */
+    arena_reset(&world->arena);
+}
+
+static bool has_commands(const struct primitive *primitive)
+{
+    bool commands = false, queries = false;
+    for (size_t i = 0; i < primitive->operation_count; i++) {
+        const struct operation *operation = &primitive->operations[i];
+        commands |= operation->path && operation->kind == OPERATION_COMMAND;
+        queries |= operation_in_txn(operation) && operation->kind == OPERATION_QUERY;
+    }
+    return commands && queries;
+}
+
+static void live(uint64_t seed)
+{
+    uint64_t first = seed % 2 ? LEVEL_OLDEST : seed % 4 ? LEVEL_NEWEST - 1 : LEVEL_NEWEST;
+    if (entries_file()) first = entries_level();
+    world = test_calloc(1, sizeof *world);
+    world->random = seed * 0x9e3779b97f4a7c15u;
+    size_t count = 0;
+    while (primitives[count]) count++;
+    while (draw(2) && !world->favourite) {
+        const struct primitive *drawn = primitives[draw(count)];
+        if (has_commands(drawn)) world->favourite = drawn;
+    }
+    world->locks = !world->favourite && draw(2);
+    world->lengthy = !world->locks && seed % 8 == 4 && first > 2; /* the release of level 2 ends by some */
+    if (getenv("SHOW")) printf("favourite: %s\n", world->favourite ? world->favourite->name : "none");
+    kept_bytes = (uint64_t[]){300, 3000, 20000, 1 << 26}[draw(4)];
+    world->index = 1;
+    world->term = 2;
+    world->time_ms = 1700000000000;
+    for (int i = 0; i < 2; i++) world->replicas[i].rows = rows_memory_new();
+    for (int i = 0; i < 2; i++) level_begin(world->replicas[i].rows, first);
+    entry_kept(0, first, kept_bytes, slice_of(NULL, 0), 0);
+    bool guests = first == LEVEL_NEWEST && !entries_file() && draw(2);
+    for (int i = 0; i < 2 && guests; i++) guests_let_in(world->replicas[i].rows, &world->arena);
+    for (int i = 0; i < 3; i++) open_session();
+    for (int i = 0; i < STEPS; i++) step();
+    for (int i = 0; i < 2; i++) {
+        rows_memory_free(world->replicas[i].rows);
+        arena_free(&world->replicas[i].arena);
+        buffer_free(&world->replicas[i].told);
+    }
+    for (int i = 0; i < LOST; i++) {
+        arena_free(&world->lost[i].arena);
+        buffer_free(&world->keyed[i]);
+    }
+    arena_free(&world->arena);
+    test_free(world);
+}
+
+/* SEEDS="FROM TO" in the environment: more of them, by hand. */
+static void replicas_agree_whatever_comes(void **state)
+{
+    unsigned long long from = 1, to = RANDOM_LIVES(150);
+    (void)state;
+    if (getenv("SEEDS")) sscanf(getenv("SEEDS"), "%llu %llu", &from, &to);
+    for (unsigned long long seed = from; seed <= to; seed++) {
+        if (getenv("SEEDS")) fprintf(stderr, "\r%llu ", seed);
+        live(seed);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(replicas_agree_whatever_comes)};
+    rows_memory_copies = true;
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

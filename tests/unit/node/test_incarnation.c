@@ -1,0 +1,599 @@
+// links: daemon
+/* Members of one cluster that tell each other their runs: whose data went back says nothing, and stops. Each
+ * has a directory of its own, of which older copies can be put back. */
+#include "coordd/node/node_internal.h"
+
+#include "base/memory.h"
+#include "tests/unit/storage/storage_test.h"
+
+#include <setjmp.h>
+
+enum { NODES = 7, FRAMES_MAX = 2048, FILE_BYTES = 8192 };
+
+struct party {
+    struct node *node; /* NULL: down */
+    uint64_t process;
+    char *directory;
+    bool previous_version; /* it does not know WIRE_RELAYED_RUN */
+    bool stopped;          /* by itself: its data went back */
+};
+struct frame {
+    uint64_t from, to, process;
+    struct slice body;
+    enum wire_kind kind;
+};
+
+static struct party members[NODES + 1];
+static struct raft_config config; /* the newest one */
+static struct frame frames[FRAMES_MAX];
+static size_t frame_count;
+static struct arena kept;
+static bool linked[NODES + 1][NODES + 1];
+static uint64_t now_ms, processes;
+static bool twin;
+static jmp_buf end;
+
+/* --- what they see of the world --- */
+
+bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
+{
+    struct buffer body = {0};
+    assert_true(kind == WIRE_RUN || (kind == WIRE_RELAYED_RUN && levels_read_by(node, to) >= 5));
+    if (to > NODES || !linked[node->identity.node][to]) return false;
+    record_encode(wire_record(kind), data, &body);
+    assert_true(frame_count < FRAMES_MAX);
+    frames[frame_count++] = (struct frame){node->identity.node, to, members[node->identity.node].process,
+                                           arena_copy(&kept, buffer_slice(&body)), kind};
+    buffer_free(&body);
+    return true;
+}
+
+struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
+{
+    const struct party *party = (const void *)peers;
+    bool up = node <= NODES && linked[party - members][node];
+    return (struct peer_link_state){.up = up, .twin = twin, .error = "it runs already, at there:1"};
+}
+
+uint64_t levels_read_by(const struct node *node, uint64_t to)
+{
+    (void)node;
+    return to > NODES || members[to].previous_version ? 4 : 5;
+}
+
+const char *members_name(const struct node *node, uint64_t id)
+{
+    (void)node, (void)id;
+    return "";
+}
+
+void _exit(int status)
+{
+    longjmp(end, status + 1);
+}
+
+/* --- their lives --- */
+
+static void stop(uint64_t number)
+{
+    struct node *node = members[number].node;
+    for (uint64_t other = 1; other <= NODES; other++) linked[number][other] = linked[other][number] = false;
+    members[number].node = NULL;
+    runs_close(&node->running.file);
+    raft_free(node->raft);
+    arena_free(&node->turn);
+    free(node);
+}
+
+/* What `run` does may end that node. */
+static void let(uint64_t number, void (*run)(struct node *node, const void *what), const void *what)
+{
+    int how = setjmp(end);
+    if (how == 0) {
+        members[number].node->now_ms = now_ms;
+        run(members[number].node, what);
+        return;
+    }
+    members[number].stopped = true;
+    stop(number);
+}
+
+static void tend(struct node *node, const void *what)
+{
+    (void)what;
+    runs_tend(node);
+}
+
+static void hear(struct node *node, const void *what)
+{
+    const struct frame *frame = what;
+    struct peer_frame from = {.from = frame->from, .process = frame->process, .cluster = 1};
+    const struct record *record = wire_record(frame->kind);
+    void *said = arena_alloc(&node->turn, record->size);
+    assert_true(record_decode(record, said, frame->body, &node->turn));
+    if (frame->kind == WIRE_RUN)
+        runs_heard(node, &from, said);
+    else
+        runs_relayed(node, frame->from, said);
+    runs_tend(node);
+}
+
+static void deliver(void)
+{
+    for (size_t i = 0; i < frame_count; i++)
+        if (members[frames[i].to].node && members[frames[i].from].process == frames[i].process)
+            let(frames[i].to, hear, &frames[i]);
+    frame_count = 0;
+}
+
+static void greet(struct node *node, const void *what)
+{
+    const uint64_t *from = what;
+    runs_greeted(node, &(struct peer_frame){.from = *from, .process = members[*from].process, .cluster = 1});
+}
+
+static void connect(uint64_t one, uint64_t other)
+{
+    linked[one][other] = linked[other][one] = members[one].node && members[other].node;
+    if (members[one].node && members[other].node) let(one, greet, &other);
+    if (members[one].node && members[other].node) let(other, greet, &one);
+    deliver();
+}
+
+static void begin_with(uint64_t number, const struct raft_config *known)
+{
+    char error[400];
+    struct party *member = &members[number];
+    struct node *node = member->node = memory_new(sizeof *node);
+    struct raft_settings settings = {
+        .self = number, .heartbeat_ms = 100, .election_ms = 1000, .batch_bytes_max = 1, .inflight_max = 1};
+    member->process = ++processes;
+    member->stopped = false;
+    node->settings.heartbeat_ms = 100;
+    node->identity.node = number;
+    node->peers = (void *)member;
+    node->now_ms = now_ms;
+    node->raft = raft_new(&settings, &(struct raft_restored){.config = *known}, now_ms);
+    assert_true(runs_open(&node->running.file, member->directory, &node->running.runs, error, sizeof error));
+    let(number, tend, NULL);
+}
+
+static void connect_all(uint64_t number)
+{
+    for (uint64_t other = 1; other <= NODES; other++)
+        if (other != number) connect(number, other);
+}
+
+static void start(uint64_t number)
+{
+    begin_with(number, &config);
+    connect_all(number);
+}
+
+static void again(uint64_t number)
+{
+    stop(number);
+    start(number);
+}
+
+static void pass(uint64_t time_ms)
+{
+    now_ms += time_ms;
+    for (uint64_t i = 1; i <= NODES; i++)
+        if (members[i].node) let(i, tend, NULL);
+    deliver();
+}
+
+static bool asks(uint64_t number)
+{
+    struct raft_message message = {.kind = RAFT_VOTE, .from = number};
+    return members[number].node && runs_may_say(members[number].node, &message);
+}
+
+static bool answers(uint64_t number, uint64_t asker)
+{
+    struct raft_message message = {.kind = RAFT_VOTE_REPLY, .from = number, .to = asker};
+    return members[number].node && runs_may_say(members[number].node, &message);
+}
+
+/* With the votes of those who are there and answer it. */
+static bool is_electable(uint64_t number, const struct raft_config *by)
+{
+    size_t votes = 1, voters = 0;
+    for (size_t i = 0; i < by->member_count; i++) {
+        if (by->members[i].membership != RAFT_VOTER) continue;
+        voters++;
+        votes += by->members[i].node != number && answers(by->members[i].node, number);
+    }
+    return asks(number) && votes > voters / 2;
+}
+
+static struct raft_config of(size_t voters, size_t learners)
+{
+    struct raft_config made = {.member_count = voters + learners};
+    for (size_t i = 0; i < made.member_count; i++)
+        made.members[i] =
+            (struct raft_member){.node = i + 1, .membership = i < voters ? RAFT_VOTER : RAFT_LEARNER};
+    return made;
+}
+
+static void found(size_t count)
+{
+    config = of(count, 0);
+    for (uint64_t i = 1; i <= count; i++) start(i);
+    for (uint64_t i = 1; i <= count; i++) assert_true(is_electable(i, &config));
+}
+
+struct copy {
+    uint8_t bytes[FILE_BYTES];
+};
+
+static struct copy copy_of(uint64_t number)
+{
+    struct copy copy;
+    read_at(path_in(members[number].directory, "runs"), 0, copy.bytes, sizeof copy.bytes);
+    return copy;
+}
+
+/* Its data are as they were then. */
+static void put_back(uint64_t number, const struct copy *copy)
+{
+    if (members[number].node) stop(number);
+    write_at(path_in(members[number].directory, "runs"), 0, copy->bytes, sizeof copy->bytes);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    now_ms = 1000;
+    twin = false;
+    for (size_t i = 1; i <= NODES; i++) members[i] = (struct party){.directory = temporary_directory()};
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    for (size_t i = 1; i <= NODES; i++) {
+        if (members[i].node) stop(i);
+        remove_tree(members[i].directory);
+        free(members[i].directory);
+    }
+    arena_free(&kept);
+    frame_count = 0;
+    return 0;
+}
+
+/* --- nobody is kept silent --- */
+
+static void who_starts_says_nothing_before_a_quorum_vouches_for_it(void **state)
+{
+    (void)state;
+    found(5);
+    stop(1);
+    begin_with(1, &config);
+    assert_false(answers(1, 2));
+    members[2].previous_version = members[3].previous_version = true; /* they relay nothing */
+    connect(1, 2);
+    assert_false(asks(1) || answers(1, 2)); /* two of five */
+    connect(1, 3);
+    assert_true(asks(1) && answers(1, 2) && answers(1, 3));
+    assert_false(answers(1, 4)); /* whose configuration is not known */
+}
+
+static void starts_and_long_absences_harm_nobody(void **state)
+{
+    (void)state;
+    found(3);
+    stop(3);
+    for (int i = 0; i < 2 * RUNS_KEPT; i++) again(1 + (uint64_t)i % 2);
+    start(3);
+    for (uint64_t i = 1; i <= 3; i++) assert_true(is_electable(i, &config));
+    for (uint64_t i = 1; i <= 3; i++) stop(i);
+    start(3);
+    assert_false(asks(3));
+    start(1);
+    assert_true(is_electable(1, &config) && is_electable(3, &config));
+}
+
+/* Each by the configuration that it was left with, `count` of them. */
+static void start_with(const uint64_t *numbers, const struct raft_config *configs, size_t count)
+{
+    for (size_t i = 0; i < count; i++) begin_with(numbers[i], &configs[i]);
+    for (size_t i = 0; i < count; i++) connect_all(numbers[i]);
+}
+
+static void a_learner_that_has_not_heard_of_its_promotion_votes(void **state)
+{
+    (void)state;
+    for (size_t voters = 1; voters <= 3; voters++) {
+        struct raft_config promoted = of(voters + 1, 0), before = of(voters, 1);
+        uint64_t there[] = {1, voters + 1,
+                            2}; /* the leader, the new voter, and one more where it takes three */
+        struct raft_config configs[] = {promoted, before, before};
+        start_with(there, configs, voters == 1 ? 2 : 3);
+        assert_true(is_electable(1, &promoted));
+        tear_down(state);
+        set_up(state);
+    }
+}
+
+static void who_was_away_while_the_cluster_shrank_votes(void **state)
+{
+    (void)state;
+    const struct raft_config seven = of(7, 0), three = of(3, 0);
+    start_with((uint64_t[]){1, 2}, (struct raft_config[]){seven, three}, 2);
+    assert_true(is_electable(2, &three));
+    assert_false(asks(1)); /* by its configuration it would need four */
+}
+
+static void who_was_away_while_the_cluster_grew_votes(void **state)
+{
+    (void)state;
+    const struct raft_config one = of(1, 0), three = of(3, 0);
+    start_with((uint64_t[]){1, 2}, (struct raft_config[]){one, three}, 2);
+    assert_true(is_electable(2, &three));
+}
+
+/* All members were replaced while it was away: there are places for those that it knows and those that are.
+ */
+static void who_was_away_while_all_others_were_replaced_votes(void **state)
+{
+    (void)state;
+    const struct raft_config old = of(3, 0);
+    struct raft_config now = {.member_count = 5};
+    for (size_t i = 0; i < 5; i++)
+        now.members[i] = (struct raft_member){.node = i ? 3 + i : 1, .membership = RAFT_VOTER};
+    found(3);
+    for (uint64_t i = 2; i <= 3; i++) stop(i);
+    for (uint64_t id = 100; id < 100 + 2 * RUNS_MET; id++) { /* and many were there meanwhile */
+        struct peer_frame stranger = {.from = id, .process = 1, .cluster = 1};
+        runs_greeted(members[1].node, &stranger);
+    }
+    stop(1);
+    start_with((uint64_t[]){1, 4, 5}, (struct raft_config[]){old, now, now}, 3);
+    assert_true(is_electable(4, &now) && is_electable(5, &now));
+}
+
+/* The entry is nowhere else, and by the configuration before it takes both. */
+static void who_is_just_removing_itself_counts(void **state)
+{
+    (void)state;
+    struct raft_config both = of(2, 0), without = {.member_count = 1, .members = {both.members[1]}};
+    start_with((uint64_t[]){1, 2}, (struct raft_config[]){without, both}, 2);
+    assert_true(asks(1) && answers(2, 1));
+    assert_true(asks(2) && answers(1, 2));
+}
+
+static void learners_answer_whoever_they_reach(void **state)
+{
+    (void)state;
+    struct raft_config five = of(5, 1);
+    start_with((uint64_t[]){1, 6}, (struct raft_config[]){five, five}, 2);
+    assert_true(answers(6, 1));
+    assert_false(asks(6) || answers(1, 6));
+}
+
+static void nodes_of_the_first_version_vouch_for_everybody(void **state)
+{
+    (void)state;
+    found(3);
+    stop(1);
+    stop(2);
+    members[2].process = 0;
+    begin_with(1, &config);
+    uint64_t old = 2;
+    let(1, greet, &old);
+    assert_true(asks(1) && answers(1, 2));
+    members[2].process = 99; /* it was upgraded, and has said nothing yet */
+    let(1, greet, &old);
+    assert_false(asks(1));
+}
+
+static void a_full_disk_silences_nobody(void **state)
+{
+    (void)state;
+    found(3);
+    for (uint64_t i = 1; i <= 3; i++) stop(i);
+    faults.write = (struct fault){.countdown = 1, .error = ENOSPC};
+    for (uint64_t i = 1; i <= 2; i++) start(i);
+    assert_true(is_electable(1, &config) && is_electable(2, &config));
+    assert_int_equal(members[2].node->running.began_ms, 0);
+    faults_clear();
+    pass(1000);
+    assert_true(members[2].node->running.began_ms); /* now there is room for its run */
+}
+
+/* --- nobody is counted whose data went back --- */
+
+static void an_older_copy_says_nothing_and_stops(void **state)
+{
+    (void)state;
+    found(3);
+    struct copy copy = copy_of(2);
+    again(2);
+    put_back(2, &copy);
+    stop(1); /* one of those who met it is enough */
+    start(2);
+    assert_true(members[2].stopped);
+    for (int i = 0; i < 2 * RUNS_KEPT; i++) { /* and it stays so, however often it is started */
+        start(2);
+        assert_true(members[2].stopped);
+    }
+}
+
+static void whoever_does_not_know_it_cannot_let_an_older_copy_speak(void **state)
+{
+    (void)state;
+    found(5);
+    struct copy copy = copy_of(2);
+    stop(1); /* it does not hear of the next run */
+    again(2);
+    put_back(2, &copy);
+    start(1);
+    for (int i = 0; i < 2 * RUNS_KEPT; i++) {
+        begin_with(2, &config);
+        members[1].previous_version = true; /* it relays nothing */
+        connect(2, 1);
+        pass(1000);
+        assert_true(members[2].node && !asks(2) && !answers(2, 1));
+        stop(2);
+    }
+    begin_with(2, &config);
+    connect(2, 3);
+    assert_true(members[2].stopped);
+}
+
+static void data_of_the_time_before_are_an_older_copy(void **state)
+{
+    (void)state;
+    found(3);
+    stop(2);
+    remove(path_in(members[2].directory, "runs"));
+    start(2);
+    assert_true(members[2].stopped);
+}
+
+static void a_copy_of_a_running_node_is_known_after_a_while(void **state)
+{
+    (void)state;
+    found(3);
+    struct copy copy = copy_of(2);
+    pass(RUN_MS);
+    pass(1000);
+    assert_true(is_electable(2, &config));
+    put_back(2, &copy);
+    start(2);
+    assert_true(members[2].stopped);
+}
+
+static void who_is_refused_as_a_second_process_is_silent_and_ends(void **state)
+{
+    (void)state;
+    found(3);
+    stop(2);
+    begin_with(2, &config);
+    twin = true;
+    pass(1000);
+    assert_true(members[2].node != NULL); /* the old process may not be gone yet */
+    assert_false(asks(1) || answers(1, 3));
+    pass(4000);
+    assert_true(members[2].stopped);
+    assert_true(members[1].node && members[3].node); /* they began earlier */
+    twin = false;
+    pass(1000);
+    assert_true(is_electable(1, &config) && is_electable(3, &config));
+    twin = true;
+    pass(1000);
+    pass(8000);
+    assert_true(members[1].stopped && members[3].stopped);
+}
+
+/* --- through a third node --- */
+
+/* Of five voters, 4 and 5 are down, and node 2 restarts with a link to node 1 alone. */
+static void restart_behind_one_link(void)
+{
+    if (members[2].node) stop(2);
+    for (uint64_t i = 4; i <= 5 && members[i].node; i++) stop(i);
+    begin_with(2, &config);
+    connect(2, 1);
+    pass(1000);
+}
+
+static void nothing_is_relayed_by_or_to_the_previous_version(void **state)
+{
+    (void)state;
+    found(5);
+    for (uint64_t previous = 1; previous <= 3; previous += 2) {
+        members[previous].previous_version = true;
+        restart_behind_one_link();
+        assert_false(answers(2, 1));
+        members[previous].previous_version = false;
+    }
+}
+
+static void a_relayed_response_stops_an_older_copy(void **state)
+{
+    (void)state;
+    found(5);
+    struct copy copy = copy_of(2);
+    stop(1); /* it does not hear of the next run */
+    again(2);
+    put_back(2, &copy);
+    start(1);
+    restart_behind_one_link();
+    assert_true(members[2].stopped);
+}
+
+static void a_voter_vouches_and_learns_new_runs_through_a_third_node(void **state)
+{
+    (void)state;
+    found(5);
+    struct copy copy = copy_of(2);
+    restart_behind_one_link();
+    assert_true(is_electable(1, &config));
+    pass(1000);
+    put_back(2, &copy);
+    stop(1);
+    start(2);
+    assert_true(members[2].stopped);
+}
+
+static void a_response_to_an_earlier_process_does_not_count(void **state)
+{
+    (void)state;
+    found(5);
+    restart_behind_one_link();
+    struct wire_relayed_run late = {
+        .from = 3, .to = 2, .nonce = members[2].node->running.nonce, .response = true};
+    stop(3);
+    restart_behind_one_link();
+    runs_relayed(members[2].node, 1, &late);
+    assert_false(answers(2, 1));
+    late.nonce = members[2].node->running.nonce;
+    runs_relayed(members[2].node, 1, &late);
+    assert_true(answers(2, 1));
+}
+
+static void a_voter_that_is_linked_with_one_process_does_not_vouch_for_another(void **state)
+{
+    (void)state;
+    found(5);
+    linked[3][2] = false;
+    runs_relayed(members[3].node, 1, &(struct wire_relayed_run){.from = 2, .to = 3, .nonce = 1});
+    assert_int_equal(frame_count, 1);
+    frame_count = 0;
+    linked[3][2] = true;
+    runs_relayed(members[3].node, 1, &(struct wire_relayed_run){.from = 2, .to = 3, .nonce = 1});
+    assert_int_equal(frame_count, 0);
+}
+
+#define RULE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        RULE(who_starts_says_nothing_before_a_quorum_vouches_for_it),
+        RULE(starts_and_long_absences_harm_nobody),
+        RULE(a_learner_that_has_not_heard_of_its_promotion_votes),
+        RULE(who_was_away_while_the_cluster_shrank_votes),
+        RULE(who_was_away_while_the_cluster_grew_votes),
+        RULE(who_was_away_while_all_others_were_replaced_votes),
+        RULE(who_is_just_removing_itself_counts),
+        RULE(learners_answer_whoever_they_reach),
+        RULE(nodes_of_the_first_version_vouch_for_everybody),
+        RULE(a_full_disk_silences_nobody),
+        RULE(an_older_copy_says_nothing_and_stops),
+        RULE(whoever_does_not_know_it_cannot_let_an_older_copy_speak),
+        RULE(data_of_the_time_before_are_an_older_copy),
+        RULE(a_copy_of_a_running_node_is_known_after_a_while),
+        RULE(who_is_refused_as_a_second_process_is_silent_and_ends),
+        RULE(nothing_is_relayed_by_or_to_the_previous_version),
+        RULE(a_relayed_response_stops_an_older_copy),
+        RULE(a_voter_vouches_and_learns_new_runs_through_a_third_node),
+        RULE(a_response_to_an_earlier_process_does_not_count),
+        RULE(a_voter_that_is_linked_with_one_process_does_not_vouch_for_another),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

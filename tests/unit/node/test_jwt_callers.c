@@ -1,0 +1,162 @@
+// links: api lib support
+/* The node's cache and queue of JWTs, with stand-ins for the rest of the node. */
+#include "coordd/node/request/jwt_callers.c" // NOLINT(bugprone-suspicious-include): linking it would link all of the node
+
+#include "tests/unit/cmocka_all.h"
+#include "tests/unit/access/jwt_world.h"
+
+#include <openssl/sha.h>
+
+enum { CHECK_US = 500, CHECKS_PER_TURN = TURN_BUDGET_US / CHECK_US };
+
+static struct node the_node;
+static struct coord_world *world;
+static size_t overloaded, refused;
+
+uint64_t steady_us(void)
+{
+    return signature_checks * CHECK_US;
+}
+
+uint64_t node_read_time_ms(const struct node *node)
+{
+    (void)node;
+    return world->time_ms;
+}
+
+void pending_refuse(struct pending *pending, struct call *call, enum outcome outcome, const char *detail)
+{
+    (void)pending, (void)detail;
+    overloaded += outcome == OUTCOME_OVERLOADED;
+    refused++;
+    arena_free(&call->arena);
+    free(call);
+}
+
+void levels_wait(struct node *node, struct call *call)
+{
+    (void)node, (void)call;
+    fail();
+}
+
+struct call *pending_call_at(const struct pending *pending, uint64_t index)
+{
+    (void)pending, (void)index;
+    return NULL;
+}
+
+bool pending_end(struct pending *pending, uint64_t number, enum outcome outcome, const char *detail)
+{
+    (void)pending, (void)number, (void)outcome, (void)detail;
+    return false;
+}
+
+static int set_up(void **state)
+{
+    *state = world = coord_world_new();
+    the_node = (struct node){.rows = world->rows};
+    signature_checks = overloaded = refused = 0;
+    return run_as(world, NULL, "issuer.put", ISSUER("ci", "coordd", KEY("one"), )) != OUTCOME_OK;
+}
+
+static int tear_down(void **state)
+{
+    jwt_callers_refuse(&the_node, OUTCOME_SHUTTING_DOWN, "");
+    jwt_callers_free(&the_node.jwt_callers);
+    arena_free(&the_node.arena);
+    return coord_world_tear_down(state);
+}
+
+/* Prepends a call to a chain. Calls with the same number have the same JWT. */
+static struct call *call_with(const char *signature, uint64_t number, struct call *next)
+{
+    char claims[200];
+    snprintf(claims, sizeof claims, CLAIMS(",'jti':%llu"), (unsigned long long)number);
+    struct call *call = memory_new(sizeof *call);
+    struct caller *caller = arena_alloc(&call->arena, sizeof *caller);
+    uint8_t *digest = arena_alloc(&call->arena, ACCESS_DIGEST_SIZE);
+    struct slice jwt = arena_copy(&call->arena, make_jwt(HEADER, claims, signature));
+    SHA256(jwt.data, jwt.size, digest);
+    *caller = (struct caller){.kind = CALLER_TOKEN, .key = {digest, ACCESS_DIGEST_SIZE}, .jwt = jwt};
+    call->caller = caller;
+    call->number = number;
+    call->next = next;
+    return call;
+}
+
+/* Runs one event-loop iteration, and returns how many calls proceed with a valid JWT. */
+static size_t turn(struct call *calls)
+{
+    size_t valid = 0;
+    the_node.now_ms++;
+    the_node.hurry = false;
+    for (struct call *call = jwt_callers_admit(&the_node, calls), *next; call; call = next) {
+        next = call->next;
+        assert_int_equal(call->caller->kind == CALLER_JWT, !call->caller->refusal);
+        valid += call->caller->kind == CALLER_JWT;
+        arena_free(&call->arena);
+        free(call);
+    }
+    return valid;
+}
+
+static void a_signature_is_checked_once_while_its_key_is_trusted(void **state)
+{
+    assert_int_equal(turn(call_with("one", 1, call_with("one", 1, NULL))), 2);
+    assert_int_equal(turn(call_with("one", 1, NULL)), 1);
+    run_as(*state, NULL, "issuer.put", ISSUER("ci", "coordd", KEY("two") "," KEY("one"), ));
+    assert_int_equal(turn(call_with("one", 1, NULL)), 1);
+    assert_int_equal(signature_checks, 1);
+    run_as(*state, NULL, "issuer.put", ISSUER("ci", "coordd", KEY("two"), ));
+    assert_int_equal(turn(call_with("one", 1, NULL)), 0);
+}
+
+static void forged_jwts_delay_neither_the_turn_nor_known_clients(void **state)
+{
+    (void)state;
+    turn(call_with("one", 1, NULL));
+    struct call *calls = call_with("one", 1, NULL);
+    for (uint64_t i = 0; i < QUEUE_MAX + 9; i++) calls = call_with("forged", i, calls);
+    signature_checks = 0;
+    assert_int_equal(turn(call_with("one", 2, calls)), 2);
+    assert_true(signature_checks == CHECKS_PER_TURN && overloaded == 10 && the_node.hurry);
+    assert_null(jwt_callers_admit(&the_node, NULL)); /* The budget is for the whole iteration. */
+    size_t valid = turn(call_with("one", 3, NULL));
+    while (the_node.hurry) valid += turn(NULL);
+    assert_true(valid == 1 && signature_checks == QUEUE_MAX + 1);
+}
+
+static void a_client_that_disconnects_leaves_the_queue(void **state)
+{
+    (void)state;
+    struct call *calls = NULL;
+    for (uint64_t i = 1; i <= CHECKS_PER_TURN + 4; i++) calls = call_with("one", i, calls);
+    turn(calls);
+    static const uint64_t gone[] = {1, 4, 99}; /* the last, the first, and one that is not queued */
+    for (size_t i = 0; i < 3; i++) jwt_callers_gone(&the_node, gone[i]);
+    assert_int_equal(refused, 2);
+    assert_int_equal(turn(call_with("one", 100, NULL)), 3);
+}
+
+static void the_cache_is_bounded_and_keeps_what_is_in_use(void **state)
+{
+    (void)state;
+    size_t count = 2 * GENERATION_MAX + 10;
+    for (uint64_t i = 0; i < count; i++)
+        turn(call_with("one", i, i % 1000 ? NULL : call_with("one", 0, NULL)));
+    assert_int_equal(signature_checks, count);
+    assert_true(the_node.jwt_callers.recent.count + the_node.jwt_callers.older.count < count);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_signature_is_checked_once_while_its_key_is_trusted, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(forged_jwts_delay_neither_the_turn_nor_known_clients, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_client_that_disconnects_leaves_the_queue, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_cache_is_bounded_and_keeps_what_is_in_use, set_up, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,411 @@
+// links: daemon support
+/* A follower and its leader, between whom the test loses, repeats and delays frames: what becomes of
+ * commands, and of the follower's session. */
+#include "coord/access.h"
+#include "tests/unit/node/proposals_test.h"
+
+#include "coordd/node/disk/space.h"
+
+/* --- the node's own commands --- */
+
+static void give_back(struct node *node)
+{
+    struct wait_cancel_args cancel = {7, END_CLIENT_GONE, false};
+    proposals_add_own(node, operation_wait_cancel, &cancel);
+}
+
+static void own_commands_outlive_a_snapshot(void **state)
+{
+    struct world *world = *state;
+    struct node *follower = &world->follower;
+    go_on(world, 1000, 0);
+    assert_true(follower->session);
+    give_back(follower);
+    go_on(world, 200, WIRE_PROPOSE);
+    proposals_forget_sent(follower);
+    follower->session = follower->session_asked_ms = 0;
+    assert_int_equal(count_of("wait.cancel"), 0);
+    go_on(world, 1000, 0);
+    assert_int_equal(count_of("wait.cancel"), 1);
+    assert_int_equal(follower->proposals.count, 0);
+}
+
+static void own_commands_outlive_the_session(void **state)
+{
+    struct world *world = *state;
+    struct node *follower = &world->follower;
+    go_on(world, 1000, 0);
+    uint64_t session = follower->session;
+    give_back(follower);
+    go_on(world, 200, WIRE_PROPOSE);
+    follower->session = follower->session_asked_ms = 0; /* it has expired */
+    go_on(world, 1000, WIRE_PROPOSE);
+    assert_true(follower->session > session);
+    go_on(world, 3000, 0);
+    assert_int_equal(count_of("wait.cancel"), 1);
+    assert_int_equal(follower->proposals.count, 0);
+}
+
+/* --- refusals --- */
+
+static struct call *submit(struct node *node, const char *name)
+{
+    struct call *call = call_new();
+    call->operation = operation_by_name(slice_text(name));
+    call->args = arena_alloc(&call->arena, call->operation->args->size);
+    call->arrived_ms = node->now_ms;
+    struct setting setting = {.record = call->operation->args, .data = call->args, .arena = &call->arena};
+    assert_true(setting_done(&setting));
+    proposals_add_call(node, call);
+    return call;
+}
+
+static void is_answered_with(struct world *world, struct call *call, enum outcome outcome)
+{
+    pending_deliver(world->follower.pending);
+    assert_ptr_equal(answered, call);
+    assert_null(call->next);
+    assert_int_equal(call->outcome, outcome);
+    answered = NULL;
+    call_free(call);
+}
+
+static void is_not_answered(struct world *world)
+{
+    pending_deliver(world->follower.pending);
+    assert_null(answered);
+}
+
+static void a_refusal_is_told(void **state)
+{
+    struct world *world = *state;
+    go_on(world, 1000, 0);
+    full = true;
+    struct call *call = submit(&world->follower, "lease.create");
+    go_on(world, 100, 0);
+    is_answered_with(world, call, OUTCOME_STORAGE_FULL);
+}
+
+static void no_task_is_dispatched_near_the_end_of_the_map(void **state)
+{
+    struct world *world = *state;
+    const struct operation *claim = operation_by_name(SLICE("queue.claim"));
+    struct node *leader = &world->leader;
+    leader->disk.map_full = true;
+    assert_null(space_refusal(leader, claim));
+    leader->disk.map_critical = true;
+    assert_non_null(space_refusal(leader, claim));
+    assert_non_null(space_refusal(leader, operation_by_name(SLICE("queue.next"))));
+    assert_null(space_refusal(leader, operation_by_name(SLICE("queue.complete"))));
+}
+
+/* Released versions do not check the size. The command therefore grows after this follower has accepted it.
+ */
+static void the_leader_refuses_an_oversized_command_of_an_older_follower(void **state)
+{
+    struct world *world = *state;
+    go_on(world, 1000, 0);
+    uint64_t before = last;
+    struct call *call = submit(&world->follower, "lease.create");
+    struct slice owner = slice_of(arena_alloc(&call->arena, COMMAND_ARGS_MAX), COMMAND_ARGS_MAX);
+    size_t offset = record_field(call->operation->args, SLICE("owner"))->offset;
+    memcpy((char *)call->args + offset, &owner, sizeof owner);
+    go_on(world, 100, 0);
+    is_answered_with(world, call, OUTCOME_STORAGE_FULL);
+    assert_int_equal(last, before);
+    call = submit(&world->follower, "lease.create");
+    go_on(world, 100, 0);
+    is_answered_with(world, call, OUTCOME_CREATED);
+}
+
+enum { BACKLOG = 24, MIB = 1024 * 1024 };
+
+/* Submits commands of 1 MiB each. Together they exceed the send queue of a link. */
+static void submit_backlog(struct node *node)
+{
+    for (int i = 0; i < BACKLOG; i++) {
+        struct call *call = submit(node, "lease.create");
+        struct slice owner = slice_of(arena_alloc(&call->arena, MIB), MIB);
+        size_t offset = record_field(call->operation->args, SLICE("owner"))->offset;
+        memcpy((char *)call->args + offset, &owner, sizeof owner);
+    }
+}
+
+static size_t take_answers(struct node *node, enum outcome outcome)
+{
+    size_t count = 0;
+    pending_deliver(node->pending);
+    for (struct call *next; answered; answered = next, count++) {
+        next = answered->next;
+        assert_int_equal(answered->outcome, outcome);
+        call_free(answered);
+    }
+    return count;
+}
+
+static void a_backlog_is_sent_as_the_log_takes_it(void **state)
+{
+    struct world *world = *state;
+    size_t bytes = 0;
+    go_on(world, 1000, 0);
+    submit_backlog(&world->follower);
+    turn(&world->follower);
+    for (size_t i = 0; i < frame_count; i++) bytes += frames[i].body.size;
+    assert_in_range(bytes, MIB, PEERS_QUEUE_MAX / 2);
+    assert_true(proposals_idle(&world->follower));
+    go_on(world, 1000, 0);
+    assert_int_equal(take_answers(&world->follower, OUTCOME_CREATED), BACKLOG);
+    assert_int_equal(count_of("lease.create"), BACKLOG);
+}
+
+static void lost_refusals_do_not_block_a_backlog(void **state)
+{
+    struct world *world = *state;
+    go_on(world, 1000, 0);
+    full = true;
+    submit_backlog(&world->follower);
+    go_on(world, 5000, WIRE_REFUSE);
+    assert_int_equal(take_answers(&world->follower, OUTCOME_STORAGE_FULL), BACKLOG);
+}
+
+static void a_lost_refusal_is_seen_by_what_came_after(void **state)
+{
+    struct world *world = *state;
+    go_on(world, 1000, 0);
+    full = true;
+    struct call *refused = submit(&world->follower, "lease.create");
+    go_on(world, 100, WIRE_REFUSE);
+    is_not_answered(world);
+    full = false;
+    struct call *next = submit(&world->follower, "lease.create");
+    turn(&world->follower);
+    deliver(world, 0);
+    apply_all(&world->follower);
+    pending_deliver(world->follower.pending);
+    assert_ptr_equal(answered, refused);
+    assert_ptr_equal(refused->next, next);
+    assert_int_equal(refused->outcome, OUTCOME_STORAGE_FULL);
+    assert_int_equal(next->outcome, OUTCOME_CREATED);
+    answered = NULL;
+    call_free(refused);
+    call_free(next);
+}
+
+static void a_lost_refusal_is_seen_when_nothing_came_after(void **state)
+{
+    struct world *world = *state;
+    go_on(world, 1000, 0);
+    full = true;
+    struct call *refused = submit(&world->follower, "lease.create");
+    go_on(world, 1500, WIRE_REFUSE);
+    is_not_answered(world);
+    go_on(world, 1000, WIRE_REFUSE);
+    is_answered_with(world, refused, OUTCOME_STORAGE_FULL);
+    assert_int_equal(world->follower.proposals.count, 0);
+    uint64_t before = last;
+    go_on(world, 5000, 0);
+    assert_int_equal(last, before); /* it is asked for once */
+}
+
+/* As at a new member that still receives the state. Its clients are to ask another node, not to hear from the
+ * api threads that nobody knows what became of their request. */
+static void without_a_session_a_command_is_refused_in_time(void **state)
+{
+    struct world *world = *state;
+    struct call *early = submit(&world->follower, "lease.create");
+    go_on(world, 1900, WIRE_SESSION);
+    is_not_answered(world);
+    go_on(world, 300, WIRE_SESSION);
+    is_answered_with(world, early, OUTCOME_STARTING);
+    struct call *late = submit(&world->follower, "lease.create");
+    go_on(world, 1000, 0);
+    is_answered_with(world, late, OUTCOME_CREATED);
+    assert_int_equal(count_of("lease.create"), 1);
+    world->follower.session = 0; /* over just now, as session_show leaves it */
+    world->follower.session_asked_ms = world->follower.now_ms += 20000;
+    assert_false(session_is_late(&world->follower));
+}
+
+/* --- sessions --- */
+
+static void a_question_for_a_session_that_comes_late_ends_none(void **state)
+{
+    struct world *world = *state;
+    struct node *follower = &world->follower, *leader = &world->leader;
+    turn(follower);
+    assert_int_equal(frame_count, 1);
+    struct frame late = frames[0];
+    deliver(world, 0);
+    take(world, &late); /* its entry is under way */
+    assert_int_equal(last, 1);
+    apply_all(leader);
+    apply_all(follower);
+    uint64_t session = follower->session;
+    assert_true(session);
+    take(world, &late);
+    leader->proposals.stream_count = 0; /* another leader, or a later leadership */
+    take(world, &late);
+    assert_int_equal(last, 1);
+    follower->session = follower->session_asked_ms = 0; /* as at a snapshot */
+    pass(world, 1000);
+    turn(follower);
+    deliver(world, 0);
+    take(world, &late);
+    apply_all(leader);
+    take(world, &late);
+    apply_all(follower);
+    assert_int_equal(last, 2);
+    assert_true(follower->session > session);
+}
+
+/* What it knows of its last session may be old: it asks again once it knows better. */
+static void a_node_that_is_behind_gets_its_session(void **state)
+{
+    struct world *world = *state;
+    struct node *follower = &world->follower;
+    go_on(world, 100, 0);
+    uint64_t session = follower->session;
+    follower->session = follower->session_asked_ms = follower->session_nonce =
+        0; /* the process after it ... */
+    rows_memory_free(follower->rows);
+    follower->rows = rows_memory_begun(); /* ... has applied nothing yet */
+    follower->applied = 0;
+    turn(follower);
+    deliver(world, 0);
+    assert_int_equal(last, 1);
+    go_on(world, 1000, 0);
+    assert_int_equal(last, 2);
+    assert_true(follower->session > session);
+}
+
+static void at_level_1_only_what_was_asked_in_this_office_is_known(void **state)
+{
+    struct world *world = *state;
+    level_begin(world->leader.rows, 1);
+    struct wire_session question = {.nonce = 4711};
+    proposals_session(&world->leader, FOLLOWER, &question);
+    proposals_session(&world->leader, FOLLOWER, &question);
+    apply_all(&world->leader);
+    proposals_session(&world->leader, FOLLOWER, &question);
+    assert_int_equal(last, 1);
+    question.nonce = 4712; /* its next process */
+    proposals_session(&world->leader, FOLLOWER, &question);
+    assert_int_equal(last, 2);
+}
+
+static void a_session_counts_from_the_first_asking(void **state)
+{
+    struct world *world = *state;
+    struct node *follower = &world->follower;
+    uint64_t asked_ms = follower->now_ms;
+    turn(follower);
+    deliver(world, 0);
+    apply_all(&world->leader);
+    for (int i = 0; i < 20; i++) { /* cut off: it does not hear that its session is open */
+        pass(world, 500);
+        turn(follower);
+        frame_count = 0;
+    }
+    apply_all(follower);
+    assert_true(follower->session);
+    assert_int_equal(follower->session_until_ms, asked_ms + SESSION_TTL_MS);
+    assert_int_equal(follower->view.held_until_ms, asked_ms + SESSION_TTL_MS - TELL_MS);
+    assert_int_equal(renewals, 0);
+    turn(follower);
+    assert_int_equal(renewals, 1); /* at once */
+    session_renewed(follower, follower->session, follower->now_ms + 9000);
+    session_renewed(follower, follower->session, follower->now_ms + 8000);
+    session_renewed(follower, follower->session - 1, follower->now_ms + 10000);
+    session_show(follower);
+    assert_int_equal(follower->view.held_until_ms, follower->now_ms + 9000 - TELL_MS);
+    turn(follower);
+    assert_int_equal(renewals, 1);
+}
+
+/* --- who only joins a queue --- */
+
+static void acquire(struct node *node, const char *lock, const char *wait)
+{
+    static const struct caller audited = {.request = {(const uint8_t *)"1", 1}};
+    struct call *call = call_new();
+    call->operation = operation_by_name(SLICE("lock.acquire"));
+    call->args = arena_alloc(&call->arena, call->operation->args->size);
+    struct setting setting = {.record = call->operation->args, .data = call->args, .arena = &call->arena};
+    assert_true(setting_text(&setting, record_field(call->operation->args, SLICE("name")), slice_text(lock)));
+    assert_true(setting_text(&setting, record_field(call->operation->args, SLICE("wait")), slice_text(wait)));
+    assert_true(setting_done(&setting));
+    call->wait_ms = operation_wait_ms(call->operation, call->args);
+    call->caller = strcmp(lock, "audited") == 0 ? &audited : NULL;
+    proposals_add_call(node, call);
+}
+
+static void end_calls(struct node *node)
+{
+    proposals_forget_sent(node);
+    pending_deliver(node->pending);
+    for (struct call *next; answered; answered = next) {
+        next = answered->next;
+        call_free(answered);
+    }
+}
+
+static void who_joins_a_queue_goes_with_what_comes_next(void **state)
+{
+    struct world *world = *state;
+    struct node *leader = &world->leader;
+    go_on(world, 1000, 0);
+    leader->session = world->follower.session;
+    acquire(leader, "a", "10s");
+    turn(leader);
+    apply_all(leader);
+    assert_int_equal(count_of("lock.acquire"), 1); /* it is free */
+    acquire(leader, "a", "10s");
+    turn(leader);
+    assert_int_equal(count_of("lock.acquire"), 1);
+    assert_true(proposals_idle(leader));
+    assert_int_equal(proposals_next_ms(leader), leader->now_ms + 2);
+    give_back(leader);
+    turn(leader);
+    assert_int_equal(count_of("lock.acquire"), 2);
+    assert_int_equal(count_of("wait.cancel"), 1);
+    acquire(leader, "a", "10s");
+    turn(leader);
+    pass(world, 1);
+    acquire(leader, "a", "10s");
+    turn(leader);
+    assert_int_equal(count_of("lock.acquire"), 2);
+    pass(world, 1);
+    turn(leader); /* nothing has come */
+    assert_int_equal(count_of("lock.acquire"), 4);
+    acquire(leader, "a", "0");
+    turn(leader);
+    assert_int_equal(count_of("lock.acquire"), 5); /* it is waited for */
+    acquire(leader, "audited", "0"); /* The entry names its caller, although node.levels still lags. */
+    turn(leader);
+    assert_int_equal(count_of("guarded"), 1);
+    end_calls(leader);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(own_commands_outlive_a_snapshot),
+        TEST(own_commands_outlive_the_session),
+        TEST(a_refusal_is_told),
+        TEST(no_task_is_dispatched_near_the_end_of_the_map),
+        TEST(the_leader_refuses_an_oversized_command_of_an_older_follower),
+        TEST(a_backlog_is_sent_as_the_log_takes_it),
+        TEST(lost_refusals_do_not_block_a_backlog),
+        TEST(a_lost_refusal_is_seen_by_what_came_after),
+        TEST(a_lost_refusal_is_seen_when_nothing_came_after),
+        TEST(without_a_session_a_command_is_refused_in_time),
+        TEST(a_question_for_a_session_that_comes_late_ends_none),
+        TEST(a_node_that_is_behind_gets_its_session),
+        TEST(at_level_1_only_what_was_asked_in_this_office_is_known),
+        TEST(a_session_counts_from_the_first_asking),
+        TEST(who_joins_a_queue_goes_with_what_comes_next),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
