@@ -52,7 +52,7 @@ void api_limit(struct api *api, const struct quota_limits *client);
 /* How often that was refused since the start, because a limit was reached. */
 uint64_t api_refused(const struct api *api, enum metrics_refusal refusal);
 /* The address that was refused most often since this was asked last; else "none". */
-const char *api_worst_client(struct api *api, char text[ROOM_ADDRESS_TEXT]);
+const char *api_worst_client(struct api *api, char text[CAPACITY_ADDRESS_TEXT]);
 
 /* Connections from now on are secured so; those that are open go on as they began. Any thread may call it. */
 void api_secure(struct api *api, struct api_tls tls);
@@ -68,7 +68,7 @@ struct api_tls_trouble api_tls_trouble(struct api *api);
 
 /* Gives memory back to the system when many bytes were in flight and are not any more. To be called now and
  * then, by one thread. */
-void api_tend(struct api *api);
+void api_tick(struct api *api);
 
 /* Replaces the admin tokens. If this removes a token, the node gets NOTICE_ADMIN. */
 void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX]);

@@ -138,7 +138,7 @@ static void tell_of_trouble(struct api *api, uint64_t now_ms)
     told_ms = now_ms;
 }
 
-bool api_tls_tend(struct api *api)
+bool api_tls_tick(struct api *api)
 {
     uint64_t now_ms = boottime_ms();
     tell_of_trouble(api, now_ms);

@@ -16,6 +16,6 @@ struct api_tls api_tls_current(void);
 bool api_tls_reload(struct api *api);
 /* Call this about once a second. It reloads changed files, warns before the certificate expires, and logs
  * failed handshakes. Returns true if it has reloaded the files. */
-bool api_tls_tend(struct api *api);
+bool api_tls_tick(struct api *api);
 
 #endif

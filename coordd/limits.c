@@ -91,14 +91,14 @@ void limits_check(const struct api *api, uint64_t connections_max)
         {"connections", log_number(api_connections_max(api))}, {"open_files", log_number(files.rlim_cur)});
 }
 
-void limits_tend(struct api *api)
+void limits_tick(struct api *api)
 {
     enum { PAUSE_MS = 60 * 1000 };
     static uint64_t told[METRICS_REFUSALS], told_ms;
     uint64_t refused[METRICS_REFUSALS] = {0}, all = 0, now_ms = boottime_ms();
     struct log_pair pairs[METRICS_REFUSALS + 1]; /* the first is not shown */
-    char text[ROOM_ADDRESS_TEXT];
-    api_tend(api);
+    char text[CAPACITY_ADDRESS_TEXT];
+    api_tick(api);
     for (enum metrics_refusal i = REFUSED_NOT + 1; i < METRICS_REFUSALS; i++) {
         refused[i] = api_refused(api, i);
         all += refused[i] - told[i];

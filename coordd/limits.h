@@ -17,6 +17,6 @@ void limits_check(const struct api *api, uint64_t connections_max);
 
 /* To be called about once a second: gives memory back, and says once a minute at most what was refused, and
  * to whom. */
-void limits_tend(struct api *api);
+void limits_tick(struct api *api);
 
 #endif

@@ -113,9 +113,9 @@ static void wait_for_the_end(const struct config *config, struct node *node, con
         if (got == SIGTERM || got == SIGINT || (got == SIGHUP && terminal && is_hung_up(&signal))) return;
         if (got == SIGHUP) reload(config, node, api);
         watch(mailbox, watched, look_ms);
-        limits_tend(api);
+        limits_tick(api);
         reload_changed_certificates(node, api);
-        zones_tend();
+        zones_tick();
     }
 }
 

@@ -60,6 +60,6 @@ void reload(const struct config *config, struct node *node, struct api *api)
 
 void reload_changed_certificates(struct node *node, struct api *api)
 {
-    bool for_clients = api_tls_tend(api), for_peers = peers_watch_certificates(node_peers(node));
+    bool for_clients = api_tls_tick(api), for_peers = peers_watch_certificates(node_peers(node));
     if (for_clients || for_peers) peers_check_client_cas(node_peers(node), api_tls_current().context);
 }

@@ -194,7 +194,7 @@ static bool is_out_of_date(const struct zones *zones)
     return now_s < zones->from_s || now_s > zones->from_s + MONTH_S;
 }
 
-void zones_tend(void)
+void zones_tick(void)
 {
     enum { LOOK_MS = 5000 };
     static uint64_t looked_ms;

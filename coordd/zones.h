@@ -6,7 +6,7 @@
 /* Before there are threads. */
 void zones_open(void);
 /* Now and then, by one thread: reads them again when the package was updated. */
-void zones_tend(void);
+void zones_tick(void);
 void zones_close(void);
 
 #endif

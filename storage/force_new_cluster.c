@@ -13,16 +13,16 @@ static void adopt(struct next_state *next, const struct state_mark *mark, uint64
     struct arena arena = {0};
     struct apply apply;
     apply_begin(&apply, state_rows(next->state), &arena, mark->applied, mark->term, mark->time_ms);
-    coord_refound(&apply, gap);
+    coord_force_new_cluster(&apply, gap);
     arena_free(&arena);
     state_adopt_mark(next->state, mark);
 }
 
 static uint64_t first_index(uint64_t applied, uint64_t now_ms)
 {
-    if (MUTANT(170)) return applied + REFOUND_GAP;
-    uint64_t index = now_ms > REFOUND_EPOCH_MS ? (now_ms - REFOUND_EPOCH_MS) * REFOUND_PER_MS : 0;
-    return index > applied ? index : applied + REFOUND_GAP;
+    if (MUTANT(170)) return applied + NEW_CLUSTER_GAP;
+    uint64_t index = now_ms > NEW_CLUSTER_EPOCH_MS ? (now_ms - NEW_CLUSTER_EPOCH_MS) * NEW_CLUSTER_PER_MS : 0;
+    return index > applied ? index : applied + NEW_CLUSTER_GAP;
 }
 
 static void write_time(uint64_t time_ms, char text[40])
@@ -37,7 +37,7 @@ static bool trusts_clock(const struct state_mark *mark, uint64_t index, uint64_t
                          size_t error_size)
 {
     char now[40], newest[40];
-    if (index <= REFOUND_INDEX_MAX && mark->time_ms <= now_ms + REFOUND_BEHIND_MS) return true;
+    if (index <= NEW_CLUSTER_INDEX_MAX && mark->time_ms <= now_ms + NEW_CLUSTER_BEHIND_MS) return true;
     write_time(now_ms, now);
     write_time(mark->time_ms, newest);
     snprintf(error, error_size,
@@ -47,8 +47,8 @@ static bool trusts_clock(const struct state_mark *mark, uint64_t index, uint64_t
     return false;
 }
 
-bool refound(struct next_state *next, struct datadir_contents *contents, uint64_t cluster,
-             const struct raft_member *self, uint64_t now_ms, char *error, size_t error_size)
+bool force_new_cluster(struct next_state *next, struct datadir_contents *contents, uint64_t cluster,
+                       const struct raft_member *self, uint64_t now_ms, char *error, size_t error_size)
 {
     struct state_mark mark = state_mark(next->state);
     uint64_t before = mark.applied;
@@ -73,13 +73,13 @@ bool refound(struct next_state *next, struct datadir_contents *contents, uint64_
 
 /* There is no marker file, so this also recognizes what older versions restored. A recovered member differs
  * from a restored one in that it keeps its peer address. */
-bool refound_is_unused_restore(const struct datadir_contents *contents, struct refound_origin *origin)
+bool is_unused_restore(const struct datadir_contents *contents, struct restore_origin *origin)
 {
     const struct raftlog_found *found = &contents->found;
     struct state_mark mark = state_mark(contents->state);
     if (found->entry_count || found->config.member_count != 1 || found->config.members[0].address[0])
         return false;
-    *origin = (struct refound_origin){.first_index = mark.applied,
+    *origin = (struct restore_origin){.first_index = mark.applied,
                                       .index = events_last_before(state_rows(contents->state), mark.applied),
                                       .term = mark.term,
                                       .time_ms = mark.time_ms};

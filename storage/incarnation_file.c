@@ -8,33 +8,38 @@
 #include <errno.h>
 #include <stdio.h>
 
-enum { BLOCK = 4096, CRC_AT = 8 + 16 * RUNS_KEPT + 24 * RUNS_MET, COPY_SIZE = CRC_AT + 4, PATH_SIZE = 1024 };
+enum {
+    BLOCK = 4096,
+    CRC_AT = 8 + 16 * INCARNATIONS_KEPT + 24 * INCARNATION_PEERS_MAX,
+    COPY_SIZE = CRC_AT + 4,
+    PATH_SIZE = 1024
+};
 
-void runs_add(struct runs *runs, uint64_t id)
+void incarnations_add(struct incarnations *runs, uint64_t id)
 {
     uint64_t number = runs->own[0].number + 1;
     memmove(runs->own + 1, runs->own, sizeof runs->own - sizeof *runs->own);
-    runs->own[0] = (struct node_run){number, id};
+    runs->own[0] = (struct incarnation){number, id};
 }
 
-bool runs_have(const struct runs *runs, struct node_run run)
+bool incarnations_contain(const struct incarnations *runs, struct incarnation run)
 {
     if (!run.id) return true;
-    for (size_t i = 0; i < RUNS_KEPT; i++)
+    for (size_t i = 0; i < INCARNATIONS_KEPT; i++)
         if (runs->own[i].number <= run.number) return runs->own[i].id == run.id;
     return true;
 }
 
 /* --- the bytes --- */
 
-static void encode(const struct runs *runs, struct buffer *out)
+static void encode(const struct incarnations *runs, struct buffer *out)
 {
     buffer_add_u64le(out, runs->edition);
-    for (size_t i = 0; i < RUNS_KEPT; i++) {
+    for (size_t i = 0; i < INCARNATIONS_KEPT; i++) {
         buffer_add_u64le(out, runs->own[i].number);
         buffer_add_u64le(out, runs->own[i].id);
     }
-    for (size_t i = 0; i < RUNS_MET; i++) {
+    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
         buffer_add_u64le(out, runs->met[i].node);
         buffer_add_u64le(out, runs->met[i].newest.number);
         buffer_add_u64le(out, runs->met[i].newest.id);
@@ -42,14 +47,14 @@ static void encode(const struct runs *runs, struct buffer *out)
     buffer_add_u32le(out, crc32c(0, out->data, CRC_AT));
 }
 
-static bool decode(const uint8_t bytes[COPY_SIZE], struct runs *runs)
+static bool decode(const uint8_t bytes[COPY_SIZE], struct incarnations *runs)
 {
     struct slice rest = slice_of(bytes, COPY_SIZE);
     uint32_t crc = 0;
     bool good = take_u64le(&rest, &runs->edition);
-    for (size_t i = 0; i < RUNS_KEPT; i++)
+    for (size_t i = 0; i < INCARNATIONS_KEPT; i++)
         good = good && take_u64le(&rest, &runs->own[i].number) && take_u64le(&rest, &runs->own[i].id);
-    for (size_t i = 0; i < RUNS_MET; i++)
+    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++)
         good = good && take_u64le(&rest, &runs->met[i].node) &&
                take_u64le(&rest, &runs->met[i].newest.number) && take_u64le(&rest, &runs->met[i].newest.id);
     return good && take_u32le(&rest, &crc) && runs->edition && crc == crc32c(0, bytes, CRC_AT);
@@ -70,7 +75,7 @@ static int make(const char *directory, const char *path)
     return error;
 }
 
-static int open_file(struct runs_file *file)
+static int open_file(struct incarnation_file *file)
 {
     char path[PATH_SIZE];
     snprintf(path, sizeof path, "%s/runs", file->directory);
@@ -81,15 +86,15 @@ static int open_file(struct runs_file *file)
     return opened < 0 ? opened : 0;
 }
 
-bool runs_open(struct runs_file *file, const char *directory, struct runs *runs, char *error,
-               unsigned long error_size)
+bool incarnation_file_open(struct incarnation_file *file, const char *directory, struct incarnations *runs,
+                           char *error, unsigned long error_size)
 {
-    *runs = (struct runs){0};
+    *runs = (struct incarnations){0};
     snprintf(file->directory, sizeof file->directory, "%s", directory);
     int failed = open_file(file);
     for (uint64_t copy = 0; !failed && copy < 2; copy++) {
         uint8_t bytes[COPY_SIZE];
-        struct runs found;
+        struct incarnations found;
         failed = disk_read(file->file, copy * BLOCK, bytes, sizeof bytes);
         if (failed == -ENODATA)
             failed = 0; /* a crash came before it had its size */
@@ -102,7 +107,7 @@ bool runs_open(struct runs_file *file, const char *directory, struct runs *runs,
     return false;
 }
 
-bool runs_save(struct runs_file *file, struct runs *runs)
+bool incarnation_file_save(struct incarnation_file *file, struct incarnations *runs)
 {
     struct buffer bytes = {0};
     int error = file->is_open ? 0 : open_file(file);
@@ -115,7 +120,7 @@ bool runs_save(struct runs_file *file, struct runs *runs)
     return !error;
 }
 
-void runs_close(struct runs_file *file)
+void incarnation_file_close(struct incarnation_file *file)
 {
     if (file->is_open) disk_close(file->file);
     file->is_open = false;

@@ -16,28 +16,28 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { RUNS_KEPT = 32, RUNS_MET = 16 };
+enum { INCARNATIONS_KEPT = 32, INCARNATION_PEERS_MAX = 16 };
 
-struct node_run {
+struct incarnation {
     uint64_t number, id; /* id 0: none */
 };
 
-struct runs {
+struct incarnations {
     uint64_t edition;
-    struct node_run own[RUNS_KEPT]; /* the newest first */
+    struct incarnation own[INCARNATIONS_KEPT]; /* the newest first */
     struct {
         uint64_t node; /* 0: nobody */
-        struct node_run newest;
-    } met[RUNS_MET];
+        struct incarnation newest;
+    } met[INCARNATION_PEERS_MAX];
 };
 
 /* Adds a run of this node; the oldest one is forgotten when there are many. */
-void runs_add(struct runs *runs, uint64_t id);
+void incarnations_add(struct incarnations *runs, uint64_t id);
 /* It is one of this node's, or older than all that are kept. */
-bool runs_have(const struct runs *runs, struct node_run run);
+bool incarnations_contain(const struct incarnations *runs, struct incarnation run);
 
 /* An open file of runs. */
-struct runs_file {
+struct incarnation_file {
     char directory[512];
     bool is_open; /* else the disk was full when it was to be made */
     int file;
@@ -45,10 +45,10 @@ struct runs_file {
 
 /* Reads what the directory has; makes room for it when it has none yet and there is room. False with one line
  * for the operator in error: the disk fails. */
-bool runs_open(struct runs_file *file, const char *directory, struct runs *runs, char *error,
-               unsigned long error_size);
+bool incarnation_file_open(struct incarnation_file *file, const char *directory, struct incarnations *runs,
+                           char *error, unsigned long error_size);
 /* Durable when this returns true. False: the disk is full, and what was there is there. */
-bool runs_save(struct runs_file *file, struct runs *runs);
-void runs_close(struct runs_file *file);
+bool incarnation_file_save(struct incarnation_file *file, struct incarnations *runs);
+void incarnation_file_close(struct incarnation_file *file);
 
 #endif

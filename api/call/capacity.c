@@ -11,24 +11,24 @@
 
 enum { UNKNOWN = 1, LOOPBACK };
 
-struct room {
-    struct room_limits limits;
+struct capacity {
+    struct capacity_limits limits;
     pthread_mutex_t mutex;
     size_t count;                /* of all connections */
     struct map connections;      /* by address: size_t, their number */
     _Atomic size_t bytes, moved; /* moved: taken or given back, ever */
-    size_t moved_before, told;   /* of room_is_quiet_again */
+    size_t moved_before, told;   /* of capacity_is_quiet_again */
 };
 
-struct room *room_new(const struct room_limits *limits)
+struct capacity *capacity_new(const struct capacity_limits *limits)
 {
-    struct room *room = memory_new(sizeof *room);
+    struct capacity *room = memory_new(sizeof *room);
     room->limits = *limits;
     CHECK(pthread_mutex_init(&room->mutex, NULL) == 0);
     return room;
 }
 
-void room_free(struct room *room)
+void capacity_free(struct capacity *room)
 {
     for (size_t i = 0; i < room->connections.capacity; i++) free(room->connections.slots[i].value);
     map_free(&room->connections);
@@ -43,7 +43,7 @@ static uint64_t of_four(uint32_t address)
     return address >> 24 == 127 ? LOOPBACK : UINT64_C(1) << 32 | address;
 }
 
-uint64_t room_address(const struct sockaddr *address)
+uint64_t capacity_address(const struct sockaddr *address)
 {
     if (address->sa_family == AF_INET) {
         struct sockaddr_in four;
@@ -64,7 +64,7 @@ uint64_t room_address(const struct sockaddr *address)
     return network ? network : UNKNOWN;
 }
 
-const char *room_address_text(uint64_t address, char text[ROOM_ADDRESS_TEXT])
+const char *capacity_address_text(uint64_t address, char text[CAPACITY_ADDRESS_TEXT])
 {
     if (address == UNKNOWN || address == LOOPBACK) return address == UNKNOWN ? "unknown" : "loopback";
     bool four = address >> 32 == 1;
@@ -76,20 +76,20 @@ const char *room_address_text(uint64_t address, char text[ROOM_ADDRESS_TEXT])
     return text;
 }
 
-static enum room_answer look(const struct room *room, size_t of_address)
+static enum capacity_result look(const struct capacity *room, size_t of_address)
 {
-    const struct room_limits *limits = &room->limits;
-    if (limits->address && of_address >= limits->address) return ROOM_FULL_FOR_ADDRESS;
+    const struct capacity_limits *limits = &room->limits;
+    if (limits->address && of_address >= limits->address) return CAPACITY_FULL_FOR_ADDRESS;
     size_t most = limits->connections + (of_address < limits->others ? limits->others : 0);
-    return room->count < most ? ROOM_LEFT : ROOM_FULL;
+    return room->count < most ? CAPACITY_AVAILABLE : CAPACITY_FULL;
 }
 
-enum room_answer room_enter(struct room *room, uint64_t address)
+enum capacity_result capacity_add_connection(struct capacity *room, uint64_t address)
 {
     pthread_mutex_lock(&room->mutex);
     size_t *count = map_get(&room->connections, address);
-    enum room_answer answer = look(room, count ? *count : 0);
-    if (answer == ROOM_LEFT) {
+    enum capacity_result answer = look(room, count ? *count : 0);
+    if (answer == CAPACITY_AVAILABLE) {
         if (!count) map_put(&room->connections, address, count = memory_new(sizeof *count));
         ++*count;
         room->count++;
@@ -98,7 +98,7 @@ enum room_answer room_enter(struct room *room, uint64_t address)
     return answer;
 }
 
-void room_leave(struct room *room, uint64_t address)
+void capacity_remove_connection(struct capacity *room, uint64_t address)
 {
     pthread_mutex_lock(&room->mutex);
     size_t *count = map_get(&room->connections, address);
@@ -110,24 +110,24 @@ void room_leave(struct room *room, uint64_t address)
 
 /* --- bytes --- */
 
-void room_take(struct room *room, size_t bytes)
+void capacity_add_bytes(struct capacity *room, size_t bytes)
 {
     atomic_fetch_add_explicit(&room->bytes, bytes, memory_order_relaxed);
     atomic_fetch_add_explicit(&room->moved, bytes, memory_order_relaxed);
 }
 
-void room_give(struct room *room, size_t bytes)
+void capacity_remove_bytes(struct capacity *room, size_t bytes)
 {
     CHECK(atomic_fetch_sub_explicit(&room->bytes, bytes, memory_order_relaxed) >= bytes);
     atomic_fetch_add_explicit(&room->moved, bytes, memory_order_relaxed);
 }
 
-size_t room_taken(const struct room *room)
+size_t capacity_bytes_used(const struct capacity *room)
 {
     return atomic_load_explicit(&room->bytes, memory_order_relaxed);
 }
 
-bool room_is_quiet_again(struct room *room)
+bool capacity_is_quiet_again(struct capacity *room)
 {
     enum { MUCH = 16 * 1024 * 1024, LITTLE = 1024 * 1024 };
     size_t moved = atomic_load_explicit(&room->moved, memory_order_relaxed);
@@ -138,8 +138,8 @@ bool room_is_quiet_again(struct room *room)
     return true;
 }
 
-size_t room_left(const struct room *room)
+size_t capacity_bytes_free(const struct capacity *room)
 {
-    size_t taken = room_taken(room);
+    size_t taken = capacity_bytes_used(room);
     return taken < room->limits.bytes ? room->limits.bytes - taken : 0;
 }

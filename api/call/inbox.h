@@ -14,9 +14,9 @@ struct api_loop {
     bool woken; /* event_fd was written and not yet emptied */
     struct call *calls, **calls_end;
     struct notice *barriers, **barriers_end;
-    struct parcel *parcels, **parcels_end;
-    struct call *batch, **batch_end;                 /* the node thread's, within one mailbox_deliver */
-    struct parcel *parcel_batch, **parcel_batch_end; /* the same, of mailbox_post */
+    struct stream_batch *parcels, **parcels_end;
+    struct call *batch, **batch_end;                       /* the node thread's, within one mailbox_deliver */
+    struct stream_batch *parcel_batch, **parcel_batch_end; /* the same, of mailbox_post */
     struct api_loop *next_batch;
 };
 
@@ -26,9 +26,9 @@ void inbox_open(struct api_loop *loop, struct mailbox *mailbox);
 void inbox_close(struct api_loop *loop);
 
 struct inbox {
-    struct call *calls;      /* answered, in order */
-    struct notice *barriers; /* to be handed to mailbox_notify after the passes that they ask for */
-    struct parcel *parcels;  /* in order; to be looked at after the calls */
+    struct call *calls;           /* answered, in order */
+    struct notice *barriers;      /* to be handed to mailbox_notify after the passes that they ask for */
+    struct stream_batch *parcels; /* in order; to be looked at after the calls */
 };
 struct inbox inbox_take(struct api_loop *loop);
 /* Ends one round of waiting on event_fd from another thread. */

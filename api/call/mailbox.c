@@ -114,11 +114,11 @@ static void free_notices(struct notice *notices)
     }
 }
 
-static void free_parcels(struct parcel *parcels)
+static void free_parcels(struct stream_batch *parcels)
 {
     while (parcels) {
-        struct parcel *next = parcels->next;
-        parcel_free(parcels);
+        struct stream_batch *next = parcels->next;
+        stream_batch_free(parcels);
         parcels = next;
     }
 }
@@ -324,10 +324,10 @@ static void post_batch(struct api_loop *loop)
     loop->parcel_batch_end = &loop->parcel_batch;
 }
 
-void mailbox_post(struct parcel *parcels)
+void mailbox_post(struct stream_batch *parcels)
 {
     struct api_loop *touched = NULL;
-    for (struct parcel *parcel = parcels, *next; parcel; parcel = next) {
+    for (struct stream_batch *parcel = parcels, *next; parcel; parcel = next) {
         next = parcel->next;
         struct api_loop *loop = parcel->home;
         if (!loop->parcel_batch) {

@@ -138,7 +138,7 @@ int mailbox_descriptor(const struct mailbox *mailbox);
 /* node -> api (api/http/http.c): answered calls, each to its home; every api thread is woken at most once. */
 void mailbox_deliver(struct call *calls);
 /* Parcels for streams, each to its home, in order; a stream's call must have been delivered before. */
-void mailbox_post(struct parcel *parcels);
+void mailbox_post(struct stream_batch *parcels);
 /* Asks every api thread for a barrier notice with this number, sent after a full pass over its readable
  * sockets that began after the asking. */
 void mailbox_ask_barrier(struct mailbox *mailbox, uint64_t number);

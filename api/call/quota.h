@@ -1,7 +1,7 @@
 /* How much of a node each client may take: connections, requests that wait, requests and bytes a second. And
  * how many refusals an address gets at once. Counted over all api threads; any thread may ask.
  *
- * A client is a number that is not 0: room_address() of where it is, or quota_client() of who it is. The
+ * A client is a number that is not 0: capacity_address() of where it is, or quota_client() of who it is. The
  * clients that were not seen for longest are forgotten when there are too many, but for those that have
  * something open. */
 #ifndef COORDD_API_CALL_QUOTA_H

@@ -37,9 +37,9 @@ uint64_t chunk_bytes_alive(void)
 
 /* --- parcels --- */
 
-struct parcel *parcel_new(struct api_loop *home, struct chunk *chunk, bool last)
+struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk, bool last)
 {
-    struct parcel *parcel = memory_new(sizeof *parcel);
+    struct stream_batch *parcel = memory_new(sizeof *parcel);
     parcel->home = home;
     parcel->chunk = chunk;
     parcel->last = last;
@@ -47,7 +47,7 @@ struct parcel *parcel_new(struct api_loop *home, struct chunk *chunk, bool last)
     return parcel;
 }
 
-void parcel_add(struct parcel *parcel, struct stream *stream)
+void stream_batch_add(struct stream_batch *parcel, struct stream *stream)
 {
     if (parcel->count == parcel->capacity) {
         parcel->capacity = parcel->capacity ? parcel->capacity * 2 : 1;
@@ -56,7 +56,7 @@ void parcel_add(struct parcel *parcel, struct stream *stream)
     parcel->streams[parcel->count++] = stream;
 }
 
-void parcel_free(struct parcel *parcel)
+void stream_batch_free(struct stream_batch *parcel)
 {
     if (parcel->chunk) chunk_release(parcel->chunk);
     free(parcel->streams);

@@ -15,7 +15,7 @@
 
 struct api_loop;
 struct stream; /* the api's end of one (api/http/http_stream.c) */
-struct parcel;
+struct stream_batch;
 
 enum stream_form { STREAM_SSE, STREAM_NDJSON, STREAM_FORMS };
 
@@ -24,7 +24,7 @@ const char *stream_type(enum stream_form form); /* as a Content-Type */
 struct chunk {
     _Atomic uint32_t references;
     uint32_t size;
-    struct parcel *parcel; /* the node's: the newest one under way with it */
+    struct stream_batch *parcel; /* the node's: the newest one under way with it */
     uint8_t bytes[];
 };
 
@@ -33,8 +33,8 @@ void chunk_hold(struct chunk *chunk);
 void chunk_release(struct chunk *chunk);
 uint64_t chunk_bytes_alive(void); /* of all chunks of this process */
 
-struct parcel {
-    struct parcel *next;
+struct stream_batch {
+    struct stream_batch *next;
     struct api_loop *home;
     struct chunk *chunk; /* NULL: nothing but the end */
     uint64_t sequence;   /* the node's */
@@ -43,9 +43,10 @@ struct parcel {
     struct stream **streams;
 };
 
-struct parcel *parcel_new(struct api_loop *home, struct chunk *chunk, bool last); /* takes a reference */
-void parcel_add(struct parcel *parcel, struct stream *stream);
-void parcel_free(struct parcel *parcel);
+struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk,
+                                      bool last); /* takes a reference */
+void stream_batch_add(struct stream_batch *parcel, struct stream *stream);
+void stream_batch_free(struct stream_batch *parcel);
 
 /* One event:
  *     {"revision":913,"more":false,"type":"acquired","path":"/locks/deploy","time":"2026-...Z","data":{...}}

@@ -145,7 +145,7 @@ static void pass(struct loop *loop, int32_t wait_ms)
     submit(loop);
     set_alarm(loop);
     follow_barriers(loop);
-    stats_tend(loop->api->pages.stats, loop_now_ms(loop));
+    stats_tick(loop->api->pages.stats, loop_now_ms(loop));
 }
 
 /* --- a thread's life --- */
@@ -245,7 +245,7 @@ static void *run(void *arg)
     prctl(PR_SET_NAME, "api");
     open_loop(loop);
     pthread_barrier_wait(&loop->api->started);
-    while (!atomic_load_explicit(&loop->api->stop_ms, memory_order_relaxed)) pass(loop, STATS_TEND_MS);
+    while (!atomic_load_explicit(&loop->api->stop_ms, memory_order_relaxed)) pass(loop, STATS_TICK_MS);
     drain(loop);
     close_loop(loop);
     api_free_thread_caches();
@@ -275,9 +275,9 @@ static void free_api(struct api *api)
     free(api->loops);
     routes_free(api->routes);
     buffer_free(&api->openapi);
-    gate_free(api->gate);
+    origin_check_free(api->gate);
     admin_free(api->admin);
-    room_free(api->room);
+    capacity_free(api->room);
     buffer_free(&api->listens);
     quota_free(api->quota);
     SSL_CTX_free(api->tls);
@@ -340,7 +340,7 @@ static struct api *make_api(const struct api_settings *settings)
     api->mailbox = settings->mailbox;
     api->node = h2o_strdup(NULL, settings->node, SIZE_MAX).base;
     api->node_size = strlen(api->node);
-    api->gate = gate_new(settings->listen, settings->node, settings->hosts);
+    api->gate = origin_check_new(settings->listen, settings->node, settings->hosts);
     api->admin = admin_new();
     admin_set(api->admin, settings->admin);
     if (admin_ids(api->admin).size) notify_admins(api);
@@ -354,10 +354,10 @@ static struct api *make_api(const struct api_settings *settings)
     api->connections_max = possible < wanted ? possible : wanted;
     api->address_max = settings->address_max;
     api->idle_ms = settings->idle_ms ? settings->idle_ms : HTTP_IDLE_MS;
-    api->room = room_new(&(struct room_limits){.connections = api->connections_max,
-                                               .others = possible - api->connections_max,
-                                               .address = api->address_max,
-                                               .bytes = bytes_max});
+    api->room = capacity_new(&(struct capacity_limits){.connections = api->connections_max,
+                                                       .others = possible - api->connections_max,
+                                                       .address = api->address_max,
+                                                       .bytes = bytes_max});
     api->quota = quota_new(&settings->client);
     for (unsigned i = 0; i < api->loop_count; i++) {
         make_loop(api, &api->loops[i], settings);
@@ -420,10 +420,10 @@ uint64_t api_refused(const struct api *api, enum metrics_refusal refusal)
     return sum;
 }
 
-const char *api_worst_client(struct api *api, char text[ROOM_ADDRESS_TEXT])
+const char *api_worst_client(struct api *api, char text[CAPACITY_ADDRESS_TEXT])
 {
     uint64_t client = quota_worst(api->quota);
-    return client ? room_address_text(client, text) : "none";
+    return client ? capacity_address_text(client, text) : "none";
 }
 
 void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX])
@@ -447,9 +447,9 @@ struct api_tls_trouble api_tls_trouble(struct api *api)
     return trouble;
 }
 
-void api_tend(struct api *api)
+void api_tick(struct api *api)
 {
-    if (room_is_quiet_again(api->room)) malloc_trim(0);
+    if (capacity_is_quiet_again(api->room)) malloc_trim(0);
 }
 
 void api_stop(struct api *api, uint64_t limit_ms)

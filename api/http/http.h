@@ -114,10 +114,10 @@ struct loop {
     char leader[64], term[24]; /* for headers */
     size_t leader_size, term_size;
 
-    struct call *submitted, **submitted_end; /* to the node at the end of the pass */
-    struct call *large, **large_end;         /* large answers: one of them leaves in each pass */
-    struct parcel *parcels, **parcels_end;   /* to streams: a slice of them leaves in each pass */
-    size_t parcel_taken;                     /* streams that the first one was given to */
+    struct call *submitted, **submitted_end;     /* to the node at the end of the pass */
+    struct call *large, **large_end;             /* large answers: one of them leaves in each pass */
+    struct stream_batch *parcels, **parcels_end; /* to streams: a slice of them leaves in each pass */
+    size_t parcel_taken;                         /* streams that the first one was given to */
     size_t calls_out, waiting_out, calls_max, waiting_max;
     size_t stream_count, streams_max; /* those whose client is gone count until the node knows */
     size_t streams_high;              /* how many there were since memory was given back */
@@ -135,7 +135,7 @@ struct connection {
     struct secure *secure; /* NULL: plain */
     struct request *held;
     struct connection *next, **place;
-    uint64_t address;            /* room_address */
+    uint64_t address;            /* capacity_address */
     char address_text[80];       /* The address for the audit log; empty until a request needs it. */
     bool local;                  /* it came over a Unix socket */
     uint64_t client;             /* in api->quota, of the request that it has; 0: nothing of it is counted */
@@ -185,7 +185,7 @@ struct api {
     size_t file_count;
     char *node;
     size_t node_size;
-    struct gate *gate;
+    struct origin_check *gate;
     struct admin *admin;
     struct routes *routes;
     struct buffer openapi;
@@ -193,7 +193,7 @@ struct api {
     struct metrics **metrics;
     h2o_globalconf_t config;
     h2o_hostconf_t *host;
-    struct room *room;
+    struct capacity *room;
     struct quota *quota;
     size_t connections_max, address_max;
     uint64_t idle_ms;
@@ -299,7 +299,7 @@ void stream_free(struct stream *stream);
 void stream_begin(struct stream *stream, struct request *request);
 void stream_lost(struct stream *stream);  /* there is no client any more */
 void stream_close(struct stream *stream); /* the client closed its side */
-void stream_take(struct loop *loop, struct parcel *parcels);
+void stream_take(struct loop *loop, struct stream_batch *parcels);
 void stream_proceed(struct loop *loop); /* with those that are left, if any */
 void stream_forget(struct loop *loop);  /* them */
 struct reply stream_reply(enum stream_form form);

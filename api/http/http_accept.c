@@ -49,8 +49,10 @@ static void delist(struct connection *connection)
 
 static enum metrics_refusal look_for_room(const struct connection *connection)
 {
-    enum room_answer answer = room_enter(connection->loop->api->room, connection->address);
-    return answer == ROOM_LEFT ? REFUSED_NOT : answer == ROOM_FULL ? REFUSED_CONNECTION : REFUSED_ADDRESS;
+    enum capacity_result answer = capacity_add_connection(connection->loop->api->room, connection->address);
+    return answer == CAPACITY_AVAILABLE ? REFUSED_NOT
+           : answer == CAPACITY_FULL    ? REFUSED_CONNECTION
+                                        : REFUSED_ADDRESS;
 }
 
 bool connection_has_room(struct connection *connection)
@@ -110,7 +112,7 @@ static void on_close(void *arg)
     client_gone(connection);
     loop->connection_count--;
     if (connection->why == REFUSED_NOT)
-        room_leave(loop->api->room, connection->address);
+        capacity_remove_connection(loop->api->room, connection->address);
     else
         loop->spare_count--;
     free(connection);
@@ -122,7 +124,7 @@ static uint64_t address_of(h2o_socket_t *socket)
 {
     struct sockaddr_storage address = {0};
     h2o_socket_getpeername(socket, (struct sockaddr *)&address);
-    return room_address((struct sockaddr *)&address);
+    return capacity_address((struct sockaddr *)&address);
 }
 
 static void open_connection(const struct listener *listener, h2o_socket_t *socket)

@@ -23,9 +23,9 @@ static void count(struct connection *connection, size_t bytes)
     if (bytes == connection->bytes) return;
     metric_add(&loop->metrics->bytes_in_flight, bytes - connection->bytes);
     if (bytes > connection->bytes)
-        room_take(loop->api->room, bytes - connection->bytes);
+        capacity_add_bytes(loop->api->room, bytes - connection->bytes);
     else
-        room_give(loop->api->room, connection->bytes - bytes);
+        capacity_remove_bytes(loop->api->room, connection->bytes - bytes);
     connection->bytes = bytes;
 }
 
@@ -44,7 +44,7 @@ void flight_add(struct connection *connection, size_t bytes)
 
 bool flight_has_room(const struct loop *loop, size_t bytes)
 {
-    return bytes <= HTTP_SMALL || bytes <= room_left(loop->api->room);
+    return bytes <= HTTP_SMALL || bytes <= capacity_bytes_free(loop->api->room);
 }
 
 /* What a request will have, head and body, as far as its head says. h2o has read the head, and left its names
@@ -116,7 +116,7 @@ static void set_body_limit(const struct connection *connection)
         loop->config.max_request_entity_size = 0;
         return;
     }
-    size_t room = room_left(loop->api->room) + connection->bytes;
+    size_t room = capacity_bytes_free(loop->api->room) + connection->bytes;
     loop->config.max_request_entity_size = room > HTTP_ENTITY_MAX ? HTTP_ENTITY_MAX
                                            : room > HTTP_SMALL    ? room
                                                                   : HTTP_SMALL;

@@ -327,7 +327,7 @@ static void answer(struct loop *loop, struct call *call)
         call->outcome = OUTCOME_PRECONDITION_FAILED;
         call->detail = SLICE("the wait is over, and the condition does not hold");
     }
-    if (call->shape) daytime_show(call->shape, (void *)(uintptr_t)call->result, call->ahead_ms);
+    if (call->shape) wall_time_show(call->shape, (void *)(uintptr_t)call->result, call->ahead_ms);
     call->ahead_ms = 0; /* it may be withheld */
     struct reply reply = reply_to_call(request->route, call, request->form, &loop->scratch);
     if (call->operation->kind != OPERATION_RENEWAL && !flight_has_room(loop, loop->scratch.size)) {

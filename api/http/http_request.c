@@ -312,7 +312,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         refuse(loop, req, none,
                &(struct problem){.outcome = OUTCOME_BAD_REQUEST,
                                  .detail = SLICE("this address speaks TLS: ask it with https://")});
-    } else if (!gate_admits(loop->api->gate, &head, page && page->open, &problem)) {
+    } else if (!origin_check_admits(loop->api->gate, &head, page && page->open, &problem)) {
         if (problem.outcome == OUTCOME_BAD_REQUEST) req->http1_is_persistent = 0; /* where does it end? */
         refuse(loop, req, none, &problem);
     } else if (req->entity.len > BODY_MAX) {

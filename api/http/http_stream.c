@@ -177,7 +177,7 @@ static void take(struct stream *stream, struct chunk *chunk, bool last)
     pump(stream);
 }
 
-void stream_take(struct loop *loop, struct parcel *parcels)
+void stream_take(struct loop *loop, struct stream_batch *parcels)
 {
     *loop->parcels_end = parcels;
     while (*loop->parcels_end) loop->parcels_end = &(*loop->parcels_end)->next;
@@ -186,11 +186,11 @@ void stream_take(struct loop *loop, struct parcel *parcels)
 
 static void drop_parcel(struct loop *loop)
 {
-    struct parcel *parcel = loop->parcels;
+    struct stream_batch *parcel = loop->parcels;
     loop->parcels = parcel->next;
     if (!loop->parcels) loop->parcels_end = &loop->parcels;
     loop->parcel_taken = 0;
-    parcel_free(parcel);
+    stream_batch_free(parcel);
 }
 
 /* Each write takes some 10 us: what goes to thousands leaves in slices, and others are served between. The
@@ -198,7 +198,7 @@ static void drop_parcel(struct loop *loop)
 void stream_proceed(struct loop *loop)
 {
     for (size_t left = STREAMS_PER_PASS; loop->parcels && left;) {
-        struct parcel *parcel = loop->parcels;
+        struct stream_batch *parcel = loop->parcels;
         for (; left && loop->parcel_taken < parcel->count; left--)
             take(parcel->streams[loop->parcel_taken++], parcel->chunk, parcel->last);
         if (loop->parcel_taken == parcel->count) drop_parcel(loop);

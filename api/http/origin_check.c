@@ -7,7 +7,7 @@
 
 enum { HOST_MAX = 255 };
 
-struct gate {
+struct origin_check {
     bool any, any_address;
     struct buffer names; /* lower case, each followed by a NUL */
 };
@@ -41,7 +41,7 @@ static bool host_name(struct slice authority, struct slice *name)
     return name->size > 0 && name->size <= HOST_MAX;
 }
 
-static void add_name(struct gate *gate, struct slice name)
+static void add_name(struct origin_check *gate, struct slice name)
 {
     if (!name.size || name.size > HOST_MAX) return;
     for (size_t i = 0; i < name.size; i++) {
@@ -52,7 +52,7 @@ static void add_name(struct gate *gate, struct slice name)
 }
 
 /* A Unix socket has no host: who asks there says localhost. */
-static void add_listen_host(struct gate *gate, struct slice listen)
+static void add_listen_host(struct origin_check *gate, struct slice listen)
 {
     struct slice name;
     if (slice_starts_with(listen, SLICE("unix:"))) return;
@@ -64,9 +64,9 @@ static void add_listen_host(struct gate *gate, struct slice listen)
     gate->any_address |= slice_is(name, "0.0.0.0") || slice_is(name, "[::]") || slice_is(name, "*");
 }
 
-struct gate *gate_new(const char *listen, const char *node, const char *hosts)
+struct origin_check *origin_check_new(const char *listen, const char *node, const char *hosts)
 {
-    struct gate *gate = memory_new(sizeof *gate);
+    struct origin_check *gate = memory_new(sizeof *gate);
     add_name(gate, SLICE("127.0.0.1"));
     add_name(gate, SLICE("localhost"));
     add_name(gate, SLICE("[::1]"));
@@ -85,13 +85,13 @@ struct gate *gate_new(const char *listen, const char *node, const char *hosts)
     return gate;
 }
 
-void gate_free(struct gate *gate)
+void origin_check_free(struct origin_check *gate)
 {
     buffer_free(&gate->names);
     free(gate);
 }
 
-static bool is_listed(const struct gate *gate, struct slice name)
+static bool is_listed(const struct origin_check *gate, struct slice name)
 {
     const char *at = (const char *)gate->names.data, *end = at + gate->names.size;
     for (size_t size; at < end; at += size + 1) {
@@ -101,7 +101,7 @@ static bool is_listed(const struct gate *gate, struct slice name)
     return false;
 }
 
-static bool is_allowed_address(const struct gate *gate, struct slice name)
+static bool is_allowed_address(const struct origin_check *gate, struct slice name)
 {
     char text[INET6_ADDRSTRLEN + 2];
     if (name.size >= sizeof text) return false;
@@ -118,7 +118,8 @@ static bool is_allowed_address(const struct gate *gate, struct slice name)
     return gate->any_address || ntohl(four.s_addr) >> 24 == 127;
 }
 
-static bool check_host(const struct gate *gate, const struct request_head *head, struct problem *problem)
+static bool check_host(const struct origin_check *gate, const struct request_head *head,
+                       struct problem *problem)
 {
     struct slice name;
     if (!head->host.data && head->version < GATE_VERSION_1_1) return true; /* no browser asks so */
@@ -171,7 +172,8 @@ static const char *unclear_head(const struct request_head *head)
     return NULL;
 }
 
-bool gate_admits(const struct gate *gate, const struct request_head *head, bool open, struct problem *problem)
+bool origin_check_admits(const struct origin_check *gate, const struct request_head *head, bool open,
+                         struct problem *problem)
 {
     /* This check comes first, because only its error closes the connection. */
     const char *unclear = unclear_head(head);

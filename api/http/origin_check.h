@@ -24,16 +24,16 @@ struct request_head {
     bool close, keep;                 /* what Connection says */
 };
 
-struct gate;
+struct origin_check;
 
 /* `listen` is HOST:PORT,... as configured. Accepted as Host, with any port: localhost, loopback addresses,
  * `node`, the listen hosts, the comma-separated `hosts`; any literal address when listening on all of them;
  * anything when `hosts` holds "*". */
-struct gate *gate_new(const char *listen, const char *node, const char *hosts);
-void gate_free(struct gate *gate);
+struct origin_check *origin_check_new(const char *listen, const char *node, const char *hosts);
+void origin_check_free(struct origin_check *gate);
 
 /* False: refused, see problem. `open` pages (health) ask neither for a Host nor about sites. */
-bool gate_admits(const struct gate *gate, const struct request_head *head, bool open,
-                 struct problem *problem);
+bool origin_check_admits(const struct origin_check *gate, const struct request_head *head, bool open,
+                         struct problem *problem);
 
 #endif

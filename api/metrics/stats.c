@@ -83,7 +83,7 @@ static void take(struct stats *stats, size_t window, uint64_t now_ms)
         }
 }
 
-void stats_tend(struct stats *stats, uint64_t now_ms)
+void stats_tick(struct stats *stats, uint64_t now_ms)
 {
     if (now_ms < atomic_load_explicit(&stats->due_ms, memory_order_relaxed) ||
         pthread_mutex_trylock(&stats->mutex))

@@ -14,8 +14,8 @@ struct stats *stats_new(struct metrics *const *all, size_t count, const struct r
                         uint64_t now_ms);
 void stats_free(struct stats *stats);
 /* Every api thread, at least that often: takes a snapshot when it is time for one. */
-enum { STATS_TEND_MS = 10000 };
-void stats_tend(struct stats *stats, uint64_t now_ms);
+enum { STATS_TICK_MS = 10000 };
+void stats_tick(struct stats *stats, uint64_t now_ms);
 void stats_json(struct stats *stats, const char *node, uint64_t now_ms, struct buffer *out);
 
 #endif

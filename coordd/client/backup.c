@@ -262,7 +262,7 @@ static void report(const struct backup *backup)
             (unsigned long long)backup_rows(backup->reader));
 }
 
-static bool run(struct backup *backup, struct line *line)
+static bool run(struct backup *backup, struct cli_args *line)
 {
     backup->cluster = &line->cluster;
     backup->client = client_open(&line->cluster, backup->error, sizeof backup->error);
@@ -275,10 +275,10 @@ static bool run(struct backup *backup, struct line *line)
 
 int backup_command(int argc, char **argv)
 {
-    struct line line;
+    struct cli_args line;
     struct backup backup = {.signals = {-1, -1}};
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
     backup.path = line.operands[0];
     bool good = run(&backup, &line);
     if (isatty(STDERR_FILENO)) fputs("\r\033[K", stderr);
@@ -287,6 +287,6 @@ int backup_command(int argc, char **argv)
     if (backup.reader) backup_reader_free(backup.reader);
     client_close(backup.client);
     answer_free(&backup.answer);
-    if (!good) line_say(&line, "%s", backup.error);
+    if (!good) cli_say(&line, "%s", backup.error);
     return good ? EXIT_DONE : EXIT_REFUSED;
 }

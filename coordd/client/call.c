@@ -29,7 +29,7 @@ static const struct usage any = {
 
 struct call {
     const struct operation *operation;
-    const struct line *line;
+    const struct cli_args *line;
     int next; /* operand */
     struct buffer target, fence;
     struct buffer form, body; /* a=1&b=2; JSON, or what a file has */
@@ -55,15 +55,15 @@ static bool looks_like_argument(const struct call *call, const char *text)
 
 static bool add_path(struct call *call)
 {
-    const struct line *line = call->line;
+    const struct cli_args *line = call->line;
     struct slice path = slice_text(call->operation->path);
     while (buffer_add_slice(&call->target, slice_take_until(&path, '{')), path.size) {
         const char *name = call->next < OPERANDS_MAX ? line->operands[call->next] : NULL;
         slice_take_until(&path, '}');
         bool argument = name && call->next < line->literal && looks_like_argument(call, name);
         if (!name || !*name || argument) {
-            line_say(line, "a name is %s%s%s", name && !*name ? "empty" : "missing",
-                     argument ? "; write -- before one such as " : "", argument ? name : "");
+            cli_say(line, "a name is %s%s%s", name && !*name ? "empty" : "missing",
+                    argument ? "; write -- before one such as " : "", argument ? name : "");
             return false;
         }
         target_add(&call->target, "%s", name);
@@ -97,7 +97,7 @@ static bool add_json(struct call *call, struct slice name, struct slice value)
         begin_member(call, name);
         json_raw(&call->members, value);
     } else {
-        line_say(call->line, "%.*s is no JSON: it %s, at byte %zu", SLICE_ARGS(name), fault.what, fault.at);
+        cli_say(call->line, "%.*s is no JSON: it %s, at byte %zu", SLICE_ARGS(name), fault.what, fault.at);
     }
     return valid;
 }
@@ -133,12 +133,12 @@ static bool takes_raw_value(const struct operation *operation)
 /* An empty file is usually the output of a command that failed. A node would apply every default to it. */
 static bool read_body(struct call *call, const char *file)
 {
-    if (!line_input(call->line, file, BODY_MAX, &call->body)) return false;
+    if (!cli_input(call->line, file, BODY_MAX, &call->body)) return false;
     struct slice body = buffer_slice(&call->body);
     body = utf8_skip_bom(body);
     if (takes_raw_value(call->operation) || text_trim(body).size) return true;
-    line_say(call->line, "%s is empty; to use the default of every argument, leave out @%s",
-             strcmp(file, "-") ? file : "standard input", file);
+    cli_say(call->line, "%s is empty; to use the default of every argument, leave out @%s",
+            strcmp(file, "-") ? file : "standard input", file);
     return false;
 }
 
@@ -146,7 +146,7 @@ static bool read_body(struct call *call, const char *file)
 static bool add_body(struct call *call, const char *text, struct slice value)
 {
     if (call->body.size || call->whole) {
-        line_say(call->line, "%s: there is a body already", text);
+        cli_say(call->line, "%s: there is a body already", text);
         return false;
     }
     buffer_add_slice(&call->body, value);
@@ -159,13 +159,13 @@ static bool add_argument(struct call *call, const char *text)
     bool raw = takes_raw_value(call->operation);
     if (*text == '@') return add_body(call, text, (struct slice){0});
     if (!equals || equals == text) {
-        line_say(call->line, "%s is no ARGUMENT=VALUE", text);
+        cli_say(call->line, "%s is no ARGUMENT=VALUE", text);
         return false;
     }
     bool json = is_json(text);
     struct slice name = slice_of(text, (size_t)(equals - text) - json), value = slice_text(equals + 1);
     if (json && (raw || call->whole)) {
-        line_say(call->line, raw ? "%s: it takes no JSON" : "%s: there is a body already", text);
+        cli_say(call->line, raw ? "%s: it takes no JSON" : "%s: there is a body already", text);
         return false;
     }
     if (json) return add_json(call, name, value);
@@ -177,12 +177,12 @@ static bool add_argument(struct call *call, const char *text)
 /* Asked before anything is done. Events may have any. */
 static bool has_field(const struct call *call)
 {
-    const char *field = line_option(call->line, "field");
+    const char *field = cli_option(call->line, "field");
     const struct record *result = call->operation->result;
     if (!field || call->operation->kind == OPERATION_STREAM ||
         (result && record_field(result, slice_of(field, strcspn(field, ".")))))
         return true;
-    line_say(call->line, "the answer has no %s", field);
+    cli_say(call->line, "the answer has no %s", field);
     return false;
 }
 
@@ -201,7 +201,7 @@ static bool build(struct call *call, struct request *request)
         if (!add_argument(call, call->line->operands[call->next])) return false;
     if (call->body.size && !call->whole) json_close(&call->members, '}');
     if (call->body.size && get) {
-        line_say(call->line, "takes no body and no JSON");
+        cli_say(call->line, "takes no body and no JSON");
         return false;
     }
     if (call->body.size && wait) call->wait_ms = WAIT_MAX_MS; /* it may say so */
@@ -213,7 +213,7 @@ static bool build(struct call *call, struct request *request)
     *request = (struct request){.method = get ? NULL : operation->method,
                                 .target = target_text(&call->target),
                                 .body = buffer_slice(in_body ? &call->form : &call->body),
-                                .fence = line_fence(call->line, &call->fence),
+                                .fence = cli_fence(call->line, &call->fence),
                                 .final = true,
                                 .wait_ms = call->wait_ms};
     return true;
@@ -230,16 +230,16 @@ static const struct column *columns(void *context, const char *list)
 
 static void show(struct call *call, const struct answer *answer)
 {
-    const char *field = line_option(call->line, "field"), *warning = answer_text(answer, "warning");
+    const char *field = cli_option(call->line, "field"), *warning = answer_text(answer, "warning");
     const char *page = describe_page(call->operation), *cursor = answer_text(answer, "cursor");
-    if (*warning && (field || page)) line_say(call->line, "%s", warning);
+    if (*warning && (field || page)) cli_say(call->line, "%s", warning);
     if (field)
         table_write_value(stdout, table_value(answer->json, field));
     else if (call->line->json || !answer->json)
         fwrite(answer->body.data, 1, answer->body.size, stdout);
     else if (page) {
         table_write(stdout, columns(call, page), table_value(answer->json, page));
-        if (*cursor) line_say(call->line, "there are more: cursor=%s", cursor);
+        if (*cursor) cli_say(call->line, "there are more: cursor=%s", cursor);
     } else
         table_write_object(stdout, answer->json, columns, call);
 }
@@ -247,7 +247,7 @@ static void show(struct call *call, const struct answer *answer)
 static bool take_event(void *context, struct json_t *event)
 {
     struct call *call = context;
-    const char *field = line_option(call->line, "field");
+    const char *field = cli_option(call->line, "field");
     bool holds = call->operation->flags & OPERATION_WAITS;
     if (holds && !hold_deadline_event(&call->deadline, call->answer->sent_ms, event)) return true;
     table_write_value(stdout, field ? table_value(event, field) : event);
@@ -272,15 +272,15 @@ static int ask(struct client *client, struct call *call)
     struct answer answer = {0};
     if (!build(call, &request)) return EXIT_USAGE;
     bool raw = (operation->flags & OPERATION_RAW) && operation->kind == OPERATION_QUERY;
-    raw = raw && !call->line->json && !line_option(call->line, "field");
+    raw = raw && !call->line->json && !cli_option(call->line, "field");
     if (raw) request.accept = "application/octet-stream";
     bool streams = operation->kind == OPERATION_STREAM;
     bool done = streams ? stream(client, call, &request, &answer) : client_ask(client, &request, &answer);
     if (done && raw)
-        line_value(&answer.body);
+        cli_value(&answer.body);
     else if (done && !streams)
         show(call, &answer);
-    int code = done ? EXIT_DONE : line_failed(call->line, &answer);
+    int code = done ? EXIT_DONE : cli_failed(call->line, &answer);
     answer_free(&answer);
     return code;
 }
@@ -299,11 +299,11 @@ static int find_operation(int argc, char **argv)
 
 static int call_none(int argc, char **argv)
 {
-    struct line line;
+    struct cli_args line;
     int code;
-    if (!line_read(&line, &any, argc, argv, &code)) return code;
+    if (!cli_read(&line, &any, argc, argv, &code)) return code;
     const char *name = line.operands[0];
-    if (name) line_say(&line, "there is no operation %s", name);
+    if (name) cli_say(&line, "there is no operation %s", name);
     describe_all(name ? stderr : stdout, name ? name : "");
     return name ? EXIT_USAGE : EXIT_DONE;
 }
@@ -311,7 +311,7 @@ static int call_none(int argc, char **argv)
 static int call_one(const struct operation *operation, int argc, char **argv)
 {
     struct usage usage = any;
-    struct line line;
+    struct cli_args line;
     struct buffer name = {0}, operands = {0}, text = {0};
     int code;
     buffer_printf(&name, "call %s", operation->name);
@@ -321,9 +321,9 @@ static int call_one(const struct operation *operation, int argc, char **argv)
     usage.name = target_text(&name);
     usage.operands = target_text(&operands);
     usage.text = target_text(&text);
-    if (line_read(&line, &usage, argc, argv, &code)) {
+    if (cli_read(&line, &usage, argc, argv, &code)) {
         struct call call = {.operation = operation, .line = &line};
-        struct client *client = line_client(&line);
+        struct client *client = cli_client(&line);
         code = client ? ask(client, &call) : EXIT_NO_ANSWER;
         client_close(client);
         buffer_free(&call.target);

@@ -29,7 +29,7 @@ static const struct {
 };
 enum { COMMON = sizeof common / sizeof *common };
 
-static const char **common_place(struct line *line, size_t i)
+static const char **common_place(struct cli_args *line, size_t i)
 {
     return (const char **)(void *)((char *)&line->cluster + common[i].offset);
 }
@@ -72,7 +72,7 @@ static int help(const struct usage *usage)
 /* --- reading --- */
 
 /* Where the value of that option goes; NULL: there is none of the name. */
-static const char **place_of(struct line *line, const char *name, size_t size, bool *is_switch)
+static const char **place_of(struct cli_args *line, const char *name, size_t size, bool *is_switch)
 {
     *is_switch = false;
     for (size_t i = 0; i < COMMON; i++)
@@ -87,7 +87,7 @@ static const char **place_of(struct line *line, const char *name, size_t size, b
 }
 
 /* The URLs of nodes: a mistake in them is wrong use, not a node that does not answer. */
-static bool check_endpoints(const struct line *line)
+static bool check_endpoints(const struct cli_args *line)
 {
     const char *at = line->cluster.endpoints;
     bool any = !at || !*at;
@@ -98,16 +98,16 @@ static bool check_endpoints(const struct line *line)
         if (!scheme || scheme >= at + size || strncasecmp(at, "http://", 7) == 0 ||
             strncasecmp(at, "https://", 8) == 0 || strncmp(at, "unix:/", 6) == 0)
             continue;
-        line_say(line, "%.*s is no endpoint: http://HOST:PORT, https://HOST:PORT or unix:/PATH", (int)size,
-                 at);
+        cli_say(line, "%.*s is no endpoint: http://HOST:PORT, https://HOST:PORT or unix:/PATH", (int)size,
+                at);
         return false;
     }
-    if (!any) line_say(line, "--endpoints or COORDD_ENDPOINTS names none");
+    if (!any) cli_say(line, "--endpoints or COORDD_ENDPOINTS names none");
     return any;
 }
 
 /* Takes an option off the front. */
-static bool read_option(struct line *line, int *argc, char ***argv)
+static bool read_option(struct cli_args *line, int *argc, char ***argv)
 {
     const char *name = **argv + 2;
     size_t size = strcspn(name, "=");
@@ -116,11 +116,11 @@ static bool read_option(struct line *line, int *argc, char ***argv)
     if (line->usage->json && strcmp(name, "json") == 0) return line->json = true;
     const char **place = place_of(line, name, size, &is_switch);
     if (!place) {
-        line_say(line, "there is no option --%.*s", (int)size, name);
+        cli_say(line, "there is no option --%.*s", (int)size, name);
         return false;
     }
     if (is_switch && name[size]) {
-        line_say(line, "--%.*s takes no value", (int)size, name);
+        cli_say(line, "--%.*s takes no value", (int)size, name);
         return false;
     }
     if (is_switch) {
@@ -131,24 +131,24 @@ static bool read_option(struct line *line, int *argc, char ***argv)
         *place = **argv;
         --*argc, ++*argv;
     } else {
-        line_say(line, "--%s needs a value", name);
+        cli_say(line, "--%s needs a value", name);
         return false;
     }
     return true;
 }
 
-static bool read_operand(struct line *line, const char *text, int *count)
+static bool read_operand(struct cli_args *line, const char *text, int *count)
 {
     if (*count < line->usage->most) {
         line->operands[(*count)++] = text;
         return true;
     }
-    line_say(line, "%s is one argument too many%s", text, line->usage->runs ? ": is -- missing?" : "");
+    cli_say(line, "%s is one argument too many%s", text, line->usage->runs ? ": is -- missing?" : "");
     return false;
 }
 
 /* Behind -- is the command; where there is none, operands that may begin with --. */
-static bool read_all(struct line *line, int argc, char **argv)
+static bool read_all(struct cli_args *line, int argc, char **argv)
 {
     int operands = 0;
     bool options = true;
@@ -169,16 +169,16 @@ static bool read_all(struct line *line, int argc, char **argv)
     bool empty = false; /* an unset variable of a shell */
     for (int i = 0; i < line->usage->least && i < operands; i++) empty |= !*line->operands[i];
     if (operands < line->usage->least || empty)
-        line_say(line, "%s is %s", line->usage->operands, empty ? "empty" : "missing");
+        cli_say(line, "%s is %s", line->usage->operands, empty ? "empty" : "missing");
     else if (argc < 2 && line->usage->runs)
-        line_say(line, "needs -- and a command");
+        cli_say(line, "needs -- and a command");
     else
         return true;
     return false;
 }
 
 /* A number alone is milliseconds, here as in requests. What durations are for shows one in the help. */
-static void warn_of_numbers(const struct line *line)
+static void warn_of_numbers(const struct cli_args *line)
 {
     enum { MEANT_MS = 10000 };
     for (size_t i = 0; line->usage->options[i].name; i++) {
@@ -188,14 +188,14 @@ static void warn_of_numbers(const struct line *line)
             continue;
         ms = duration_bare_ms(slice_text(line->given[i]));
         if (ms && ms < MEANT_MS)
-            line_say(line, "--%s %s is read as milliseconds; write %llus for seconds", option->name,
-                     line->given[i], (unsigned long long)ms);
+            cli_say(line, "--%s %s is read as milliseconds; write %llus for seconds", option->name,
+                    line->given[i], (unsigned long long)ms);
     }
 }
 
-bool line_read(struct line *line, const struct usage *usage, int argc, char **argv, int *status)
+bool cli_read(struct cli_args *line, const struct usage *usage, int argc, char **argv, int *status)
 {
-    *line = (struct line){.usage = usage};
+    *line = (struct cli_args){.usage = usage};
     for (size_t i = 0; i < COMMON; i++) {
         const char *value = getenv(common[i].variable);
         if (value && *value) *common_place(line, i) = value;
@@ -214,29 +214,29 @@ bool line_read(struct line *line, const struct usage *usage, int argc, char **ar
     return false;
 }
 
-const char *line_option(const struct line *line, const char *name)
+const char *cli_option(const struct cli_args *line, const char *name)
 {
     for (size_t i = 0; line->usage->options[i].name; i++)
         if (strcmp(line->usage->options[i].name, name) == 0) return line->given[i];
     return NULL;
 }
 
-bool line_duration(const struct line *line, const char *name, uint64_t absent, uint64_t *ms)
+bool cli_duration(const struct cli_args *line, const char *name, uint64_t absent, uint64_t *ms)
 {
-    const char *text = line_option(line, name);
+    const char *text = cli_option(line, name);
     *ms = absent;
     if (!text || duration_from_text(slice_text(text), ms)) return true;
-    line_say(line, "--%s %s is no duration: 500ms, 30s, 10m, 2h", name, text);
+    cli_say(line, "--%s %s is no duration: 500ms, 30s, 10m, 2h", name, text);
     return false;
 }
 
-bool line_count(const struct line *line, const char *name, unsigned long *count)
+bool line_count(const struct cli_args *line, const char *name, unsigned long *count)
 {
-    const char *text = line_option(line, name);
+    const char *text = cli_option(line, name);
     char *end = NULL;
     *count = text ? strtoul(text, &end, 10) : 0;
     if (!text || (*count && !*end && *text != '-')) return true;
-    line_say(line, "--%s %s is no number above 0", name, text);
+    cli_say(line, "--%s %s is no number above 0", name, text);
     return false;
 }
 
@@ -245,7 +245,7 @@ static void copy(const char **text)
     if (*text) *text = strdup(*text);
 }
 
-void line_hide(struct line *line, const char *name)
+void cli_hide(struct cli_args *line, const char *name)
 {
     char *start = program_invocation_name, *end = start;
     for (size_t i = 0; i < OPERANDS_MAX; i++) copy(&line->operands[i]);
@@ -258,7 +258,7 @@ void line_hide(struct line *line, const char *name)
 }
 
 /* The command may go to another directory before it calls coordd. */
-void line_export(struct line *line)
+void cli_export(struct cli_args *line)
 {
     char directory[PATH_MAX], path[2 * PATH_MAX];
     bool known = getcwd(directory, sizeof directory);
@@ -271,7 +271,7 @@ void line_export(struct line *line)
     }
 }
 
-void line_parameters(const struct line *line, struct buffer *target)
+void cli_parameters(const struct cli_args *line, struct buffer *target)
 {
     for (size_t i = 0; line->usage->options[i].name; i++) {
         if (!line->given[i] || line->usage->options[i].own) continue;
@@ -284,9 +284,9 @@ void line_parameters(const struct line *line, struct buffer *target)
     }
 }
 
-const char *line_fence(const struct line *line, struct buffer *fence)
+const char *cli_fence(const struct cli_args *line, struct buffer *fence)
 {
-    const char *text = line_option(line, "fence"), *token = text ? strrchr(text, ':') : NULL;
+    const char *text = cli_option(line, "fence"), *token = text ? strrchr(text, ':') : NULL;
     if (!text) return NULL;
     char *lock = strndup(text, token ? (size_t)(token - text) : strlen(text));
     target_add(fence, "%s:%s", lock, token ? token + 1 : "");
@@ -294,7 +294,7 @@ const char *line_fence(const struct line *line, struct buffer *fence)
     return target_text(fence);
 }
 
-bool line_input(const struct line *line, const char *file, size_t max, struct buffer *content)
+bool cli_input(const struct cli_args *line, const char *file, size_t max, struct buffer *content)
 {
     enum { PIECE = 65536 };
     bool given = strcmp(file, "-") == 0;
@@ -303,23 +303,23 @@ bool line_input(const struct line *line, const char *file, size_t max, struct bu
     while (got >= 0 && content->size <= max && (got = read(from, buffer_reserve(content, PIECE), PIECE)) > 0)
         content->size += (size_t)got;
     if (got < 0)
-        line_say(line, "%s: %s", given ? "standard input" : file, strerror(errno));
+        cli_say(line, "%s: %s", given ? "standard input" : file, strerror(errno));
     else if (got)
-        line_say(line, "%s has more than %zu bytes", given ? "standard input" : file, max);
+        cli_say(line, "%s has more than %zu bytes", given ? "standard input" : file, max);
     if (!given && from >= 0) close(from);
     return got == 0;
 }
 
 /* --- telling --- */
 
-void line_value(const struct buffer *value)
+void cli_value(const struct buffer *value)
 {
     bool ends = value->size && value->data[value->size - 1] == '\n';
     fwrite(value->data, 1, value->size, stdout);
     if (!ends && isatty(STDOUT_FILENO)) putchar('\n');
 }
 
-void line_say(const struct line *line, const char *format, ...)
+void cli_say(const struct cli_args *line, const char *format, ...)
 {
     char text[2048];
     va_list arguments;
@@ -332,19 +332,19 @@ void line_say(const struct line *line, const char *format, ...)
     buffer_free(&safe);
 }
 
-int line_failed(const struct line *line, const struct answer *answer)
+int cli_failed(const struct cli_args *line, const struct answer *answer)
 {
-    line_say(line, "%s%s", answer->why, answer_hint(answer));
+    cli_say(line, "%s%s", answer->why, answer_hint(answer));
     if (line->usage->runs) return EXIT_FAILED;
     if (strcmp(answer_text(answer, "code"), "bad_field") == 0) return EXIT_USAGE;
     bool refused = (answer->status && answer->status < 500) || answer_refuses(answer);
     return refused ? EXIT_REFUSED : EXIT_NO_ANSWER;
 }
 
-struct client *line_client(struct line *line)
+struct client *cli_client(struct cli_args *line)
 {
     char error[512];
     struct client *client = client_open(&line->cluster, error, sizeof error);
-    if (!client) line_say(line, "%s", error);
+    if (!client) cli_say(line, "%s", error);
     return client;
 }

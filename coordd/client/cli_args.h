@@ -37,7 +37,7 @@ struct usage {
     struct option options[OPTIONS_MAX];
 };
 
-struct line {
+struct cli_args {
     const struct usage *usage;
     struct cluster cluster;
     bool json;
@@ -48,32 +48,32 @@ struct line {
 };
 
 /* False: there is nothing more to do than to return *status. */
-bool line_read(struct line *line, const struct usage *usage, int argc, char **argv, int *status);
-const char *line_option(const struct line *line, const char *name); /* NULL: not given */
+bool cli_read(struct cli_args *line, const struct usage *usage, int argc, char **argv, int *status);
+const char *cli_option(const struct cli_args *line, const char *name); /* NULL: not given */
 /* In ms; `absent` when it is not given. False, and told, when it is no duration. */
-bool line_duration(const struct line *line, const char *name, uint64_t absent, uint64_t *ms);
+bool cli_duration(const struct cli_args *line, const char *name, uint64_t absent, uint64_t *ms);
 /* 0 when it is not given. False, and told, when it is no number above 0. */
-bool line_count(const struct line *line, const char *name, unsigned long *count);
+bool line_count(const struct cli_args *line, const char *name, unsigned long *count);
 /* Shows that name in place of the arguments to who looks at the processes. They are copied, so a text that
  * was taken from them before is gone; the command, too. */
-void line_hide(struct line *line, const char *name);
+void cli_hide(struct cli_args *line, const char *name);
 /* Tells the environment which cluster it is, and what to show there. */
-void line_export(struct line *line);
+void cli_export(struct cli_args *line);
 /* Adds the options that are parameters to a target. */
-void line_parameters(const struct line *line, struct buffer *target);
+void cli_parameters(const struct cli_args *line, struct buffer *target);
 /* The option "fence", LOCK:TOKEN, as a request has it; NULL: it is not given. */
-const char *line_fence(const struct line *line, struct buffer *fence);
+const char *cli_fence(const struct cli_args *line, struct buffer *fence);
 /* What is in a file; "-": standard input. False, and told: it cannot be read, or has more than `max` bytes.
  */
-bool line_input(const struct line *line, const char *file, size_t max, struct buffer *content);
+bool cli_input(const struct cli_args *line, const char *file, size_t max, struct buffer *content);
 /* Prints a value byte for byte; on a terminal it ends with a line break. */
-void line_value(const struct buffer *value);
+void cli_value(const struct buffer *value);
 
 /* A line on standard error that begins with the command's name. */
-void line_say(const struct line *line, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void cli_say(const struct cli_args *line, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* The same of an answer that is no success; returns the exit code. */
-int line_failed(const struct line *line, const struct answer *answer);
+int cli_failed(const struct cli_args *line, const struct answer *answer);
 /* client_open, or NULL, and told. */
-struct client *line_client(struct line *line);
+struct client *cli_client(struct cli_args *line);
 
 #endif

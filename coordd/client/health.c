@@ -47,20 +47,20 @@ int health_command(int argc, char **argv)
 {
     /* Of other nodes, and what health pages do not ask for. */
     static const char *const others[] = {"COORDD_ENDPOINTS", "COORDD_TOKEN_FILE", "COORDD_TOKEN"};
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     int code;
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) unsetenv(others[i]);
-    if (!line_read(&line, &usage, argc, argv, &code)) return code ? 1 : 0; /* 2 is reserved by Docker */
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code ? 1 : 0; /* 2 is reserved by Docker */
     char own[300];
     if (!line.cluster.endpoints) line.cluster.endpoints = own_endpoint(own);
-    struct client *client = line_client(&line);
+    struct client *client = cli_client(&line);
     if (!client) return 1;
-    struct request request = {.target = line_option(&line, "live") ? "/livez" : "/readyz", .until_ms = 1};
+    struct request request = {.target = cli_option(&line, "live") ? "/livez" : "/readyz", .until_ms = 1};
     bool well = client_ask(client, &request, &answer);
     if (!well)
-        line_say(&line, "%s%s%s", answer.why, *answer_text(&answer, "phase") ? ": " : "",
-                 answer_text(&answer, "phase"));
+        cli_say(&line, "%s%s%s", answer.why, *answer_text(&answer, "phase") ? ": " : "",
+                answer_text(&answer, "phase"));
     answer_free(&answer);
     client_close(client);
     return well ? 0 : 1;

@@ -8,7 +8,7 @@
 
 struct held {
     const struct hold *hold;
-    const struct line *line;
+    const struct cli_args *line;
     char token[24];
 };
 
@@ -45,7 +45,7 @@ static bool finish(struct run *run, struct client *client, const struct ending *
     struct answer answer = {0};
     bool failed = held->hold->failed && (ending->status || ending->error || ending->lost);
     bool completes = held->hold->failed && !failed;
-    if (failed && !ending->error && line_option(held->line, "at-most-once")) {
+    if (failed && !ending->error && cli_option(held->line, "at-most-once")) {
         client_lease_end(&run->lease, client); /* it was begun, and is not done: nobody does it any more */
         return true;
     }
@@ -58,13 +58,13 @@ static bool finish(struct run *run, struct client *client, const struct ending *
     bool done = client_ask(client, &request, &answer);
     bool over = answer.status == 409 || answer.status == 410; /* the grant had ended already */
     if (!done && completes)
-        line_say(run->line,
-                 "%s; the command succeeded, but %s %s may not be recorded as done and may run again",
-                 answer.why, what, name);
+        cli_say(run->line,
+                "%s; the command succeeded, but %s %s may not be recorded as done and may run again",
+                answer.why, what, name);
     else if (!done && !over)
-        line_say(run->line, "%s; %s %s is free when its lease has ended", answer.why, what, name);
+        cli_say(run->line, "%s; %s %s is free when its lease has ended", answer.why, what, name);
     else if (!done && !ending->lost)
-        line_say(run->line, "%s; %s %s had already ended when the command exited", answer.why, what, name);
+        cli_say(run->line, "%s; %s %s had already ended when the command exited", answer.why, what, name);
     if (done || over) client_lease_end(&run->lease, client);
     answer_free(&answer);
     buffer_free(&target);
@@ -90,16 +90,16 @@ static int run_held(struct waiting *waiting, struct held *held, const struct ans
 
 int hold_command(const struct hold *hold, int argc, char **argv)
 {
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     struct buffer target = {0};
     char what[512];
     uint64_t wait_ms;
     int code = EXIT_FAILED;
-    if (!line_read(&line, &hold->usage, argc, argv, &code) ||
-        !line_duration(&line, "wait", UINT64_MAX, &wait_ms))
+    if (!cli_read(&line, &hold->usage, argc, argv, &code) ||
+        !cli_duration(&line, "wait", UINT64_MAX, &wait_ms))
         return code;
-    const char *owner = line_option(&line, hold->holder[1]);
+    const char *owner = cli_option(&line, hold->holder[1]);
     struct held held = {.hold = hold, .line = &line};
     struct waiting waiting = {.line = &line,
                               .owner = owner ? owner : waiting_name(),
@@ -110,7 +110,7 @@ int hold_command(const struct hold *hold, int argc, char **argv)
     snprintf(what, sizeof what, "%s %s", hold->what, line.operands[0]);
     if (!waiting_open(&waiting)) return EXIT_FAILED;
     add_call(&target, &held, hold->take);
-    line_parameters(&line, &target);
+    cli_parameters(&line, &target);
     if (!owner) {
         target_parameter(&target, hold->holder[1]);
         target_add(&target, "%s", waiting.owner);
@@ -119,10 +119,10 @@ int hold_command(const struct hold *hold, int argc, char **argv)
     if (code == 0 && answer.status < 300)
         code = run_held(&waiting, &held, &answer);
     else {
-        if (code == EXIT_TIME) line_say(&line, "%s: %s, and --wait is over", what, answer.why);
+        if (code == EXIT_TIME) cli_say(&line, "%s: %s, and --wait is over", what, answer.why);
         if (code == 0 && strcmp(answer_text(&answer, "state"), "lost") == 0) {
-            line_say(&line, "%s is not done: who was at it died or failed, and nobody may begin it again",
-                     what);
+            cli_say(&line, "%s is not done: who was at it died or failed, and nobody may begin it again",
+                    what);
             code = EXIT_FAILED;
         }
         waiting_end(&waiting);

@@ -26,7 +26,7 @@ static const struct column columns[] = {{"TIME", "time", COLUMN_TEXT},
                                         {0}};
 
 /* A page can hold fewer entries than the limit if their arguments are large, so follow the cursor. */
-static bool fetch(struct client *client, const struct line *line, size_t limit, json_t *events,
+static bool fetch(struct client *client, const struct cli_args *line, size_t limit, json_t *events,
                   struct answer *answer)
 {
     struct buffer target = {0};
@@ -34,7 +34,7 @@ static bool fetch(struct client *client, const struct line *line, size_t limit, 
     do {
         target.size = 0;
         target_add(&target, "/v1/events?cursor=%s", answer_text(answer, "cursor"));
-        line_parameters(line, &target);
+        cli_parameters(line, &target);
         done = client_ask(client, &(struct request){.target = target_text(&target)}, answer);
         const json_t *page = json_object_get(answer->json, "events");
         for (size_t i = 0; i < json_array_size(page) && json_array_size(events) < limit; i++)
@@ -47,17 +47,17 @@ static bool fetch(struct client *client, const struct line *line, size_t limit, 
 int events_command(int argc, char **argv)
 {
     enum { DEFAULT_LIMIT = 100 };
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     unsigned long limit;
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
     if (!line_count(&line, "limit", &limit)) return EXIT_USAGE;
-    struct client *client = line_client(&line);
+    struct client *client = cli_client(&line);
     if (!client) return EXIT_NO_ANSWER;
     json_t *events = json_array();
     bool done = fetch(client, &line, limit ? limit : DEFAULT_LIMIT, events, &answer);
-    code = done ? EXIT_DONE : line_failed(&line, &answer);
+    code = done ? EXIT_DONE : cli_failed(&line, &answer);
     if (done && line.json) table_write_json(stdout, events);
     if (done && !line.json) table_write(stdout, columns, events);
     json_decref(events);

@@ -9,16 +9,16 @@
 enum { VALUE_MAX = 1 << 20 };
 
 /* One request about the key that is the first operand; what is said of a failure is told. */
-static int ask_key(struct line *line, struct request *request, struct answer *answer)
+static int ask_key(struct cli_args *line, struct request *request, struct answer *answer)
 {
     struct buffer target = {0}, fence = {0};
-    struct client *client = line_client(line);
+    struct client *client = cli_client(line);
     if (!client) return EXIT_NO_ANSWER;
     target_add(&target, "/v1/kv/%s", line->operands[0]);
-    line_parameters(line, &target);
+    cli_parameters(line, &target);
     request->target = target_text(&target);
-    request->fence = line_fence(line, &fence);
-    int code = client_ask(client, request, answer) ? EXIT_DONE : line_failed(line, answer);
+    request->fence = cli_fence(line, &fence);
+    int code = client_ask(client, request, answer) ? EXIT_DONE : cli_failed(line, answer);
     buffer_free(&target);
     buffer_free(&fence);
     client_close(client);
@@ -26,12 +26,12 @@ static int ask_key(struct line *line, struct request *request, struct answer *an
 }
 
 /* The body, if it is wanted. */
-static int finish(const struct line *line, struct answer *answer, int code, bool print)
+static int finish(const struct cli_args *line, struct answer *answer, int code, bool print)
 {
     if (code == EXIT_DONE && print && line->json)
         fwrite(answer->body.data, 1, answer->body.size, stdout);
     else if (code == EXIT_DONE && print)
-        line_value(&answer->body);
+        cli_value(&answer->body);
     answer_free(answer);
     return code;
 }
@@ -48,10 +48,10 @@ int get_command(int argc, char **argv)
                 "--json: with its revision, version and lease.",
         .options = {{"at", "REVISION", "as it was then", false},
                     {"consistency", "stale", "what the node itself knows, without a leader", false}}};
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
     struct request request = {.accept = line.json ? NULL : "application/octet-stream"};
     return finish(&line, &answer, ask_key(&line, &request, &answer), true);
 }
@@ -73,14 +73,14 @@ int put_command(int argc, char **argv)
                     {"if-none-match", NULL, "only if it is not there", false},
                     {"fence", "LOCK:TOKEN",
                      "only while that is the lock's token, such as deploy:$COORD_TOKEN", true}}};
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     struct buffer value = {0};
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
     if (line.operands[1])
         buffer_add_text(&value, line.operands[1]);
-    else if (!line_input(&line, "-", VALUE_MAX, &value))
+    else if (!cli_input(&line, "-", VALUE_MAX, &value))
         return EXIT_REFUSED;
     struct request request = {.method = "PUT", .body = buffer_slice(&value)};
     code = finish(&line, &answer, ask_key(&line, &request, &answer), line.json);
@@ -102,16 +102,16 @@ int delete_command(int argc, char **argv)
                     {"if-exists", NULL, "only if it is there", false},
                     {"fence", "LOCK:TOKEN",
                      "only while that is the lock's token, such as deploy:$COORD_TOKEN", true}}};
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
     struct request request = {.method = "DELETE"};
     return finish(&line, &answer, ask_key(&line, &request, &answer), line.json);
 }
 
 /* Page after page, at the revision of the first. */
-static bool list_all(const struct line *line, struct client *client, json_t *keys, struct answer *answer)
+static bool list_all(const struct cli_args *line, struct client *client, json_t *keys, struct answer *answer)
 {
     char cursor[2048] = "";
     do {
@@ -143,14 +143,14 @@ int list_command(int argc, char **argv)
                                             {"LEASE", "lease", COLUMN_TEXT},
                                             {"ENDS IN", "expires_in_ms", COLUMN_SPAN},
                                             {0}};
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
-    struct client *client = line_client(&line);
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
+    struct client *client = cli_client(&line);
     if (!client) return EXIT_NO_ANSWER;
     json_t *keys = json_array();
-    code = list_all(&line, client, keys, &answer) ? EXIT_DONE : line_failed(&line, &answer);
+    code = list_all(&line, client, keys, &answer) ? EXIT_DONE : cli_failed(&line, &answer);
     if (code == EXIT_DONE && line.json) table_write_json(stdout, keys);
     if (code == EXIT_DONE && !line.json) table_write(stdout, columns, keys);
     json_decref(keys);

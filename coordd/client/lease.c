@@ -14,11 +14,11 @@ void client_lease_confirm(struct client_lease *lease, const struct answer *answe
     lease->every_ms = answer_number(answer, "heartbeat_in_ms");
 }
 
-bool client_lease_make(struct client_lease *lease, const struct line *line, struct client *client,
+bool client_lease_make(struct client_lease *lease, const struct cli_args *line, struct client *client,
                        const char *owner, struct answer *answer)
 {
     struct buffer target = {0};
-    const char *ttl = line_option(line, "ttl");
+    const char *ttl = cli_option(line, "ttl");
     target_add(&target, "/v1/leases?ttl=%s&owner=%s", ttl ? ttl : "15s", owner);
     struct request request = {.method = "POST", .target = target_text(&target)};
     bool made = client_ask(client, &request, answer);

@@ -15,7 +15,7 @@ struct client_lease {
 enum renewal { RENEWED, GONE, UNANSWERED };
 
 /* With the --ttl of the line, else of 15 s. */
-bool client_lease_make(struct client_lease *lease, const struct line *line, struct client *client,
+bool client_lease_make(struct client_lease *lease, const struct cli_args *line, struct client *client,
                        const char *owner, struct answer *answer);
 /* By a POST to the target, which names the lease or what is attached to it, until then. */
 enum renewal client_lease_renew(struct client_lease *lease, struct client *client, const char *target,

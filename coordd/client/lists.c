@@ -74,16 +74,16 @@ static int show(const struct list *list, const char *text, int argc, char **argv
 {
     const struct usage usage = {
         .name = list->title, .operands = "[PREFIX]", .most = 1, .json = true, .text = text};
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     struct buffer prefix = {0};
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
-    struct client *client = line_client(&line);
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
+    struct client *client = cli_client(&line);
     if (!client) return EXIT_NO_ANSWER;
     buffer_printf(&prefix, "%s%s", list->prefix, line.operands[0] ? line.operands[0] : "");
     json_t *rows = events_present(client, target_text(&prefix), &answer);
-    code = rows ? EXIT_DONE : line_failed(&line, &answer);
+    code = rows ? EXIT_DONE : cli_failed(&line, &answer);
     list_clean(list, rows);
     if (rows && line.json) table_write_json(stdout, rows);
     if (rows && !line.json) table_write(stdout, list->columns, rows);

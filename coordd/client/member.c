@@ -26,7 +26,7 @@ static const struct usage usage = {
         {"on-conflict", "reject", "when a member of that ID is alive; else its place is taken", false}}};
 
 struct member {
-    const struct line *line;
+    const struct cli_args *line;
     char token[24];
 };
 
@@ -40,7 +40,7 @@ static bool join(struct member *member, struct client *client, struct client_lea
 {
     struct buffer target = {0};
     add_path(&target, member);
-    line_parameters(member->line, &target);
+    cli_parameters(member->line, &target);
     struct request request = {.method = "PUT", .target = target_text(&target), .until_ms = until_ms};
     bool joined = client_ask(client, &request, answer);
     if (joined) client_lease_confirm(lease, answer);
@@ -58,7 +58,7 @@ static enum renewal beat(struct run *run, struct client *client, uint64_t until_
     target_add(&target, "/heartbeat?token=%s", member->token);
     enum renewal renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, &answer);
     if (renewal == GONE && answer.status != 409) { /* failed, left, or the group is new */
-        line_say(run->line, "%s; joining again", answer.why);
+        cli_say(run->line, "%s; joining again", answer.why);
         renewal = join(member, client, &run->lease, until_ms, &answer) ? RENEWED : UNANSWERED;
     }
     answer_free(&answer);
@@ -76,7 +76,7 @@ static bool leave(struct run *run, struct client *client, const struct ending *e
     struct request request = {.method = "DELETE", .target = target_text(&target)};
     client_lease_limit(&run->lease, &request);
     bool left = !ending->lost && client_ask(client, &request, &answer);
-    if (!left && !ending->lost) line_say(run->line, "could not leave the group: %s", answer.why);
+    if (!left && !ending->lost) cli_say(run->line, "could not leave the group: %s", answer.why);
     answer_free(&answer);
     buffer_free(&target);
     return left;
@@ -84,17 +84,17 @@ static bool leave(struct run *run, struct client *client, const struct ending *e
 
 int member_command(int argc, char **argv)
 {
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
     struct member member = {.line = &line};
     struct run run = {
         .line = &line, .unguarded = true, .input = -1, .context = &member, .renew = beat, .finish = leave};
-    struct client *client = line_client(&line);
+    struct client *client = cli_client(&line);
     if (!client) return EXIT_FAILED;
     bool joined = join(&member, client, &run.lease, 0, &answer);
-    if (!joined) code = line_failed(&line, &answer);
+    if (!joined) code = cli_failed(&line, &answer);
     client_close(client);
     if (joined) {
         struct ending ending = run_command(&run);

@@ -86,7 +86,7 @@ struct ending run_command(struct run *run)
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     fflush(NULL);
     pid_t self = getpid(), keeper = fork();
-    if (keeper == 0) keeper_main(run, shared, self);
+    if (keeper == 0) supervisor_main(run, shared, self);
     if (keeper < 0)
         shared->ending.error = errno;
     else
@@ -101,11 +101,11 @@ struct ending run_command(struct run *run)
 int run_exit_code(const struct run *run, const struct ending *ending, const char *what)
 {
     if (ending->error) {
-        line_say(run->line, "%s: %s", run->line->command[0], strerror(ending->error));
+        cli_say(run->line, "%s: %s", run->line->command[0], strerror(ending->error));
         return ending->error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
     }
     if (ending->lost) {
-        line_say(run->line, "%s is lost, the command was stopped", what);
+        cli_say(run->line, "%s is lost, the command was stopped", what);
         return EXIT_LOST;
     }
     if (!WIFSIGNALED(ending->status)) return WEXITSTATUS(ending->status);

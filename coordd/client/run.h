@@ -30,7 +30,7 @@ struct ending {
 };
 
 struct run {
-    struct line *line; /* whose command it is */
+    struct cli_args *line; /* whose command it is */
     struct client_lease lease;
     bool unguarded;              /* goes on without the lease */
     uint64_t began_ms, limit_ms; /* what is held ends so long after that, renewed or not; 0: it does not */

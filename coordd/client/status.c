@@ -41,14 +41,14 @@ void status_write(FILE *out, const struct answer *answer)
 
 int status_command(int argc, char **argv)
 {
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     int code;
-    if (!line_read(&line, &usage, argc, argv, &code)) return code;
-    struct client *client = line_client(&line);
+    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
+    struct client *client = cli_client(&line);
     if (!client) return EXIT_NO_ANSWER;
     if (!status_ask(client, &answer)) {
-        code = line_failed(&line, &answer);
+        code = cli_failed(&line, &answer);
     } else {
         code = *answer_text(&answer, "leader") ? EXIT_DONE : EXIT_REFUSED;
         if (line.json)

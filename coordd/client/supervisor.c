@@ -94,7 +94,7 @@ static _Noreturn void become_command(struct keeper *keeper, pid_t parent, int ou
     if (getppid() != parent) _exit(EXIT_LOST);
     if (keeper->run->input >= 0) dup2(keeper->run->input, STDIN_FILENO);
     if (output >= 0) dup2(output, STDOUT_FILENO);
-    line_export(keeper->run->line); /* for coordd within it */
+    cli_export(keeper->run->line); /* for coordd within it */
     signals_restore();
     /* This process may have been stopped, or the machine asleep, since it was granted. */
     if (boot_ms() >= atomic_load(&keeper->shared->stop_ms)) {
@@ -218,7 +218,7 @@ static void renew(struct keeper *keeper)
     if (renewal == GONE) stop_soon(keeper);
 }
 
-void keeper_main(struct run *run, struct shared *shared, pid_t parent)
+void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
 {
     struct keeper keeper = {.run = run, .shared = shared, .parent = parent, .fds = {-1, -1}};
     char error[512];
@@ -231,7 +231,7 @@ void keeper_main(struct run *run, struct shared *shared, pid_t parent)
     keeper.fds[0] = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
     tree_spare();           /* nobody: all that will descend from this process belongs to the command */
     start_command(&keeper); /* before there are connections that it could inherit */
-    line_hide(run->line, "keeper"); /* and so does pkill -9 -f 'coordd lock' */
+    cli_hide(run->line, "keeper"); /* and so does pkill -9 -f 'coordd lock' */
     keeper.client = client_open(&run->line->cluster, error, sizeof error);
     if (!keeper.client) abort();
     keeper.renew_ms = client_lease_due_ms(&run->lease);

@@ -22,6 +22,6 @@ void shared_renewed(struct shared *shared, const struct run *run);
 /* Stops all that descends from the keeper if it is time. Returns in how many ms to look again. */
 int shared_enforce(struct shared *shared, pid_t keeper);
 
-_Noreturn void keeper_main(struct run *run, struct shared *shared, pid_t parent);
+_Noreturn void supervisor_main(struct run *run, struct shared *shared, pid_t parent);
 
 #endif

@@ -101,16 +101,16 @@ static void refresh(struct client *client, struct answer *answer)
 
 int top_command(int argc, char **argv)
 {
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     uint64_t every_ms;
     int code = EXIT_USAGE;
-    if (!line_read(&line, &usage, argc, argv, &code) || !line_duration(&line, "every", 2000, &every_ms))
+    if (!cli_read(&line, &usage, argc, argv, &code) || !cli_duration(&line, "every", 2000, &every_ms))
         return code;
-    struct client *client = line_client(&line);
+    struct client *client = cli_client(&line);
     if (!client) return EXIT_NO_ANSWER;
     if (!isatty(STDOUT_FILENO)) {
-        code = write_all(stdout, client, &answer, 0) ? EXIT_DONE : line_failed(&line, &answer);
+        code = write_all(stdout, client, &answer, 0) ? EXIT_DONE : cli_failed(&line, &answer);
         answer_free(&answer);
         client_close(client);
         return code;

@@ -54,8 +54,8 @@ static int attend(void *context)
 
 bool waiting_open(struct waiting *waiting)
 {
-    waiting->client = line_client(waiting->line);
-    waiting->renewer = waiting->client ? line_client(waiting->line) : NULL;
+    waiting->client = cli_client(waiting->line);
+    waiting->renewer = waiting->client ? cli_client(waiting->line) : NULL;
     if (!waiting->renewer) return false;
     waiting->fds[0] = signalfd(-1, signals_held(), SFD_CLOEXEC | SFD_NONBLOCK);
     waiting->fds[1] = -1;
@@ -113,8 +113,8 @@ static void say_who(const struct waiting *waiting, const struct answer *answer)
     const char *name = json_string_value(json_object_get(holder, waiting->holder[1]));
     bool more = strcmp(answer->why, answer_text(answer, "title")) != 0; /* of a holder of the same name */
     if (name)
-        line_say(waiting->line, "waiting for %s: %s has it%s%s", waiting->what, name, more ? "; " : "",
-                 more ? answer->why : "");
+        cli_say(waiting->line, "waiting for %s: %s has it%s%s", waiting->what, name, more ? "; " : "",
+                more ? answer->why : "");
 }
 
 static bool ask(struct waiting *waiting, const char *target, uint64_t wait_ms, struct answer *answer)
@@ -157,7 +157,7 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
     }
     if (waiting->signal) end_by_signal(waiting);
     if (!waiting->connected || !no_answer(answer) || answer->locked_out) return false;
-    line_say(waiting->line, "%s; trying again", answer->why);
+    cli_say(waiting->line, "%s; trying again", answer->why);
     client_pause(waiting->client, boot_ms() + PAUSE_MS);
     return true;
 }
@@ -179,7 +179,7 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
         }
         if (!go_on && waiting->settled && strcmp(answer_text(answer, "code"), waiting->settled) == 0)
             return 0;
-        if (!go_on) return line_failed(waiting->line, answer);
+        if (!go_on) return cli_failed(waiting->line, answer);
         if (granted && boot_ms() < client_lease_stop_ms(&waiting->lease)) return 0;
         if (granted) client_lease_end(&waiting->lease, waiting->client); /* so late that it may be over */
         if (fresh || granted) continue;

@@ -6,7 +6,7 @@
 #include "coordd/client/lease.h"
 
 struct waiting {
-    struct line *line;
+    struct cli_args *line;
     const char *owner;     /* of the lease */
     const char *what;      /* is waited for */
     const char *holder[2]; /* where a refusal tells who has it: {"holder", "owner"} */

@@ -22,7 +22,7 @@ static const struct usage usage = {
                 {"events", "N", "end after so many", true}}};
 
 struct watch {
-    const struct line *line;
+    const struct cli_args *line;
     char since[24];
     bool initial;       /* the present state is still to come */
     bool anew;          /* the history does not reach back to `since` */
@@ -75,7 +75,7 @@ static void read_once(struct watch *watch, struct client *client, struct answer 
     watch->skip = watch->initial ? 0 : watch->printed;
     watch->printed = 0;
     target_add(&target, "/v1/watch?prefix=%s", prefix ? prefix : "/");
-    line_parameters(watch->line, &target);
+    cli_parameters(watch->line, &target);
     if (watch->initial)
         buffer_add_text(&target, "&initial=true");
     else if (*watch->since)
@@ -86,15 +86,15 @@ static void read_once(struct watch *watch, struct client *client, struct answer 
 
 int watch_command(int argc, char **argv)
 {
-    struct line line;
+    struct cli_args line;
     struct answer answer = {0};
     unsigned long events;
     int code = EXIT_USAGE;
-    if (!line_read(&line, &usage, argc, argv, &code) || !line_count(&line, "events", &events)) return code;
-    const char *since = line_option(&line, "since");
-    struct watch watch = {.line = &line, .initial = line_option(&line, "initial"), .left = events};
+    if (!cli_read(&line, &usage, argc, argv, &code) || !line_count(&line, "events", &events)) return code;
+    const char *since = cli_option(&line, "since");
+    struct watch watch = {.line = &line, .initial = cli_option(&line, "initial"), .left = events};
     snprintf(watch.since, sizeof watch.since, "%s", since ? since : "");
-    struct client *client = line_client(&line);
+    struct client *client = cli_client(&line);
     if (!client) return EXIT_NO_ANSWER;
     client_attend(client, NULL, events_attend, NULL);
     for (bool connected = false;; connected = true) {
@@ -106,14 +106,14 @@ int watch_command(int argc, char **argv)
                  (!connected || answer.locked_out || (answer.status && answer.status < 500)))
             break;
         if (watch.anew) {
-            line_say(&line, "the history since revision %s is gone; going on with what comes now",
-                     watch.since);
+            cli_say(&line, "the history since revision %s is gone; going on with what comes now",
+                    watch.since);
             *watch.since = 0;
             watch.anew = false;
         }
         client_pause(client, boot_ms() + 100);
     }
-    code = watch.done ? EXIT_DONE : line_failed(&line, &answer);
+    code = watch.done ? EXIT_DONE : cli_failed(&line, &answer);
     answer_free(&answer);
     client_close(client);
     return code;

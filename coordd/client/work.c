@@ -37,7 +37,7 @@ static const struct usage usage = {
                 {"tasks", "N", "end after so many", true}}};
 
 struct work {
-    struct line *line;
+    struct cli_args *line;
     struct waiting waiting;
     json_t *task;
     struct slice payload; /* as it was written, in the answer */
@@ -93,7 +93,7 @@ static enum told tell(struct run *run, struct client *client, const char *call, 
                      : answer.status >= 400 && answer.status < 500 ? REFUSED
                                                                    : UNTOLD;
     snprintf(why, 1024, "%s", answer.why);
-    if (!done) line_say(run->line, "task %s: %s", task_id(run->context), why);
+    if (!done) cli_say(run->line, "task %s: %s", task_id(run->context), why);
     answer_free(&answer);
     buffer_free(&target);
     return told;
@@ -102,7 +102,7 @@ static enum told tell(struct run *run, struct client *client, const char *call, 
 static bool fail(struct run *run, struct client *client, const char *error)
 {
     char why[1024];
-    line_say(run->line, "task %s failed: %s", task_id(run->context), error);
+    cli_say(run->line, "task %s failed: %s", task_id(run->context), error);
     json_t *fields = json_pack("{s:s}", "error", error);
     char *body = json_dumps(fields, JSON_COMPACT);
     enum told told = tell(run, client, "fail", slice_text(body), why);
@@ -119,8 +119,8 @@ static char *text_result(const struct run *run)
     if (text.size && text.size <= RESULT_MAX && text.data[text.size - 1] == '\n') text.size--;
     if (!text.size) return strdup("null");
     if (!text_fit(&fitting, text, RESULT_MAX))
-        line_say(run->line, "task %s: its result is not all that was printed, but 64 KiB of UTF-8 at most",
-                 task_id(run->context));
+        cli_say(run->line, "task %s: its result is not all that was printed, but 64 KiB of UTF-8 at most",
+                task_id(run->context));
     json_t *string = json_stringn((const char *)fitting.data, fitting.size);
     char *result = json_dumps(string, JSON_ENCODE_ANY);
     json_decref(string);
@@ -157,7 +157,7 @@ static bool finish(struct run *run, struct client *client, const struct ending *
     char why[1024];
     int status = ending->status;
     if (ending->lost && boot_ms() >= run_limit_ms(run)) {
-        line_say(run->line, "task %s: its timeout is over", task_id(run->context));
+        cli_say(run->line, "task %s: its timeout is over", task_id(run->context));
         return false; /* so that it counts: else one that hangs would have no end */
     }
     if (ending->error || ending->lost || ending->orphaned || (ending->signal && status))
@@ -238,7 +238,7 @@ static bool next_task(struct work *work, const char *target, uint64_t wait_ms, i
         if (*code == EXIT_TIME && !work->waiting.late)
             *code = EXIT_DONE;
         else if (*code == EXIT_TIME)
-            *code = line_failed(work->line, &answer);
+            *code = cli_failed(work->line, &answer);
         waiting_end(&work->waiting);
         answer_free(&answer);
         return false;
@@ -255,21 +255,21 @@ static bool next_task(struct work *work, const char *target, uint64_t wait_ms, i
 
 int work_command(int argc, char **argv)
 {
-    struct line line;
+    struct cli_args line;
     struct buffer target = {0};
     int code = EXIT_FAILED;
     uint64_t wait_ms;
     unsigned long left;
-    if (!line_read(&line, &usage, argc, argv, &code) || !line_duration(&line, "wait", UINT64_MAX, &wait_ms) ||
+    if (!cli_read(&line, &usage, argc, argv, &code) || !cli_duration(&line, "wait", UINT64_MAX, &wait_ms) ||
         !line_count(&line, "tasks", &left))
         return code;
-    const char *worker = line_option(&line, "worker");
+    const char *worker = cli_option(&line, "worker");
     struct work work = {.line = &line,
                         .waiting = {.line = &line,
                                     .owner = worker ? worker : waiting_name(),
                                     .what = "a task",
                                     .is_granted = has_task}};
-    struct client *client = line_client(&line);
+    struct client *client = cli_client(&line);
     if (!client) return EXIT_FAILED;
     target_add(&target, "/v1/queues/%s/claim?worker=%s", line.operands[0], work.waiting.owner);
     client_close(client);

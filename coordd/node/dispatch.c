@@ -41,10 +41,10 @@ static void take_record(struct node *node, uint64_t from, enum wire_kind kind, c
     case WIRE_SESSION:
         proposals_session(node, from, data);
         break;
-    case WIRE_ASK:
+    case WIRE_READ_INDEX:
         questions_receive(node, from, data);
         break;
-    case WIRE_TOLD:
+    case WIRE_READ_INDEX_REPLY:
         questions_told(node, data);
         break;
     case WIRE_CALL:

@@ -308,7 +308,7 @@ uint64_t node_open_term(const struct node *node)
 uint64_t node_read_time_ms(const struct node *node)
 {
     uint64_t applied_ms = state_mark(node->contents.state).time_ms, now_ms = readclock_ms();
-    if (now_ms) now_ms -= (uint64_t)node->clock.ahead_ms + daytime_ahead_ms(node->rows);
+    if (now_ms) now_ms -= (uint64_t)node->clock.ahead_ms + wall_time_ahead_ms(node->rows);
     return now_ms > applied_ms ? now_ms : applied_ms;
 }
 
@@ -333,8 +333,8 @@ static const char *role(const struct node *node)
 void node_see(struct node *node)
 {
     struct state_mark mark = state_mark(node->contents.state);
-    uint64_t ahead_ms = daytime_ahead_ms(node->rows);
-    pending_daytime(node->pending, ahead_ms);
+    uint64_t ahead_ms = wall_time_ahead_ms(node->rows);
+    pending_wall_time(node->pending, ahead_ms);
     watches_see(node->watches, &(struct watches_view){.rows = node->rows,
                                                       .applied = node->applied,
                                                       .term = mark.term,
@@ -381,7 +381,7 @@ void node_show(struct node *node)
     view->access_on = node->admission.on;
     view->metrics_protected = node->admission.metrics_protected;
     view->turn_ms = node->now_ms;
-    view->clock_off_entries_ms = (uint64_t)node->clock.ahead_ms + daytime_ahead_ms(node->rows);
+    view->clock_off_entries_ms = (uint64_t)node->clock.ahead_ms + wall_time_ahead_ms(node->rows);
     view->certificate_ends_ms = peers_certificate_ends_ms(node->peers);
     view->figures = node->settings.figures;
     if (view->figures && node->rows) figures_look(view->figures, node->rows, node->now_ms);
@@ -420,7 +420,7 @@ void node_close(struct node *node)
     if (node->raft) raft_free(node->raft);
     if (node->contents.state) state_close(node->contents.state);
     if (node->contents.log) raftlog_close(node->contents.log);
-    runs_close(&node->running.file);
+    incarnation_file_close(&node->running.file);
     if (node->directory) datadir_close(node->directory);
     questions_free(&node->questions);
     jwt_callers_free(&node->jwt_callers);

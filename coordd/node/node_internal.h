@@ -287,7 +287,7 @@ struct admission {
 
 enum { LEVELS_HEARD = 2 * RAFT_MEMBERS_MAX, VERSION_SIZE = 32 };
 
-struct ability { /* of another node, since its last greeting; its clock, since it was first heard */
+struct peer_info { /* of another node, since its last greeting; its clock, since it was first heard */
     uint64_t node;
     uint64_t greeted_ms;
     uint64_t level;    /* the most that it can do; 0: it has not said */
@@ -300,7 +300,7 @@ struct ability { /* of another node, since its last greeting; its clock, since i
 };
 
 struct levels {
-    struct ability heard[LEVELS_HEARD]; /* members, and nodes that want to be */
+    struct peer_info heard[LEVELS_HEARD]; /* members, and nodes that want to be */
     uint64_t began_ms, told_ms; /* when the members were first, and last, told what this node can do */
     uint64_t cluster;           /* the cluster's level when this was last looked at */
     uint64_t tables;            /* level_tables of it */
@@ -317,22 +317,22 @@ struct voters { /* of a configuration */
     size_t count;
 };
 
-struct run_word {          /* what another node has said since this one began */
-    bool old;              /* it is of version 0.1.0, which knows no runs */
-    bool heard;            /* which run of this node it knows; it vouches for this node */
-    struct node_run known; /* that run */
-    struct voters voters;  /* by its configuration */
+struct run_word {             /* what another node has said since this one began */
+    bool old;                 /* it is of version 0.1.0, which knows no runs */
+    bool heard;               /* which run of this node it knows; it vouches for this node */
+    struct incarnation known; /* that run */
+    struct voters voters;     /* by its configuration */
 };
 
 struct running {
-    struct runs_file file;
-    struct runs runs;
-    struct run_word words[RUNS_MET]; /* of those in runs.met */
-    struct voters voters;            /* as the others were told last */
-    uint64_t told_ms;                /* when; 0: not yet, or it is time again */
-    uint64_t began_ms;               /* the newest of this process's runs; 0: none yet */
-    uint64_t nonce;                  /* of this process, in relayed requests; 0: none was sent yet */
-    uint64_t refused_ms;             /* since then, because another process is this node; 0: it is not */
+    struct incarnation_file file;
+    struct incarnations runs;
+    struct run_word words[INCARNATION_PEERS_MAX]; /* of those in runs.met */
+    struct voters voters;                         /* as the others were told last */
+    uint64_t told_ms;                             /* when; 0: not yet, or it is time again */
+    uint64_t began_ms;                            /* the newest of this process's runs; 0: none yet */
+    uint64_t nonce;      /* of this process, in relayed requests; 0: none was sent yet */
+    uint64_t refused_ms; /* since then, because another process is this node; 0: it is not */
 };
 
 /* --- the disk: how well it is (disk_health.c), and giving room back to it (compacting.c) --- */
@@ -366,7 +366,7 @@ struct stood {                  /* for election, last */
 /* --- the node --- */
 
 struct bootstrap;
-struct refound_origin;
+struct restore_origin;
 
 struct node {
     struct node_settings settings;
@@ -515,7 +515,7 @@ uint64_t levels_read_by(const struct node *node, uint64_t to);
 bool levels_may_join(struct node *node, uint64_t from, struct slice name);
 bool levels_rising(const struct node *node); /* by an entry of this leader that is not applied yet */
 /* What that member can do, and runs; level 0, version "": not known. */
-struct ability levels_of(const struct node *node, uint64_t id);
+struct peer_info levels_of(const struct node *node, uint64_t id);
 /* The data are of a cluster that can do more than this node: false, with one line for the operator. `entry`:
  * one that is not applied yet, or NULL. */
 bool levels_fit(const struct node *node, const struct raft_entry *entry, char *error, size_t error_size);
@@ -568,7 +568,7 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
 /* bootstrap.c */
 bool bootstrap_wanted(const struct node_settings *settings);
 /* `origin` is NULL for an empty data directory, and describes a restored one otherwise (restored.h). */
-struct bootstrap *bootstrap_open(const struct node *node, const struct refound_origin *origin, char *error,
+struct bootstrap *bootstrap_open(const struct node *node, const struct restore_origin *origin, char *error,
                                  size_t error_size);
 bool bootstrap_turn(struct node *node);
 void bootstrap_free(struct bootstrap *bootstrap);

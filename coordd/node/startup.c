@@ -55,7 +55,7 @@ static bool names_other_nodes(const struct node *node)
 }
 
 /* The node stays without a cluster until it knows what the others hold (restored.h). */
-static bool postpone_restored(struct node *node, const struct refound_origin *origin, char *error,
+static bool postpone_restored(struct node *node, const struct restore_origin *origin, char *error,
                               size_t error_size)
 {
     bool fits = levels_fit(node, NULL, error, error_size);
@@ -71,7 +71,7 @@ static bool postpone_restored(struct node *node, const struct refound_origin *or
 bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, char *error, size_t error_size)
 {
     struct arena arena = {0};
-    struct refound_origin origin;
+    struct restore_origin origin;
     struct datadir_settings where = {.name = bootstrap ? node->identity.name : node->settings.name,
                                      .bootstrap = bootstrap};
     if (!datadir_open(node->directory, &where, &arena, &node->contents, error, error_size)) {
@@ -81,7 +81,7 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     struct raftlog_found *found = &node->contents.found;
     struct state_mark mark = state_mark(node->contents.state);
     node->rows = state_rows(node->contents.state);
-    if (!bootstrap && names_other_nodes(node) && refound_is_unused_restore(&node->contents, &origin)) {
+    if (!bootstrap && names_other_nodes(node) && is_unused_restore(&node->contents, &origin)) {
         arena_free(&arena);
         return postpone_restored(node, &origin, error, error_size);
     }
@@ -93,9 +93,9 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     node->applied_term = mark.term;
     node->digests.logged_last = mark.applied;
     levels_begin(node);
-    bool fits =
-        runs_open(&node->running.file, node->settings.data_dir, &node->running.runs, error, error_size) &&
-        load_payloads(node, found, node->applied, &arena, error, error_size);
+    bool fits = incarnation_file_open(&node->running.file, node->settings.data_dir, &node->running.runs,
+                                      error, error_size) &&
+                load_payloads(node, found, node->applied, &arena, error, error_size);
     state_commit(node->contents.state); /* of nothing: the node's thread is to begin the next transaction */
     if (!fits) {
         arena_free(&arena);

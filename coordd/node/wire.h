@@ -12,12 +12,12 @@
 
 enum wire_kind {
     WIRE_RAFT = 1,
-    WIRE_PROPOSE, /* to the leader: commands, in a stream without gaps */
-    WIRE_EXPECT,  /* the leader: which one of the stream comes next */
-    WIRE_REFUSE,  /* the leader: this one is not in the log and will not be */
-    WIRE_SESSION, /* to the leader: open a session for me */
-    WIRE_ASK,     /* to the leader: a read round; leases to renew or to tell of */
-    WIRE_TOLD,
+    WIRE_PROPOSE,    /* to the leader: commands, in a stream without gaps */
+    WIRE_EXPECT,     /* the leader: which one of the stream comes next */
+    WIRE_REFUSE,     /* the leader: this one is not in the log and will not be */
+    WIRE_SESSION,    /* to the leader: open a session for me */
+    WIRE_READ_INDEX, /* to the leader: a read round; leases to renew or to tell of */
+    WIRE_READ_INDEX_REPLY,
     WIRE_CALL, /* to the leader: an operation on the cluster itself, or one that only it can answer */
     WIRE_ANSWER,
     WIRE_JOIN,        /* to a member: I want to be one */
@@ -137,11 +137,11 @@ struct wire_digest {
 };
 
 struct wire_run {
-    struct node_run newest; /* of the sender; id 0: it has begun none yet */
-    struct node_run
+    struct incarnation newest; /* of the sender; id 0: it has begun none yet */
+    struct incarnation
         past; /* of the sender, the newest that the receiver has said it knows: the sender has it */
-    struct node_run known; /* of the receiver, the newest that the sender knows */
-    struct list voters;    /* uint64_t: in the sender's configuration */
+    struct incarnation known; /* of the receiver, the newest that the sender knows */
+    struct list voters;       /* uint64_t: in the sender's configuration */
 };
 
 struct wire_address {
@@ -160,7 +160,7 @@ struct wire_founding {
 
 struct wire_restored {
     uint64_t first_index, index, term,
-        time_ms;        /* struct refound_origin; all 0: the data directory is empty */
+        time_ms;        /* struct restore_origin; all 0: the data directory is empty */
     struct slice names; /* as in struct wire_founding; empty without --initial-cluster */
 };
 

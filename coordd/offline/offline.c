@@ -86,7 +86,7 @@ void offline_say_more(const struct state *state, uint64_t last, unsigned user)
 {
     struct state_mark mark = state_mark(state);
     if (user) printf("its files belong to user %u, as the directory does\n", user);
-    if (mark.applied - last == REFOUND_GAP || mark.time_ms > wallclock_ms() + CLOCK_SLACK_MS)
+    if (mark.applied - last == NEW_CLUSTER_GAP || mark.time_ms > wallclock_ms() + CLOCK_SLACK_MS)
         fputs("warning: the clock of this machine is behind what is in there. If it is wrong, set it, and do "
               "this "
               "again before any client comes: tokens that nobody has yet come from the time\n",

@@ -104,9 +104,9 @@ static bool make(struct restore *restore, const char *name)
     struct backup_reader *reader = backup_reader_new(take, restore);
     bool good = read_file(restore, reader);
     backup_reader_free(reader);
-    return good &&
-           refound(snapshot_intake_state(restore->intake), contents, contents->found.identity.cluster,
-                   &contents->found.config.members[0], wallclock_ms(), restore->error, sizeof restore->error);
+    return good && force_new_cluster(snapshot_intake_state(restore->intake), contents,
+                                     contents->found.identity.cluster, &contents->found.config.members[0],
+                                     wallclock_ms(), restore->error, sizeof restore->error);
 }
 
 static void report(const struct restore *restore, const char *data_dir)

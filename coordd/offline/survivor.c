@@ -113,7 +113,8 @@ bool survivor_goes_on(struct datadir *directory, struct datadir_contents *conten
                 copy_rows(&survivor) && apply_log(&survivor);
     if (good) {
         told->last = state_mark(survivor.next.state).applied;
-        good = refound(&survivor.next, contents, told->cluster, &told->self, now_ms, error, OFFLINE_ERROR);
+        good = force_new_cluster(&survivor.next, contents, told->cluster, &told->self, now_ms, error,
+                                 OFFLINE_ERROR);
     }
     next_state_drop(&survivor.next);
     arena_free(&survivor.arena);

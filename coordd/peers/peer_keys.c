@@ -194,7 +194,7 @@ static void close_outdated_links(struct peers *peers, bool reloaded)
     }
 }
 
-void peers_tend_keys(struct peers *peers, uint64_t now_ms)
+void peers_keys_tick(struct peers *peers, uint64_t now_ms)
 {
     struct peer_keys *keys = &peers->keys;
     close_outdated_links(peers, take_newer(peers));

@@ -379,7 +379,7 @@ static void flush_all(struct peers *peers)
 static uint64_t tend(struct peers *peers, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
-    peers_tend_keys(peers, now_ms);
+    peers_keys_tick(peers, now_ms);
     for (size_t i = 0; i < peers->link_count; i++) {
         uint64_t at_ms = peer_link_tend(peers->links[i], now_ms, peers->settings.heartbeat_ms);
         if (peer_link_up(peers->links[i]) && peer_session_too_old(&peers->links[i]->session))

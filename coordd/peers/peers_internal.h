@@ -92,7 +92,7 @@ bool peers_prepare(struct peers *peers, char *error, size_t error_size);
 bool peer_keys_open(struct peers *peers, char *error, size_t error_size);
 void peer_keys_close(struct peer_keys *keys);
 /* Starts to use reloaded secrets and certificates, and warns before the certificate expires. */
-void peers_tend_keys(struct peers *peers, uint64_t now_ms);
+void peers_keys_tick(struct peers *peers, uint64_t now_ms);
 
 /* peer_target.c */
 void target_drop(struct target *target);

@@ -43,9 +43,9 @@ void watches_free(struct watches *watches)
         while (!link_is_empty(&watches->states[i]))
             free_watcher(watches, CONTAINER_OF(watches->states[i].next, struct watcher, of_state));
     while (watches->parcels) {
-        struct parcel *parcel = watches->parcels;
+        struct stream_batch *parcel = watches->parcels;
         watches->parcels = parcel->next;
-        parcel_free(parcel);
+        stream_batch_free(parcel);
     }
     for (struct held *held = watches_ended(watches), *next; held; held = next) {
         next = held->next;
@@ -348,7 +348,7 @@ static void give_signs(struct watches *watches)
 void watches_turn(struct watches *watches)
 {
     initial_step(watches);
-    snapshot_sender_step(watches);
+    watch_catchup_step(watches);
     polls_step(watches);
     holds_step(watches);
     uint64_t now_ms = watches->view.now_ms;
@@ -368,17 +368,17 @@ void watches_post(struct watches *watches)
             chunk_release(watches->bookmarks[i]);
             watches->bookmarks[i] = NULL;
         }
-    struct parcel *parcels = watches->parcels;
+    struct stream_batch *parcels = watches->parcels;
     watches->parcels = NULL;
     watches->parcels_end = &watches->parcels;
-    for (struct parcel *parcel = parcels; parcel; parcel = parcel->next)
+    for (struct stream_batch *parcel = parcels; parcel; parcel = parcel->next)
         if (parcel->chunk) parcel->chunk->parcel = NULL;
     if (parcels) mailbox_post(parcels);
 }
 
 uint64_t watches_next_ms(const struct watches *watches)
 {
-    bool busy = snapshot_sender_has_work(watches) || watches->state_counts[WATCHER_INITIAL] ||
+    bool busy = watch_catchup_pending(watches) || watches->state_counts[WATCHER_INITIAL] ||
                 !link_is_empty(&watches->woken) || watches->due || !link_is_empty(&watches->over) ||
                 watches->ended || pending_has_granted(watches->pending);
     if (busy) return 0;

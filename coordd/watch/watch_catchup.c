@@ -11,7 +11,7 @@ static struct watcher *watcher_of(struct link *link)
     return CONTAINER_OF(link, struct watcher, of_state);
 }
 
-bool snapshot_sender_has_work(const struct watches *watches)
+bool watch_catchup_pending(const struct watches *watches)
 {
     return watches->state_counts[WATCHER_WAITING] || watches->state_counts[WATCHER_CONVOY];
 }
@@ -66,9 +66,9 @@ static size_t size_of(const struct event *events)
     return size;
 }
 
-void snapshot_sender_step(struct watches *watches)
+void watch_catchup_step(struct watches *watches)
 {
-    if (!snapshot_sender_has_work(watches)) return;
+    if (!watch_catchup_pending(watches)) return;
     if (!watches->state_counts[WATCHER_CONVOY]) begin(watches);
     join(watches);
     drop_overtaken(watches);

@@ -131,7 +131,7 @@ void initial_free(struct initial *initial)
 static uint64_t remaining(void *context, uint64_t lease)
 {
     const struct watches *watches = context;
-    if (!lease_clock_in_office(watches->leases)) return RECORD_UNKNOWN;
+    if (!lease_clock_is_leading(watches->leases)) return RECORD_UNKNOWN;
     return lease_clock_remaining(watches->leases, lease, watches->view.now_ms);
 }
 

@@ -164,7 +164,7 @@ struct watches {
     struct link slots[WATCH_SLOTS]; /* each gets its sign of life at another time */
     unsigned slot;
     uint64_t slot_ms; /* when the next slot is due */
-    struct parcel *parcels, **parcels_end;
+    struct stream_batch *parcels, **parcels_end;
     uint64_t sequence;
     struct chunk *bookmarks[STREAM_FORMS]; /* the newest one made, of the revision `bookmarked` */
     uint64_t bookmarked[STREAM_FORMS];
@@ -206,8 +206,8 @@ void send_revision(struct watches *watches, struct arena *arena, struct event *e
                    enum watcher_state whom, bool complete);
 
 /* watch_catchup.c */
-void snapshot_sender_step(struct watches *watches);
-bool snapshot_sender_has_work(const struct watches *watches);
+void watch_catchup_step(struct watches *watches);
+bool watch_catchup_pending(const struct watches *watches);
 
 /* watch_hold.c */
 void holds_begin(struct watches *watches); /* streams whose first command was granted */

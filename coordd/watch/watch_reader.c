@@ -155,7 +155,7 @@ void watches_expire(struct watches *watches, uint64_t time_ms)
 {
     static const struct identity expired = {.unknown = true, .refusal = ISSUER_JWT_EXPIRED};
     if (!watches->jwt_expires_ms) return;
-    uint64_t now_ms = time_ms + daytime_ahead_ms(watches->view.rows);
+    uint64_t now_ms = time_ms + wall_time_ahead_ms(watches->view.rows);
     if (now_ms < watches->jwt_expires_ms) return;
     watches->jwt_expires_ms = 0;
     for (size_t i = 0; i < watches->readers.capacity; i++)

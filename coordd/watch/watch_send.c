@@ -8,15 +8,15 @@ void send_chunk(struct watches *watches, struct watcher *watcher, struct chunk *
 {
     /* A parcel that is under way may take another stream along, unless a later one already goes to that
      * stream: parcels arrive in order. */
-    struct parcel *parcel = chunk && !last ? chunk->parcel : NULL;
+    struct stream_batch *parcel = chunk && !last ? chunk->parcel : NULL;
     if (!parcel || parcel->home != watcher->home || parcel->sequence < watcher->sequence) {
-        parcel = parcel_new(watcher->home, chunk, last);
+        parcel = stream_batch_new(watcher->home, chunk, last);
         parcel->sequence = ++watches->sequence;
         *watches->parcels_end = parcel;
         watches->parcels_end = &parcel->next;
         if (chunk && !last) chunk->parcel = parcel;
     }
-    parcel_add(parcel, watcher->stream);
+    stream_batch_add(parcel, watcher->stream);
     watcher->sequence = parcel->sequence;
     if (chunk) watcher->unsent += chunk->size;
 }
@@ -35,7 +35,7 @@ void send_text(const struct watches *watches, struct arena *arena, const struct 
     shown.time_ms += ahead_ms;
     if (ahead_ms && shown.shape) {
         void *data = record_copy(shown.shape, shown.data, arena, as_it_is, NULL);
-        daytime_show(shown.shape, data, ahead_ms);
+        wall_time_show(shown.shape, data, ahead_ms);
         shown.data = data;
     }
     stream_event(&shown, type, more, form, text);

@@ -157,7 +157,7 @@ static void identify_jwt(struct apply *apply, struct identity *identity)
                                   .unknown = jwt.refusal != NULL,
                                   .refusal = jwt.refusal,
                                   .policies = jwt.policies,
-                                  .expires_ms = jwt.expires_ms - daytime_ahead_ms(apply->rows),
+                                  .expires_ms = jwt.expires_ms - wall_time_ahead_ms(apply->rows),
                                   .jwt_expires_ms = jwt.expires_ms,
                                   .account = jwt.account};
     const struct slice *policies = jwt.policies.items;

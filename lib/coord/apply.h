@@ -31,7 +31,7 @@ struct heartbeats;
 struct group;
 struct identity;
 struct caller;
-struct redo;
+struct blocked_request;
 struct on_expire;
 struct redo_pass;
 struct ended_wait;
@@ -61,7 +61,7 @@ struct apply {
     bool storage_full;                  /* the leader's disk is: schedules pile nothing up */
     bool node_stops;                    /* the wait that this entry cancels ends because its node stops */
     bool in_txn;                        /* within a transaction: nothing may wait */
-    const struct redo *redo;            /* the request waited, and is done again; NULL: it is new */
+    const struct blocked_request *redo; /* the request waited, and is done again; NULL: it is new */
     struct redo_pass **redo_passes;     /* where redo.c queues its next passes; NULL: they run immediately */
     struct {
         struct slice lock;     /* as given; empty: none was */
@@ -140,7 +140,7 @@ void timer_clear(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct 
 bool timer_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive, struct slice what);
 /* The same for a time of day (daytime.h). Below level 3 it is one of entries, and may still stand there
  * later: `timer` may then be called before the time has come. */
-bool timer_move_daytime(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive,
-                        struct slice what);
+bool timer_move_wall_time(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive,
+                          struct slice what);
 
 #endif

@@ -77,7 +77,7 @@ void coord_query(struct apply *apply, const struct operation *operation, const v
     CHECK(apply->answers);
 }
 
-void coord_refound(struct apply *apply, uint64_t gap)
+void coord_force_new_cluster(struct apply *apply, uint64_t gap)
 {
     enum { TASKS = 16 }; /* of one entry, on average */
     struct key key = key_of(KEY_TASK_ID);

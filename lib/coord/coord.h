@@ -53,7 +53,7 @@ uint64_t coord_timer_ms(struct rows *rows);
  * know: what others gave in between is not given again, and who saw it reads the present state anew. The ids
  * of tasks, the one number that clients know and no index gives, go on behind what such an index can have
  * given. */
-void coord_refound(struct apply *apply, uint64_t gap);
+void coord_force_new_cluster(struct apply *apply, uint64_t gap);
 
 /* Every invariant of every primitive; aborts with the first broken one. */
 void coord_check(struct rows *rows, struct arena *arena);

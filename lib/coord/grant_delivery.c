@@ -6,7 +6,7 @@ enum { STEP_BITS = 2 };
 
 struct step {
     uint64_t entry;
-    enum told_step kind;
+    enum delivery_step kind;
 };
 
 /* Takes the next one; `step` is the one before, at first of the entry `heard`. */
@@ -16,24 +16,24 @@ static bool take_step(struct slice *steps, struct step *step)
     if (!steps->size) return false;
     CHECK(take_varint(steps, &mark));
     step->entry += mark >> STEP_BITS;
-    step->kind = (enum told_step)(mark & ((1 << STEP_BITS) - 1));
+    step->kind = (enum delivery_step)(mark & ((1 << STEP_BITS) - 1));
     return true;
 }
 
-static uint64_t count_after(uint64_t count, enum told_step step)
+static uint64_t count_after(uint64_t count, enum delivery_step step)
 {
     switch (step) {
-    case TOLD_ONCE:
+    case DELIVERY_ACQUIRED:
         return count ? count : 1;
-    case TOLD_AGAIN:
+    case DELIVERY_REENTERED:
         return count + 1;
-    case TOLD_RELEASED:
+    case DELIVERY_RELEASED:
         break;
     }
     return count ? count - 1 : 0;
 }
 
-uint64_t told_count(const struct told *told)
+uint64_t grant_delivery_count(const struct grant_delivery *told)
 {
     struct slice steps = told->steps;
     struct step step = {.entry = told->heard};
@@ -43,20 +43,20 @@ uint64_t told_count(const struct told *told)
 }
 
 /* Takes the oldest steps into `before`, once there are too many. */
-static void fold(struct told *told)
+static void fold(struct grant_delivery *told)
 {
     struct step step = {.entry = told->heard};
-    while (told->steps.size >= TOLD_BYTES && take_step(&told->steps, &step)) {
+    while (told->steps.size >= DELIVERY_BYTES_MAX && take_step(&told->steps, &step)) {
         told->before = count_after(told->before, step.kind);
         told->heard = step.entry;
     }
 }
 
 /* In place of those that it has. */
-static void put_steps(struct apply *apply, struct told *told, struct slice kept, const struct step *steps,
-                      size_t count)
+static void put_steps(struct apply *apply, struct grant_delivery *told, struct slice kept,
+                      const struct step *steps, size_t count)
 {
-    uint8_t room[TOLD_BYTES + 10];
+    uint8_t room[DELIVERY_BYTES_MAX + 10];
     struct buffer bytes = BUFFER_ON(room);
     buffer_add_slice(&bytes, kept);
     for (size_t i = 0; i < count; i++) {
@@ -67,23 +67,23 @@ static void put_steps(struct apply *apply, struct told *told, struct slice kept,
     buffer_free(&bytes);
 }
 
-void told_add(struct apply *apply, struct told *told, enum told_step step)
+void grant_delivery_add(struct apply *apply, struct grant_delivery *told, enum delivery_step step)
 {
     fold(told);
     put_steps(apply, told, told->steps, &(struct step){apply->index, step}, 1);
 }
 
 /* Without what the entry took; `once`: without the last that it took once more. */
-static bool leave_out(struct apply *apply, struct told *told, uint64_t entry, bool once)
+static bool leave_out(struct apply *apply, struct grant_delivery *told, uint64_t entry, bool once)
 {
     struct step *steps = arena_alloc(apply->arena, told->steps.size * sizeof *steps);
     struct slice rest = told->steps;
     struct step step = {.entry = told->heard};
     size_t count = 0, kept = 0, last = SIZE_MAX;
     for (; take_step(&rest, &step); steps[count++] = step)
-        if (step.entry == entry && step.kind == TOLD_AGAIN) last = count;
+        if (step.entry == entry && step.kind == DELIVERY_REENTERED) last = count;
     for (size_t i = 0; i < count; i++) {
-        bool taken = steps[i].entry == entry && steps[i].kind != TOLD_RELEASED;
+        bool taken = steps[i].entry == entry && steps[i].kind != DELIVERY_RELEASED;
         if (once ? i != last : !taken) steps[kept++] = steps[i];
     }
     if (kept == count) return false;
@@ -92,21 +92,21 @@ static bool leave_out(struct apply *apply, struct told *told, uint64_t entry, bo
     return true;
 }
 
-bool told_forget(struct apply *apply, struct told *told, uint64_t entry)
+bool grant_delivery_revert(struct apply *apply, struct grant_delivery *told, uint64_t entry)
 {
     return leave_out(apply, told, entry, false);
 }
 
-bool told_release_own(struct apply *apply, struct told *told)
+bool grant_delivery_cancel_own(struct apply *apply, struct grant_delivery *told)
 {
     return told->last == apply->index && leave_out(apply, told, apply->index, true);
 }
 
-bool told_since(const struct told *told, uint64_t entry)
+bool grant_delivery_since(const struct grant_delivery *told, uint64_t entry)
 {
     struct slice steps = told->steps;
     struct step step = {.entry = told->heard};
     while (take_step(&steps, &step))
-        if (step.entry >= entry && step.kind != TOLD_RELEASED) return true;
+        if (step.entry >= entry && step.kind != DELIVERY_RELEASED) return true;
     return told->heard >= entry;
 }

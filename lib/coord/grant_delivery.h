@@ -13,29 +13,30 @@
 
 /* Of steps: 150 to 500. A node says that an answer was lost as soon as it has one that finds nobody, and that
  * must find the step still. With more, who takes and releases a lock again and again pays for them. */
-enum { TOLD_BYTES = 500 };
+enum { DELIVERY_BYTES_MAX = 500 };
 
-enum told_step {
-    TOLD_ONCE,    /* takes it, unless it is taken: then it shares that */
-    TOLD_AGAIN,   /* takes it once more */
-    TOLD_RELEASED /* gives it back once */
+enum delivery_step {
+    DELIVERY_ACQUIRED,  /* takes it, unless it is taken: then it shares that */
+    DELIVERY_REENTERED, /* takes it once more */
+    DELIVERY_RELEASED   /* gives it back once */
 };
 
-struct told {
-    struct slice steps; /* varints, oldest first: (entry - that of the step before) * 4 + enum told_step */
-    uint64_t last;      /* entry of the newest step */
-    uint64_t before;    /* the count before them; 0: they are all */
-    uint64_t heard;     /* entry of the last one before them, which counts as heard of; 0: there was none */
+struct grant_delivery {
+    struct slice
+        steps;       /* varints, oldest first: (entry - that of the step before) * 4 + enum delivery_step */
+    uint64_t last;   /* entry of the newest step */
+    uint64_t before; /* the count before them; 0: they are all */
+    uint64_t heard;  /* entry of the last one before them, which counts as heard of; 0: there was none */
 };
 
-uint64_t told_count(const struct told *told);
+uint64_t grant_delivery_count(const struct grant_delivery *told);
 /* The entry in hand tells of it. */
-void told_add(struct apply *apply, struct told *told, enum told_step step);
+void grant_delivery_add(struct apply *apply, struct grant_delivery *told, enum delivery_step step);
 /* What that entry took, for a request that was never told. False: nothing, or it is forgotten already. */
-bool told_forget(struct apply *apply, struct told *told, uint64_t entry);
+bool grant_delivery_revert(struct apply *apply, struct grant_delivery *told, uint64_t entry);
 /* The entry in hand releases what it took once more itself: neither has been. False: it did not. */
-bool told_release_own(struct apply *apply, struct told *told);
+bool grant_delivery_cancel_own(struct apply *apply, struct grant_delivery *told);
 /* Somebody was told of it in that entry or since. */
-bool told_since(const struct told *told, uint64_t entry);
+bool grant_delivery_since(const struct grant_delivery *told, uint64_t entry);
 
 #endif

@@ -89,7 +89,7 @@ void level_raise(struct apply *apply, const void *arguments)
                                         .reason = SLICE("raised"),
                                         .detail = arena_printf(apply->arena, "all members can do level %llu",
                                                                (unsigned long long)args->level)});
-    bool begins = !rule_holds(apply, RULE_DAYTIME) && holds_at(args->level, RULE_DAYTIME);
+    bool begins = !rule_holds(apply, RULE_WALL_TIME) && holds_at(args->level, RULE_WALL_TIME);
     for (size_t p = 0; begins && primitives[p]; p++)
         if (primitives[p]->clock_set) primitives[p]->clock_set(apply);
 }

@@ -54,7 +54,8 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(ENTRY_BUDGET, 2, "the work of one entry is bounded: transactions, lists, what is attached to a lease") \
     X(LISTS_ANEW, 3, "tasks are listed by id; histories and texts of groups are what programs want")         \
     X(WAITS_IN_VAIN, 3, "a wait whose conditions do not hold is no condition of a transaction that holds")   \
-    X(DAYTIME, 3, "the time of day is set as the right clock says, and the time of entries goes on evenly")  \
+    X(WALL_TIME, 3,                                                                                          \
+      "the time of day is set as the right clock says, and the time of entries goes on evenly")              \
     X(OWN_LIMITS, 3, "a request for permits keeps to its own limit, and waits only for who is in its way")   \
     X(LEASE_OWNERS, 3, "who takes a lock by a named lease, and gives no owner, is called as the lease is")   \
     X(FENCED_BY_TERMS, 3, "a fence may be the term of office of an election")                                \
@@ -71,7 +72,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(REPLACED_TOLD, 4, "a task that is replaced, and stays in its state, tells an event of it")             \
     X(SUSPECTS_PASSED, 4, "who may take no task on its last loss gets others, however many such are first")  \
     X(SUSPECTS_AS_SET, 4, "fewer losses allowed: what is claimed may be on its last one at once")            \
-    X(DEAR_OFFERED, 4, "a grant after a wait is also an offer if its end would cost more than its ttl")      \
+    X(OFFER_IF_DELAYED, 4, "a grant after a wait is also an offer if its end would cost more than its ttl")  \
     X(HOLDS_EXPIRE, 5, "a node's old session that holds a grant expires, and is not ended by the new one")   \
     X(PAUSED_PACES, 4, "a paused schedule whose end has passed has no pace left when the clock is set")
 

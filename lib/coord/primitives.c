@@ -31,7 +31,7 @@ const struct primitive *const primitives[] = {
     &group_primitive,
     &journal_primitive,
     &auth_primitive,
-    &redo_primitive,
+    &blocked_request_primitive,
     &once_primitive,
     &counter_primitive,
     &latch_primitive,

@@ -192,11 +192,11 @@ bool timer_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t 
     return true;
 }
 
-bool timer_move_daytime(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive,
-                        struct slice what)
+bool timer_move_wall_time(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive,
+                          struct slice what)
 {
     bool moved = *slot_ms != at_ms;
-    if (!rule_holds(apply, RULE_DAYTIME)) return timer_move(apply, slot_ms, at_ms, primitive, what);
+    if (!rule_holds(apply, RULE_WALL_TIME)) return timer_move(apply, slot_ms, at_ms, primitive, what);
     if (*slot_ms && !clear_timer(apply, KEY_DAY_TIMER, *slot_ms, primitive, what))
         timer_clear(apply, *slot_ms, primitive, what);
     if (at_ms) set_timer(apply, KEY_DAY_TIMER, at_ms, primitive, what);
@@ -222,7 +222,7 @@ static uint64_t first_due_ms(struct rows *rows, enum key_kind *list)
     *list = KEY_TIMER;
     if (!first_timer(rows, KEY_TIMER, &key, &due_ms)) due_ms = UINT64_MAX;
     if (!first_timer(rows, KEY_DAY_TIMER, &key, &at_ms)) return due_ms;
-    at_ms -= daytime_ahead_ms(rows);
+    at_ms -= wall_time_ahead_ms(rows);
     if ((int64_t)at_ms < 0) at_ms = 0; /* before any entry */
     if (at_ms >= due_ms) return due_ms;
     *list = KEY_DAY_TIMER;

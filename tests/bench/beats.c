@@ -77,7 +77,7 @@ static void start_leading(struct bench *bench)
     printf("lease_clock_take_office  %6.1f ms for %zu leases\n", now_ms() - began,
            lease_clock_count(bench->leases));
     arena_reset(&bench->arena);
-    beats_start_leading(bench->heartbeats);
+    heartbeats_start_leading(bench->heartbeats);
     heartbeats_clock(bench->heartbeats, 1000, 1700000000000);
     began = now_ms();
     for (bool done = false; !done;) {

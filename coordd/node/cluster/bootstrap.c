@@ -73,7 +73,7 @@ bool bootstrap_wanted(const struct node_settings *settings)
     return settings->initial_cluster || settings->join;
 }
 
-struct bootstrap *bootstrap_open(const struct node *node, const struct refound_origin *origin, char *error,
+struct bootstrap *bootstrap_open(const struct node *node, const struct restore_origin *origin, char *error,
                                  size_t error_size)
 {
     if (origin && node->settings.join)

@@ -93,7 +93,7 @@ static void add_levels(struct node *node, struct cluster_view *view)
     view->level = level_of(node->rows);
     view->access_control = node->admission.on;
     for (size_t i = 0; i < view->members.count && parse_id(members[i].id, &id); i++) {
-        struct ability ability = levels_of(node, id);
+        struct peer_info ability = levels_of(node, id);
         members[i].version = arena_copy(&node->turn, slice_text(ability.version));
         members[i].level = ability.level;
         int64_t ahead_ms = id == node->identity.node ? node->clock.ahead_ms : ability.clock.ahead_ms;

@@ -45,7 +45,7 @@ enum { TELL_MS = 1000, TWIN_MS = 4000, RELAY_LEVEL = 5 };
 static const struct run_word *word_of(const struct node *node, uint64_t id)
 {
     const struct running *running = &node->running;
-    for (size_t i = 0; i < RUNS_MET; i++)
+    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++)
         if (running->runs.met[i].node == id) return &running->words[i];
     return NULL;
 }
@@ -58,7 +58,7 @@ static size_t place_of(struct node *node, uint64_t id)
     struct running *running = &node->running;
     size_t place = 0;
     unsigned best = 0;
-    for (size_t i = 0; i < RUNS_MET; i++) {
+    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
         uint64_t there = running->runs.met[i].node;
         if (there == id) return i;
         unsigned worth = !there ? 3 : raft_config_member(config, there) ? 0 : running->words[i].heard ? 1 : 2;
@@ -68,7 +68,7 @@ static size_t place_of(struct node *node, uint64_t id)
         }
     }
     running->runs.met[place].node = id;
-    running->runs.met[place].newest = (struct node_run){0};
+    running->runs.met[place].newest = (struct incarnation){0};
     running->words[place] = (struct run_word){0};
     return place;
 }
@@ -120,7 +120,7 @@ bool runs_may_say(const struct node *node, const struct raft_message *message)
 
 static struct wire_run word_for(struct running *running, size_t place)
 {
-    return (struct wire_run){.newest = running->began_ms ? running->runs.own[0] : (struct node_run){0},
+    return (struct wire_run){.newest = running->began_ms ? running->runs.own[0] : (struct incarnation){0},
                              .past = running->words[place].known,
                              .known = running->runs.met[place].newest,
                              .voters = {running->voters.ids, running->voters.count}};
@@ -133,26 +133,27 @@ static void tell(struct node *node, size_t place)
 }
 
 /* An older copy that is started again and again must not come to have so many runs that nobody can tell any
- * more (runs_have). */
+ * more (incarnations_contain). */
 static bool may_begin(const struct node *node)
 {
     const struct running *running = &node->running;
     bool may = quorum_vouches(node, &running->voters);
-    for (size_t i = 0; i < RUNS_MET; i++) may |= quorum_vouches(node, &running->words[i].voters);
+    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) may |= quorum_vouches(node, &running->words[i].voters);
     return may && !running->refused_ms;
 }
 
 static void begin(struct node *node)
 {
     struct running *running = &node->running;
-    struct runs next = running->runs;
-    runs_add(&next, random_number());
-    if (!runs_save(&running->file, &next)) return; /* the disk is full: again when it is looked at next */
+    struct incarnations next = running->runs;
+    incarnations_add(&next, random_number());
+    if (!incarnation_file_save(&running->file, &next))
+        return; /* the disk is full: again when it is looked at next */
     running->runs = next;
     running->began_ms = node->now_ms;
 }
 
-_Noreturn static void stop_back(const struct node *node, uint64_t from, struct node_run known)
+_Noreturn static void stop_back(const struct node *node, uint64_t from, struct incarnation known)
 {
     LOG(ERROR, "this node stops: its data directory is an older copy of its own data",
         {"why", "another member knows a later start of this node, of which these data have nothing"},
@@ -171,11 +172,11 @@ _Noreturn static void stop_back(const struct node *node, uint64_t from, struct n
 static void keep(struct node *node, size_t place, const struct wire_run *said)
 {
     struct running *running = &node->running;
-    struct runs next = running->runs;
-    struct node_run *newest = &next.met[place].newest;
+    struct incarnations next = running->runs;
+    struct incarnation *newest = &next.met[place].newest;
     if (!said->newest.id || said->newest.number <= newest->number || said->past.id != newest->id) return;
     *newest = said->newest;
-    if (runs_save(&running->file, &next)) running->runs = next;
+    if (incarnation_file_save(&running->file, &next)) running->runs = next;
 }
 
 void runs_greeted(struct node *node, const struct peer_frame *frame)
@@ -191,7 +192,8 @@ static void hear(struct node *node, uint64_t from, const struct wire_run *said)
 {
     struct running *running = &node->running;
     size_t place = place_of(node, from);
-    if (!runs_have(&running->runs, said->known) && !MUTANT(160)) stop_back(node, from, said->known);
+    if (!incarnations_contain(&running->runs, said->known) && !MUTANT(160))
+        stop_back(node, from, said->known);
     struct run_word word = {.heard = true, .known = said->known};
     for (size_t i = 0; i < said->voters.count && i < RAFT_VOTERS_MAX; i++)
         word.voters.ids[word.voters.count++] = ((const uint64_t *)said->voters.items)[i];
@@ -286,7 +288,7 @@ void runs_tend(struct node *node)
     running->told_ms = node->now_ms;
     look_for_twin(node);
     if ((!running->began_ms || node->now_ms >= running->began_ms + RUN_MS) && may_begin(node)) begin(node);
-    for (size_t i = 0; i < RUNS_MET; i++) {
+    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
         if (!running->runs.met[i].node || running->words[i].old) continue;
         tell(node, i);
         ask_through(node, i);

@@ -24,7 +24,7 @@ enum {
 
 /* --- what the others can do --- */
 
-static const struct ability *heard_of(const struct node *node, uint64_t id)
+static const struct peer_info *heard_of(const struct node *node, uint64_t id)
 {
     for (size_t i = 0; i < LEVELS_HEARD; i++)
         if (node->levels.heard[i].node == id) return &node->levels.heard[i];
@@ -32,29 +32,29 @@ static const struct ability *heard_of(const struct node *node, uint64_t id)
 }
 
 /* Its place, or that of somebody who is no member. */
-static struct ability *place_of(struct node *node, uint64_t id)
+static struct peer_info *place_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    struct ability *oldest = NULL;
+    struct peer_info *oldest = NULL;
     for (size_t i = 0; i < LEVELS_HEARD; i++) {
-        struct ability *each = &node->levels.heard[i];
+        struct peer_info *each = &node->levels.heard[i];
         if (each->node == id) return each;
         if (each->node && raft_config_member(config, each->node)) continue;
         if (!oldest || each->greeted_ms < oldest->greeted_ms) oldest = each;
     }
-    *oldest = (struct ability){.node = id, .greeted_ms = node->now_ms};
+    *oldest = (struct peer_info){.node = id, .greeted_ms = node->now_ms};
     return oldest;
 }
 
-struct ability levels_of(const struct node *node, uint64_t id)
+struct peer_info levels_of(const struct node *node, uint64_t id)
 {
-    struct ability found = {.node = id};
+    struct peer_info found = {.node = id};
     if (id == node->identity.node) {
         found.level = node->settings.level;
         snprintf(found.version, sizeof found.version, "%s", COORDD_VERSION);
         return found;
     }
-    const struct ability *heard = heard_of(node, id);
+    const struct peer_info *heard = heard_of(node, id);
     if (!heard || !peers_state(node->peers, id).up) return found; /* it may come back as another version */
     found = *heard;
     if (!found.level && node->now_ms >= found.greeted_ms + SILENT_MS) found.level = LEVEL_OLDEST;
@@ -63,13 +63,13 @@ struct ability levels_of(const struct node *node, uint64_t id)
 
 uint64_t levels_read_by(const struct node *node, uint64_t to)
 {
-    const struct ability *heard = heard_of(node, to);
+    const struct peer_info *heard = heard_of(node, to);
     return heard && heard->level ? heard->level : LEVEL_OLDEST;
 }
 
 void levels_send(struct node *node, uint64_t to)
 {
-    const struct ability *heard = heard_of(node, to);
+    const struct peer_info *heard = heard_of(node, to);
     struct wire_about about = {.level = node->settings.level,
                                .cluster = node->levels.cluster,
                                .tables = node->levels.tables,
@@ -86,10 +86,10 @@ void levels_send(struct node *node, uint64_t to)
 
 void levels_greeted(struct node *node, uint64_t from)
 {
-    struct ability *ability = place_of(node, from);
+    struct peer_info *ability = place_of(node, from);
     struct heard_clock clock = ability->clock;
     clock.steady_ms = clock.came_ms = 0; /* of its last word, which is for the old link */
-    *ability = (struct ability){.node = from, .greeted_ms = node->now_ms, .clock = clock};
+    *ability = (struct peer_info){.node = from, .greeted_ms = node->now_ms, .clock = clock};
     levels_send(node, from);
 }
 
@@ -100,7 +100,7 @@ static void check_build(const struct node *node)
     size_t voters = 0, differ = 0;
     for (size_t i = 0; i < config->member_count; i++) {
         if (config->members[i].membership != RAFT_VOTER) continue;
-        const struct ability *heard = heard_of(node, config->members[i].node);
+        const struct peer_info *heard = heard_of(node, config->members[i].node);
         voters++;
         differ += heard && heard->differs;
     }
@@ -112,7 +112,7 @@ static void check_build(const struct node *node)
 
 void levels_heard(struct node *node, uint64_t from, const struct wire_about *about)
 {
-    struct ability *heard = place_of(node, from);
+    struct peer_info *heard = place_of(node, from);
     heard->level = about->level;
     heard->cluster = about->cluster;
     heard->flush_ms = about->flush_ms;
@@ -139,7 +139,7 @@ static void tell_all(struct node *node)
 static bool is_able(const struct node *node, uint64_t id, uint64_t level)
 {
     if (id == node->identity.node) return node->settings.level >= level;
-    const struct ability *heard = heard_of(node, id);
+    const struct peer_info *heard = heard_of(node, id);
     return heard && heard->level >= level && peers_state(node->peers, id).up;
 }
 
@@ -232,7 +232,7 @@ static uint64_t furthest(const struct node *node)
 /* Of whom nothing was heard yet, as right after the founding. */
 static bool is_unknown(const struct node *node, uint64_t id)
 {
-    const struct ability *heard = heard_of(node, id);
+    const struct peer_info *heard = heard_of(node, id);
     uint64_t since_ms = heard ? heard->greeted_ms : node->levels.began_ms;
     return (!heard || !heard->level) && node->now_ms < since_ms + SILENT_MS;
 }
@@ -265,7 +265,7 @@ static void refuse(struct node *node, struct call *call, uint64_t needed, uint64
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         if (is_able(node, member->node, needed)) continue;
-        struct ability ability = levels_of(node, member->node);
+        struct peer_info ability = levels_of(node, member->node);
         struct level_holder *holder = &holders[facts.held_back_by.count++];
         *holder = (struct level_holder){slice_text(member->name),
                                         arena_copy(&node->turn, slice_text(ability.version)), ability.level};
@@ -328,7 +328,7 @@ bool levels_rising(const struct node *node)
 
 bool levels_may_join(struct node *node, uint64_t from, struct slice name)
 {
-    const struct ability *heard = heard_of(node, from);
+    const struct peer_info *heard = heard_of(node, from);
     uint64_t cluster = furthest(node);
     if (!node->session) return false; /* this node may not have heard yet at which level the cluster is */
     if (cluster == LEVEL_OLDEST || (heard && heard->level >= cluster)) return true;

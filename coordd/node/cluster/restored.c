@@ -24,14 +24,14 @@ struct peer {
 };
 
 struct restored {
-    struct refound_origin origin;
+    struct restore_origin origin;
     struct peer peers[PEERS_MAX];
     uint64_t quiet_ms; /* for how long no member of a cluster has been connected */
     uint64_t asked_ms, logged_ms;
     char reason[REASON_SIZE];
 };
 
-struct restored *restored_new(const struct refound_origin *origin)
+struct restored *restored_new(const struct restore_origin *origin)
 {
     struct restored *restored = memory_new(sizeof *restored);
     restored->origin = *origin;
@@ -75,7 +75,7 @@ static void take_greeting(struct node *node, struct restored *restored, const st
 static enum holding holding_of(const struct restored *restored, const struct wire_restored *report,
                                const char *names)
 {
-    const struct refound_origin *own = &restored->origin;
+    const struct restore_origin *own = &restored->origin;
     if (report->names.size && !slice_is(report->names, names)) return OTHER_LIST;
     if (!report->first_index) return EMPTY;
     bool same = report->index == own->index && report->term == own->term && report->time_ms == own->time_ms;
@@ -111,7 +111,7 @@ void restored_answer(struct node *node, const struct peer_frame *frame, const ch
 
 static void ask(struct node *node, struct restored *restored, const char *names)
 {
-    const struct refound_origin *own = &restored->origin;
+    const struct restore_origin *own = &restored->origin;
     struct wire_restored report = {own->first_index, own->index, own->term, own->time_ms, slice_text(names)};
     if (node->now_ms < restored->asked_ms + ASK_MS) return;
     restored->asked_ms = node->now_ms;

@@ -23,7 +23,7 @@
 struct node;
 struct restored;
 
-struct restored *restored_new(const struct refound_origin *origin); /* released with free() */
+struct restored *restored_new(const struct restore_origin *origin); /* released with free() */
 /* Handles a frame or a greeting. `names` is this node's --initial-cluster, as in struct wire_founding. */
 void restored_take(struct node *node, struct restored *restored, const struct peer_frame *frame,
                    const char *names);

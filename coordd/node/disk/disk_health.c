@@ -113,7 +113,7 @@ static uint64_t furthest(const struct node *node, uint64_t flush_ms)
     size_t count = raft_peers(node->raft, peers);
     uint64_t heir = 0, match = 0;
     for (size_t i = 0; i < count; i++) {
-        struct ability ability = levels_of(node, peers[i].node);
+        struct peer_info ability = levels_of(node, peers[i].node);
         bool hears = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
         bool well = !ability.full && !ability.clock.wrong && ability.flush_ms <= flush_ms &&
                     (ability.flush_ms || flush_ms == ANY_MS);

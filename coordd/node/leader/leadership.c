@@ -40,7 +40,7 @@ static void take(struct node *node, uint64_t term)
     handing_over_lead(node);
     bool known = contacts_start_leading(node);
     arena_reset(&node->arena);
-    beats_start_leading(node->heartbeats);
+    heartbeats_start_leading(node->heartbeats);
     stamps_lead(node, state_mark(node->contents.state).time_ms);
     heartbeats_clock(node->heartbeats, node->now_ms, node_time_ms(node));
     node->observing = (struct observing){0};
@@ -75,7 +75,7 @@ static void leave(struct node *node)
     node->expiry.stage = EXPIRY_IDLE;
     node->expiry.index = node->expiry.after_ms = 0;
     lease_clock_stop_leading(node->leases);
-    beats_stop_leading(node->heartbeats);
+    heartbeats_stop_leading(node->heartbeats);
     questions_begin_anew(node);
 }
 

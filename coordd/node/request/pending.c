@@ -55,7 +55,7 @@ void pending_rows(struct pending *pending, struct rows *const *rows)
     pending->audit.rows = rows;
 }
 
-void pending_daytime(struct pending *pending, uint64_t ahead_ms)
+void pending_wall_time(struct pending *pending, uint64_t ahead_ms)
 {
     pending->ahead_ms = ahead_ms;
 }
@@ -104,7 +104,7 @@ static bool known(const struct pending *pending, const struct lease_change *chan
                   uint64_t *left_ms)
 {
     if (known_by_changes(changes, lease, left_ms)) return true;
-    if (!lease_clock_in_office(pending->clock)) return false;
+    if (!lease_clock_is_leading(pending->clock)) return false;
     *left_ms = lease_clock_remaining(pending->clock, lease, pending->now_ms);
     return true;
 }
@@ -208,7 +208,7 @@ void pending_reply_stale(struct pending *pending, struct call *call, const struc
                          uint64_t revision)
 {
     set(call, answer, revision);
-    if (call->shape && !lease_clock_in_office(pending->clock))
+    if (call->shape && !lease_clock_is_leading(pending->clock))
         call->result = record_copy(call->shape, call->result, &call->arena, unknown_remaining, NULL);
     else if (call->shape)
         CHECK(resolve_here(pending, call, NULL));

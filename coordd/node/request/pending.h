@@ -29,7 +29,7 @@ void pending_clock(struct pending *pending, const struct lease_clock *clock, uin
 /* Sets where the node keeps its current rows, so that the audit log can name rejected clients. */
 void pending_rows(struct pending *pending, struct rows *const *rows);
 /* By how much the time of day is ahead of the times in answers (coord/wall_time.h). */
-void pending_daytime(struct pending *pending, uint64_t ahead_ms);
+void pending_wall_time(struct pending *pending, uint64_t ahead_ms);
 
 /* A call is to be proposed; it is sent under `origin` (again, if it was before). */
 void pending_add(struct pending *pending, struct call *call);

@@ -167,7 +167,7 @@ static void send_to_leader(struct node *node, struct question *question)
     if (is_for_leader(question))
         forward(node, question);
     else
-        node_send(node, node->status.leader, WIRE_ASK, &wire);
+        node_send(node, node->status.leader, WIRE_READ_INDEX, &wire);
 }
 
 static uint64_t resend_ms(const struct node *node)
@@ -337,7 +337,7 @@ static bool answer_remote(struct node *node, struct question *question)
             holds ? lease_clock_remaining(node->leases, question->leases[i], node->saved_ms) : 0;
     }
     struct wire_told told = {question->remote_number, node->applied, {question->lefts_ms, question->count}};
-    node_send(node, question->from, WIRE_TOLD, &told);
+    node_send(node, question->from, WIRE_READ_INDEX_REPLY, &told);
     return true;
 }
 

@@ -6,7 +6,7 @@
 #include "base/buffer.h"
 
 struct node;
-struct ability;
+struct peer_info;
 struct wire_clock;
 struct wire_lefts;
 
@@ -28,7 +28,7 @@ struct own_clock {
 };
 
 /* wall_clocks.c */
-void wall_clocks_tell(const struct ability *other, struct wire_clock *told); /* other NULL: not heard of */
+void wall_clocks_tell(const struct peer_info *other, struct wire_clock *told); /* other NULL: not heard of */
 void wall_clocks_heard(struct node *node, uint64_t from, const struct wire_clock *told);
 void wall_clocks_look(struct node *node);               /* once a turn */
 uint64_t wall_clocks_right_ms(const struct node *node); /* since 1970 */

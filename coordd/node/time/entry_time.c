@@ -33,13 +33,13 @@ uint64_t stamps_daytime_ms(const struct node *node)
 {
     uint64_t time_ms = node->contents.state ? state_mark(node->contents.state).time_ms : 0;
     if (node->paced_at_ms && even_ms(node) > time_ms) time_ms = even_ms(node);
-    return time_ms + daytime_ahead_ms(node->rows);
+    return time_ms + wall_time_ahead_ms(node->rows);
 }
 
 /* In the time of entries. */
 static uint64_t wanted_ms(const struct node *node)
 {
-    return wall_clocks_right_ms(node) - daytime_ahead_ms(node->rows);
+    return wall_clocks_right_ms(node) - wall_time_ahead_ms(node->rows);
 }
 
 static uint64_t apart_ms(uint64_t one_ms, uint64_t other_ms)

@@ -20,7 +20,7 @@ enum {
     AGAIN_MS = 10000, /* until it tries again */
 };
 
-void wall_clocks_tell(const struct ability *other, struct wire_clock *told)
+void wall_clocks_tell(const struct peer_info *other, struct wire_clock *told)
 {
     *told = (struct wire_clock){.wall_ms = wallclock_ms(), .steady_ms = boottime_ms()};
     if (!other || !other->clock.steady_ms) return;
@@ -116,13 +116,13 @@ void wall_clocks_look(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct own_clock *clock = &node->clock;
-    struct ability *others[RAFT_MEMBERS_MAX];
+    struct peer_info *others[RAFT_MEMBERS_MAX];
     int64_t clocks_ms[RAFT_MEMBERS_MAX], voting_ms[RAFT_MEMBERS_MAX + 1] = {0};
     uint64_t now_ms = boottime_ms(), wall_ms = wallclock_ms();
     size_t count = 0, voters = 0, heard = is_voter(config, node->identity.node);
     for (size_t i = 0; i < config->member_count; i++) voters += config->members[i].membership == RAFT_VOTER;
     for (size_t i = 0; i < LEVELS_HEARD; i++) {
-        struct ability *other = &node->levels.heard[i];
+        struct peer_info *other = &node->levels.heard[i];
         bool counts = other->clock.read_ms && now_ms < other->clock.read_ms + HEARD_MS &&
                       raft_config_member(config, other->node);
         if (!counts || count == RAFT_MEMBERS_MAX) continue;

@@ -65,12 +65,12 @@ extern const char *const false_or_true[];
     "Unix time"
 
 enum field_flag {
-    FIELD_REQUIRED = 1, /* must be given */
-    FIELD_NULL = 2,     /* out: null instead of 0 or "" */
-    FIELD_HIDDEN = 4,   /* in rows only: never in JSON, never settable */
-    FIELD_LINES = 8,    /* TEXT: may have several lines, and tabs */
-    FIELD_CHANGES = 32, /* UINT, HIDDEN: see FIELD_GIVEN */
-    FIELD_DAYTIME = 16, /* TIME: a time of day; else one of entries, shown as the time of day (daytime.h) */
+    FIELD_REQUIRED = 1,   /* must be given */
+    FIELD_NULL = 2,       /* out: null instead of 0 or "" */
+    FIELD_HIDDEN = 4,     /* in rows only: never in JSON, never settable */
+    FIELD_LINES = 8,      /* TEXT: may have several lines, and tabs */
+    FIELD_CHANGES = 32,   /* UINT, HIDDEN: see FIELD_GIVEN */
+    FIELD_WALL_TIME = 16, /* TIME: a time of day; else one of entries, shown as the time of day (daytime.h) */
     FIELD_EACH = 64, /* LIST, LEASES: an item that cannot be read does not refuse the others. The struct of a
                         LIST begins with a struct slice: what is wrong with it; such a lease is 0 */
     FIELD_SECRET = 128, /* BYTES of arguments, HIDDEN: the digest of what the node makes for the request. TEXT

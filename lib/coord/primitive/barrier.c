@@ -27,19 +27,19 @@ static const struct field person_fields[] = {
 static const struct record person_record = RECORD("barrier_person", person, person_fields);
 
 struct barrier {
-    struct small small;
+    struct simple_object small;
     uint64_t parties, token, ended, broken, lease, expires_in_ms;
     struct slice broken_by;
     struct list people; /* those inside come first */
 };
 static const struct field barrier_fields[] = {
-    SMALL_NAME(1, "of the barrier"),
+    SIMPLE_NAME(1, "of the barrier"),
     FIELD(2, UINT, barrier, parties, "parties", .about = "how many it waits for"),
     FIELD(3, UINT, barrier, token, "token", .flags = FIELD_NULL, .about = "of the newest round"),
     FIELD(4, UINT, barrier, ended, "ended", .flags = FIELD_NULL, .about = "the last one that all left"),
     FIELD(5, UINT, barrier, broken, "broken", .flags = FIELD_NULL, .about = "the last in which one died"),
     FIELD(6, TEXT, barrier, broken_by, "broken_by", .flags = FIELD_NULL, .about = "who died last"),
-    SMALL_REVISION(7),
+    SIMPLE_REVISION(7),
     FIELD(8, LIST, barrier, people, "people", .record = &person_record, .about = "who has come"),
     FIELD(9, LEASE, barrier, lease, "lease", .about = "yours, by which you are inside; else null"),
     FIELD(10, REMAINING, barrier, expires_in_ms, "expires_in_ms", .about = "of that; else 0"),
@@ -52,8 +52,8 @@ static bool is_idle(const void *barrier)
     return !((const struct barrier *)barrier)->people.count;
 }
 
-SMALL_KEPT(KEY_BARRIER, KEY_BARRIER_KEPT, BARRIER_KEPT_MAX, is_idle);
-SMALL_KIND(barrier, "/barriers/", "barriers", state_record, KEY_BARRIER, .kept = &kept);
+SIMPLE_KEPT(KEY_BARRIER, KEY_BARRIER_KEPT, BARRIER_KEPT_MAX, is_idle);
+SIMPLE_KIND(barrier, "/barriers/", "barriers", state_record, KEY_BARRIER, .kept = &kept);
 static const struct operation operations[4];
 
 /* A party that is inside has a lease, and one that waits has a request. */
@@ -99,9 +99,9 @@ static void change(struct apply *apply, struct barrier *barrier, const struct pe
 
 static void save(struct apply *apply, struct barrier *barrier, enum barrier_event event)
 {
-    small_save(apply, &kind, barrier, barrier->token == apply->index ? BARRIER_OPENED : event);
-    redo_line(apply, &operations[1], barrier->small.name);
-    redo_line(apply, &operations[0], barrier->small.name);
+    simple_save(apply, &kind, barrier, barrier->token == apply->index ? BARRIER_OPENED : event);
+    blocked_request_retry(apply, &operations[1], barrier->small.name);
+    blocked_request_retry(apply, &operations[0], barrier->small.name);
 }
 
 struct barrier_args {
@@ -109,10 +109,10 @@ struct barrier_args {
     uint64_t parties, ttl_ms, lease, wait_ms, token;
 };
 static const struct field leave_fields[] = {
-    SMALL_NAME_ARG(1, barrier_args),
+    SIMPLE_NAME_ARG(1, barrier_args),
     FIELD(2, TEXT, barrier_args, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 200, .about = "yours"),
     FIELD(3, UINT, barrier_args, token, "token", .flags = FIELD_REQUIRED, .min = 1, .about = "of enter"),
-    SMALL_WAIT_ARG(4, barrier_args, "until all have left; 0: goes without waiting for them"),
+    SIMPLE_WAIT_ARG(4, barrier_args, "until all have left; 0: goes without waiting for them"),
 };
 static const struct record leave_record = RECORD("barrier_leave", barrier_args, leave_fields);
 
@@ -120,29 +120,29 @@ static void leave(struct apply *apply, const void *arguments)
 {
     const struct barrier_args *args = arguments;
     struct barrier barrier;
-    small_load(apply, &kind, args->name, &barrier);
+    simple_load(apply, &kind, args->name, &barrier);
     const struct person *me = find(&barrier, args->id, 0);
     bool current = args->token == barrier.token, inside = current && me && me->inside;
     if (inside && !is_own(apply, me)) return;
     if (inside) change(apply, &barrier, me, NULL);
     bool over = args->token == barrier.ended, broken = !over && (!current || args->token == barrier.broken);
     if (over || broken || (!args->wait_ms && !apply->redo))
-        small_answer(apply, &kind, broken ? OUTCOME_BARRIER_BROKEN : OUTCOME_OK, &barrier);
-    else if (!small_later(apply, &kind, &operations[1], args, OUTCOME_BARRIER_CLOSED, &barrier))
+        simple_answer(apply, &kind, broken ? OUTCOME_BARRIER_BROKEN : OUTCOME_OK, &barrier);
+    else if (!simple_later(apply, &kind, &operations[1], args, OUTCOME_BARRIER_CLOSED, &barrier))
         return;
     if (!inside) return;
-    small_detach(apply, &kind, args->name, me->id, me->lease);
+    simple_detach(apply, &kind, args->name, me->id, me->lease);
     save(apply, &barrier, BARRIER_CHANGED);
 }
 
 static const struct field enter_fields[] = {
-    SMALL_NAME_ARG(1, barrier_args),
+    SIMPLE_NAME_ARG(1, barrier_args),
     FIELD(2, TEXT, barrier_args, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 200, .about = "yours"),
     FIELD(3, UINT, barrier_args, parties, "parties", .flags = FIELD_REQUIRED, .min = 1, .max = PARTIES_MAX,
           .about = "how many must come: for all the same"),
-    SMALL_TTL_ARG(4, barrier_args),
-    SMALL_LEASE_ARG(5, barrier_args),
-    SMALL_WAIT_ARG(6, barrier_args, "at most that long for the others; 0: only as the last one"),
+    SIMPLE_TTL_ARG(4, barrier_args),
+    SIMPLE_LEASE_ARG(5, barrier_args),
+    SIMPLE_WAIT_ARG(6, barrier_args, "at most that long for the others; 0: only as the last one"),
 };
 static const struct record enter_record = RECORD("barrier_enter", barrier_args, enter_fields);
 
@@ -151,7 +151,7 @@ static bool come(struct apply *apply, const struct barrier_args *args)
 {
     struct barrier barrier;
     if (!object_lease_admits(apply, args->lease, args->ttl_ms)) return false;
-    small_load(apply, &kind, args->name, &barrier);
+    simple_load(apply, &kind, args->name, &barrier);
     struct person *before = find(&barrier, args->id, 0);
     if (before && !is_own(apply, before)) return false;
     if (before && before->inside && barrier.token == barrier.broken) { /* it has still to be told */
@@ -161,18 +161,18 @@ static bool come(struct apply *apply, const struct barrier_args *args)
     struct person me = {args->id, wait_by(apply, apply->index), apply->time_ms, .request = apply->index};
     bool differs = gathers(&barrier) && barrier.parties != args->parties;
     if (differs || barrier.people.count >= PEOPLE_MAX) {
-        small_answer(apply, &kind, differs ? OUTCOME_BARRIER_MISMATCH : OUTCOME_TOO_MANY_WAITERS, &barrier);
+        simple_answer(apply, &kind, differs ? OUTCOME_BARRIER_MISMATCH : OUTCOME_TOO_MANY_WAITERS, &barrier);
         return false;
     }
     barrier.parties = args->parties;
     change(apply, &barrier, before, &me);
     bool inside =
         find(&barrier, args->id, 0)->inside; /* it may open for others, who waited for this one to leave */
-    if (!inside && !small_later(apply, &kind, &operations[0], args, OUTCOME_BARRIER_CLOSED, &barrier))
+    if (!inside && !simple_later(apply, &kind, &operations[0], args, OUTCOME_BARRIER_CLOSED, &barrier))
         return false;
-    if (before) redo_replace(apply, &operations[0], args->name, before->request);
+    if (before) blocked_request_replace(apply, &operations[0], args->name, before->request);
     if (before && (!inside || before->lease != args->lease))
-        small_detach(apply, &kind, args->name, before->id, before->lease);
+        simple_detach(apply, &kind, args->name, before->id, before->lease);
     save(apply, &barrier, BARRIER_CHANGED);
     return inside;
 }
@@ -182,20 +182,20 @@ static void enter(struct apply *apply, const void *arguments)
     const struct barrier_args *args = arguments;
     struct barrier barrier;
     if (!apply->redo && !come(apply, args)) return;
-    small_load(apply, &kind, args->name, &barrier);
+    simple_load(apply, &kind, args->name, &barrier);
     struct person *me = find(&barrier, args->id, apply->redo ? apply->redo->request : apply->index);
     if (!me) {
-        small_answer(apply, &kind, OUTCOME_BARRIER_BROKEN, &barrier);
+        simple_answer(apply, &kind, OUTCOME_BARRIER_BROKEN, &barrier);
     } else if (me->inside) {
         me->request = 0;
         me->lease = object_lease_for(apply, args->lease, args->ttl_ms, args->id);
-        small_attach(apply, &kind, args->name, args->id, me->lease);
-        small_save(apply, &kind, &barrier, 0);
+        simple_attach(apply, &kind, args->name, args->id, me->lease);
+        simple_save(apply, &kind, &barrier, 0);
         barrier.lease = barrier.expires_in_ms = me->lease;
-        small_answer(apply, &kind, OUTCOME_CREATED, &barrier);
-    } else if (!small_later(apply, &kind, &operations[0], args, OUTCOME_BARRIER_CLOSED, &barrier)) {
+        simple_answer(apply, &kind, OUTCOME_CREATED, &barrier);
+    } else if (!simple_later(apply, &kind, &operations[0], args, OUTCOME_BARRIER_CLOSED, &barrier)) {
         change(apply, &barrier, me, NULL); /* nobody else can do more by that */
-        small_save(apply, &kind, &barrier, BARRIER_CHANGED);
+        simple_save(apply, &kind, &barrier, BARRIER_CHANGED);
     }
 }
 
@@ -214,7 +214,7 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice what, 
 {
     struct barrier barrier;
     (void)reason;
-    CHECK(small_load(apply, &kind, slice_take_until(&what, 0), &barrier));
+    CHECK(simple_load(apply, &kind, slice_take_until(&what, 0), &barrier));
     const struct person *dead = find(&barrier, what, 0);
     CHECK(dead && dead->lease == lease);
     lose(apply, &barrier, dead, false);
@@ -223,25 +223,25 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice what, 
 static void wait_ended(struct apply *apply, uint64_t request, struct slice name, enum end_reason reason)
 {
     struct barrier barrier;
-    small_load(apply, &kind, name, &barrier);
+    simple_load(apply, &kind, name, &barrier);
     const struct person *gone = find(&barrier, name, request);
     bool returns = reason == END_TIMEOUT || (reason == END_CLIENT_GONE && apply->node_stops);
     if (gone) lose(apply, &barrier, gone, returns);
 }
 
-SMALL_FUNCTIONS
+SIMPLE_FUNCTIONS
 
 static const struct operation operations[4] = {
-    SMALL_COMMAND(300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
-                  .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &enter_record, .apply = enter,
-                  .about = "Goes on when as many have come as the barrier is for."),
-    SMALL_COMMAND(301, "barrier.leave", MAY_USE, "POST", "/barriers/{name}", "/leave", barrier_record,
-                  .flags = OPERATION_WAITS, .args = &leave_record, .apply = leave,
-                  .about = "Goes on when all who have entered have left."),
-    SMALL_GET(302, "barrier.get", "/barriers/{name}", barrier_record, .args = &small_name_record,
-              .apply = get, .about = "Who is there, and who is inside."),
-    SMALL_LIST(303, "barrier.list", "/barriers", list_record, .plain = "barriers: name parties token",
-               .about = "Barriers by the prefix of their names."),
+    SIMPLE_COMMAND(300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
+                   .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &enter_record, .apply = enter,
+                   .about = "Goes on when as many have come as the barrier is for."),
+    SIMPLE_COMMAND(301, "barrier.leave", MAY_USE, "POST", "/barriers/{name}", "/leave", barrier_record,
+                   .flags = OPERATION_WAITS, .args = &leave_record, .apply = leave,
+                   .about = "Goes on when all who have entered have left."),
+    SIMPLE_GET(302, "barrier.get", "/barriers/{name}", barrier_record, .args = &simple_name_record,
+               .apply = get, .about = "Who is there, and who is inside."),
+    SIMPLE_LIST(303, "barrier.list", "/barriers", list_record, .plain = "barriers: name parties token",
+                .about = "Barriers by the prefix of their names."),
 };
 
 static const struct event_kind events[] = {{BARRIER_CHANGED, "changed", &state_record, NULL},
@@ -249,4 +249,4 @@ static const struct event_kind events[] = {{BARRIER_CHANGED, "changed", &state_r
                                            {BARRIER_BROKE, "broken", &state_record, NULL}};
 
 const struct primitive barrier_primitive =
-    SMALL_PRIMITIVE("barrier", BARRIER_CODE, .lease_ended = lease_ended, .wait_ended = wait_ended);
+    SIMPLE_PRIMITIVE("barrier", BARRIER_CODE, .lease_ended = lease_ended, .wait_ended = wait_ended);

@@ -26,7 +26,7 @@ static const struct record row_record = RECORD("redo_row", redo_row, row_fields)
 
 static struct key line_of(const struct operation *operation, struct slice name)
 {
-    struct key key = key_of(KEY_REDO);
+    struct key key = key_of(KEY_BLOCKED_REQUEST);
     key_byte(&key, (uint8_t)(operation->code >> 8));
     key_byte(&key, (uint8_t)operation->code);
     key_name(&key, name);
@@ -47,7 +47,7 @@ enum { HEAD = 2, PLACE = 8 /* bytes: the operation's code, the entry index */ };
 /* False: it waits no more. */
 static bool load(struct standing *standing, struct apply *apply, struct slice what)
 {
-    struct key key = key_of(KEY_REDO);
+    struct key key = key_of(KEY_BLOCKED_REQUEST);
     key_bytes(&key, what);
     *standing = (struct standing){.apply = apply, .what = arena_copy(apply->arena, what)};
     struct slice place = slice_skip(standing->what, what.size - PLACE);
@@ -65,14 +65,14 @@ static struct waiter waiter_of(const struct standing *standing)
 
 static void leave(const struct standing *standing)
 {
-    struct key key = key_of(KEY_REDO);
+    struct key key = key_of(KEY_BLOCKED_REQUEST);
     key_bytes(&key, standing->what);
     CHECK(rows_delete(standing->apply->rows, key_slice(&key)));
     waiter_detach(standing->apply, waiter_of(standing), REDO_CODE, standing->what);
 }
 
-bool redo_later(struct apply *apply, const struct operation *operation, struct slice name, const void *args,
-                enum outcome refusal, const void *facts)
+bool blocked_request_wait(struct apply *apply, const struct operation *operation, struct slice name,
+                          const void *args, enum outcome refusal, const void *facts)
 {
     if (apply->redo && !apply->redo->over) {
         apply_waits(apply);
@@ -99,7 +99,8 @@ bool redo_later(struct apply *apply, const struct operation *operation, struct s
     return false;
 }
 
-void redo_replace(struct apply *apply, const struct operation *operation, struct slice name, uint64_t request)
+void blocked_request_replace(struct apply *apply, const struct operation *operation, struct slice name,
+                             uint64_t request)
 {
     struct standing standing;
     struct key key = line_of(operation, name);
@@ -116,7 +117,7 @@ static bool ends_for_good(const struct standing *standing)
 {
     const struct field *field = record_field(standing->item->operation->args, SLICE("at_most_once"));
     return field && *(const bool *)((const char *)standing->item->args + field->offset) &&
-           rule_holds(standing->apply, RULE_DEAR_OFFERED);
+           rule_holds(standing->apply, RULE_OFFER_IF_DELAYED);
 }
 
 static void answer(const struct standing *standing, const struct operation_result *result)
@@ -150,7 +151,7 @@ static void end(const struct standing *standing, enum outcome outcome)
 static bool do_again(const struct standing *standing, bool over)
 {
     struct apply *apply = standing->apply;
-    struct redo redo = {standing->request, over};
+    struct blocked_request redo = {standing->request, over};
     struct operation_result result;
     struct apply now = *apply; /* who asks in this entry is somebody else */
     bool replayed;
@@ -172,7 +173,7 @@ static bool do_again(const struct standing *standing, bool over)
 }
 
 /* One pass through a line. When a pass ends a dead waiter, the waiter's primitive may change its object and
- * call redo_line. Those new passes run before the interrupted pass continues. They are kept on an explicit
+ * call blocked_request_retry. Those new passes run before the interrupted pass continues. They are kept on an explicit
  * stack, because recursion would go one level deeper for every dead waiter. */
 struct redo_pass {
     struct slice line, place; /* place: of the last waiter that the pass visited */
@@ -183,7 +184,7 @@ struct redo_pass {
 /* Loads the next waiter of the pass. Returns false if there is none, or if the rest had to be deferred. */
 static bool next_standing(struct apply *apply, struct redo_pass *pass, struct standing *standing)
 {
-    struct key key = key_with(KEY_REDO, pass->line);
+    struct key key = key_with(KEY_BLOCKED_REQUEST, pass->line);
     struct redo_row row;
     if (!waiters_next(apply, key_slice(&key), &pass->place, &row_record, &row)) return false;
     if (apply->in_txn || apply->redo || pass->done++ == REDONE_MAX) {
@@ -219,7 +220,7 @@ static void go_on(struct apply *apply, struct slice line)
     }
 }
 
-void redo_line(struct apply *apply, const struct operation *operation, struct slice name)
+void blocked_request_retry(struct apply *apply, const struct operation *operation, struct slice name)
 {
     struct key key = line_of(operation, name);
     go_on(apply, slice_skip(key_slice(&key), 1));
@@ -257,7 +258,7 @@ static void wait_ended(struct apply *apply, uint64_t index, struct slice what, e
 static void check(struct rows *rows, struct arena *arena)
 {
     struct apply apply;
-    struct key from = key_of(KEY_REDO);
+    struct key from = key_of(KEY_BLOCKED_REQUEST);
     struct slice key, value;
     apply_begin(&apply, rows, arena, UINT64_MAX, 0, 0);
     while (rows_next(rows, &from, 1, &key, &value)) {
@@ -269,7 +270,7 @@ static void check(struct rows *rows, struct arena *arena)
     }
 }
 
-const struct primitive redo_primitive = {
+const struct primitive blocked_request_primitive = {
     .name = "redo",
     .code = REDO_CODE,
     .lease_ended = lease_ended,

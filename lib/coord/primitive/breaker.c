@@ -22,7 +22,7 @@ struct settings {
 static const struct settings initial = {10000, 50, 20, 30000, 3};
 
 struct breaker {
-    struct small small;
+    struct simple_object small;
     struct settings settings;
     uint64_t state, token;
     uint64_t until_ms;                                 /* open; half-open: the probes have that long */
@@ -31,7 +31,7 @@ struct breaker {
     uint64_t retry_after_ms, ok, failed;
 };
 static const struct field breaker_fields[] = {
-    SMALL_NAME(1, "of the breaker"),
+    SIMPLE_NAME(1, "of the breaker"),
     FIELD(2, CHOICE, breaker, state, "state", .initial = CLOSED, .choices = states,
           .about = "closed: calls may be made"),
     FIELD(3, UINT, breaker, token, "token", .initial = 1, .about = "of this state: for reports"),
@@ -43,7 +43,7 @@ static const struct field breaker_fields[] = {
     FIELD(9, UINT, breaker, settings.requests, "requests", .about = "as set"),
     FIELD(10, UINT, breaker, settings.open_for_ms, "open_for_ms", .about = "as set"),
     FIELD(11, UINT, breaker, settings.probes, "probes", .about = "as set"),
-    SMALL_REVISION(12),
+    SIMPLE_REVISION(12),
     FIELD(13, UINT, breaker, until_ms, "until", .flags = FIELD_HIDDEN),
     FIELD(14, UINT, breaker, half, "half", .flags = FIELD_HIDDEN),
     FIELD(15, UINT, breaker, good, "good", .flags = FIELD_HIDDEN),
@@ -89,9 +89,9 @@ static bool is_idle(const void *object)
            memcmp(&breaker->settings, &initial, sizeof initial) == 0;
 }
 
-SMALL_KEPT(KEY_BREAKER, KEY_BREAKER_KEPT, BREAKERS_KEPT_MAX, is_idle);
-SMALL_KIND(breaker, "/breakers/", "breakers", breaker_record, KEY_BREAKER, .kept = &kept, .look = look,
-           .check = check_breaker);
+SIMPLE_KEPT(KEY_BREAKER, KEY_BREAKER_KEPT, BREAKERS_KEPT_MAX, is_idle);
+SIMPLE_KIND(breaker, "/breakers/", "breakers", breaker_record, KEY_BREAKER, .kept = &kept, .look = look,
+            .check = check_breaker);
 
 static void turn(struct apply *apply, struct breaker *breaker, enum state state)
 {
@@ -100,26 +100,26 @@ static void turn(struct apply *apply, struct breaker *breaker, enum state state)
     breaker->until_ms = state == CLOSED ? 0 : apply->time_ms + breaker->settings.open_for_ms;
     breaker->given = breaker->good = breaker->bad = breaker->good_before = breaker->bad_before = 0;
     look(apply, breaker);
-    small_save(apply, &kind, breaker, state);
+    simple_save(apply, &kind, breaker, state);
 }
 
 static void answer(struct apply *apply, enum outcome outcome, struct breaker *breaker)
 {
     look(apply, breaker);
-    small_answer(apply, &kind, outcome, breaker);
+    simple_answer(apply, &kind, outcome, breaker);
 }
 
 static void ask(struct apply *apply, const void *arguments)
 {
-    const struct small_name_args *args = arguments;
+    const struct simple_name_args *args = arguments;
     struct breaker breaker;
-    small_load(apply, &kind, args->name, &breaker);
+    simple_load(apply, &kind, args->name, &breaker);
     if (breaker.state == OPEN && !breaker.retry_after_ms) turn(apply, &breaker, HALF_OPEN);
     bool probe = breaker.state == HALF_OPEN && breaker.given < breaker.settings.probes;
     if (probe) {
         breaker.given++;
         breaker.until_ms = apply->time_ms + breaker.settings.open_for_ms;
-        small_save(apply, &kind, &breaker, 0);
+        simple_save(apply, &kind, &breaker, 0);
     }
     answer(apply, probe || breaker.state == CLOSED ? OUTCOME_OK : OUTCOME_BREAKER_OPEN, &breaker);
 }
@@ -129,7 +129,7 @@ struct report_args {
     uint64_t ok, failed, slow, token;
 };
 static const struct field report_fields[] = {
-    SMALL_NAME_ARG(1, report_args),
+    SIMPLE_NAME_ARG(1, report_args),
     FIELD(2, UINT, report_args, ok, "ok", .max = CALLS_MAX, .about = "so many calls went well"),
     FIELD(3, UINT, report_args, failed, "failed", .max = CALLS_MAX, .about = "so many failed"),
     FIELD(4, UINT, report_args, slow, "slow", .max = CALLS_MAX, .about = "too slow: as bad as failed"),
@@ -141,7 +141,7 @@ static void report(struct apply *apply, const void *arguments)
 {
     const struct report_args *args = arguments;
     struct breaker breaker;
-    small_load(apply, &kind, args->name, &breaker);
+    simple_load(apply, &kind, args->name, &breaker);
     bool probing = breaker.state == HALF_OPEN;
     bool counts = breaker.state != OPEN && (!args->token || args->token == breaker.token);
     breaker.good += counts ? args->ok : 0;
@@ -153,12 +153,12 @@ static void report(struct apply *apply, const void *arguments)
     else if (probing && breaker.good >= breaker.settings.probes)
         turn(apply, &breaker, CLOSED);
     else if (counts)
-        small_save(apply, &kind, &breaker, 0);
+        simple_save(apply, &kind, &breaker, 0);
     answer(apply, OUTCOME_OK, &breaker);
 }
 
 static const struct field put_fields[] = {
-    SMALL_NAME_ARG(1, small),
+    SIMPLE_NAME_ARG(1, simple_object),
     FIELD(2, DURATION, breaker, settings.window_ms, "window", .shown = "window_ms", .min = 2,
           .max = SPAN_MAX_MS, .initial = 10000, .about = "calls of that time count"),
     FIELD(3, UINT, breaker, settings.percent, "percent", .min = 1, .max = 100, .initial = 50,
@@ -178,32 +178,34 @@ static void put(struct apply *apply, const void *arguments)
 {
     const struct breaker *args = arguments;
     struct breaker breaker;
-    small_load(apply, &kind, args->small.name, &breaker);
+    simple_load(apply, &kind, args->small.name, &breaker);
     breaker.settings = args->settings;
     if (rule_holds(apply, RULE_BREAKERS_TURNED)) breaker.small.revision = apply->index; /* it has settings */
     if (args->state || breaker.state == HALF_OPEN)
         turn(apply, &breaker, args->state ? (enum state)args->state : HALF_OPEN);
-    small_save(apply, &kind, &breaker, SET);
+    simple_save(apply, &kind, &breaker, SET);
     answer(apply, OUTCOME_OK, &breaker);
 }
 
-SMALL_FUNCTIONS
+SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
-    SMALL_COMMAND(340, "breaker.ask", MAY_USE, "POST", "/breakers/{name}", "/ask", breaker_record,
-                  .args = &small_name_record, .apply = ask, .plain = "state", .about = "May a call be made?"),
-    SMALL_COMMAND(341, "breaker.report", MAY_USE, "POST", "/breakers/{name}", "/report", breaker_record,
-                  .args = &report_record, .apply = report, .plain = "state", .about = "Says how calls went."),
-    SMALL_COMMAND(342, "breaker.put", MAY_MANAGE, "PUT", "/breakers/{name}", "", breaker_record,
-                  .flags = OPERATION_GROWS, .args = &put_record, .shown = &breaker_record, .apply = put,
-                  .plain = "state", .about = "Sets when it opens, and for how long; or turns it by hand."),
-    SMALL_GET(343, "breaker.get", "/breakers/{name}", breaker_record, .args = &small_name_record,
-              .apply = get, .plain = "state", .about = "A breaker; closed when nobody has reported yet."),
-    SMALL_LIST(344, "breaker.list", "/breakers", list_record, .plain = "breakers: name state retry_after_ms",
-               .about = "Breakers by the prefix of their names."),
+    SIMPLE_COMMAND(340, "breaker.ask", MAY_USE, "POST", "/breakers/{name}", "/ask", breaker_record,
+                   .args = &simple_name_record, .apply = ask, .plain = "state",
+                   .about = "May a call be made?"),
+    SIMPLE_COMMAND(341, "breaker.report", MAY_USE, "POST", "/breakers/{name}", "/report", breaker_record,
+                   .args = &report_record, .apply = report, .plain = "state",
+                   .about = "Says how calls went."),
+    SIMPLE_COMMAND(342, "breaker.put", MAY_MANAGE, "PUT", "/breakers/{name}", "", breaker_record,
+                   .flags = OPERATION_GROWS, .args = &put_record, .shown = &breaker_record, .apply = put,
+                   .plain = "state", .about = "Sets when it opens, and for how long; or turns it by hand."),
+    SIMPLE_GET(343, "breaker.get", "/breakers/{name}", breaker_record, .args = &simple_name_record,
+               .apply = get, .plain = "state", .about = "A breaker; closed when nobody has reported yet."),
+    SIMPLE_LIST(344, "breaker.list", "/breakers", list_record, .plain = "breakers: name state retry_after_ms",
+                .about = "Breakers by the prefix of their names."),
 };
 static const struct event_kind events[] = {{.code = CLOSED, .name = "closed", .kept = &breaker_record},
                                            {.code = OPEN, .name = "opened", .kept = &breaker_record},
                                            {.code = HALF_OPEN, .name = "half_open", .kept = &breaker_record},
                                            {.code = SET, .name = "set", .kept = &breaker_record}};
-const struct primitive breaker_primitive = SMALL_PRIMITIVE("breaker", BREAKER_CODE, .lease_ended = NULL);
+const struct primitive breaker_primitive = SIMPLE_PRIMITIVE("breaker", BREAKER_CODE, .lease_ended = NULL);

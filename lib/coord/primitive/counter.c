@@ -7,26 +7,26 @@ enum { COUNTER_CODE = 21 };
 enum counter_event { COUNTER_CHANGED = 1, COUNTER_DELETED };
 
 struct counter {
-    struct small small;
+    struct simple_object small;
     int64_t value, previous;
 };
 static const struct field counter_fields[] = {
-    SMALL_NAME(1, "of the counter"),
+    SIMPLE_NAME(1, "of the counter"),
     FIELD(2, UINT, counter, value, "value", .flags = FIELD_SIGNED, .about = "after the last change"),
     FIELD(3, UINT, counter, previous, "previous", .flags = FIELD_SIGNED,
           .about = "before it: of a block of ids, previous + 1 to value are yours"),
-    SMALL_REVISION(4),
+    SIMPLE_REVISION(4),
 };
 static const struct record counter_record = RECORD("counter", counter, counter_fields);
 
-SMALL_KIND(counter, "/counters/", "counters", counter_record, KEY_COUNTER, .kept = NULL);
+SIMPLE_KIND(counter, "/counters/", "counters", counter_record, KEY_COUNTER, .kept = NULL);
 
 struct add_args {
     struct slice name;
     int64_t by, min, max;
 };
 static const struct field add_fields[] = {
-    SMALL_NAME_ARG(1, add_args),
+    SIMPLE_NAME_ARG(1, add_args),
     FIELD(2, UINT, add_args, by, "by", .flags = FIELD_SIGNED, .initial = 1,
           .about = "how much; below 0 it is taken away"),
     FIELD(3, UINT, add_args, min, "min", .flags = FIELD_SIGNED, .initial = (uint64_t)FIELD_SIGNED_MIN,
@@ -40,18 +40,18 @@ static void change(struct apply *apply, struct counter *counter, int64_t value)
 {
     counter->previous = counter->value;
     counter->value = value;
-    small_save(apply, &kind, counter, COUNTER_CHANGED);
-    small_answer(apply, &kind, OUTCOME_OK, counter);
+    simple_save(apply, &kind, counter, COUNTER_CHANGED);
+    simple_answer(apply, &kind, OUTCOME_OK, counter);
 }
 
 static void add(struct apply *apply, const void *arguments)
 {
     const struct add_args *args = arguments;
     struct counter counter;
-    small_load(apply, &kind, args->name, &counter);
+    simple_load(apply, &kind, args->name, &counter);
     int64_t value = counter.value + args->by; /* both are far from the limits of the type */
     if (value < args->min || value > args->max)
-        small_answer(apply, &kind, OUTCOME_OUT_OF_BOUNDS, &counter);
+        simple_answer(apply, &kind, OUTCOME_OUT_OF_BOUNDS, &counter);
     else
         change(apply, &counter, value);
 }
@@ -61,7 +61,7 @@ struct set_args {
     int64_t value;
 };
 static const struct field set_fields[] = {
-    SMALL_NAME_ARG(1, set_args),
+    SIMPLE_NAME_ARG(1, set_args),
     FIELD(2, UINT, set_args, value, "value", .flags = FIELD_REQUIRED | FIELD_SIGNED, .about = "from now on"),
 };
 static const struct record set_record = RECORD("counter_set", set_args, set_fields);
@@ -70,34 +70,35 @@ static void set(struct apply *apply, const void *arguments)
 {
     const struct set_args *args = arguments;
     struct counter counter;
-    small_load(apply, &kind, args->name, &counter);
+    simple_load(apply, &kind, args->name, &counter);
     change(apply, &counter, args->value);
 }
 
 static void forget(struct apply *apply, const void *arguments)
 {
-    const struct small_name_args *args = arguments;
+    const struct simple_name_args *args = arguments;
     struct counter counter;
-    small_load(apply, &kind, args->name, &counter);
-    small_delete(apply, &kind, &counter, COUNTER_DELETED);
-    small_answer(apply, &kind, OUTCOME_OK, &counter);
+    simple_load(apply, &kind, args->name, &counter);
+    simple_delete(apply, &kind, &counter, COUNTER_DELETED);
+    simple_answer(apply, &kind, OUTCOME_OK, &counter);
 }
 
-SMALL_FUNCTIONS
+SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
-    SMALL_COMMAND(260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record,
-                  .flags = OPERATION_GROWS, .args = &add_record, .apply = add, .plain = "value",
-                  .about = "Adds to a counter, unless it would leave the bounds."),
-    SMALL_COMMAND(261, "counter.set", MAY_USE, "PUT", "/counters/{name}", "", counter_record,
-                  .flags = OPERATION_GROWS, .args = &set_record, .apply = set, .plain = "value",
-                  .about = "Sets a counter."),
-    SMALL_COMMAND(262, "counter.delete", MAY_USE, "DELETE", "/counters/{name}", "", counter_record,
-                  .args = &small_name_record, .apply = forget, .about = "Forgets a counter: it is 0 again."),
-    SMALL_GET(263, "counter.get", "/counters/{name}", counter_record, .args = &small_name_record,
-              .apply = get, .plain = "value", .about = "A counter; 0 when nobody has counted yet."),
-    SMALL_LIST(264, "counter.list", "/counters", list_record, .plain = "counters: name value",
-               .about = "Counters by the prefix of their names."),
+    SIMPLE_COMMAND(260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record,
+                   .flags = OPERATION_GROWS, .args = &add_record, .apply = add, .plain = "value",
+                   .about = "Adds to a counter, unless it would leave the bounds."),
+    SIMPLE_COMMAND(261, "counter.set", MAY_USE, "PUT", "/counters/{name}", "", counter_record,
+                   .flags = OPERATION_GROWS, .args = &set_record, .apply = set, .plain = "value",
+                   .about = "Sets a counter."),
+    SIMPLE_COMMAND(262, "counter.delete", MAY_USE, "DELETE", "/counters/{name}", "", counter_record,
+                   .args = &simple_name_record, .apply = forget,
+                   .about = "Forgets a counter: it is 0 again."),
+    SIMPLE_GET(263, "counter.get", "/counters/{name}", counter_record, .args = &simple_name_record,
+               .apply = get, .plain = "value", .about = "A counter; 0 when nobody has counted yet."),
+    SIMPLE_LIST(264, "counter.list", "/counters", list_record, .plain = "counters: name value",
+                .about = "Counters by the prefix of their names."),
 };
 
 static const struct event_kind events[] = {
@@ -108,14 +109,14 @@ static const struct event_kind events[] = {
 static bool is_least(struct apply *apply, const struct condition *condition)
 {
     struct counter counter;
-    small_load(apply, &kind, condition->name, &counter);
+    simple_load(apply, &kind, condition->name, &counter);
     return counter.value >= (int64_t)condition->number;
 }
 
 static bool is_most(struct apply *apply, const struct condition *condition)
 {
     struct counter counter;
-    small_load(apply, &kind, condition->name, &counter);
+    simple_load(apply, &kind, condition->name, &counter);
     return counter.value <= (int64_t)condition->number;
 }
 
@@ -125,4 +126,5 @@ static const struct condition_kind conditions[] = {
     {.type = NULL},
 };
 
-const struct primitive counter_primitive = SMALL_PRIMITIVE("counter", COUNTER_CODE, .conditions = conditions);
+const struct primitive counter_primitive =
+    SIMPLE_PRIMITIVE("counter", COUNTER_CODE, .conditions = conditions);

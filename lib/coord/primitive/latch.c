@@ -8,25 +8,25 @@ enum { LATCH_CODE = 22, LATCH_COUNT_MAX = 1000000000 };
 enum latch_event { LATCH_SET = 1, LATCH_DOWN, LATCH_OPENED, LATCH_DELETED };
 
 struct latch {
-    struct small small;
+    struct simple_object small;
     uint64_t count;
     bool open;
 };
 static const struct field latch_fields[] = {
-    SMALL_NAME(1, "of the latch"),
+    SIMPLE_NAME(1, "of the latch"),
     FIELD(2, UINT, latch, count, "count", .about = "how much it is still to be counted down"),
     FIELD(3, BOOL, latch, open, "open", .about = "it was set, and counted down to 0"),
-    SMALL_REVISION(4),
+    SIMPLE_REVISION(4),
 };
 static const struct record latch_record = RECORD("latch", latch, latch_fields);
-SMALL_KIND(latch, "/latches/", "latches", latch_record, KEY_LATCH, .kept = NULL);
+SIMPLE_KIND(latch, "/latches/", "latches", latch_record, KEY_LATCH, .kept = NULL);
 
 static void change(struct apply *apply, struct latch *latch, uint64_t count, enum latch_event event)
 {
     latch->count = count;
     latch->open = count == 0;
-    small_save(apply, &kind, latch, latch->open ? LATCH_OPENED : event);
-    small_answer(apply, &kind, OUTCOME_OK, latch);
+    simple_save(apply, &kind, latch, latch->open ? LATCH_OPENED : event);
+    simple_answer(apply, &kind, OUTCOME_OK, latch);
 }
 
 struct count_args {
@@ -34,13 +34,13 @@ struct count_args {
     uint64_t count;
 };
 static const struct field set_fields[] = {
-    SMALL_NAME_ARG(1, count_args),
+    SIMPLE_NAME_ARG(1, count_args),
     FIELD(2, UINT, count_args, count, "count", .flags = FIELD_REQUIRED, .max = LATCH_COUNT_MAX,
           .about = "how much it is to be counted down; 0: it is open at once"),
 };
 static const struct record set_record = RECORD("latch_set", count_args, set_fields);
 static const struct field down_fields[] = {
-    SMALL_NAME_ARG(1, count_args),
+    SIMPLE_NAME_ARG(1, count_args),
     FIELD(2, UINT, count_args, count, "by", .min = 1, .max = LATCH_COUNT_MAX, .initial = 1,
           .about = "how much; what is more than is left does not count"),
 };
@@ -50,7 +50,7 @@ static void set(struct apply *apply, const void *arguments)
 {
     const struct count_args *args = arguments;
     struct latch latch;
-    small_load(apply, &kind, args->name, &latch);
+    simple_load(apply, &kind, args->name, &latch);
     change(apply, &latch, args->count, LATCH_SET);
 }
 
@@ -58,24 +58,24 @@ static void down(struct apply *apply, const void *arguments)
 {
     const struct count_args *args = arguments;
     struct latch latch;
-    if (!small_load(apply, &kind, args->name, &latch))
+    if (!simple_load(apply, &kind, args->name, &latch))
         apply_answer(apply, OUTCOME_LATCH_NOT_FOUND, NULL, NULL);
     else if (latch.open)
-        small_answer(apply, &kind, OUTCOME_OK, &latch);
+        simple_answer(apply, &kind, OUTCOME_OK, &latch);
     else
         change(apply, &latch, args->count < latch.count ? latch.count - args->count : 0, LATCH_DOWN);
 }
 
 static void forget(struct apply *apply, const void *arguments)
 {
-    const struct small_name_args *args = arguments;
+    const struct simple_name_args *args = arguments;
     struct latch latch;
-    small_load(apply, &kind, args->name, &latch);
-    small_delete(apply, &kind, &latch, LATCH_DELETED);
-    small_answer(apply, &kind, OUTCOME_OK, &latch);
+    simple_load(apply, &kind, args->name, &latch);
+    simple_delete(apply, &kind, &latch, LATCH_DELETED);
+    simple_answer(apply, &kind, OUTCOME_OK, &latch);
 }
 
-SMALL_FUNCTIONS
+SIMPLE_FUNCTIONS
 
 static bool has_opened(const void *latch)
 {
@@ -83,18 +83,18 @@ static bool has_opened(const void *latch)
 }
 
 static const struct operation operations[] = {
-    SMALL_COMMAND(280, "latch.set", MAY_USE, "PUT", "/latches/{name}", "", latch_record,
-                  .flags = OPERATION_GROWS, .args = &set_record, .apply = set,
-                  .about = "Closes a latch until it was counted down so much."),
-    SMALL_COMMAND(281, "latch.down", MAY_USE, "POST", "/latches/{name}", "/down", latch_record,
-                  .args = &down_record, .apply = down, .about = "Counts a latch down; at 0 it opens."),
-    SMALL_COMMAND(282, "latch.delete", MAY_USE, "DELETE", "/latches/{name}", "", latch_record,
-                  .args = &small_name_record, .apply = forget, .about = "Forgets a latch: it is closed."),
-    SMALL_GET(283, "latch.get", "/latches/{name}", latch_record, .args = &small_name_record, .apply = get,
-              .settled = has_opened, .plain = "count",
-              .about = "A latch; with wait alone the answer comes when it is open."),
-    SMALL_LIST(284, "latch.list", "/latches", list_record, .plain = "latches: name count",
-               .about = "Latches by the prefix of their names."),
+    SIMPLE_COMMAND(280, "latch.set", MAY_USE, "PUT", "/latches/{name}", "", latch_record,
+                   .flags = OPERATION_GROWS, .args = &set_record, .apply = set,
+                   .about = "Closes a latch until it was counted down so much."),
+    SIMPLE_COMMAND(281, "latch.down", MAY_USE, "POST", "/latches/{name}", "/down", latch_record,
+                   .args = &down_record, .apply = down, .about = "Counts a latch down; at 0 it opens."),
+    SIMPLE_COMMAND(282, "latch.delete", MAY_USE, "DELETE", "/latches/{name}", "", latch_record,
+                   .args = &simple_name_record, .apply = forget, .about = "Forgets a latch: it is closed."),
+    SIMPLE_GET(283, "latch.get", "/latches/{name}", latch_record, .args = &simple_name_record, .apply = get,
+               .settled = has_opened, .plain = "count",
+               .about = "A latch; with wait alone the answer comes when it is open."),
+    SIMPLE_LIST(284, "latch.list", "/latches", list_record, .plain = "latches: name count",
+                .about = "Latches by the prefix of their names."),
 };
 
 static const struct event_kind events[] = {
@@ -107,7 +107,7 @@ static const struct event_kind events[] = {
 static bool is_open(struct apply *apply, const struct condition *condition)
 {
     struct latch latch;
-    small_load(apply, &kind, condition->name, &latch);
+    simple_load(apply, &kind, condition->name, &latch);
     return latch.open;
 }
 
@@ -116,4 +116,4 @@ static const struct condition_kind conditions[] = {
     {.type = NULL},
 };
 
-const struct primitive latch_primitive = SMALL_PRIMITIVE("latch", LATCH_CODE, .conditions = conditions);
+const struct primitive latch_primitive = SIMPLE_PRIMITIVE("latch", LATCH_CODE, .conditions = conditions);

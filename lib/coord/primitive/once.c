@@ -21,13 +21,13 @@ enum once_state { ONCE_OPEN = 1, ONCE_RUNNING, ONCE_DONE, ONCE_LOST };
 static const char *const state_choices[] = {"open", "running", "done", "lost", NULL};
 
 struct once {
-    struct small small;
+    struct simple_object small;
     uint64_t state, token, lease, expires_in_ms, since_ms, ended_ms, reopens_ms, window_ms;
     struct slice owner, by, result;
     bool at_most_once;
 };
 static const struct field once_fields[] = {
-    SMALL_NAME(1, "of the work"),
+    SIMPLE_NAME(1, "of the work"),
     FIELD(2, CHOICE, once, state, "state", .initial = ONCE_OPEN, .choices = state_choices,
           .about = "lost: who was at it died or gave up, and it is done at most once"),
     FIELD(3, UINT, once, token, "token", .flags = FIELD_NULL, .about = "of who is at it, or was last"),
@@ -39,7 +39,7 @@ static const struct field once_fields[] = {
     FIELD(9, JSON, once, result, "result", .about = "what was said of it at the end"),
     FIELD(10, BOOL, once, at_most_once, "at_most_once", .about = "as given"),
     FIELD(11, UINT, once, window_ms, "window_ms", .about = "as given"),
-    SMALL_REVISION(12),
+    SIMPLE_REVISION(12),
     FIELD(13, TEXT, once, by, "by", .flags = FIELD_NULL, .about = "its identity, with access control"),
     FIELD(14, REMAINING, once, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,
           .about = "counted from when the request was sent; after a wait, from the answer"),
@@ -52,8 +52,8 @@ static bool is_open(const void *once)
     return ((const struct once *)once)->state == ONCE_OPEN;
 }
 
-SMALL_KEPT(KEY_ONCE, KEY_ONCE_KEPT, ONCE_KEPT_MAX, is_open);
-SMALL_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept);
+SIMPLE_KEPT(KEY_ONCE, KEY_ONCE_KEPT, ONCE_KEPT_MAX, is_open);
+SIMPLE_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept);
 static const struct operation operations[6];
 
 /* --- begin --- */
@@ -64,13 +64,13 @@ struct begin_args {
     bool at_most_once;
 };
 static const struct field begin_fields[] = {
-    SMALL_NAME_ARG(1, begin_args),
+    SIMPLE_NAME_ARG(1, begin_args),
     FIELD(2, DURATION, begin_args, window_ms, "window", .max = ONCE_WINDOW_MAX_MS,
           .about = "once in that time, counted from the end of the work; 0: once for ever"),
-    SMALL_TTL_ARG(3, begin_args),
-    SMALL_LEASE_ARG(4, begin_args),
+    SIMPLE_TTL_ARG(3, begin_args),
+    SIMPLE_LEASE_ARG(4, begin_args),
     FIELD(5, TEXT, begin_args, owner, "owner", .max = 255, .about = "who you are, for people"),
-    SMALL_WAIT_ARG(6, begin_args, "at most that long, while somebody is at it; 0: only try"),
+    SIMPLE_WAIT_ARG(6, begin_args, "at most that long, while somebody is at it; 0: only try"),
     FIELD(7, BOOL, begin_args, at_most_once, "at_most_once",
           .about = "if you die at it nobody does it again; absent: the next one may"),
 };
@@ -89,9 +89,9 @@ static void grant(struct apply *apply, struct once *once, const struct begin_arg
                           .owner = args->owner,
                           .by = lease_by(apply, lease),
                           .at_most_once = args->at_most_once};
-    small_attach(apply, &kind, args->name, slice_of(NULL, 0), lease);
-    small_save(apply, &kind, once, ONCE_BEGUN);
-    small_answer(apply, &kind, OUTCOME_CREATED, once);
+    simple_attach(apply, &kind, args->name, slice_of(NULL, 0), lease);
+    simple_save(apply, &kind, once, ONCE_BEGUN);
+    simple_answer(apply, &kind, OUTCOME_CREATED, once);
 }
 
 /* A token is the index of an entry, which gives it once. */
@@ -100,11 +100,11 @@ static void begin(struct apply *apply, const void *arguments)
     const struct begin_args *args = arguments;
     struct once once;
     if (!object_lease_admits(apply, args->lease, args->ttl_ms)) return;
-    small_load(apply, &kind, args->name, &once);
+    simple_load(apply, &kind, args->name, &once);
     if (once.state >= ONCE_DONE)
-        small_answer(apply, &kind, OUTCOME_ALREADY_DONE, &once);
+        simple_answer(apply, &kind, OUTCOME_ALREADY_DONE, &once);
     else if (once.state == ONCE_RUNNING || once.token == apply->index)
-        small_later(apply, &kind, &operations[0], args, OUTCOME_ONCE_HELD, &once);
+        simple_later(apply, &kind, &operations[0], args, OUTCOME_ONCE_HELD, &once);
     else
         grant(apply, &once, args);
 }
@@ -120,9 +120,9 @@ static void end(struct apply *apply, struct once *once, enum once_state state, e
     once->ended_ms = apply->time_ms;
     timer_move(apply, &once->reopens_ms, reopens ? apply->time_ms + once->window_ms : 0, ONCE_CODE,
                once->small.name);
-    small_save(apply, &kind, once, event);
-    small_detach(apply, &kind, once->small.name, slice_of(NULL, 0), lease);
-    redo_line(apply, &operations[0], once->small.name);
+    simple_save(apply, &kind, once, event);
+    simple_detach(apply, &kind, once->small.name, slice_of(NULL, 0), lease);
+    blocked_request_retry(apply, &operations[0], once->small.name);
 }
 
 struct end_args {
@@ -130,7 +130,7 @@ struct end_args {
     uint64_t token;
 };
 static const struct field end_fields[] = {
-    SMALL_NAME_ARG(1, end_args),
+    SIMPLE_NAME_ARG(1, end_args),
     FIELD(2, UINT, end_args, token, "token", .flags = FIELD_REQUIRED, .min = 1, .about = "that begin gave"),
     FIELD(3, JSON, end_args, result, "result", .max = ONCE_RESULT_MAX, .about = "for all who ask later"),
 };
@@ -142,14 +142,14 @@ static void end_work(struct apply *apply, const struct end_args *args, enum once
                      enum once_event event)
 {
     struct once once;
-    small_load(apply, &kind, args->name, &once);
+    simple_load(apply, &kind, args->name, &once);
     bool current = once.token == args->token;
     if (current && !access_is_own(apply, once.by, once.token)) return;
     if (current && (once.state == ONCE_RUNNING || (once.state == ONCE_LOST && state == ONCE_DONE))) {
         once.result = args->result;
         end(apply, &once, state, event);
     }
-    small_answer(apply, &kind, current && once.state == state ? OUTCOME_OK : OUTCOME_STALE_TOKEN, &once);
+    simple_answer(apply, &kind, current && once.state == state ? OUTCOME_OK : OUTCOME_STALE_TOKEN, &once);
 }
 
 static void complete(struct apply *apply, const void *args)
@@ -166,7 +166,7 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice what, 
 {
     struct once once;
     (void)reason;
-    CHECK(small_load(apply, &kind, what, &once) && once.lease == lease);
+    CHECK(simple_load(apply, &kind, what, &once) && once.lease == lease);
     end(apply, &once, once.at_most_once ? ONCE_LOST : ONCE_OPEN, ONCE_ABANDONED);
 }
 
@@ -176,44 +176,44 @@ static void reopen(struct apply *apply, struct once *once)
 {
     timer_move(apply, &once->reopens_ms, 0, ONCE_CODE, once->small.name);
     once->state = ONCE_OPEN;
-    small_save(apply, &kind, once, ONCE_REOPENED);
+    simple_save(apply, &kind, once, ONCE_REOPENED);
 }
 
 static void timer(struct apply *apply, uint64_t at_ms, struct slice what)
 {
     struct once once;
-    CHECK(small_load(apply, &kind, what, &once) && once.reopens_ms == at_ms && once.state >= ONCE_DONE);
+    CHECK(simple_load(apply, &kind, what, &once) && once.reopens_ms == at_ms && once.state >= ONCE_DONE);
     reopen(apply, &once);
 }
 
 static void forget(struct apply *apply, const void *arguments)
 {
-    const struct small_name_args *args = arguments;
+    const struct simple_name_args *args = arguments;
     struct once once;
-    small_load(apply, &kind, args->name, &once);
+    simple_load(apply, &kind, args->name, &once);
     if (once.state >= ONCE_DONE) reopen(apply, &once);
-    small_answer(apply, &kind, once.state == ONCE_OPEN ? OUTCOME_OK : OUTCOME_ONCE_HELD, &once);
+    simple_answer(apply, &kind, once.state == ONCE_OPEN ? OUTCOME_OK : OUTCOME_ONCE_HELD, &once);
 }
 
-SMALL_FUNCTIONS
+SIMPLE_FUNCTIONS
 
 static const struct operation operations[6] = {
-    SMALL_COMMAND(240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
-                  .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &begin_record, .apply = begin,
-                  .undo = "once.fail",
-                  .about = "Begins work, unless it is done already or somebody is at it."),
-    SMALL_COMMAND(241, "once.complete", MAY_USE, "POST", "/once/{name}", "/complete", once_record,
-                  .args = &complete_record, .apply = complete,
-                  .about = "The work is done: nobody does it again, or not within its window."),
-    SMALL_COMMAND(242, "once.fail", MAY_USE, "POST", "/once/{name}", "/fail", once_record,
-                  .args = &fail_record, .apply = fail,
-                  .about = "The work is not done: the next one may begin."),
-    SMALL_COMMAND(243, "once.forget", MAY_MANAGE, "DELETE", "/once/{name}", "", once_record,
-                  .args = &small_name_record, .apply = forget, .about = "What is done may be done again."),
-    SMALL_GET(244, "once.get", "/once/{name}", once_record, .args = &small_name_record, .apply = get,
-              .plain = "state owner", .about = "Whether it is done, by whom and when, and its result."),
-    SMALL_LIST(245, "once.list", "/once", list_record, .plain = "once: name state owner",
-               .about = "Work by the prefix of its names."),
+    SIMPLE_COMMAND(240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
+                   .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &begin_record, .apply = begin,
+                   .undo = "once.fail",
+                   .about = "Begins work, unless it is done already or somebody is at it."),
+    SIMPLE_COMMAND(241, "once.complete", MAY_USE, "POST", "/once/{name}", "/complete", once_record,
+                   .args = &complete_record, .apply = complete,
+                   .about = "The work is done: nobody does it again, or not within its window."),
+    SIMPLE_COMMAND(242, "once.fail", MAY_USE, "POST", "/once/{name}", "/fail", once_record,
+                   .args = &fail_record, .apply = fail,
+                   .about = "The work is not done: the next one may begin."),
+    SIMPLE_COMMAND(243, "once.forget", MAY_MANAGE, "DELETE", "/once/{name}", "", once_record,
+                   .args = &simple_name_record, .apply = forget, .about = "What is done may be done again."),
+    SIMPLE_GET(244, "once.get", "/once/{name}", once_record, .args = &simple_name_record, .apply = get,
+               .plain = "state owner", .about = "Whether it is done, by whom and when, and its result."),
+    SIMPLE_LIST(245, "once.list", "/once", list_record, .plain = "once: name state owner",
+                .about = "Work by the prefix of its names."),
 };
 
 static const struct event_kind events[] = {
@@ -227,7 +227,7 @@ static const struct event_kind events[] = {
 static bool is_done(struct apply *apply, const struct condition *condition)
 {
     struct once once;
-    small_load(apply, &kind, condition->name, &once);
+    simple_load(apply, &kind, condition->name, &once);
     return once.state == ONCE_DONE;
 }
 
@@ -237,4 +237,4 @@ static const struct condition_kind conditions[] = {
 };
 
 const struct primitive once_primitive =
-    SMALL_PRIMITIVE("once", ONCE_CODE, .lease_ended = lease_ended, .timer = timer, .conditions = conditions);
+    SIMPLE_PRIMITIVE("once", ONCE_CODE, .lease_ended = lease_ended, .timer = timer, .conditions = conditions);

@@ -16,20 +16,20 @@ enum { LIMIT_CODE = 25, TOKENS_MAX = 1000000, PER_MAX_MS = 24 * 3600 * 1000, LIM
 enum { LIMIT_REACHED = 1 };
 
 struct limit {
-    struct small small;
+    struct simple_object small;
     uint64_t rate, per_ms, burst;
     uint64_t used, at_ms; /* parts that were taken and not back yet, then */
     bool reached;         /* somebody was refused, or had to wait, since it was full */
     uint64_t left, retry_after_ms;
 };
 static const struct field limit_fields[] = {
-    SMALL_NAME(1, "of the limit"),
+    SIMPLE_NAME(1, "of the limit"),
     FIELD(2, UINT, limit, rate, "rate", .flags = FIELD_NULL, .about = "tokens that come back each per_ms"),
     FIELD(3, UINT, limit, per_ms, "per_ms", .flags = FIELD_NULL, .about = "see rate"),
     FIELD(4, UINT, limit, burst, "burst", .flags = FIELD_NULL, .about = "how many it holds"),
     FIELD(5, UINT, limit, left, "left", .about = "tokens that are there now"),
     FIELD(6, UINT, limit, retry_after_ms, "retry_after_ms", .about = "until there are enough; 0: there are"),
-    SMALL_REVISION(7),
+    SIMPLE_REVISION(7),
     FIELD(8, UINT, limit, used, "used", .flags = FIELD_HIDDEN),
     FIELD(9, UINT, limit, at_ms, "at", .flags = FIELD_HIDDEN),
     FIELD(10, BOOL, limit, reached, "reached", .flags = FIELD_HIDDEN),
@@ -60,8 +60,8 @@ static bool is_full(const void *limit)
     return !((const struct limit *)limit)->used;
 }
 
-SMALL_KEPT(KEY_LIMIT, KEY_LIMIT_KEPT, LIMITS_KEPT_MAX, is_full);
-SMALL_KIND(limit, "/limits/", "limits", limit_record, KEY_LIMIT, .kept = &kept, .look = look);
+SIMPLE_KEPT(KEY_LIMIT, KEY_LIMIT_KEPT, LIMITS_KEPT_MAX, is_full);
+SIMPLE_KIND(limit, "/limits/", "limits", limit_record, KEY_LIMIT, .kept = &kept, .look = look);
 
 /* --- who waits --- */
 
@@ -89,9 +89,9 @@ static void end_wait(struct apply *apply, struct slice what, enum outcome outcom
     if (outcome == OUTCOME_OK && waiter_ended(apply, waiter)) outcome = waiter_ended(apply, waiter);
     timer_clear(apply, at_ms, LIMIT_CODE, what);
     waiter_detach(apply, waiter, LIMIT_CODE, what);
-    small_load(apply, &kind, name, &limit);
+    simple_load(apply, &kind, name, &limit);
     if (outcome != OUTCOME_NOTHING)
-        apply_answer_to(apply, waiter.request, outcome, &limit_record, small_copy(apply, &kind, &limit));
+        apply_answer_to(apply, waiter.request, outcome, &limit_record, simple_copy(apply, &kind, &limit));
     if (refusal) access_wait_conceal(apply, waiter.request, refusal);
 }
 
@@ -124,7 +124,7 @@ struct take_args {
     uint64_t rate, per_ms, burst, cost, wait_ms;
 };
 static const struct field take_fields[] = {
-    SMALL_NAME_ARG(1, take_args),
+    SIMPLE_NAME_ARG(1, take_args),
     FIELD(2, UINT, take_args, rate, "rate", .flags = FIELD_REQUIRED, .min = 1, .max = TOKENS_MAX,
           .about = "tokens that come back each per"),
     FIELD(3, DURATION, take_args, per_ms, "per", .min = 1, .max = PER_MAX_MS, .initial = 1000,
@@ -133,7 +133,7 @@ static const struct field take_fields[] = {
           .about = "how many it holds; absent: rate"),
     FIELD(5, UINT, take_args, cost, "cost", .min = 1, .max = TOKENS_MAX, .initial = 1,
           .about = "how many to take"),
-    SMALL_WAIT_ARG(6, take_args, "at most that long; who would wait longer is refused at once"),
+    SIMPLE_WAIT_ARG(6, take_args, "at most that long; who would wait longer is refused at once"),
 };
 static const struct record take_record = RECORD("limit_take", take_args, take_fields);
 
@@ -165,7 +165,7 @@ static void take(struct apply *apply, const void *arguments)
 {
     const struct take_args *args = arguments;
     struct limit limit;
-    small_load(apply, &kind, args->name, &limit);
+    simple_load(apply, &kind, args->name, &limit);
     adopt(apply, &limit, args);
     uint64_t turn_ms = limit.retry_after_ms;
     bool waits = turn_ms && turn_ms <= args->wait_ms && !apply->in_txn, news = turn_ms && !limit.reached;
@@ -184,26 +184,26 @@ static void take(struct apply *apply, const void *arguments)
         limit.used += args->cost * limit.per_ms;
         show(&limit, 1);
     }
-    if (taken || news) small_save(apply, &kind, &limit, news ? LIMIT_REACHED : 0);
+    if (taken || news) simple_save(apply, &kind, &limit, news ? LIMIT_REACHED : 0);
     if (waits)
         wait_until(apply, args->name, apply->time_ms + turn_ms);
     else
-        small_answer(apply, &kind, turn_ms ? OUTCOME_RATE_LIMITED : OUTCOME_OK, &limit);
+        simple_answer(apply, &kind, turn_ms ? OUTCOME_RATE_LIMITED : OUTCOME_OK, &limit);
 }
 
-SMALL_FUNCTIONS
+SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
-    SMALL_COMMAND(320, "limit.take", MAY_USE, "POST", "/limits/{name}", "/take", limit_record,
-                  .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &take_record, .apply = take,
-                  .plain = "left", .about = "Takes tokens, or says when there are enough."),
-    SMALL_GET(321, "limit.get", "/limits/{name}", limit_record, .args = &small_name_record, .apply = get,
-              .plain = "left", .about = "A limit, as it was last asked for."),
-    SMALL_LIST(322, "limit.list", "/limits", list_record, .plain = "limits: name left retry_after_ms",
-               .about = "Limits by the prefix of their names."),
+    SIMPLE_COMMAND(320, "limit.take", MAY_USE, "POST", "/limits/{name}", "/take", limit_record,
+                   .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &take_record, .apply = take,
+                   .plain = "left", .about = "Takes tokens, or says when there are enough."),
+    SIMPLE_GET(321, "limit.get", "/limits/{name}", limit_record, .args = &simple_name_record, .apply = get,
+               .plain = "left", .about = "A limit, as it was last asked for."),
+    SIMPLE_LIST(322, "limit.list", "/limits", list_record, .plain = "limits: name left retry_after_ms",
+                .about = "Limits by the prefix of their names."),
 };
 static const struct event_kind events[] = {
     {.code = LIMIT_REACHED, .name = "reached", .kept = &limit_record},
 };
-const struct primitive limit_primitive = SMALL_PRIMITIVE("limit", LIMIT_CODE, .lease_ended = lease_ended,
-                                                         .wait_ended = wait_ended, .timer = timer);
+const struct primitive limit_primitive = SIMPLE_PRIMITIVE("limit", LIMIT_CODE, .lease_ended = lease_ended,
+                                                          .wait_ended = wait_ended, .timer = timer);

@@ -5,9 +5,9 @@
 
 enum { LISTED_BYTES = 512 * 1024 /* of rows in one page, and one more */ };
 
-static const struct field name_fields[] = {SMALL_NAME_ARG(1, small_name_args)};
-const struct record small_name_record = RECORD("small_name", small_name_args, name_fields);
-const struct record small_list_record = PAGE_ARGS("small_list_args");
+static const struct field name_fields[] = {SIMPLE_NAME_ARG(1, simple_name_args)};
+const struct record simple_name_record = RECORD("small_name", simple_name_args, name_fields);
+const struct record simple_list_record = PAGE_ARGS("small_list_args");
 
 static void begin(const struct record *record, void *object)
 {
@@ -18,44 +18,44 @@ static void begin(const struct record *record, void *object)
     }
 }
 
-bool small_load(struct apply *apply, const struct small_kind *kind, struct slice name, void *object)
+bool simple_load(struct apply *apply, const struct simple_kind *kind, struct slice name, void *object)
 {
     struct key key = key_with(kind->row, name);
     bool there = row_get(apply, key_slice(&key), kind->record, object);
     if (!there) begin(kind->record, object);
-    ((struct small *)object)->name = name;
+    ((struct simple_object *)object)->name = name;
     if (kind->look) kind->look(apply, object);
     return there;
 }
 
-bool small_is(struct apply *apply, const struct small_kind *kind, struct slice name,
-              bool (*holds)(const void *object))
+bool simple_is(struct apply *apply, const struct simple_kind *kind, struct slice name,
+               bool (*holds)(const void *object))
 {
     void *object = arena_alloc(apply->arena, kind->record->size);
-    small_load(apply, kind, name, object);
+    simple_load(apply, kind, name, object);
     return holds(object);
 }
 
-const void *small_copy(struct apply *apply, const struct small_kind *kind, const void *object)
+const void *simple_copy(struct apply *apply, const struct simple_kind *kind, const void *object)
 {
     return arena_copy(apply->arena, slice_of(object, kind->record->size)).data;
 }
 
-struct slice small_path(struct apply *apply, const struct small_kind *kind, struct slice what)
+struct slice simple_path(struct apply *apply, const struct simple_kind *kind, struct slice what)
 {
     struct slice name = slice_take_until(&what, 0);
     return arena_printf(apply->arena, "%s%.*s", kind->parent, SLICE_ARGS(name));
 }
 
-static void tell(struct apply *apply, const struct small_kind *kind, const void *object, unsigned event)
+static void tell(struct apply *apply, const struct simple_kind *kind, const void *object, unsigned event)
 {
-    struct slice path = small_path(apply, kind, ((const struct small *)object)->name);
-    event_add(apply, kind->primitive, (uint8_t)event, path, small_copy(apply, kind, object), 0);
+    struct slice path = simple_path(apply, kind, ((const struct simple_object *)object)->name);
+    event_add(apply, kind->primitive, (uint8_t)event, path, simple_copy(apply, kind, object), 0);
 }
 
-void small_save(struct apply *apply, const struct small_kind *kind, void *object, unsigned event)
+void simple_save(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event)
 {
-    struct small *small = object;
+    struct simple_object *small = object;
     struct key key = key_with(kind->row, small->name);
     small->revision = apply->index;
     bool is_new = row_put(apply, key_slice(&key), kind->record, object); /* or was forgotten just now */
@@ -66,16 +66,16 @@ void small_save(struct apply *apply, const struct small_kind *kind, void *object
     if (event) tell(apply, kind, object, event);
 }
 
-void small_delete(struct apply *apply, const struct small_kind *kind, void *object, unsigned event)
+void simple_delete(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event)
 {
-    struct key key = key_with(kind->row, ((struct small *)object)->name);
+    struct key key = key_with(kind->row, ((struct simple_object *)object)->name);
     if (rows_delete(apply->rows, key_slice(&key))) tell(apply, kind, object, event);
 }
 
-void small_answer(struct apply *apply, const struct small_kind *kind, enum outcome outcome,
-                  const void *object)
+void simple_answer(struct apply *apply, const struct simple_kind *kind, enum outcome outcome,
+                   const void *object)
 {
-    apply_answer(apply, outcome, kind->record, small_copy(apply, kind, object));
+    apply_answer(apply, outcome, kind->record, simple_copy(apply, kind, object));
 }
 
 static struct key attached_as(struct slice name, struct slice id)
@@ -87,36 +87,36 @@ static struct key attached_as(struct slice name, struct slice id)
     return key;
 }
 
-void small_attach(struct apply *apply, const struct small_kind *kind, struct slice name, struct slice id,
-                  uint64_t lease)
+void simple_attach(struct apply *apply, const struct simple_kind *kind, struct slice name, struct slice id,
+                   uint64_t lease)
 {
     struct key what = attached_as(name, id);
     lease_attach(apply, lease, kind->primitive->code, key_slice(&what));
 }
 
-void small_detach(struct apply *apply, const struct small_kind *kind, struct slice name, struct slice id,
-                  uint64_t lease)
+void simple_detach(struct apply *apply, const struct simple_kind *kind, struct slice name, struct slice id,
+                   uint64_t lease)
 {
     struct key what = attached_as(name, id);
     lease_detach(apply, lease, kind->primitive->code, key_slice(&what));
 }
 
-bool small_later(struct apply *apply, const struct small_kind *kind, const struct operation *operation,
-                 const void *args, enum outcome refusal, const void *object)
+bool simple_later(struct apply *apply, const struct simple_kind *kind, const struct operation *operation,
+                  const void *args, enum outcome refusal, const void *object)
 {
-    return redo_later(apply, operation, ((const struct small *)object)->name, args, refusal,
-                      small_copy(apply, kind, object));
+    return blocked_request_wait(apply, operation, ((const struct simple_object *)object)->name, args, refusal,
+                                simple_copy(apply, kind, object));
 }
 
-void small_get(struct apply *apply, const struct small_kind *kind, const void *arguments)
+void simple_get(struct apply *apply, const struct simple_kind *kind, const void *arguments)
 {
-    const struct small_name_args *args = arguments;
+    const struct simple_name_args *args = arguments;
     void *object = arena_alloc(apply->arena, kind->record->size);
-    small_load(apply, kind, args->name, object);
+    simple_load(apply, kind, args->name, object);
     apply_answer(apply, OUTCOME_OK, kind->record, object);
 }
 
-void small_list(struct apply *apply, const struct small_kind *kind, const void *args)
+void simple_list(struct apply *apply, const struct simple_kind *kind, const void *args)
 {
     size_t size = kind->record->size, bytes = 0;
     struct page *page = page_new(apply, args, key_of(kind->row), size);
@@ -125,13 +125,13 @@ void small_list(struct apply *apply, const struct small_kind *kind, const void *
         struct key key = key_with(kind->row, name);
         CHECK(rows_get(apply->rows, key_slice(&key), &row));
         bytes += row.size;
-        small_load(apply, kind, name, (char *)page->items.items + page->items.count++ * size);
+        simple_load(apply, kind, name, (char *)page->items.items + page->items.count++ * size);
         if (bytes > LISTED_BYTES) page->limit = page->items.count;
     }
     apply_answer(apply, OUTCOME_OK, kind->list, page);
 }
 
-static bool is_attached(struct rows *rows, const struct small_kind *kind, uint64_t lease, struct slice name)
+static bool is_attached(struct rows *rows, const struct simple_kind *kind, uint64_t lease, struct slice name)
 {
     struct key key = key_of(KEY_ATTACHMENT);
     struct slice value;
@@ -141,7 +141,7 @@ static bool is_attached(struct rows *rows, const struct small_kind *kind, uint64
     return rows_get(rows, key_slice(&key), &value);
 }
 
-void small_check(struct rows *rows, struct arena *arena, const struct small_kind *kind)
+void simple_check(struct rows *rows, struct arena *arena, const struct simple_kind *kind)
 {
     struct apply apply;
     struct key from = key_of(kind->row);
@@ -150,7 +150,7 @@ void small_check(struct rows *rows, struct arena *arena, const struct small_kind
     void *object = arena_alloc(arena, kind->record->size);
     apply_begin(&apply, rows, arena, UINT64_MAX, 0, 0);
     for (; object_next(&apply, &from, &name); count++) {
-        CHECK(small_load(&apply, kind, name, object) && ((const struct small *)object)->revision);
+        CHECK(simple_load(&apply, kind, name, object) && ((const struct simple_object *)object)->revision);
         uint64_t lease = record_number(kind->record, object, "lease");
         CHECK(!lease || is_attached(rows, kind, lease, name));
         if (kind->check) kind->check(object);

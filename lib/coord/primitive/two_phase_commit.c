@@ -25,13 +25,13 @@ static const struct field participant_fields[] = {
 static const struct record participant_record = RECORD("commit_participant", participant, participant_fields);
 
 struct commit {
-    struct small small;
+    struct simple_object small;
     struct slice meta;
     uint64_t state, since_ms, until_ms, decided_ms;
     struct list participants, missing; /* struct participant, struct slice */
 };
 static const struct field commit_fields[] = {
-    SMALL_NAME(1, "of the commit"),
+    SIMPLE_NAME(1, "of the commit"),
     FIELD(2, CHOICE, commit, state, "state", .choices = states, .about = "committed, aborted: for good"),
     FIELD(3, LIST, commit, participants, "participants", .record = &participant_record, .about = "as given"),
     FIELD(4, TEXTS, commit, missing, "missing", .about = "who has not voted; once decided: who is not done"),
@@ -39,7 +39,7 @@ static const struct field commit_fields[] = {
     FIELD(6, TIME, commit, since_ms, "since", .about = "when it began"),
     FIELD(7, TIME, commit, until_ms, "until", .about = "then it is aborted; null: it is decided"),
     FIELD(8, TIME, commit, decided_ms, "decided", .about = "when; null: not yet"),
-    SMALL_REVISION(9),
+    SIMPLE_REVISION(9),
 };
 static const struct record commit_record = RECORD("commit", commit, commit_fields);
 
@@ -63,8 +63,8 @@ static bool is_idle(const void *object)
     return is_settled(object) && !((const struct commit *)object)->missing.count;
 }
 
-SMALL_KEPT(KEY_COMMIT, KEY_COMMIT_KEPT, KEPT_MAX, is_idle);
-SMALL_KIND(commit, "/commits/", "commits", commit_record, KEY_COMMIT, .kept = &kept, .check = check_commit);
+SIMPLE_KEPT(KEY_COMMIT, KEY_COMMIT_KEPT, KEPT_MAX, is_idle);
+SIMPLE_KIND(commit, "/commits/", "commits", commit_record, KEY_COMMIT, .kept = &kept, .check = check_commit);
 
 static void save(struct apply *apply, struct commit *commit, enum event_code event)
 {
@@ -73,7 +73,7 @@ static void save(struct apply *apply, struct commit *commit, enum event_code eve
     commit->missing = (struct list){names, 0};
     for (size_t i = 0; i < commit->participants.count; i++)
         if (is_settled(commit) ? !all[i].done : !all[i].vote) names[commit->missing.count++] = all[i].name;
-    small_save(apply, &kind, commit, event);
+    simple_save(apply, &kind, commit, event);
 }
 
 static void decide(struct apply *apply, struct commit *commit, enum state state)
@@ -87,7 +87,7 @@ static void decide(struct apply *apply, struct commit *commit, enum state state)
 static void timer(struct apply *apply, uint64_t at_ms, struct slice name)
 {
     struct commit commit;
-    CHECK(small_load(apply, &kind, name, &commit) && commit.until_ms == at_ms);
+    CHECK(simple_load(apply, &kind, name, &commit) && commit.until_ms == at_ms);
     decide(apply, &commit, ABORTED);
 }
 
@@ -97,7 +97,7 @@ struct begin_args {
     uint64_t timeout_ms;
 };
 static const struct field begin_fields[] = {
-    SMALL_NAME_ARG(1, begin_args),
+    SIMPLE_NAME_ARG(1, begin_args),
     FIELD(2, TEXTS, begin_args, participants, "participants", .flags = FIELD_REQUIRED, .min = 1,
           .max = PARTICIPANTS_MAX, .about = "whose votes it takes"),
     FIELD(3, DURATION, begin_args, timeout_ms, "timeout", .min = 1, .max = TIMEOUT_MAX_MS, .initial = 30000,
@@ -136,11 +136,11 @@ static void begin(struct apply *apply, const void *arguments)
     const struct begin_args *args = arguments;
     struct commit commit, asked;
     if (!take_names(apply, args->participants, &asked)) return;
-    if (small_load(apply, &kind, args->name, &commit)) {
+    if (simple_load(apply, &kind, args->name, &commit)) {
         const struct participant *all = asked.participants.items;
         bool same = asked.participants.count == commit.participants.count;
         for (size_t i = 0; i < asked.participants.count; i++) same &= find(&commit, all[i].name) != NULL;
-        small_answer(apply, &kind, same ? OUTCOME_OK : OUTCOME_COMMIT_EXISTS, &commit);
+        simple_answer(apply, &kind, same ? OUTCOME_OK : OUTCOME_COMMIT_EXISTS, &commit);
         return;
     }
     commit.participants = asked.participants;
@@ -149,7 +149,7 @@ static void begin(struct apply *apply, const void *arguments)
     commit.since_ms = apply->time_ms;
     timer_move(apply, &commit.until_ms, apply->time_ms + args->timeout_ms, COMMIT_CODE, args->name);
     save(apply, &commit, BEGAN);
-    small_answer(apply, &kind, OUTCOME_CREATED, &commit);
+    simple_answer(apply, &kind, OUTCOME_CREATED, &commit);
 }
 
 /* --- vote, done --- */
@@ -159,7 +159,7 @@ struct part_args {
     uint64_t vote;
 };
 static const struct field part_fields[] = {
-    SMALL_NAME_ARG(1, part_args),
+    SIMPLE_NAME_ARG(1, part_args),
     FIELD(2, TEXT, part_args, participant, "participant", .flags = FIELD_REQUIRED, .min = 1, .max = 255,
           .about = "whose word it is"),
     FIELD(3, CHOICE, part_args, vote, "vote", .flags = FIELD_REQUIRED, .choices = votes,
@@ -172,10 +172,10 @@ static const struct record done_record = RECORD_ALL("commit_done", part_args, pa
 static struct participant *load(struct apply *apply, const struct part_args *args, struct commit *commit)
 {
     struct participant *who = NULL;
-    if (!small_load(apply, &kind, args->name, commit))
+    if (!simple_load(apply, &kind, args->name, commit))
         apply_answer(apply, OUTCOME_COMMIT_NOT_FOUND, NULL, NULL);
     else if (!(who = find(commit, args->participant)))
-        small_answer(apply, &kind, OUTCOME_NO_PARTICIPANT, commit);
+        simple_answer(apply, &kind, OUTCOME_NO_PARTICIPANT, commit);
     else if (!is_settled(commit) && apply->time_ms >= commit->until_ms)
         decide(apply, commit, ABORTED);
     return who;
@@ -195,7 +195,7 @@ static void vote(struct apply *apply, const void *arguments)
         if (args->vote == NO || !commit.missing.count)
             decide(apply, &commit, args->vote == NO ? ABORTED : COMMITTED);
     }
-    small_answer(apply, &kind, differs ? OUTCOME_VOTE_IS_FINAL : OUTCOME_OK, &commit);
+    simple_answer(apply, &kind, differs ? OUTCOME_VOTE_IS_FINAL : OUTCOME_OK, &commit);
 }
 
 static void done(struct apply *apply, const void *arguments)
@@ -206,26 +206,26 @@ static void done(struct apply *apply, const void *arguments)
     bool settled = is_settled(&commit), news = settled && !who->done;
     who->done = settled;
     if (news) save(apply, &commit, DONE);
-    small_answer(apply, &kind, settled ? OUTCOME_OK : OUTCOME_COMMIT_UNDECIDED, &commit);
+    simple_answer(apply, &kind, settled ? OUTCOME_OK : OUTCOME_COMMIT_UNDECIDED, &commit);
 }
 
-SMALL_FUNCTIONS
+SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
-    SMALL_COMMAND(360, "commit.begin", MAY_USE, "POST", "/commits/{name}", "", commit_record,
-                  .flags = OPERATION_GROWS, .args = &begin_record, .apply = begin, .plain = "state",
-                  .about = "Begins a two-phase commit."),
-    SMALL_COMMAND(361, "commit.vote", MAY_USE, "POST", "/commits/{name}", "/vote", commit_record,
-                  .args = &vote_record, .apply = vote, .plain = "state",
-                  .about = "Votes, once and for good; the answer may be the decision already."),
-    SMALL_COMMAND(362, "commit.done", MAY_USE, "POST", "/commits/{name}", "/done", commit_record,
-                  .args = &done_record, .apply = done, .plain = "state",
-                  .about = "Says that a participant is done with what was decided."),
-    SMALL_GET(363, "commit.get", "/commits/{name}", commit_record, .args = &small_name_record, .apply = get,
-              .settled = is_settled, .plain = "state",
-              .about = "A commit; with wait alone the answer comes when it is decided."),
-    SMALL_LIST(364, "commit.list", "/commits", list_record, .plain = "commits: name state",
-               .about = "Commits by the prefix of their names."),
+    SIMPLE_COMMAND(360, "commit.begin", MAY_USE, "POST", "/commits/{name}", "", commit_record,
+                   .flags = OPERATION_GROWS, .args = &begin_record, .apply = begin, .plain = "state",
+                   .about = "Begins a two-phase commit."),
+    SIMPLE_COMMAND(361, "commit.vote", MAY_USE, "POST", "/commits/{name}", "/vote", commit_record,
+                   .args = &vote_record, .apply = vote, .plain = "state",
+                   .about = "Votes, once and for good; the answer may be the decision already."),
+    SIMPLE_COMMAND(362, "commit.done", MAY_USE, "POST", "/commits/{name}", "/done", commit_record,
+                   .args = &done_record, .apply = done, .plain = "state",
+                   .about = "Says that a participant is done with what was decided."),
+    SIMPLE_GET(363, "commit.get", "/commits/{name}", commit_record, .args = &simple_name_record, .apply = get,
+               .settled = is_settled, .plain = "state",
+               .about = "A commit; with wait alone the answer comes when it is decided."),
+    SIMPLE_LIST(364, "commit.list", "/commits", list_record, .plain = "commits: name state",
+                .about = "Commits by the prefix of their names."),
 };
 
 static const struct event_kind events[] = {
@@ -237,10 +237,10 @@ static const struct event_kind events[] = {
 
 static bool is_decided(struct apply *apply, const struct condition *condition)
 {
-    return small_is(apply, &kind, condition->name, is_settled);
+    return simple_is(apply, &kind, condition->name, is_settled);
 }
 static const struct condition_kind conditions[] = {
     {"commit", "decided", CONDITION_PLAIN, 3, "commit.get", is_decided}, {0}};
 
 const struct primitive commit_primitive =
-    SMALL_PRIMITIVE("commit", COMMIT_CODE, .timer = timer, .conditions = conditions);
+    SIMPLE_PRIMITIVE("commit", COMMIT_CODE, .timer = timer, .conditions = conditions);

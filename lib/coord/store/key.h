@@ -62,7 +62,7 @@ enum key_kind {
     KEY_OFFER = 'o', /* entry index                  -> offer: a grant that its node has still to take */
     KEY_LEASE_HOLDS = '0', /* lease                  -> how many attachments it has, when counted */
     KEY_LOST = '1',       /* entry index with which a new cluster began -> the last one that its state knew */
-    KEY_DAYTIME = '2',    /* nothing                -> by how much the time of day is ahead (daytime.h) */
+    KEY_WALL_TIME = '2',  /* nothing                -> by how much the time of day is ahead (daytime.h) */
     KEY_DAY_TIMER = '3',  /* as KEY_TIMER, but by the time of day */
     KEY_TZDATA = '4',     /* nothing                -> the newest version of tzdata that schedules have */
     KEY_JOURNAL = '5',    /* number                 -> journal_entry (primitive/journal.h) */
@@ -71,22 +71,22 @@ enum key_kind {
     KEY_POLICY = '7',     /* name                   -> policy_row: what it allows */
     KEY_TOKEN = '8',      /* name                   -> token_row */
     KEY_CREDENTIAL = '9', /* digest of a token      -> its name */
-    KEY_REDO = '&',       /* operation, name 0, entry index -> redo_row: a request that waits (redo.h) */
-    KEY_ONCE = '!',       /* name                   -> once */
-    KEY_ONCE_KEPT = '"',  /* entry index, name -> empty; alone -> how many there are */
-    KEY_BARRIER = '|',    /* name                   -> barrier */
-    KEY_BARRIER_KEPT = '/', /* entry index, name -> empty; alone -> how many there are */
-    KEY_COUNTER = '+',      /* name                   -> counter */
-    KEY_LATCH = '_',        /* name                   -> latch */
-    KEY_LIMIT = '#',        /* name                -> limit */
-    KEY_LIMIT_KEPT = '$',   /* entry index, name -> empty; alone -> how many there are */
-    KEY_BREAKER = '(',      /* name                -> breaker */
-    KEY_BREAKER_KEPT = ')', /* entry index, name -> empty; alone -> how many there are */
-    KEY_COMMIT = '*',       /* name                -> commit */
-    KEY_COMMIT_KEPT = ',',  /* entry index, name -> empty; alone -> how many there are */
-    KEY_ON_EXPIRE = '-',    /* lease               -> on_expire: what is done when it expires */
-    KEY_ISSUER = '[',       /* name                -> issuer (primitive/issuer/issuer.h) */
-    KEY_ISSUER_INDEX = ']', /* see issuer.h */
+    KEY_BLOCKED_REQUEST = '&', /* operation, name 0, entry index -> redo_row: a request that waits (redo.h) */
+    KEY_ONCE = '!',            /* name                   -> once */
+    KEY_ONCE_KEPT = '"',       /* entry index, name -> empty; alone -> how many there are */
+    KEY_BARRIER = '|',         /* name                   -> barrier */
+    KEY_BARRIER_KEPT = '/',    /* entry index, name -> empty; alone -> how many there are */
+    KEY_COUNTER = '+',         /* name                   -> counter */
+    KEY_LATCH = '_',           /* name                   -> latch */
+    KEY_LIMIT = '#',           /* name                -> limit */
+    KEY_LIMIT_KEPT = '$',      /* entry index, name -> empty; alone -> how many there are */
+    KEY_BREAKER = '(',         /* name                -> breaker */
+    KEY_BREAKER_KEPT = ')',    /* entry index, name -> empty; alone -> how many there are */
+    KEY_COMMIT = '*',          /* name                -> commit */
+    KEY_COMMIT_KEPT = ',',     /* entry index, name -> empty; alone -> how many there are */
+    KEY_ON_EXPIRE = '-',       /* lease               -> on_expire: what is done when it expires */
+    KEY_ISSUER = '[',          /* name                -> issuer (primitive/issuer/issuer.h) */
+    KEY_ISSUER_INDEX = ']',    /* see issuer.h */
 };
 
 enum { KEY_SIZE_MAX = 511 };

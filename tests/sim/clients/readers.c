@@ -71,7 +71,7 @@ static bool show(const struct event *event, bool more, struct arena *arena, size
     struct event shown = *event;
     if (!judge_time_ahead(nth, &ahead_ms)) return false;
     void *data = shown.shape ? record_copy(shown.shape, shown.data, arena, NULL, NULL) : NULL;
-    if (data) daytime_show(shown.shape, data, ahead_ms);
+    if (data) wall_time_show(shown.shape, data, ahead_ms);
     shown.time_ms += ahead_ms;
     shown.data = data;
     text->size = 0;

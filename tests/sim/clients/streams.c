@@ -134,10 +134,10 @@ static void add(struct piece piece)
     ways[n].end = &added->next;
 }
 
-void mailbox_post(struct parcel *parcels)
+void mailbox_post(struct stream_batch *parcels)
 {
     if (sim_current->node && sim_current->node->raft) judge_applied(sim_current);
-    for (struct parcel *next; parcels; parcels = next) {
+    for (struct stream_batch *next; parcels; parcels = next) {
         next = parcels->next;
         for (size_t i = 0; i < parcels->count; i++) {
             struct reading *reading = (struct reading *)(void *)parcels->streams[i];
@@ -146,7 +146,7 @@ void mailbox_post(struct parcel *parcels)
                 holders_judge(reading->listener, slice_of(parcels->chunk->bytes, parcels->chunk->size));
             add((struct piece){.reading = reading, .chunk = parcels->chunk, .last = parcels->last});
         }
-        parcel_free(parcels);
+        stream_batch_free(parcels);
     }
 }
 

@@ -34,18 +34,18 @@ static struct worker {
 
 static const char queues[QUEUES + 1] = "abcop", schedules[QUEUES + 1] = "abcst";
 static struct told_task told[TOLD]; /* of all workers, the newest */
-static size_t told_count;
+static size_t grant_delivery_count;
 static bool p_is_set;
 
 static void remember(struct told_task task)
 {
-    size_t known = told_count < TOLD ? told_count : TOLD;
+    size_t known = grant_delivery_count < TOLD ? grant_delivery_count : TOLD;
     for (size_t i = 0; i < known; i++)
         if (told[i].id == task.id) {
             if (task.token) told[i].token = task.token;
             return;
         }
-    told[told_count++ % TOLD] = task;
+    told[grant_delivery_count++ % TOLD] = task;
 }
 
 static char some_queue(void)
@@ -88,8 +88,8 @@ static void describe(char *line, bool plain)
     option(line, 6, " max_losses=%u", 1 + (unsigned)draw(2));
     option(line, 4, " dedup=%s", dedup[draw(3)]);
     option(line, 4, " duplicate=%s", duplicate[draw(3)]);
-    if (!told_count || draw(4)) return;
-    size_t known = told_count < TOLD ? told_count : TOLD;
+    if (!grant_delivery_count || draw(4)) return;
+    size_t known = grant_delivery_count < TOLD ? grant_delivery_count : TOLD;
     option(line, 1, " after=%llu", (unsigned long long)told[draw(known)].id);
     option(line, 3, ",%llu", (unsigned long long)told[draw(known)].id);
     option(line, 2, " on_dep_fail=%s", on_dep_fail[draw(3)]);
@@ -291,8 +291,8 @@ static struct call *operate(void)
                                        "queue.drain", "queue.purge",  "queue.redrive"};
     char line[LINE];
     if (draw(8) == 0) return set_p();
-    if (told_count && draw(3) == 0) {
-        const struct told_task *task = &told[draw(told_count < TOLD ? told_count : TOLD)];
+    if (grant_delivery_count && draw(3) == 0) {
+        const struct told_task *task = &told[draw(grant_delivery_count < TOLD ? grant_delivery_count : TOLD)];
         snprintf(line, sizeof line, "queue=%c id=%llu", task->queue, (unsigned long long)task->id);
         return make_call("queue.cancel", line);
     }

@@ -56,7 +56,7 @@ static void judge_task(const struct apply *apply, const struct record *shape, co
 /* The same times by the clock as it is now. */
 static void follow_clock(const struct apply *apply, struct model_schedule *schedule)
 {
-    uint64_t ahead_ms = daytime_ahead_ms(apply->rows), by_ms = ahead_ms - schedule->ahead_ms;
+    uint64_t ahead_ms = wall_time_ahead_ms(apply->rows), by_ms = ahead_ms - schedule->ahead_ms;
     bool even = schedule->even && schedule->step_ms;
     schedule->ahead_ms = ahead_ms;
     if (!by_ms) return;
@@ -73,9 +73,9 @@ static void judge_run(const struct apply *apply, struct model_schedule *schedule
     judge_task(apply, shape, run);
     if (!nominal_ms) return;
     follow_clock(apply, schedule);
-    if (daytime_ms(apply) < nominal_ms)
+    if (wall_time_ms(apply) < nominal_ms)
         sim_fail("schedule %s fires %llu ms before its time", schedule->name,
-                 (number)(nominal_ms - daytime_ms(apply)));
+                 (number)(nominal_ms - wall_time_ms(apply)));
     if (nominal_ms <= schedule->last_ms)
         sim_fail("schedule %s meets %llu after %llu", schedule->name, (number)nominal_ms,
                  (number)schedule->last_ms);

@@ -55,7 +55,7 @@ static void judge_turn(int64_t by_ms)
 void judge_time_set(const struct command *command)
 {
     if (command->operation != operation_clock_set || ahead_count == SETS_MAX) return;
-    uint64_t ahead_ms = daytime_ahead_ms(judge_rows());
+    uint64_t ahead_ms = wall_time_ahead_ms(judge_rows());
     if (world.calm) judge_turn((int64_t)(ahead_ms - aheads_ms[ahead_count - 1]));
     aheads_ms[ahead_count++] = ahead_ms;
     mark(MARK_CLOCK_SET);

@@ -116,7 +116,7 @@ void model_look(struct model_task *task)
     const struct answer *answer = show(task);
     if (answer->outcome != OUTCOME_OK) return;
     task->not_before_ms = view_number(answer->shape, answer->data, "not_before");
-    task->starts_ms = task->not_before_ms - daytime_ahead_ms(judge_rows());
+    task->starts_ms = task->not_before_ms - wall_time_ahead_ms(judge_rows());
     task->expires_ms = view_number(answer->shape, answer->data, "expires");
     task->deadline_ms = view_number(answer->shape, answer->data, "deadline");
     task->timeout_ms = view_number(answer->shape, answer->data, "timeout_ms");
@@ -366,7 +366,7 @@ static void judge_change(const struct apply *apply, const struct command *comman
         sim_fail("task %llu goes from state %llu to %llu", (number)task->id, (number)task->state,
                  (number)state);
     if (task->state == TASK_SCHEDULED && state == TASK_READY && apply->time_ms < task->starts_ms &&
-        daytime_ms(apply) < task->not_before_ms && !may_have_another_time(command, task))
+        wall_time_ms(apply) < task->not_before_ms && !may_have_another_time(command, task))
         sim_fail("task %llu is ready %llu ms before its time", (number)task->id,
                  (number)(task->starts_ms - apply->time_ms));
     if (task->state == TASK_READY && state == TASK_SCHEDULED && !may_have_another_time(command, task))

@@ -251,7 +251,7 @@ static void back_up(void)
 /* The simulator's clocks began before 2026. All machines have the same time here: that is asked of them. */
 static uint64_t time_ms(void)
 {
-    return REFOUND_EPOCH_MS + UINT64_C(30000000000) + world.now_ms;
+    return NEW_CLUSTER_EPOCH_MS + UINT64_C(30000000000) + world.now_ms;
 }
 
 static void close_all(struct datadir *directory, struct datadir_contents *contents)
@@ -302,8 +302,8 @@ static void restore(struct sim_node *sim)
     struct backup_reader *reader = backup_reader_new(take_chunk, intake);
     if (!backup_read(reader, buffer_slice(anew.restoring)) || !backup_read_all(reader))
         sim_fail("a backup %s", backup_fault(reader));
-    if (!refound(snapshot_intake_state(intake), &contents, alone.cluster, &alone.config.members[0], time_ms(),
-                 error, sizeof error))
+    if (!force_new_cluster(snapshot_intake_state(intake), &contents, alone.cluster, &alone.config.members[0],
+                           time_ms(), error, sizeof error))
         sim_fail("a backup cannot be restored: %s", error);
     snapshot_intake_end(intake);
     backup_reader_free(reader);

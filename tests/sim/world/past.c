@@ -13,7 +13,7 @@ static struct {
     struct sim_node *of; /* NULL: there is none */
     struct sim_file files[FILES_MAX];
     struct sim_image images[STATES_MAX];
-    struct runs runs;
+    struct incarnations runs;
     uint64_t made_ms;
     size_t voters;
 } copy;
@@ -40,9 +40,9 @@ void past_copy(struct sim_node *sim)
 
 static bool knows_later(const struct sim_node *sim)
 {
-    const struct runs *runs = &sim->node->running.runs;
-    for (size_t i = 0; i < RUNS_MET; i++)
-        if (runs->met[i].node == copy.of->id) return !runs_have(&copy.runs, runs->met[i].newest);
+    const struct incarnations *runs = &sim->node->running.runs;
+    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++)
+        if (runs->met[i].node == copy.of->id) return !incarnations_contain(&copy.runs, runs->met[i].newest);
     return false;
 }
 

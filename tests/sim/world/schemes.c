@@ -180,8 +180,8 @@ static bool renews(struct slice frame)
 {
     struct wire_ask ask = {0};
     struct arena arena = {0};
-    bool read =
-        wire_take_kind(&frame) == WIRE_ASK && record_decode(wire_record(WIRE_ASK), &ask, frame, &arena);
+    bool read = wire_take_kind(&frame) == WIRE_READ_INDEX &&
+                record_decode(wire_record(WIRE_READ_INDEX), &ask, frame, &arena);
     arena_free(&arena);
     return read && ask.renews;
 }
@@ -191,14 +191,15 @@ bool schemes_lose(unsigned from, unsigned to, struct slice frame)
     uint8_t kind = frame.size ? frame.data[0] : 0;
     if (world.calm) return false;
     if (scheme == REFUSAL) return kind == WIRE_REFUSE;
-    if (scheme == STALE) return to == victim && world.now_ms < victim_until_ms && kind != WIRE_TOLD;
+    if (scheme == STALE)
+        return to == victim && world.now_ms < victim_until_ms && kind != WIRE_READ_INDEX_REPLY;
     return scheme == BRIEF && from == victim && renews(frame);
 }
 
 uint64_t schemes_delay_ms(unsigned to, uint8_t kind)
 {
     if (scheme == HELD && kind == WIRE_SESSION) return draw(LATE_QUESTION_MS);
-    bool late = scheme == STALE && to == victim && kind == WIRE_TOLD;
+    bool late = scheme == STALE && to == victim && kind == WIRE_READ_INDEX_REPLY;
     if (!late || world.now_ms > victim_until_ms + OLD_ANSWER_MS) return 0;
     return (world.now_ms < victim_until_ms ? victim_until_ms - world.now_ms : OLD_ANSWER_MS) + OLD_ANSWER_MS;
 }

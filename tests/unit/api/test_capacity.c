@@ -10,9 +10,9 @@ static uint64_t address_of(const char *text)
 {
     struct sockaddr_in four = {.sin_family = AF_INET};
     struct sockaddr_in6 six = {.sin6_family = AF_INET6};
-    if (inet_pton(AF_INET, text, &four.sin_addr) == 1) return room_address((struct sockaddr *)&four);
+    if (inet_pton(AF_INET, text, &four.sin_addr) == 1) return capacity_address((struct sockaddr *)&four);
     assert_int_equal(inet_pton(AF_INET6, text, &six.sin6_addr), 1);
-    return room_address((struct sockaddr *)&six);
+    return capacity_address((struct sockaddr *)&six);
 }
 
 static void clients_are_told_apart(void **state)
@@ -24,14 +24,14 @@ static void clients_are_told_apart(void **state)
     assert_int_not_equal(address_of("2001:db8:0:1::1"), address_of("2001:db8:0:2::1"));
     assert_int_equal(address_of("127.0.0.1"), address_of("::1"));
     assert_int_equal(address_of("127.0.0.1"), address_of("::ffff:127.8.0.1"));
-    assert_int_equal(room_address(&(struct sockaddr){.sa_family = AF_UNIX}), address_of("127.0.0.1"));
-    assert_int_not_equal(room_address(&(struct sockaddr){.sa_family = AF_UNSPEC}), 0);
+    assert_int_equal(capacity_address(&(struct sockaddr){.sa_family = AF_UNIX}), address_of("127.0.0.1"));
+    assert_int_not_equal(capacity_address(&(struct sockaddr){.sa_family = AF_UNSPEC}), 0);
 }
 
 static void expect_text(const char *address, const char *text)
 {
-    char room[ROOM_ADDRESS_TEXT];
-    assert_string_equal(room_address_text(address_of(address), room), text);
+    char room[CAPACITY_ADDRESS_TEXT];
+    assert_string_equal(capacity_address_text(address_of(address), room), text);
 }
 
 static void clients_are_called_by_their_addresses(void **state)
@@ -49,71 +49,72 @@ static void clients_are_called_by_their_addresses(void **state)
 static void an_address_has_so_many_connections(void **state)
 {
     (void)state;
-    struct room *room = room_new(&(struct room_limits){.connections = 10, .address = 2});
+    struct capacity *room = capacity_new(&(struct capacity_limits){.connections = 10, .address = 2});
     uint64_t one = address_of("10.0.0.1"), other = address_of("10.0.0.2");
-    for (size_t i = 0; i < 2; i++) assert_int_equal(room_enter(room, one), ROOM_LEFT);
-    assert_int_equal(room_enter(room, one), ROOM_FULL_FOR_ADDRESS);
-    assert_int_equal(room_enter(room, other), ROOM_LEFT);
-    room_leave(room, one);
-    assert_int_equal(room_enter(room, one), ROOM_LEFT);
-    assert_int_equal(room_enter(room, one), ROOM_FULL_FOR_ADDRESS);
-    room_free(room);
+    for (size_t i = 0; i < 2; i++) assert_int_equal(capacity_add_connection(room, one), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, one), CAPACITY_FULL_FOR_ADDRESS);
+    assert_int_equal(capacity_add_connection(room, other), CAPACITY_AVAILABLE);
+    capacity_remove_connection(room, one);
+    assert_int_equal(capacity_add_connection(room, one), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, one), CAPACITY_FULL_FOR_ADDRESS);
+    capacity_free(room);
 }
 
 static void one_address_may_have_all_and_others_get_in(void **state)
 {
     (void)state;
-    struct room *room = room_new(&(struct room_limits){.connections = 16, .others = 2});
+    struct capacity *room = capacity_new(&(struct capacity_limits){.connections = 16, .others = 2});
     uint64_t one = address_of("10.0.0.1"), other = address_of("10.0.0.2"), third = address_of("10.0.0.3");
-    for (size_t i = 0; i < 16; i++) assert_int_equal(room_enter(room, one), ROOM_LEFT);
-    assert_int_equal(room_enter(room, one), ROOM_FULL);
-    for (size_t i = 0; i < 2; i++) assert_int_equal(room_enter(room, other), ROOM_LEFT);
-    assert_int_equal(room_enter(room, other), ROOM_FULL);
-    assert_int_equal(room_enter(room, third), ROOM_FULL);
-    room_leave(room, one);
-    assert_int_equal(room_enter(room, one), ROOM_FULL);
-    assert_int_equal(room_enter(room, third), ROOM_LEFT);
-    room_free(room);
+    for (size_t i = 0; i < 16; i++) assert_int_equal(capacity_add_connection(room, one), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, one), CAPACITY_FULL);
+    for (size_t i = 0; i < 2; i++) assert_int_equal(capacity_add_connection(room, other), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, other), CAPACITY_FULL);
+    assert_int_equal(capacity_add_connection(room, third), CAPACITY_FULL);
+    capacity_remove_connection(room, one);
+    assert_int_equal(capacity_add_connection(room, one), CAPACITY_FULL);
+    assert_int_equal(capacity_add_connection(room, third), CAPACITY_AVAILABLE);
+    capacity_free(room);
 }
 
 static void bytes_are_counted_beyond_the_limit(void **state)
 {
     (void)state;
-    struct room *room = room_new(&(struct room_limits){.bytes = 1000});
-    room_take(room, 600);
-    assert_int_equal(room_left(room), 400);
-    room_take(room, 600);
-    assert_int_equal(room_left(room), 0);
-    assert_int_equal(room_taken(room), 1200);
-    room_give(room, 1200);
-    assert_int_equal(room_left(room), 1000);
-    room_free(room);
+    struct capacity *room = capacity_new(&(struct capacity_limits){.bytes = 1000});
+    capacity_add_bytes(room, 600);
+    assert_int_equal(capacity_bytes_free(room), 400);
+    capacity_add_bytes(room, 600);
+    assert_int_equal(capacity_bytes_free(room), 0);
+    assert_int_equal(capacity_bytes_used(room), 1200);
+    capacity_remove_bytes(room, 1200);
+    assert_int_equal(capacity_bytes_free(room), 1000);
+    capacity_free(room);
 }
 
 static void quiet_is_told_of_once(void **state)
 {
     enum { MANY = 100 * 1000 * 1000 };
     (void)state;
-    struct room *room = room_new(&(struct room_limits){.bytes = MANY});
-    room_take(room, 1000);
-    assert_false(room_is_quiet_again(room));
-    room_take(room, MANY);
-    assert_false(room_is_quiet_again(room));
-    assert_true(room_is_quiet_again(room));
-    assert_false(room_is_quiet_again(room));
-    room_give(room, MANY);
-    assert_false(room_is_quiet_again(room));
-    assert_true(room_is_quiet_again(room));
-    room_free(room);
+    struct capacity *room = capacity_new(&(struct capacity_limits){.bytes = MANY});
+    capacity_add_bytes(room, 1000);
+    assert_false(capacity_is_quiet_again(room));
+    capacity_add_bytes(room, MANY);
+    assert_false(capacity_is_quiet_again(room));
+    assert_true(capacity_is_quiet_again(room));
+    assert_false(capacity_is_quiet_again(room));
+    capacity_remove_bytes(room, MANY);
+    assert_false(capacity_is_quiet_again(room));
+    assert_true(capacity_is_quiet_again(room));
+    capacity_free(room);
 }
 
 static void *come_and_go(void *arg)
 {
     uint64_t address = address_of("10.0.0.1");
     for (size_t i = 0; i < 20000; i++) {
-        room_take(arg, i);
-        if (room_enter(arg, address) == ROOM_LEFT) room_leave(arg, address);
-        room_give(arg, i);
+        capacity_add_bytes(arg, i);
+        if (capacity_add_connection(arg, address) == CAPACITY_AVAILABLE)
+            capacity_remove_connection(arg, address);
+        capacity_remove_bytes(arg, i);
     }
     return NULL;
 }
@@ -122,14 +123,15 @@ static void threads_share_it(void **state)
 {
     (void)state;
     pthread_t threads[4];
-    struct room *room = room_new(&(struct room_limits){.connections = 2, .bytes = 1000});
+    struct capacity *room = capacity_new(&(struct capacity_limits){.connections = 2, .bytes = 1000});
     for (size_t i = 0; i < 4; i++) assert_int_equal(pthread_create(&threads[i], NULL, come_and_go, room), 0);
     for (size_t i = 0; i < 4; i++) pthread_join(threads[i], NULL);
-    assert_int_equal(room_taken(room), 0);
+    assert_int_equal(capacity_bytes_used(room), 0);
     uint64_t address = address_of("10.0.0.1");
-    for (size_t i = 0; i < 2; i++) assert_int_equal(room_enter(room, address), ROOM_LEFT);
-    assert_int_equal(room_enter(room, address), ROOM_FULL);
-    room_free(room);
+    for (size_t i = 0; i < 2; i++)
+        assert_int_equal(capacity_add_connection(room, address), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, address), CAPACITY_FULL);
+    capacity_free(room);
 }
 
 int main(void)

@@ -45,7 +45,7 @@ static void answered(struct shown *shown, size_t thread, enum outcome outcome, u
 
 static void pass(struct shown *shown, uint64_t seconds)
 {
-    for (uint64_t i = 0; i < seconds; i++) stats_tend(shown->stats, shown->now_ms += 1000);
+    for (uint64_t i = 0; i < seconds; i++) stats_tick(shown->stats, shown->now_ms += 1000);
 }
 
 static bool says(struct shown *shown, const char *window, const char *what)

@@ -203,11 +203,11 @@ static void a_chunk_lives_as_long_as_anybody_holds_it(void **state)
     (void)state;
     uint64_t before = chunk_bytes_alive();
     struct chunk *chunk = chunk_new(SLICE("bytes"));
-    struct parcel *parcel = parcel_new(NULL, chunk, false);
+    struct stream_batch *parcel = stream_batch_new(NULL, chunk, false);
     chunk_release(chunk);
     assert_int_equal(chunk_bytes_alive(), before + 5);
     assert_memory_equal(parcel->chunk->bytes, "bytes", 5);
-    parcel_free(parcel);
+    stream_batch_free(parcel);
     assert_int_equal(chunk_bytes_alive(), before);
 }
 
@@ -218,11 +218,11 @@ static void parcels_come_to_their_home_in_order_behind_the_calls(void **state)
     struct api_loop loops[2] = {0};
     struct stream *const streams[] = {(struct stream *)(void *)&loops[0], (struct stream *)(void *)&loops[1]};
     for (size_t i = 0; i < 2; i++) inbox_open(&loops[i], mailbox);
-    struct parcel *first = NULL, **end = &first;
+    struct stream_batch *first = NULL, **end = &first;
     for (size_t i = 0; i < 6; i++) {
-        *end = parcel_new(&loops[i % 2], NULL, i == 5);
+        *end = stream_batch_new(&loops[i % 2], NULL, i == 5);
         (*end)->sequence = i;
-        parcel_add(*end, streams[i % 2]);
+        stream_batch_add(*end, streams[i % 2]);
         end = &(*end)->next;
     }
     struct call *call = call_new();
@@ -233,19 +233,19 @@ static void parcels_come_to_their_home_in_order_behind_the_calls(void **state)
         struct inbox inbox = inbox_take(&loops[i]);
         assert_ptr_equal(inbox.calls, i ? call : NULL);
         uint64_t next = i;
-        for (struct parcel *parcel = inbox.parcels, *after; parcel; parcel = after, next += 2) {
+        for (struct stream_batch *parcel = inbox.parcels, *after; parcel; parcel = after, next += 2) {
             after = parcel->next;
             assert_int_equal(parcel->sequence, next);
             assert_int_equal(parcel->count, 1);
             assert_ptr_equal(parcel->streams[0], streams[i]);
             assert_int_equal(parcel->last, next == 5);
-            parcel_free(parcel);
+            stream_batch_free(parcel);
         }
         assert_int_equal(next, 6 + i);
         assert_null(inbox_take(&loops[i]).parcels);
     }
     call_free(call);
-    mailbox_post(parcel_new(&loops[0], NULL, true)); /* nobody takes it */
+    mailbox_post(stream_batch_new(&loops[0], NULL, true)); /* nobody takes it */
     for (size_t i = 0; i < 2; i++) inbox_close(&loops[i]);
     mailbox_free(mailbox);
 }

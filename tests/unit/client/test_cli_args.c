@@ -20,13 +20,13 @@ static const struct usage runs = {.name = "runs",
 static const struct usage looks = {
     .name = "looks", .operands = "[PREFIX]", .most = 1, .json = true, .text = ""};
 
-static struct line line;
+static struct cli_args line;
 
 static bool reads(const struct usage *usage, const char **argv)
 {
     int argc = 0, status = -1;
     while (argv[argc]) argc++;
-    bool read = line_read(&line, usage, argc, (char **)argv, &status);
+    bool read = cli_read(&line, usage, argc, (char **)argv, &status);
     assert_true(read || status == (usage->runs ? 125 : 2));
     return read;
 }
@@ -38,8 +38,8 @@ static void options_stand_anywhere_before_the_command(void **state)
     (void)state;
     assert_true(READS(runs, "--ttl=1m", "a b", "--endpoints", "http://n1", "--", "sh", "--ttl", "2m"));
     assert_string_equal(line.operands[0], "a b");
-    assert_string_equal(line_option(&line, "ttl"), "1m");
-    assert_null(line_option(&line, "tags"));
+    assert_string_equal(cli_option(&line, "ttl"), "1m");
+    assert_null(cli_option(&line, "tags"));
     assert_string_equal(line.cluster.endpoints, "http://n1");
     assert_string_equal(line.command[0], "sh");
     assert_string_equal(line.command[2], "2m");
@@ -70,10 +70,10 @@ static void durations(void **state)
 {
     uint64_t ms;
     (void)state;
-    assert_true(READS(runs, "a", "--ttl", "90s", "--", "sh") && line_duration(&line, "ttl", 5, &ms) &&
+    assert_true(READS(runs, "a", "--ttl", "90s", "--", "sh") && cli_duration(&line, "ttl", 5, &ms) &&
                 ms == 90000);
-    assert_true(READS(runs, "a", "--ttl", "1 y", "--", "sh") && !line_duration(&line, "ttl", 5, &ms));
-    assert_true(READS(runs, "a", "--", "sh") && line_duration(&line, "ttl", 5, &ms) && ms == 5);
+    assert_true(READS(runs, "a", "--ttl", "1 y", "--", "sh") && !cli_duration(&line, "ttl", 5, &ms));
+    assert_true(READS(runs, "a", "--", "sh") && cli_duration(&line, "ttl", 5, &ms) && ms == 5);
 }
 
 static void parameters_are_encoded(void **state)
@@ -82,10 +82,10 @@ static void parameters_are_encoded(void **state)
     (void)state;
     assert_true(READS(runs, "a", "--ttl", "1s", "--tags", "a&b=\xc3\xa9/", "--on-conflict", "reject",
                       "--if-exists", "--", "sh"));
-    struct client *client = line_client(&line);
+    struct client *client = cli_client(&line);
     assert_non_null(client);
     target_add(&target, "/v1/%s", "x y/z");
-    line_parameters(&line, &target);
+    cli_parameters(&line, &target);
     assert_string_equal(target_text(&target),
                         "/v1/x%20y%2Fz?on_conflict=reject&if_exists=true&tags=a%26b%3D%C3%A9%2F");
     buffer_free(&target);

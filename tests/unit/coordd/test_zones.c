@@ -37,7 +37,7 @@ static void look_three_times(void)
 {
     for (int look = 0; look < 3; look++) {
         boot_ms += LOOK_MS;
-        zones_tend();
+        zones_tick();
     }
 }
 

@@ -47,7 +47,7 @@ struct world {
     struct office leaderships[ELECTIONS];
     struct expected told[BUSY]; /* what the model expects of the command under way */
     struct change changes[BUSY];
-    size_t told_count, change_count;
+    size_t grant_delivery_count, change_count;
     struct offered offers[BUSY];
     size_t elected, transferred, broken_off, session_over, taken, taken_back, came_back; /* seen at all */
 };
@@ -62,8 +62,8 @@ static uint64_t draw(struct world *world, uint64_t below)
 
 static void expect(struct world *world, uint64_t index, enum outcome outcome)
 {
-    assert_true(world->told_count < BUSY);
-    world->told[world->told_count++] = (struct expected){index, outcome};
+    assert_true(world->grant_delivery_count < BUSY);
+    world->told[world->grant_delivery_count++] = (struct expected){index, outcome};
 }
 
 static void changes(struct world *world, enum election_event kind, const struct office *office,

@@ -20,16 +20,16 @@ static void look_at_answers(struct world *world, const struct apply *apply)
         size_t i = 0;
         assert_int_equal(answer->offered,
                          answer->outcome == OUTCOME_CREATED && offer_to(world, answer->to_index));
-        while (i < world->told_count && world->told[i].index != answer->to_index) i++;
-        assert_true(i < world->told_count);
+        while (i < world->grant_delivery_count && world->told[i].index != answer->to_index) i++;
+        assert_true(i < world->grant_delivery_count);
         assert_int_equal(answer->outcome, world->told[i].outcome);
         world->told[i].index = 0;
         bool now = answer->offered || world->level == 1 || answer->to_index == world->index;
         if (answer->outcome == OUTCOME_CREATED && answer->shape == &election_term_record && now)
             assert_int_equal(record_number(answer->shape, answer->data, "token"), world->index);
     }
-    assert_int_equal(count, world->told_count);
-    world->told_count = 0;
+    assert_int_equal(count, world->grant_delivery_count);
+    world->grant_delivery_count = 0;
 }
 
 static void look_at_events(struct world *world, const struct apply *apply)

@@ -216,7 +216,7 @@ static void what_a_restore_put_back_is_newer_than_what_it_lost(void **state)
     DO("kv.put", "{\"key\":\"a\",\"value\":\"1\"}"); /* 8 */
     DO("kv.put", "{\"key\":\"b\",\"value\":\"1\"}");
     apply_begin(&apply, world->rows, &world->arena, world->index += 1000, 1, world->time_ms);
-    coord_refound(&apply, 1000);
+    coord_force_new_cluster(&apply, 1000);
     arena_reset(&world->arena);
     DO("kv.put", "{\"key\":\"new\",\"value\":\"1\"}"); /* 1010 */
     for (size_t i = 0; i < 2; i++) {

@@ -205,11 +205,12 @@ static void many_requests_that_were_heard_keep_it(void **state)
 {
     struct coord_world *world = *state;
     DO("lease.create", "{}");
-    for (int i = 0; i < 2 * TOLD_BYTES; i++)
+    for (int i = 0; i < 2 * DELIVERY_BYTES_MAX; i++)
         DO("lock.acquire", "{\"name\":\"a\",\"mode\":\"shared\"," LEASE "}");
     untold(world, "lock.acquire", "{\"name\":\"a\"," LEASE "}");
     SAYS("lock.get", "{\"name\":\"a\"}", "\"mode\":\"shared\"");
-    for (int i = 0; i < 2 * TOLD_BYTES; i++) untold(world, "lock.acquire", "{\"name\":\"a\"," LEASE "}");
+    for (int i = 0; i < 2 * DELIVERY_BYTES_MAX; i++)
+        untold(world, "lock.acquire", "{\"name\":\"a\"," LEASE "}");
     IS_HELD("a");
 }
 

@@ -44,7 +44,7 @@ static inline void load(struct leader *leader)
 
 static inline void start_leading(struct leader *leader)
 {
-    beats_start_leading(leader->heartbeats);
+    heartbeats_start_leading(leader->heartbeats);
     lease_clock_start_leading(leader->leases, leader->rows, &leader->arena, TERM, leader->now_ms);
     load(leader);
 }

@@ -516,7 +516,7 @@ static void a_new_leader_judges_anew(void **state)
     join(leader, "a", WEB);
     put_on_trial(leader, "a");
     report(leader, "x", "a", 0, 2);
-    beats_stop_leading(leader->heartbeats);
+    heartbeats_stop_leading(leader->heartbeats);
     lease_clock_stop_leading(leader->leases);
     start_leading(leader);
     report(leader, "y", "a", 1, 1);

@@ -249,7 +249,7 @@ static void a_new_leader_gives_probes_anew(void **state)
     struct leader *leader = *state;
     with_others(leader, 1, EJECTS);
     assert_int_equal(probes_of(leader, "random", "", "a", 30), 3);
-    beats_stop_leading(leader->heartbeats);
+    heartbeats_stop_leading(leader->heartbeats);
     lease_clock_stop_leading(leader->leases);
     start_leading(leader);
     assert_int_equal(probes_of(leader, "random", "", "a", 30), 3);

@@ -236,7 +236,7 @@ static void a_new_leader_has_heard_everybody(void **state)
     uint64_t token = leader->index - 9;
     heartbeat(leader, "a", token, ",\"load\":5");
     leader->now_ms += 20000;
-    beats_stop_leading(leader->heartbeats);
+    heartbeats_stop_leading(leader->heartbeats);
     lease_clock_stop_leading(leader->leases);
     assert_int_equal(heartbeats_count(leader->heartbeats), 0);
     assert_false(heartbeats_ready(leader->heartbeats));
@@ -257,7 +257,7 @@ static void gaps_of_another_office_do_not_count(void **state)
     struct leader *leader = *state;
     join(leader, "a", "");
     heartbeats_gap(leader->heartbeats, 5000, leader->now_ms);
-    beats_stop_leading(leader->heartbeats);
+    heartbeats_stop_leading(leader->heartbeats);
     lease_clock_stop_leading(leader->leases);
     start_leading(leader);
     leader->now_ms += SUSPECT_MS;
@@ -272,7 +272,7 @@ static void a_new_leader_clears_nobody_unheard(void **state)
     leader->now_ms += 20500;
     due(leader);
     observe(leader, TERM);
-    beats_stop_leading(leader->heartbeats);
+    heartbeats_stop_leading(leader->heartbeats);
     lease_clock_stop_leading(leader->leases);
     start_leading(leader);
     assert_int_equal(due(leader), 0);
@@ -284,8 +284,8 @@ static void entries_are_followed_while_members_are_loaded(void **state)
 {
     struct leader *leader = *state;
     for (int i = 0; i < 6; i++) join(leader, (char[]){(char)('a' + i), 0}, "");
-    beats_stop_leading(leader->heartbeats);
-    beats_start_leading(leader->heartbeats);
+    heartbeats_stop_leading(leader->heartbeats);
+    heartbeats_start_leading(leader->heartbeats);
     assert_false(heartbeats_load(leader->heartbeats, leader->rows, &leader->arena, leader->now_ms, 2));
     assert_false(heartbeats_ready(leader->heartbeats));
     join(leader, "aa", "");

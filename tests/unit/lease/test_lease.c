@@ -126,7 +126,7 @@ static void in_a_new_cluster_they_have_their_full_time(void **unused)
     lease_silent(&entry, silent, 1000);
     entry_index += 1000;
     begin();
-    coord_refound(&entry, 999);
+    coord_force_new_cluster(&entry, 999);
     begin();
     assert_true(lease_get(&entry, silent, &row) && !row.left_ms && row.ttl_ms == 10000);
     assert_true(lease_get(&entry, other, &row) && slice_is(row.owner, "me"));

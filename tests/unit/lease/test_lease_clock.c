@@ -45,10 +45,10 @@ static void taking_office_gives_everybody_a_full_ttl(void **state)
 {
     struct world *world = *state;
     uint64_t lease = make(world, 1000);
-    assert_false(lease_clock_in_office(world->clock));
+    assert_false(lease_clock_is_leading(world->clock));
     assert_int_equal(lease_clock_standing(world->clock, lease), LEASE_GONE);
     start_leading(world, 50000);
-    assert_true(lease_clock_in_office(world->clock));
+    assert_true(lease_clock_is_leading(world->clock));
     assert_int_equal(lease_clock_next_ms(world->clock), 50000 + 1010 + 100);
     assert_int_equal(lease_clock_remaining(world->clock, lease, 50000), 1000);
     assert_int_equal(lease_clock_remaining(world->clock, lease, 50999), 1);

@@ -224,7 +224,7 @@ static inline int open_world(void **state)
     node->leader_term = node->status.term;
     node->applied = raft_committed(node->raft);
     lease_clock_start_leading(node->leases, node->rows, &node->arena, node->leader_term, node->now_ms);
-    beats_start_leading(node->heartbeats);
+    heartbeats_start_leading(node->heartbeats);
     return 0;
 }
 

@@ -36,7 +36,7 @@ void mailbox_deliver(struct call *calls)
     answered = calls;
 }
 
-void mailbox_post(struct parcel *parcels)
+void mailbox_post(struct stream_batch *parcels)
 {
     assert_null(parcels);
 }

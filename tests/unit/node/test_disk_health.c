@@ -13,7 +13,7 @@ enum { MEMBERS = 3, TURN_MS = 250, MOST = FLUSHES_KEPT / 2 + 1 /* so many turn t
 /* --- what the node sees of the world --- */
 
 static struct raft_config members;
-static struct ability told[MEMBERS + 1];
+static struct peer_info told[MEMBERS + 1];
 static struct raft_peer_status peers[2];
 static uint64_t handed_to, handed, left_bytes, inside_bytes;
 static bool full, map_full, map_can_grow;
@@ -69,7 +69,7 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
     return 2;
 }
 
-struct ability levels_of(const struct node *node, uint64_t id)
+struct peer_info levels_of(const struct node *node, uint64_t id)
 {
     (void)node;
     return told[id];
@@ -135,7 +135,7 @@ static int open_node(void **state)
     full = map_full = map_can_grow = false;
     memset(said, 0, sizeof said);
     for (uint64_t id = 2; id <= MEMBERS; id++) {
-        told[id] = (struct ability){.node = id, .level = 2, .flush_ms = 2};
+        told[id] = (struct peer_info){.node = id, .level = 2, .flush_ms = 2};
         peers[id - 2] = (struct raft_peer_status){.node = id, .match = id, .membership = RAFT_VOTER};
     }
     *state = node;
@@ -228,7 +228,7 @@ static void only_one_that_is_twice_as_quick_is_better(void **state)
     assert_true(node->disk.slow);
     assert_int_equal(handed, 0);
     told[3].flush_ms = 0; /* it has not said */
-    told[2] = (struct ability){.flush_ms = 2, .full = true};
+    told[2] = (struct peer_info){.flush_ms = 2, .full = true};
     flush(node, 100, 200);
     assert_int_equal(handed, 0);
     told[2].full = false;

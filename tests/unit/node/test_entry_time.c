@@ -31,7 +31,7 @@ uint64_t node_propose(struct node *node, const struct operation *operation, cons
 {
     (void)node, (void)origin, (void)request;
     assert_ptr_equal(operation, operation_clock_set);
-    proposed_ms = ((const struct clock_set_args *)args)->daytime_ms;
+    proposed_ms = ((const struct clock_set_args *)args)->wall_time_ms;
     return 1;
 }
 

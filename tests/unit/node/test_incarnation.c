@@ -79,7 +79,7 @@ static void stop(uint64_t number)
     struct node *node = members[number].node;
     for (uint64_t other = 1; other <= NODES; other++) linked[number][other] = linked[other][number] = false;
     members[number].node = NULL;
-    runs_close(&node->running.file);
+    incarnation_file_close(&node->running.file);
     raft_free(node->raft);
     arena_free(&node->turn);
     free(node);
@@ -154,7 +154,8 @@ static void begin_with(uint64_t number, const struct raft_config *known)
     node->peers = (void *)member;
     node->now_ms = now_ms;
     node->raft = raft_new(&settings, &(struct raft_restored){.config = *known}, now_ms);
-    assert_true(runs_open(&node->running.file, member->directory, &node->running.runs, error, sizeof error));
+    assert_true(incarnation_file_open(&node->running.file, member->directory, &node->running.runs, error,
+                                      sizeof error));
     let(number, tend, NULL);
 }
 
@@ -286,7 +287,7 @@ static void starts_and_long_absences_harm_nobody(void **state)
     (void)state;
     found(3);
     stop(3);
-    for (int i = 0; i < 2 * RUNS_KEPT; i++) again(1 + (uint64_t)i % 2);
+    for (int i = 0; i < 2 * INCARNATIONS_KEPT; i++) again(1 + (uint64_t)i % 2);
     start(3);
     for (uint64_t i = 1; i <= 3; i++) assert_true(is_electable(i, &config));
     for (uint64_t i = 1; i <= 3; i++) stop(i);
@@ -346,7 +347,7 @@ static void who_was_away_while_all_others_were_replaced_votes(void **state)
         now.members[i] = (struct raft_member){.node = i ? 3 + i : 1, .membership = RAFT_VOTER};
     found(3);
     for (uint64_t i = 2; i <= 3; i++) stop(i);
-    for (uint64_t id = 100; id < 100 + 2 * RUNS_MET; id++) { /* and many were there meanwhile */
+    for (uint64_t id = 100; id < 100 + 2 * INCARNATION_PEERS_MAX; id++) { /* and many were there meanwhile */
         struct peer_frame stranger = {.from = id, .process = 1, .cluster = 1};
         runs_greeted(members[1].node, &stranger);
     }
@@ -416,7 +417,7 @@ static void an_older_copy_says_nothing_and_stops(void **state)
     stop(1); /* one of those who met it is enough */
     start(2);
     assert_true(members[2].stopped);
-    for (int i = 0; i < 2 * RUNS_KEPT; i++) { /* and it stays so, however often it is started */
+    for (int i = 0; i < 2 * INCARNATIONS_KEPT; i++) { /* and it stays so, however often it is started */
         start(2);
         assert_true(members[2].stopped);
     }
@@ -431,7 +432,7 @@ static void whoever_does_not_know_it_cannot_let_an_older_copy_speak(void **state
     again(2);
     put_back(2, &copy);
     start(1);
-    for (int i = 0; i < 2 * RUNS_KEPT; i++) {
+    for (int i = 0; i < 2 * INCARNATIONS_KEPT; i++) {
         begin_with(2, &config);
         members[1].previous_version = true; /* it relays nothing */
         connect(2, 1);

@@ -50,7 +50,7 @@ void digests_send(struct node *node)
     (void)node;
 }
 
-void wall_clocks_tell(const struct ability *other, struct wire_clock *told)
+void wall_clocks_tell(const struct peer_info *other, struct wire_clock *told)
 {
     (void)other, (void)told;
 }

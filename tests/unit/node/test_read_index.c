@@ -26,7 +26,7 @@ bool backups_take(struct node *node, struct call *call)
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     (void)node, (void)to;
-    if (kind != WIRE_ASK) return false;
+    if (kind != WIRE_READ_INDEX) return false;
     sent = *(const struct wire_ask *)data;
     sent_count++;
     return true;

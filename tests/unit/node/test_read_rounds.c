@@ -84,11 +84,11 @@ static void a_deposed_leader_gives_a_follower_no_read_index(void **state)
     (void)state;
     questions_receive(&world.leader, follower_id(), &(struct wire_ask){.number = 1});
     run_connected(AMPLE_MS);
-    assert_non_null(take_frame(WIRE_TOLD));
+    assert_non_null(take_frame(WIRE_READ_INDEX_REPLY));
     depose_leader_unnoticed();
     questions_receive(&world.leader, follower_id(), &(struct wire_ask){.number = 2});
     run_connected(AMPLE_MS);
-    assert_null(take_frame(WIRE_TOLD));
+    assert_null(take_frame(WIRE_READ_INDEX_REPLY));
 }
 
 /* Another leader may have been elected between the heartbeats of the earlier round and the second read. */
@@ -117,9 +117,9 @@ static void a_lease_that_was_unknown_when_the_round_began_needs_another_round(vo
     turn();
     run_connected(TURN_MS);
     assert_true(lease_exists(lease));
-    assert_null(take_frame(WIRE_TOLD));
+    assert_null(take_frame(WIRE_READ_INDEX_REPLY));
     run_connected(AMPLE_MS);
-    const struct wire_told *told = take_frame(WIRE_TOLD);
+    const struct wire_told *told = take_frame(WIRE_READ_INDEX_REPLY);
     assert_true(told && *(const uint64_t *)told->lefts.items > 0);
 }
 

@@ -204,7 +204,7 @@ static struct task row_of(uint64_t id)
 
 static uint64_t daytime_now_ms(void)
 {
-    return daytime_ms(&(struct apply){.rows = life.world->rows, .time_ms = life.world->time_ms});
+    return wall_time_ms(&(struct apply){.rows = life.world->rows, .time_ms = life.world->time_ms});
 }
 
 static void add_spec(struct text *json)

@@ -3,10 +3,10 @@
 #include "coord/level.h"
 #include "tests/unit/schedule/schedule_test.h"
 
-static void set_clock(struct coord_world *world, uint64_t daytime_ms)
+static void set_clock(struct coord_world *world, uint64_t wall_time_ms)
 {
     char json[64];
-    snprintf(json, sizeof json, "{\"time\":%llu}", (unsigned long long)daytime_ms);
+    snprintf(json, sizeof json, "{\"time\":%llu}", (unsigned long long)wall_time_ms);
     assert_int_equal(coord_world_do(world, "clock.set", json), OUTCOME_OK);
     settle(world);
 }
@@ -50,7 +50,7 @@ static void what_fires_every_hour_goes_on_when_the_clock_goes_back(void **state)
         put(world, json);
         pass(world, HOUR + SECOND);
         set_clock(world,
-                  daytime_ms(&(struct apply){.rows = world->rows, .time_ms = world->time_ms}) - 2 * HOUR);
+                  wall_time_ms(&(struct apply){.rows = world->rows, .time_ms = world->time_ms}) - 2 * HOUR);
         pass(world, HOUR);
         counts(world, 8, 0, 0);
         assert_int_equal(coord_world_do(world, "schedule.delete", "{\"schedule\":\"s\"}"), OUTCOME_NOTHING);
@@ -83,7 +83,7 @@ static void small_corrections_repeat_nothing_and_leave_nothing_out(void **state)
                  crons[i / 2]);
         put(world, json);
         for (unsigned turn = 0; turn < 206; turn++) {
-            uint64_t now_ms = daytime_ms(&(struct apply){.rows = world->rows, .time_ms = world->time_ms});
+            uint64_t now_ms = wall_time_ms(&(struct apply){.rows = world->rows, .time_ms = world->time_ms});
             if (turn % 2) pause(world); /* a clock that is set forward would pass a firing meanwhile */
             set_clock(world, turn % 2 ? now_ms - by_ms : now_ms + by_ms);
             if (turn % 2) resume(world);
@@ -113,7 +113,7 @@ static void a_clock_that_comes_back_repeats_nothing(void **state)
         put(world, json);
         pass(world, DAY + MINUTE);
         counts(world, fired[i], 0, 0);
-        uint64_t now_ms = daytime_ms(&(struct apply){.rows = world->rows, .time_ms = world->time_ms});
+        uint64_t now_ms = wall_time_ms(&(struct apply){.rows = world->rows, .time_ms = world->time_ms});
         set_clock(world, MINUTE);
         pass(world, MINUTE);
         set_clock(world, now_ms + MINUTE + SECOND);

@@ -5,12 +5,12 @@
 
 #define HOUR_MS UINT64_C(3600000)
 
-static const uint64_t other = 0x123456789abcdef0, noon = REFOUND_EPOCH_MS + 9000 * HOUR_MS;
+static const uint64_t other = 0x123456789abcdef0, noon = NEW_CLUSTER_EPOCH_MS + 9000 * HOUR_MS;
 
 /* With which entry a cluster begins at that time. */
 static uint64_t index_at(uint64_t now_ms)
 {
-    return (now_ms - REFOUND_EPOCH_MS) * REFOUND_PER_MS;
+    return (now_ms - NEW_CLUSTER_EPOCH_MS) * NEW_CLUSTER_PER_MS;
 }
 
 static struct raft_member self_of(const struct side *side)
@@ -43,8 +43,8 @@ static void what_was_received_becomes_a_new_cluster(void **state)
     receive(f);
     uint64_t cluster = f->to.contents.found.identity.cluster;
     struct raft_member self = self_of(&f->to);
-    assert_true(refound(snapshot_intake_state(f->intake), &f->to.contents, cluster, &self, noon, f->error,
-                        sizeof f->error));
+    assert_true(force_new_cluster(snapshot_intake_state(f->intake), &f->to.contents, cluster, &self, noon,
+                                  f->error, sizeof f->error));
     stop_receiving(f);
     assert_string_equal(f->to.contents.found.state_dir, "state-2");
     check_new(f, &f->to, cluster, index_at(noon), 303); /* and what is lost, where history and tasks begin */
@@ -67,8 +67,8 @@ static void a_directory_goes_on_as_another_cluster(void **state)
     uint64_t node = f->from.contents.found.identity.node, revision = 0;
     for (int i = 0; i < 3; i++) {
         copy_of(f, &f->from, &next);
-        assert_true(
-            refound(&next, &f->from.contents, other, &self, noon + (uint64_t)i, f->error, sizeof f->error));
+        assert_true(force_new_cluster(&next, &f->from.contents, other, &self, noon + (uint64_t)i, f->error,
+                                      sizeof f->error));
         next_state_drop(&next); /* nothing: it is in use */
         revision = index_at(noon + (uint64_t)i);
         check_new(f, &f->from, other, revision, 303);
@@ -95,7 +95,7 @@ static void until_the_switch_nothing_has_changed(void **state)
     assert_false(exists(f->from.path, "state-2"));
     copy_of(f, &f->from, &next);
     faults.rename = (struct fault){.countdown = 1, .error = ENOSPC}; /* of the log's new segment */
-    assert_false(refound(&next, &f->from.contents, other, &self, noon, f->error, sizeof f->error));
+    assert_false(force_new_cluster(&next, &f->from.contents, other, &self, noon, f->error, sizeof f->error));
     assert_non_null(strstr(f->error, "make room"));
     faults_clear();
     next_state_drop(&next);
@@ -111,7 +111,7 @@ static uint64_t begins(struct fixture *f, struct state_mark mark, uint64_t now_m
     struct raft_member self = self_of(&f->from);
     assert_true(next_state_begin(&next, f->from.directory, other, f->error, sizeof f->error));
     state_adopt_mark(next.state, &mark);
-    bool good = refound(&next, &f->from.contents, other, &self, now_ms, f->error, sizeof f->error);
+    bool good = force_new_cluster(&next, &f->from.contents, other, &self, now_ms, f->error, sizeof f->error);
     next_state_drop(&next);
     if (good) reopen_side(f, &f->from);
     return good ? state_mark(f->from.contents.state).applied : 0;
@@ -140,7 +140,7 @@ static void a_clock_that_is_behind_is_not_followed(void **state)
     make_rows(&f->from, 300, 100);
     struct state_mark mark = {.applied = index_at(noon) + 7, .term = 1, .time_ms = noon};
     assert_true(begins(f, mark, noon + 1) == index_at(noon + 1));
-    assert_true(begins(f, mark, noon - HOUR_MS) == mark.applied + REFOUND_GAP);
+    assert_true(begins(f, mark, noon - HOUR_MS) == mark.applied + NEW_CLUSTER_GAP);
     assert_true(begins(f, mark, noon - 25 * HOUR_MS) == 0 && begins(f, mark, 0) == 0);
     assert_non_null(
         strstr(f->error, "says 1970-01-01T00:00:00Z, and the newest entry here is of 2027-01-11"));
@@ -152,11 +152,11 @@ static void there_is_an_end_of_it(void **state)
     make_rows(&f->from, 300, 100);
     struct state_mark mark = {.applied = 1, .term = 1, .time_ms = noon};
     uint64_t years = HOUR_MS * 24 * 365;
-    assert_true(begins(f, mark, REFOUND_EPOCH_MS + 16 * years) < REFOUND_INDEX_MAX);
-    assert_true(begins(f, mark, REFOUND_EPOCH_MS + 18 * years) == 0);
+    assert_true(begins(f, mark, NEW_CLUSTER_EPOCH_MS + 16 * years) < NEW_CLUSTER_INDEX_MAX);
+    assert_true(begins(f, mark, NEW_CLUSTER_EPOCH_MS + 18 * years) == 0);
     assert_non_null(strstr(f->error, "set the clock"));
-    assert_true(REFOUND_INDEX_MAX << 20 >> 20 == REFOUND_INDEX_MAX);
-    assert_true(REFOUND_INDEX_MAX * 16 < UINT64_C(1) << 52); /* ids of tasks in JSON */
+    assert_true(NEW_CLUSTER_INDEX_MAX << 20 >> 20 == NEW_CLUSTER_INDEX_MAX);
+    assert_true(NEW_CLUSTER_INDEX_MAX * 16 < UINT64_C(1) << 52); /* ids of tasks in JSON */
 }
 
 static void a_restore_that_did_not_end_is_no_data(void **state)

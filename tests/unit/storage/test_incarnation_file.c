@@ -8,15 +8,16 @@ enum { BLOCK = 4096 };
 
 struct fixture {
     char *directory;
-    struct runs_file file;
-    struct runs runs;
+    struct incarnation_file file;
+    struct incarnations runs;
     char error[400];
 };
 
 static void open_again(struct fixture *f)
 {
-    runs_close(&f->file);
-    if (!runs_open(&f->file, f->directory, &f->runs, f->error, sizeof f->error)) fail_msg("%s", f->error);
+    incarnation_file_close(&f->file);
+    if (!incarnation_file_open(&f->file, f->directory, &f->runs, f->error, sizeof f->error))
+        fail_msg("%s", f->error);
 }
 
 static int set_up(void **state)
@@ -32,7 +33,7 @@ static int tear_down(void **state)
 {
     struct fixture *f = *state;
     faults_clear();
-    runs_close(&f->file);
+    incarnation_file_close(&f->file);
     remove_tree(f->directory);
     free(f->directory);
     free(f);
@@ -41,26 +42,26 @@ static int tear_down(void **state)
 
 static void add(struct fixture *f, uint64_t id)
 {
-    runs_add(&f->runs, id);
-    assert_true(runs_save(&f->file, &f->runs));
+    incarnations_add(&f->runs, id);
+    assert_true(incarnation_file_save(&f->file, &f->runs));
 }
 
 static void a_run_stands_in_it_until_many_came_after(void **state)
 {
     (void)state;
-    struct runs runs = {0};
-    assert_true(runs_have(&runs, (struct node_run){0, 0})); /* nobody knows one */
-    assert_false(runs_have(&runs, (struct node_run){1, 7}));
-    for (uint64_t id = 101; id <= 105; id++) runs_add(&runs, id);
-    assert_true(runs_have(&runs, (struct node_run){1, 101}));
-    assert_true(runs_have(&runs, (struct node_run){5, 105}));
-    assert_false(runs_have(&runs, (struct node_run){5, 7})); /* another life's */
-    assert_false(runs_have(&runs, (struct node_run){6, 7}));
-    for (uint64_t id = 106; id <= 100 + RUNS_KEPT; id++) runs_add(&runs, id);
-    assert_false(runs_have(&runs, (struct node_run){1, 7}));
-    runs_add(&runs, 1000);
-    assert_true(runs_have(&runs, (struct node_run){1, 7})); /* nobody can tell */
-    assert_false(runs_have(&runs, (struct node_run){2, 7}));
+    struct incarnations runs = {0};
+    assert_true(incarnations_contain(&runs, (struct incarnation){0, 0})); /* nobody knows one */
+    assert_false(incarnations_contain(&runs, (struct incarnation){1, 7}));
+    for (uint64_t id = 101; id <= 105; id++) incarnations_add(&runs, id);
+    assert_true(incarnations_contain(&runs, (struct incarnation){1, 101}));
+    assert_true(incarnations_contain(&runs, (struct incarnation){5, 105}));
+    assert_false(incarnations_contain(&runs, (struct incarnation){5, 7})); /* another life's */
+    assert_false(incarnations_contain(&runs, (struct incarnation){6, 7}));
+    for (uint64_t id = 106; id <= 100 + INCARNATIONS_KEPT; id++) incarnations_add(&runs, id);
+    assert_false(incarnations_contain(&runs, (struct incarnation){1, 7}));
+    incarnations_add(&runs, 1000);
+    assert_true(incarnations_contain(&runs, (struct incarnation){1, 7})); /* nobody can tell */
+    assert_false(incarnations_contain(&runs, (struct incarnation){2, 7}));
 }
 
 static void what_was_saved_is_there(void **state)
@@ -68,10 +69,10 @@ static void what_was_saved_is_there(void **state)
     struct fixture *f = *state;
     assert_int_equal(f->runs.own[0].id, 0);
     for (uint64_t id = 1; id <= 50; id++) {
-        f->runs.met[id % RUNS_MET].node = id;
-        f->runs.met[id % RUNS_MET].newest = (struct node_run){id, UINT64_MAX - id};
+        f->runs.met[id % INCARNATION_PEERS_MAX].node = id;
+        f->runs.met[id % INCARNATION_PEERS_MAX].newest = (struct incarnation){id, UINT64_MAX - id};
         add(f, id);
-        struct runs before = f->runs;
+        struct incarnations before = f->runs;
         open_again(f);
         assert_memory_equal(&f->runs, &before, sizeof before);
     }
@@ -82,7 +83,7 @@ static void a_torn_write_leaves_what_was_there_before(void **state)
     struct fixture *f = *state;
     add(f, 1);
     add(f, 2);
-    struct runs before = f->runs;
+    struct incarnations before = f->runs;
     add(f, 3);
     flip_at(path_in(f->directory, "runs"), (off_t)(f->runs.edition % 2 * BLOCK) + 100, 1);
     open_again(f);
@@ -116,9 +117,9 @@ static void a_full_disk_holds_up_only_the_making_of_the_file(void **state)
     remove(path_in(f->directory, "runs"));
     faults.allocate = (struct fault){.countdown = 1, .error = ENOSPC};
     open_again(f);
-    struct runs next = f->runs;
-    runs_add(&next, 1);
-    assert_false(runs_save(&f->file, &next));
+    struct incarnations next = f->runs;
+    incarnations_add(&next, 1);
+    assert_false(incarnation_file_save(&f->file, &next));
     assert_false(exists(f->directory, "runs"));
     faults_clear();
     add(f, 1);
@@ -131,8 +132,8 @@ static void a_full_disk_holds_up_only_the_making_of_the_file(void **state)
 static void save_one(void *context)
 {
     struct fixture *f = context;
-    runs_add(&f->runs, 1);
-    runs_save(&f->file, &f->runs);
+    incarnations_add(&f->runs, 1);
+    incarnation_file_save(&f->file, &f->runs);
 }
 
 static void a_flush_that_fails_is_the_end(void **state)
@@ -140,8 +141,8 @@ static void a_flush_that_fails_is_the_end(void **state)
     struct fixture *f = *state;
     faults.sync = (struct fault){.countdown = 1, .error = EIO};
     assert_fatal(save_one, f, "runs cannot be written");
-    runs_close(&f->file);
-    assert_false(runs_open(&f->file, f->directory, &f->runs, f->error, sizeof f->error));
+    incarnation_file_close(&f->file);
+    assert_false(incarnation_file_open(&f->file, f->directory, &f->runs, f->error, sizeof f->error));
     assert_non_null(strstr(f->error, "runs cannot be read"));
 }
 

@@ -21,14 +21,14 @@ void mailbox_deliver(struct call *calls)
     answered = calls;
 }
 
-void mailbox_post(struct parcel *parcels)
+void mailbox_post(struct stream_batch *parcels)
 {
-    for (struct parcel *parcel = parcels, *next; parcel; parcel = next) {
+    for (struct stream_batch *parcel = parcels, *next; parcel; parcel = next) {
         next = parcel->next;
         assert_int_equal(parcel->count, 1);
         if (parcel->chunk) buffer_add(&parcel->streams[0]->text, parcel->chunk->bytes, parcel->chunk->size);
         parcel->streams[0]->last = parcel->last;
-        parcel_free(parcel);
+        stream_batch_free(parcel);
     }
 }
 

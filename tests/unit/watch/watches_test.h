@@ -182,9 +182,9 @@ void mailbox_deliver(struct call *calls)
     for (struct call *call = calls; call; call = call->next) delivered[delivered_count++] = call;
 }
 
-void mailbox_post(struct parcel *parcels)
+void mailbox_post(struct stream_batch *parcels)
 {
-    for (struct parcel *parcel = parcels, *next; parcel; parcel = next) {
+    for (struct stream_batch *parcel = parcels, *next; parcel; parcel = next) {
         next = parcel->next;
         parcel_count++;
         assert_ptr_equal(parcel->home, &home);
@@ -196,7 +196,7 @@ void mailbox_post(struct parcel *parcels)
             buffer_add(&stream->text, parcel->chunk->bytes, parcel->chunk->size);
             stream->unsent += parcel->chunk->size;
         }
-        parcel_free(parcel);
+        stream_batch_free(parcel);
     }
 }
 

@@ -107,9 +107,9 @@ static bool take_back(struct election *election, uint64_t request)
     struct term *term = arena_alloc(election->apply->arena, sizeof *term);
     *term = *election->row.leader;
     if (!election_knows_told(term)) return lease_was_made_for(election->apply, term->lease, request);
-    if (!told_forget(election->apply, &term->told, term->token > request ? term->token : request))
+    if (!grant_delivery_revert(election->apply, &term->told, term->token > request ? term->token : request))
         return false;
-    if (!told_count(&term->told)) return true;
+    if (!grant_delivery_count(&term->told)) return true;
     election->row.leader = term;
     election->noted = true;
     election_save(election);

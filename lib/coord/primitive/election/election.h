@@ -46,10 +46,10 @@ enum {
 struct term {
     uint64_t token, lease, since_ms;
     struct slice candidate, value;
-    uint64_t request;  /* entry of the request that was elected after a wait; 0: at once */
-    struct told told;  /* nobody: it began at level 1 */
-    uint64_t priority; /* 0, too: it began below level 3 */
-    struct slice by;   /* identity of who leads by a connection; of others their lease knows it */
+    uint64_t request;           /* entry of the request that was elected after a wait; 0: at once */
+    struct grant_delivery told; /* nobody: it began at level 1 */
+    uint64_t priority;          /* 0, too: it began below level 3 */
+    struct slice by;            /* identity of who leads by a connection; of others their lease knows it */
 };
 static inline bool election_knows_told(const struct term *term)
 {

@@ -135,9 +135,10 @@ static void tell_leader(struct election *election, uint64_t priority)
     if (!rule_holds(apply, RULE_GRANTS_OFFERED)) return;
     *term = *election->row.leader;
     if (!election_knows_told(term)) /* since level 1 */
-        term->told = (struct told){.before = 1, .heard = term->token, .last = term->token};
-    if (term->request && offer_settle(apply, term->request)) told_forget(apply, &term->told, term->token);
-    told_add(apply, &term->told, TOLD_ONCE);
+        term->told = (struct grant_delivery){.before = 1, .heard = term->token, .last = term->token};
+    if (term->request && offer_settle(apply, term->request))
+        grant_delivery_revert(apply, &term->told, term->token);
+    grant_delivery_add(apply, &term->told, DELIVERY_ACQUIRED);
     term->priority = priority;
     election->row.leader = term;
     election->noted = true;

@@ -119,7 +119,7 @@ struct day {
     uint64_t begins_ms, up_ms, down_ms, failures;
 };
 static const struct field day_fields[] = {
-    FIELD(1, TIME, day, begins_ms, "day", .flags = FIELD_DAYTIME, .about = "its beginning, UTC"),
+    FIELD(1, TIME, day, begins_ms, "day", .flags = FIELD_WALL_TIME, .about = "its beginning, UTC"),
     FIELD(2, UINT, day, up_ms, "up_ms", .about = "in stretches that are over"),
     FIELD(3, UINT, day, down_ms, "down_ms", .about = "in stretches that are over"),
     FIELD(4, UINT, day, failures, "failures", .about = "on that day"),

@@ -150,7 +150,7 @@ void member_past_get(struct group *group, struct slice id, struct member_past *p
     past->transitions = list_of(group->apply, kept.transitions, &transition_record);
     past->changes = list_of(group->apply, changes_of(group->apply, &kept), &transition_record);
     past->days = list_of(group->apply, kept.days, &day_record);
-    past->ahead_ms = daytime_ahead_ms(group->apply->rows);
+    past->ahead_ms = wall_time_ahead_ms(group->apply->rows);
 }
 
 /* --- days --- */
@@ -211,7 +211,7 @@ void member_remember(struct group *group, const struct member *member, uint64_t 
     days.count = 0;
     if (kept.days.size) take(apply, &kept.days, &day_record, &days.items[days.count++]);
     if (!sums->first_ms) sums->first_ms = apply->time_ms;
-    uint64_t ahead_ms = daytime_ahead_ms(apply->rows);
+    uint64_t ahead_ms = wall_time_ahead_ms(apply->rows);
     if (member->state) close_stretch(member, apply->time_ms, ahead_ms, sums, &days);
     if (to == MEMBER_FAILED) {
         sums->failures++;

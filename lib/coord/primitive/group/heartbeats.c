@@ -39,14 +39,14 @@ void heartbeats_free(struct heartbeats *heartbeats)
     free(heartbeats);
 }
 
-void beats_start_leading(struct heartbeats *heartbeats)
+void heartbeats_start_leading(struct heartbeats *heartbeats)
 {
     CHECK(!heartbeats->leading);
     heartbeats->leading = true;
     heartbeats->from = key_of(KEY_MEMBER);
 }
 
-void beats_stop_leading(struct heartbeats *heartbeats)
+void heartbeats_stop_leading(struct heartbeats *heartbeats)
 {
     heartbeats_forget_all(heartbeats);
     heartbeats->leading = heartbeats->ready = false;

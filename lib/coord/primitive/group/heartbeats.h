@@ -17,7 +17,7 @@ void heartbeats_free(struct heartbeats *heartbeats);
 
 /* The members are loaded by heartbeats_load, some at a time: a new leader does not wait for all of them. Each
  * counts as heard when it is loaded, and nothing that was heard or said in a leadership before is known. */
-void beats_start_leading(struct heartbeats *heartbeats);
+void heartbeats_start_leading(struct heartbeats *heartbeats);
 /* Loads up to `max` members more. True when all are. */
 bool heartbeats_load(struct heartbeats *heartbeats, struct rows *rows, struct arena *arena, uint64_t now_ms,
                      size_t max);
@@ -25,7 +25,7 @@ bool heartbeats_load(struct heartbeats *heartbeats, struct rows *rows, struct ar
  * lease counts from that time, and the member must become suspect before the lease ends. */
 void heartbeats_set_last_contact(struct heartbeats *heartbeats, uint64_t lease, int64_t at_ms);
 bool heartbeats_ready(const struct heartbeats *heartbeats); /* as leader, and all are loaded */
-void beats_stop_leading(struct heartbeats *heartbeats);
+void heartbeats_stop_leading(struct heartbeats *heartbeats);
 /* Which time it is, for seat->said_ms: once a turn. time_ms: ms since 1970. */
 void heartbeats_clock(struct heartbeats *heartbeats, uint64_t now_ms, uint64_t time_ms);
 

@@ -108,7 +108,7 @@ static const char *make_proof(struct apply *apply, struct slice text, struct pro
     const char *refusal = jwt_parse(text, apply->arena, &jwt);
     if (!refusal) refusal = find_issuer(apply, &jwt, &proof->issuer);
     if (refusal) return refusal;
-    uint64_t now_ms = daytime_ms(apply);
+    uint64_t now_ms = wall_time_ms(apply);
     if (now_ms >= jwt.expires_ms) return ISSUER_JWT_EXPIRED;
     if (jwt.not_before_ms > now_ms + NOT_BEFORE_SKEW_MS)
         return "the JWT is not valid yet (nbf); check the clocks of its issuer and of this node";
@@ -172,7 +172,7 @@ struct issuer_identity issuer_resolve(struct apply *apply, struct slice encoded,
                                                         SLICE_ARGS(proof.issuer), SLICE_ARGS(proof.subject)),
                                        .expires_ms = proof.expires_ms,
                                        .account = issuer_account(apply->rows, proof.issuer)};
-    if (!refreshed && daytime_ms(apply) >= proof.expires_ms)
+    if (!refreshed && wall_time_ms(apply) >= proof.expires_ms)
         identity.refusal = ISSUER_JWT_EXPIRED;
     else if (!refreshed && !has_key(apply, proof.issuer, proof.key_id))
         identity.refusal = "the JWT's issuer, or the key that signed it, is no longer trusted";

@@ -122,7 +122,7 @@ extern const struct record lease_action_record;
 void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, struct list operations);
 void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
 /* Once all that expire in this entry have ended. */
-void lease_on_expire_run(struct apply *apply);
+void lease_expiry_actions_run(struct apply *apply);
 
 /* lease_operations.c */
 extern const struct operation *const operation_lease_create, *const operation_lease_get;

@@ -67,7 +67,7 @@ void lease_clock_free(struct lease_clock *clock)
     free(clock);
 }
 
-bool lease_clock_in_office(const struct lease_clock *clock)
+bool lease_clock_is_leading(const struct lease_clock *clock)
 {
     return clock->leading;
 }

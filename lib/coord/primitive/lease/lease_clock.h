@@ -21,7 +21,7 @@ void lease_clock_free(struct lease_clock *clock);
 void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, struct arena *arena,
                                uint64_t term, uint64_t now_ms);
 void lease_clock_stop_leading(struct lease_clock *clock); /* step 6 */
-bool lease_clock_in_office(const struct lease_clock *clock);
+bool lease_clock_is_leading(const struct lease_clock *clock);
 
 /* After each applied entry while it leads: leases begun or touched (a full TTL from now), and ended ones
  * forgotten. */

@@ -163,7 +163,7 @@ void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice wha
     if (reason == END_EXPIRED) *end = row;
 }
 
-void lease_on_expire_run(struct apply *apply)
+void lease_expiry_actions_run(struct apply *apply)
 {
     for (const struct on_expire *row = apply->on_expire; row; row = row->next) {
         struct lease_done *done = arena_alloc(apply->arena, sizeof *done);

@@ -263,7 +263,7 @@ static void expire(struct apply *apply, const void *arguments)
             over[count++] = item->lease;
     }
     lease_end_all(apply, over, count, END_EXPIRED);
-    lease_on_expire_run(apply);
+    lease_expiry_actions_run(apply);
 }
 
 static const struct field silent_item_fields[] = {

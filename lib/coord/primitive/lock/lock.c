@@ -54,8 +54,8 @@ static bool was_released(const struct lock *lock, uint64_t token)
 void lock_give_back(struct lock *lock, struct holder_row *holder, enum end_reason reason)
 {
     if (--holder->count) {
-        if (lock_knows_told(holder) && !told_release_own(lock->apply, &holder->told))
-            told_add(lock->apply, &holder->told, TOLD_RELEASED);
+        if (lock_knows_told(holder) && !grant_delivery_cancel_own(lock->apply, &holder->told))
+            grant_delivery_add(lock->apply, &holder->told, DELIVERY_RELEASED);
         lock_put_holder(lock, holder);
         lock_emit(lock, LOCK_COUNTED, holder);
     } else {

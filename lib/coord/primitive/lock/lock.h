@@ -97,7 +97,7 @@ struct holder_row {
     /* What undelivered answers leave to be taken back: lock_upgrade.c. */
     uint64_t request; /* entry of the request that was granted this token after a wait; 0: at once */
     uint64_t many;    /* granted together with so many others by that request, itself included; 0: alone */
-    struct told told; /* nobody: it was granted at level 1 */
+    struct grant_delivery told; /* nobody: it was granted at level 1 */
     /* Upgrades. */
     struct list former; /* uint64_t: tokens that it replaced, oldest first; each has a row still */
     uint64_t now;       /* of such a row: the hold's present token */

@@ -184,7 +184,7 @@ uint64_t lock_position(struct lock *lock, const struct lock_request *waiter)
     return 0;
 }
 
-static bool questions_for_less(const struct lock_request *request, const struct holder_row *holder)
+static bool requests_less(const struct lock_request *request, const struct holder_row *holder)
 {
     if (request->mode == LOCK_SEMAPHORE) return request->permits < holder->permits;
     return request->mode == LOCK_SHARED && holder->mode == LOCK_EXCLUSIVE;
@@ -196,7 +196,7 @@ static bool serve_from_hold(struct lock *lock, const struct lock_request *reques
                             bool reentrant)
 {
     bool same = request->mode == holder->mode && request->permits == holder->permits;
-    bool less = questions_for_less(request, holder);
+    bool less = requests_less(request, holder);
     if (!same && !less) return false;
     uint64_t count = holder->count;
     bool anew = lock_tell_holder(lock, holder, reentrant);
@@ -242,7 +242,7 @@ static void upgrade(struct lock *lock, struct lock_request *request, const struc
         queue_up(lock, request);
 }
 
-static bool questions_the_same(const struct lock_request *one, const struct lock_request *other)
+static bool same_request(const struct lock_request *one, const struct lock_request *other)
 {
     return one->mode == other->mode && one->permits == other->permits && one->priority == other->priority &&
            !one->many == !other->many;
@@ -269,7 +269,7 @@ static bool take_over(struct lock *lock, struct lock_request *request, struct lo
     uint64_t answered = waiter->answer_index;
     lock_dequeue(lock, waiter);
     if (answered) apply_answer_to(lock->apply, answered, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
-    if (questions_the_same(waiter, request)) {
+    if (same_request(waiter, request)) {
         request->arrived = waiter->arrived;
         request->since_ms = waiter->since_ms;
         request->upgrades = waiter->upgrades;
@@ -332,7 +332,7 @@ static void come_back(struct lock *lock, struct lock_request *request)
 {
     struct lock_request left;
     if (!lock_remembered_place(lock, request->lease, &left)) return;
-    if (questions_the_same(&left, request)) {
+    if (same_request(&left, request)) {
         request->arrived = left.arrived;
         request->since_ms = left.since_ms;
     }

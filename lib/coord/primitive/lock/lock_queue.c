@@ -58,7 +58,7 @@ void lock_detach_holder(struct lock *lock, const struct holder_row *holder)
 static void answer_grant(struct lock *lock, const struct lock_request *request,
                          const struct holder_row *holder, uint64_t waited_ms)
 {
-    bool outlasts_ttl = request->delay_ms && rule_holds(lock->apply, RULE_DEAR_OFFERED);
+    bool outlasts_ttl = request->delay_ms && rule_holds(lock->apply, RULE_OFFER_IF_DELAYED);
     uint64_t ttl_ms = request->lease || outlasts_ttl ? 0 : request->ttl_ms;
     if (request->on_session) ttl_ms = LEASE_TTL_DEFAULT_MS;
     if (request->answer_index && !request->many)
@@ -80,7 +80,7 @@ void lock_grant(struct lock *lock, const struct lock_request *request)
                                      .delay_ms = request->delay_ms,
                                      .owner = request->owner,
                                      .meta = request->meta};
-    told_add(apply, &holder.told, TOLD_ONCE);
+    grant_delivery_add(apply, &holder.told, DELIVERY_ACQUIRED);
     if (request->upgrades) {
         CHECK(lock_holder_row(lock, request->upgrades, &old));
         lock_replace(lock, request, &old, &holder);

@@ -313,7 +313,7 @@ static void check_holders(struct lock *lock)
     for (uint64_t last = 0; lock_next_holder(lock, last, &holder); last = holder.token) {
         CHECK(holder.mode == lock->row.mode && holder.token <= lock->row.token && holder.count >= 1);
         CHECK(lease_get(lock->apply, holder.lease, &lease));
-        CHECK(!lock_knows_told(&holder) || holder.count == told_count(&holder.told));
+        CHECK(!lock_knows_told(&holder) || holder.count == grant_delivery_count(&holder.told));
         count++;
         used += holder.permits;
     }

@@ -45,10 +45,10 @@ static void remember_former(struct lock *lock, const struct holder_row *old, str
 }
 
 /* Of a hold since level 1: somebody was told of it. */
-static struct told told_of(const struct holder_row *holder)
+static struct grant_delivery told_of(const struct holder_row *holder)
 {
     if (lock_knows_told(holder)) return holder->told;
-    return (struct told){.before = holder->count, .heard = holder->token, .last = holder->token};
+    return (struct grant_delivery){.before = holder->count, .heard = holder->token, .last = holder->token};
 }
 
 void lock_replace(struct lock *lock, const struct lock_request *request, const struct holder_row *old,
@@ -60,7 +60,8 @@ void lock_replace(struct lock *lock, const struct lock_request *request, const s
     }
     remember_former(lock, old, holder);
     holder->told = told_of(old);
-    told_add(lock->apply, &holder->told, request->reentrant ? TOLD_AGAIN : TOLD_ONCE);
+    grant_delivery_add(lock->apply, &holder->told,
+                       request->reentrant ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
     holder->count = old->count + request->reentrant;
     if (!holder->owner.size) holder->owner = old->owner;
     if (!holder->meta.size) holder->meta = old->meta;
@@ -82,9 +83,9 @@ bool lock_tell_holder(struct lock *lock, struct holder_row *holder, bool again)
     /* Who was offered it is told nothing: this one takes its place. */
     bool untold = holder->request && offer_stands(apply, holder->request);
     holder->told = told_of(holder);
-    if (untold && !MUTANT(125)) told_forget(apply, &holder->told, holder->token);
-    told_add(apply, &holder->told, again ? TOLD_AGAIN : TOLD_ONCE);
-    holder->count = untold ? told_count(&holder->told) : holder->count + again;
+    if (untold && !MUTANT(125)) grant_delivery_revert(apply, &holder->told, holder->token);
+    grant_delivery_add(apply, &holder->told, again ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
+    holder->count = untold ? grant_delivery_count(&holder->told) : holder->count + again;
     lock_note_holder(lock, holder);
     return untold;
 }
@@ -96,7 +97,7 @@ static void take_back_upgrades(struct lock *lock, struct holder_row *holder)
 {
     struct holder_row step = *holder;
     size_t count = holder->former.count < LOCK_FORMER_MAX ? holder->former.count : 0;
-    while (count && !told_since(&holder->told, step.token))
+    while (count && !grant_delivery_since(&holder->told, step.token))
         CHECK(lock_holder_row(lock, former(holder)[--count], &step));
     bool shared = holder->mode == LOCK_EXCLUSIVE && step.mode == LOCK_SHARED;
     if (!shared && step.permits >= holder->permits) return;
@@ -126,8 +127,8 @@ uint64_t lock_take_back(struct lock *lock, uint64_t token, uint64_t request)
     struct holder_row holder;
     if (!lock_holder(lock, token, &holder)) return 0;
     uint64_t count = holder.count;
-    if (told_forget(lock->apply, &holder.told, token > request ? token : request))
-        holder.count = told_count(&holder.told);
+    if (grant_delivery_revert(lock->apply, &holder.told, token > request ? token : request))
+        holder.count = grant_delivery_count(&holder.told);
     else if (!lock_knows_told(&holder) && lease_was_made_for(lock->apply, holder.lease, request))
         holder.count--;
     else

@@ -218,7 +218,7 @@ struct task {
     bool owns_key;                  /* has a KEY_TASK_KEY row */
     uint64_t enqueued_ms, since_ms; /* since: in this state */
     uint64_t not_before_ms;         /* scheduled: until then */
-    bool by_daytime;                /* not_before_ms is a time of day (daytime.h) */
+    bool by_wall_time;              /* not_before_ms is a time of day (daytime.h) */
     uint64_t ttl_ms, expires_ms;    /* expires: set when first ready, ttl later */
     uint64_t deadline_ms, timeout_ms;
     uint64_t timer_ms;                 /* its timer; 0: none */
@@ -483,7 +483,7 @@ void queue_check(struct rows *rows, struct arena *arena);
 /* Timers and deferred work of queues (queue_timers.c): a letter and a rest. */
 enum queue_work {
     WORK_TASK = 't',       /* timer: id */
-    WORK_DAYTIME = 'T',    /* timer by the time of day: id */
+    WORK_WALL_TIME = 'T',  /* timer by the time of day: id */
     WORK_SWEEP = 's',      /* timer: queue. What is over long enough is forgotten */
     WORK_RATE = 'r',       /* timer: queue. Its rate allows more */
     WORK_LANE = 'l',       /* timer and deferred: queue 0 kind name */

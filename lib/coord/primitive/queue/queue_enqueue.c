@@ -82,7 +82,7 @@ static uint64_t starts_ms(const struct queue *queue, const struct task_spec *spe
 static void set_start(const struct queue *queue, const struct task_spec *spec, struct task *task)
 {
     task->not_before_ms = starts_ms(queue, spec);
-    task->by_daytime = !spec->delay_ms && spec->not_before_ms && rule_holds(queue->apply, RULE_DAYTIME);
+    task->by_wall_time = !spec->delay_ms && spec->not_before_ms && rule_holds(queue->apply, RULE_WALL_TIME);
 }
 
 static void set_limits(const struct queue *queue, const struct task_spec *spec, struct task *task)
@@ -110,7 +110,7 @@ static bool would_be_late(struct queue *queue, const struct task_spec *spec, con
 {
     uint64_t deadline_ms = queue->apply->time_ms + spec->deadline_ms;
     return spec->deadline_ms && !starts_ms(queue, spec) && task->state == TASK_SCHEDULED && !task->attempts &&
-           task->not_before_ms - (task->by_daytime ? daytime_ahead_ms(queue->apply->rows) : 0) >=
+           task->not_before_ms - (task->by_wall_time ? wall_time_ahead_ms(queue->apply->rows) : 0) >=
                deadline_ms &&
            rule_holds(queue->apply, RULE_REPLACED_TASKS);
 }
@@ -318,7 +318,7 @@ static const struct field one_fields[] = {
           .about = "0 first; the longer a task waits, the earlier it comes"),
     FIELD(4, DURATION, enqueue_args, spec.delay_ms, "delay", .max = QUEUE_DURATION_MAX_MS,
           .about = "before it may be claimed; not with not_before"),
-    FIELD(5, TIME, enqueue_args, spec.not_before_ms, "not_before", .flags = FIELD_DAYTIME,
+    FIELD(5, TIME, enqueue_args, spec.not_before_ms, "not_before", .flags = FIELD_WALL_TIME,
           .about = "when it may be claimed at the earliest; not with delay"),
     FIELD(6, TEXT, enqueue_args, spec.key, "key", .max = QUEUE_KEY_MAX,
           .about = "what it is about: of the tasks with the same key, only one lives, see dedup"),
@@ -367,7 +367,7 @@ const struct record queue_enqueue_many_record = RECORD("queue_enqueue_many", enq
 static const char *senseless(const struct apply *apply, const struct task_spec *spec)
 {
     uint64_t wait_ms = spec->delay_ms;
-    if (spec->not_before_ms > daytime_ms(apply)) wait_ms = spec->not_before_ms - daytime_ms(apply);
+    if (spec->not_before_ms > wall_time_ms(apply)) wait_ms = spec->not_before_ms - wall_time_ms(apply);
     if (spec->delay_ms && spec->not_before_ms) return "give either delay or not_before";
     if (wait_ms > QUEUE_DURATION_MAX_MS) return "not_before is more than 366 days away";
     if (spec->deadline_ms && wait_ms >= spec->deadline_ms)

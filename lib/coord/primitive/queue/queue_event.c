@@ -32,7 +32,7 @@ static const struct field task_fields[] = {
     FIELD(16, TEXT, task_event, reason, "reason", .flags = FIELD_NULL,
           .about = "why it is, or is to be, cancelled"),
     FIELD(17, TEXT, task_event, error, "error", .flags = FIELD_NULL, .about = "of the claim that ended"),
-    FIELD(18, TIME, task_event, not_before, "not_before", .flags = FIELD_DAYTIME,
+    FIELD(18, TIME, task_event, not_before, "not_before", .flags = FIELD_WALL_TIME,
           .about = "until when it is scheduled"),
     FIELD(19, JSON, task_event, progress, "progress", .about = "as its worker said (progress)"),
 };

@@ -157,7 +157,7 @@ static void go_on_after(struct queue *queue, struct task *task, uint64_t delay_m
     uint64_t rate_ms = queue_blocks_group(queue) ? lane_rate_wait_ms(queue, task, LANE_GROUP) : 0;
     if (rate_ms > delay_ms) delay_ms = rate_ms;
     task->not_before_ms = queue->apply->time_ms + delay_ms;
-    task->by_daytime = false;
+    task->by_wall_time = false;
     task_enter(queue, task, delay_ms && !MUTANT(94) ? TASK_SCHEDULED : TASK_READY);
 }
 

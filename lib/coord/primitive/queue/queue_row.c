@@ -128,7 +128,7 @@ static const struct field task_fields[] = {
     FIELD(42, CHOICE, task, dedup, "dedup", .choices = dedup_choices),
     FIELD(43, UINT, task, cancel_asked_ms, "cancel_asked_ms"),
     FIELD(44, UINT, task, request, "request", .level = 2),
-    FIELD(45, BOOL, task, by_daytime, "by_daytime", .level = 3),
+    FIELD(45, BOOL, task, by_wall_time, "by_daytime", .level = 3),
     FIELD(46, UINT, task, day_timer_ms, "day_timer_ms", .level = 3),
     FIELD(47, UINT, task, doubts, "doubts", .level = 3),
     FIELD(48, UINT, task, lost_ms, "lost_ms", .level = 3),

@@ -40,7 +40,7 @@ static uint64_t next_timer_ms(const struct task *task)
 {
     uint64_t timer_ms = 0;
     if (task_is_over(task->state)) return 0;
-    if (task->state == TASK_SCHEDULED && !task->by_daytime) sooner(&timer_ms, task->not_before_ms);
+    if (task->state == TASK_SCHEDULED && !task->by_wall_time) sooner(&timer_ms, task->not_before_ms);
     if (may_expire(task)) sooner(&timer_ms, task->expires_ms);
     if (task->state == TASK_CLAIMED) {
         sooner(&timer_ms, times_out_ms(task));
@@ -53,23 +53,24 @@ static uint64_t next_timer_ms(const struct task *task)
 void task_set_timer(struct queue *queue, struct task *task)
 {
     struct apply *apply = queue->apply;
-    bool by_daytime = task->state == TASK_SCHEDULED && task->by_daytime;
+    bool by_wall_time = task->state == TASK_SCHEDULED && task->by_wall_time;
     struct slice what = queue_work_what(apply, WORK_TASK, task_what(apply, task->id));
     timer_move(apply, &task->timer_ms, next_timer_ms(task), QUEUE_CODE, what);
-    if (!by_daytime && !task->day_timer_ms) return;
-    what = queue_work_what(apply, WORK_DAYTIME, task_what(apply, task->id));
-    timer_move_daytime(apply, &task->day_timer_ms, by_daytime ? task->not_before_ms : 0, QUEUE_CODE, what);
+    if (!by_wall_time && !task->day_timer_ms) return;
+    what = queue_work_what(apply, WORK_WALL_TIME, task_what(apply, task->id));
+    timer_move_wall_time(apply, &task->day_timer_ms, by_wall_time ? task->not_before_ms : 0, QUEUE_CODE,
+                         what);
 }
 
 bool task_is_to_come(const struct apply *apply, const struct task *task)
 {
-    return task->not_before_ms > (task->by_daytime ? daytime_ms(apply) : apply->time_ms);
+    return task->not_before_ms > (task->by_wall_time ? wall_time_ms(apply) : apply->time_ms);
 }
 
 uint64_t task_shown_start_ms(const struct apply *apply, const struct task *task)
 {
     if (task->state != TASK_SCHEDULED) return 0;
-    return task->not_before_ms + (task->by_daytime ? 0 : daytime_ahead_ms(apply->rows));
+    return task->not_before_ms + (task->by_wall_time ? 0 : wall_time_ahead_ms(apply->rows));
 }
 
 static bool has_come(const struct apply *apply, uint64_t at_ms)
@@ -210,7 +211,7 @@ void queue_timer(struct apply *apply, uint64_t at_ms, struct slice what)
     case WORK_TASK:
         do_task(apply, at_ms, rest);
         return;
-    case WORK_DAYTIME:
+    case WORK_WALL_TIME:
         start_task(apply, at_ms, rest);
         return;
     case WORK_SWEEP:

@@ -113,7 +113,7 @@ static const struct field task_fields[] = {
     FIELD(16, TEXT, task_view, task.cancel_reason, "cancel_reason", .flags = FIELD_NULL, .about = "as given"),
     FIELD(17, TIME, task_view, task.enqueued_ms, "enqueued_at", .about = "when it was made"),
     FIELD(18, TIME, task_view, task.since_ms, "since", .about = "when it entered its state"),
-    FIELD(19, TIME, task_view, not_before, "not_before", .flags = FIELD_DAYTIME,
+    FIELD(19, TIME, task_view, not_before, "not_before", .flags = FIELD_WALL_TIME,
           .about = "until when it is scheduled"),
     FIELD(20, UINT, task_view, token, "token", .flags = FIELD_NULL, .about = "of its present claim"),
     FIELD(21, LEASE, task_view, lease, "lease", .about = "that its claim is attached to"),

@@ -36,9 +36,9 @@ static const struct field config_fields[] = {
           .initial = 100, .about = "with misfire all: the newest so many are made up for"),
     FIELD(15, DURATION, schedule_config, jitter_ms, "jitter", .shown = "jitter_ms", .max = 24 * 3600 * 1000,
           .about = "puts each firing off by up to that, always by the same"),
-    FIELD(16, TIME, schedule_config, start_ms, "start", .flags = FIELD_DAYTIME,
+    FIELD(16, TIME, schedule_config, start_ms, "start", .flags = FIELD_WALL_TIME,
           .about = "nothing fires before"),
-    FIELD(17, TIME, schedule_config, end_ms, "end", .flags = FIELD_DAYTIME, .about = "nothing fires after"),
+    FIELD(17, TIME, schedule_config, end_ms, "end", .flags = FIELD_WALL_TIME, .about = "nothing fires after"),
     FIELD(18, BOOL, schedule_config, paused, "paused", .about = "nothing fires"),
     IF_MATCH_FIELD(62, schedule_config),
     FIELD_GIVEN(63, schedule_config),
@@ -84,7 +84,7 @@ static bool same_times(const struct schedule_config *a, const struct schedule_co
  * Nobody had asked before for the later ones of a new pattern. */
 static bool is_put_off(struct schedule *schedule, uint64_t next_ms)
 {
-    uint64_t now_ms = daytime_ms(schedule->apply), end_ms = schedule->row.config->end_ms;
+    uint64_t now_ms = wall_time_ms(schedule->apply), end_ms = schedule->row.config->end_ms;
     if (!next_ms || next_ms > now_ms || (end_ms && end_ms < now_ms) ||
         !rule_holds(schedule->apply, RULE_SCHEDULED_TIMES))
         return false;
@@ -99,7 +99,7 @@ static void take_config(struct schedule *schedule, const struct schedule_config 
     const struct schedule_config *before = schedule->row.config;
     struct schedule_row *row = &schedule->row;
     if (before) schedule_follow_clock(schedule);
-    uint64_t now_ms = daytime_ms(schedule->apply), next_ms = before ? schedule_next(schedule, now_ms) : 0;
+    uint64_t now_ms = wall_time_ms(schedule->apply), next_ms = before ? schedule_next(schedule, now_ms) : 0;
     uint64_t from_ms = row->timer_ms;
     if (from_ms > now_ms || (before && before->paused)) from_ms = now_ms;
     if (!rule_holds(schedule->apply, RULE_CANCELLED_TASKS)) from_ms = 0;
@@ -150,7 +150,7 @@ static void put(struct apply *apply, const void *arguments)
     bool made = !schedule.exists;
     if (made) {
         schedule.row.created_ms = apply->time_ms;
-        schedule.row.ahead_ms = daytime_ahead_ms(apply->rows);
+        schedule.row.ahead_ms = wall_time_ahead_ms(apply->rows);
     }
     take_caller(&schedule);
     if (made || !same(schedule.row.config, config)) {

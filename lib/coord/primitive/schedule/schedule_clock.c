@@ -27,7 +27,7 @@ enum { SLICE_MAX = 64, FAR_MS = 3 * 3600 * 1000 };
  * again after it went back by more than half of that. */
 static uint64_t at_the_same_pace(struct schedule *schedule, uint64_t nominal_ms, int64_t by_ms)
 {
-    int64_t next_ms = (int64_t)nominal_ms, now_ms = (int64_t)daytime_ms(schedule->apply);
+    int64_t next_ms = (int64_t)nominal_ms, now_ms = (int64_t)wall_time_ms(schedule->apply);
     int64_t following_ms = (int64_t)schedule_after(schedule, nominal_ms);
     int64_t apart_ms = following_ms ? following_ms - next_ms : 0, wait_ms = next_ms + by_ms - now_ms;
     int64_t latest_ms = now_ms + wait_ms - 1, longer_ms = wait_ms > apart_ms ? wait_ms : apart_ms;
@@ -43,7 +43,7 @@ static uint64_t at_the_same_pace(struct schedule *schedule, uint64_t nominal_ms,
 static uint64_t at_its_times(struct schedule *schedule, uint64_t next_ms, int64_t by_ms)
 {
     struct schedule_row *row = &schedule->row;
-    uint64_t now_ms = daytime_ms(schedule->apply), before_ms = row->ahead_ms;
+    uint64_t now_ms = wall_time_ms(schedule->apply), before_ms = row->ahead_ms;
     row->ahead_ms += (uint64_t)by_ms;
     if (by_ms < -FAR_MS) {
         row->met_ms = next_ms ? next_ms : now_ms - (uint64_t)by_ms + 1;
@@ -58,10 +58,10 @@ static uint64_t at_its_times(struct schedule *schedule, uint64_t next_ms, int64_
 void schedule_follow_clock(struct schedule *schedule)
 {
     struct schedule_row *row = &schedule->row;
-    int64_t by_ms = (int64_t)(daytime_ahead_ms(schedule->apply->rows) - row->ahead_ms);
+    int64_t by_ms = (int64_t)(wall_time_ahead_ms(schedule->apply->rows) - row->ahead_ms);
     if (!by_ms || MUTANT(190)) return;
     schedule->changed = true;
-    uint64_t next_ms = schedule_next(schedule, daytime_ms(schedule->apply) - (uint64_t)by_ms);
+    uint64_t next_ms = schedule_next(schedule, wall_time_ms(schedule->apply) - (uint64_t)by_ms);
     if (row->config->paused && !next_ms) {
         row->ahead_ms += (uint64_t)by_ms;
         if (rule_holds(schedule->apply, RULE_PAUSED_PACES)) row->left_ms = 0;
@@ -95,8 +95,8 @@ void schedule_deferred(struct apply *apply, struct slice what)
         struct schedule_row *row = &schedule.row;
         schedule_follow_clock(&schedule);
         if (row->next_ms)
-            timer_move_daytime(apply, &row->timer_ms, row->timer_ms, SCHEDULE_CODE,
-                               schedule_what(&schedule, row->next_ms));
+            timer_move_wall_time(apply, &row->timer_ms, row->timer_ms, SCHEDULE_CODE,
+                                 schedule_what(&schedule, row->next_ms));
         schedule_save(&schedule);
         if (looked < SLICE_MAX) continue;
         go_on(apply, name);

@@ -97,7 +97,7 @@ static void record_run(struct schedule *schedule, struct run run)
         [RUN_DEDUPLICATED] = &row->deduplicated,
         [RUN_REFUSED] = &row->refused,
     };
-    run.at_ms = daytime_ms(schedule->apply);
+    run.at_ms = wall_time_ms(schedule->apply);
     runs[0] = run;
     if (before) memcpy(runs + 1, row->runs.items, before * sizeof *runs);
     row->runs = (struct list){runs, before + 1};
@@ -231,7 +231,7 @@ uint64_t schedule_newest(struct schedule *schedule, uint64_t nominal_ms, uint64_
 static uint64_t skip_missed(struct schedule *schedule, uint64_t nominal_ms, uint64_t grace_ms)
 {
     const struct schedule_config *config = schedule->row.config;
-    uint64_t now_ms = daytime_ms(schedule->apply), keep = 0, horizon_ms = now_ms, first_ms = nominal_ms;
+    uint64_t now_ms = wall_time_ms(schedule->apply), keep = 0, horizon_ms = now_ms, first_ms = nominal_ms;
     bool over =
         config->end_ms && config->end_ms < now_ms && rule_holds(schedule->apply, RULE_SCHEDULED_TIMES);
     if (config->misfire == MISFIRE_SKIP || over)
@@ -269,7 +269,7 @@ void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice what)
     schedule_follow_clock(&schedule);
     nominal_ms = schedule.row.next_ms;
     at_ms = schedule.row.timer_ms;
-    uint64_t now_ms = daytime_ms(apply), grace = grace_of(&schedule, nominal_ms), from_ms = 0;
+    uint64_t now_ms = wall_time_ms(apply), grace = grace_of(&schedule, nominal_ms), from_ms = 0;
     if (now_ms < at_ms) { /* by the clock as it was, or set before level 3, by the time of entries */
         from_ms = at_ms;
     } else {

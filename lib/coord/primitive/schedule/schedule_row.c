@@ -186,11 +186,11 @@ void schedule_set_next(struct schedule *schedule, uint64_t nominal_ms, uint64_t 
     if (row->config->paused) nominal_ms = 0;
     uint64_t at_ms = nominal_ms ? schedule_timer_ms(schedule, nominal_ms) : 0;
     if (nominal_ms && at_ms < from_ms) at_ms = from_ms;
-    timer_move_daytime(schedule->apply, &row->timer_ms, 0, SCHEDULE_CODE,
-                       schedule_what(schedule, row->next_ms));
+    timer_move_wall_time(schedule->apply, &row->timer_ms, 0, SCHEDULE_CODE,
+                         schedule_what(schedule, row->next_ms));
     row->next_ms = nominal_ms;
-    timer_move_daytime(schedule->apply, &row->timer_ms, at_ms, SCHEDULE_CODE,
-                       schedule_what(schedule, nominal_ms));
+    timer_move_wall_time(schedule->apply, &row->timer_ms, at_ms, SCHEDULE_CODE,
+                         schedule_what(schedule, nominal_ms));
     schedule->changed = true;
 }
 
@@ -234,7 +234,7 @@ static void check_runs(const struct schedule_row *row, bool in_order)
 static void check_one(struct schedule *schedule)
 {
     const struct schedule_row *row = &schedule->row;
-    check_runs(row, !rule_holds(schedule->apply, RULE_DAYTIME));
+    check_runs(row, !rule_holds(schedule->apply, RULE_WALL_TIME));
     CHECK(row->config && slice_equal(row->config->schedule, schedule->name));
     CHECK(!row->config->cron.size == (row->config->every_ms > 0));
     CHECK(row->runs.count <= SCHEDULE_RUNS && row->tasks.count <= SCHEDULE_TASKS);

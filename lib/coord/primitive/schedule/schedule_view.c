@@ -15,9 +15,9 @@ struct run_view {
     struct slice task;
 };
 static const struct field run_fields[] = {
-    FIELD(1, TIME, run_view, run.nominal_ms, "nominal", .flags = FIELD_DAYTIME,
+    FIELD(1, TIME, run_view, run.nominal_ms, "nominal", .flags = FIELD_WALL_TIME,
           .about = "the time that the schedule names; null: asked for by run"),
-    FIELD(2, TIME, run_view, run.at_ms, "fired", .flags = FIELD_DAYTIME, .about = "when that was done"),
+    FIELD(2, TIME, run_view, run.at_ms, "fired", .flags = FIELD_WALL_TIME, .about = "when that was done"),
     FIELD(3, CHOICE, run_view, run.outcome, "outcome", .choices = run_outcome_choices,
           .about = "what it came to"),
     FIELD(4, TEXT, run_view, task, "task", .flags = FIELD_NULL, .about = "its id; null: none was made"),
@@ -89,12 +89,12 @@ static const struct field view_fields[] = {
     FIELD(15, UINT, view, config.misfire_max, "misfire_max",
           .about = "of missed times that are made up for, with misfire all"),
     FIELD(16, UINT, view, config.jitter_ms, "jitter_ms", .about = "a firing is put off by at most that"),
-    FIELD(17, TIME, view, config.start_ms, "start", .flags = FIELD_DAYTIME,
+    FIELD(17, TIME, view, config.start_ms, "start", .flags = FIELD_WALL_TIME,
           .about = "nothing before; null: at once"),
-    FIELD(18, TIME, view, config.end_ms, "end", .flags = FIELD_DAYTIME,
+    FIELD(18, TIME, view, config.end_ms, "end", .flags = FIELD_WALL_TIME,
           .about = "nothing after; null: never"),
     FIELD(19, BOOL, view, config.paused, "paused", .about = "nothing fires"),
-    FIELD(20, TIME, view, row.next_ms, "next", .flags = FIELD_DAYTIME,
+    FIELD(20, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
           .about = "the next nominal time; null: paused, or there are no more"),
     FIELD(21, RECORD, view, counts, "counts", .record = &counts_record, .about = "ever"),
     FIELD(22, LIST, view, runs, "runs", .record = &run_record, .about = "the last 20, newest first"),
@@ -146,9 +146,9 @@ static const struct field item_fields[] = {
     FIELD(4, UINT, view, config.every_ms, "every_ms", .flags = FIELD_NULL, .about = "null: it has cron"),
     FIELD(5, ZONE, view, config.time_zone, "time_zone", .about = "as given"),
     FIELD(6, BOOL, view, config.paused, "paused", .about = "nothing fires"),
-    FIELD(7, TIME, view, row.next_ms, "next", .flags = FIELD_DAYTIME,
+    FIELD(7, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
           .about = "nominal time; null: paused, or there are no more"),
-    FIELD(8, TIME, view, last.at_ms, "last", .flags = FIELD_DAYTIME,
+    FIELD(8, TIME, view, last.at_ms, "last", .flags = FIELD_WALL_TIME,
           .about = "time of the last run; null: none yet"),
     FIELD(9, CHOICE, view, last.outcome, "last_outcome", .choices = run_outcome_choices,
           .about = "of the last run"),
@@ -181,7 +181,7 @@ static const struct field changed_fields[] = {
     FIELD(3, UINT, view, config.every_ms, "every_ms", .flags = FIELD_NULL, .about = "null: it has cron"),
     FIELD(4, ZONE, view, config.time_zone, "time_zone", .about = "as given"),
     FIELD(5, BOOL, view, config.paused, "paused", .about = "nothing fires"),
-    FIELD(6, TIME, view, row.next_ms, "next", .flags = FIELD_DAYTIME,
+    FIELD(6, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
           .about = "nominal time; null: paused, removed, or there are no more"),
 };
 static const struct record changed_record = RECORD("schedule_changed", view, changed_fields);

@@ -41,8 +41,8 @@ static void set_zone(struct schedule *schedule, struct slice time_zone)
     struct schedule_config *config = arena_alloc(schedule->apply->arena, sizeof *config);
     struct zone before, after;
     schedule_follow_clock(schedule);
-    uint64_t next_ms = schedule_next(schedule, daytime_ms(schedule->apply)), from_ms = schedule->row.timer_ms,
-             last_ms = last_met_ms(&schedule->row, next_ms);
+    uint64_t next_ms = schedule_next(schedule, wall_time_ms(schedule->apply)),
+             from_ms = schedule->row.timer_ms, last_ms = last_met_ms(&schedule->row, next_ms);
     *config = *schedule->row.config;
     config->time_zone = time_zone;
     if (next_ms && config->cron.size) {
@@ -55,7 +55,7 @@ static void set_zone(struct schedule *schedule, struct slice time_zone)
         next_ms = schedule_after(schedule, next_ms);
     }
     schedule->row.config = config;
-    if (from_ms > daytime_ms(schedule->apply)) from_ms = daytime_ms(schedule->apply);
+    if (from_ms > wall_time_ms(schedule->apply)) from_ms = wall_time_ms(schedule->apply);
     schedule_set_next(schedule, next_ms, from_ms);
     schedule_emit(schedule, SCHEDULE_SET);
     schedule_save(schedule);
@@ -89,7 +89,7 @@ static bool differs(struct apply *apply, struct slice stands, struct slice *know
     return stands.size && !slice_equal(name, stands) &&
            zone_source->find(name, apply->arena, known) == ZONE_KNOWN &&
            slice_equal(zone_shown(*known), name) &&
-           !zone_agrees(stands, *known, (int64_t)(daytime_ms(apply) / 1000));
+           !zone_agrees(stands, *known, (int64_t)(wall_time_ms(apply) / 1000));
 }
 
 bool schedule_outdated_zones(struct apply *apply, struct key *from, struct schedule_zones_args *args)
