@@ -20,14 +20,14 @@
 
 enum {
     FLUSH_BYTES = 256 * 1024, /* at once */
-    SILENT_MS = 5000          /* then a node is asked whether it lives, and has as long to answer */
+    STALL_MS = 5000           /* then a node is asked whether it lives, and has as long to answer */
 };
 
 static const struct usage usage = {
     .name = "backup",
     .operands = "FILE",
-    .least = 1,
-    .most = 1,
+    .min_operands = 1,
+    .max_operands = 1,
     .text = "Writes a backup of a running cluster to FILE, which keeps what it has until the new one is "
             "whole and\n"
             "checked; - is standard output. Any node will do: the first that gives one is taken."};
@@ -39,24 +39,25 @@ struct backup {
     int file;
     const struct cluster *cluster;
     struct client *client;
-    struct answer answer;
+    struct response response;
     struct backup_reader *reader;
-    int signals[2];                      /* a file that can be read when one has come */
-    uint64_t size, heard_size, heard_ms; /* what has come, and had when it was last seen to grow */
+    int signals[2];                            /* a file that can be read when one has come */
+    uint64_t size, progress_size, progress_ms; /* what has come, and had when it was last seen to grow */
     size_t unflushed;
-    char silent[1024]; /* a node that was given up for that */
+    char unresponsive_node[1024]; /* a node that was given up for that */
     bool interrupted;
-    bool gave;  /* some of it went to standard output */
-    bool stuck; /* the file cannot be written: no other node can help */
+    bool wrote_stdout; /* some of it went to standard output */
+    bool write_failed; /* the file cannot be written: no other node can help */
     char error[2048];
 };
 
 /* --- writing --- */
 
-static bool refuse_file(struct backup *backup, const char *what)
+static bool fail_write(struct backup *backup, const char *action)
 {
-    backup->stuck = true;
-    snprintf(backup->error, sizeof backup->error, "%s cannot be %s: %s", backup->path, what, strerror(errno));
+    backup->write_failed = true;
+    snprintf(backup->error, sizeof backup->error, "%s cannot be %s: %s", backup->path, action,
+             strerror(errno));
     return false;
 }
 
@@ -66,7 +67,7 @@ static bool is_stdout(const struct backup *backup)
 }
 
 /* Where the file system knows no locks each has a name of its own, and a killed one leaves it. */
-static bool open_own_part(struct backup *backup)
+static bool open_unique_part(struct backup *backup)
 {
     close(backup->file);
     unlink(backup->part);
@@ -80,28 +81,28 @@ static bool open_own_part(struct backup *backup)
 static bool open_part(struct backup *backup)
 {
     struct stat opened, named;
-    bool mine = false;
-    while (!mine) {
+    bool locked = false;
+    while (!locked) {
         backup->file = open(backup->part, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         if (backup->file < 0) return false;
-        if (flock(backup->file, LOCK_EX | LOCK_NB)) return errno != EWOULDBLOCK && open_own_part(backup);
-        mine = fstat(backup->file, &opened) == 0 && stat(backup->part, &named) == 0 &&
-               opened.st_ino == named.st_ino && opened.st_dev == named.st_dev;
-        if (!mine) close(backup->file);
+        if (flock(backup->file, LOCK_EX | LOCK_NB)) return errno != EWOULDBLOCK && open_unique_part(backup);
+        locked = fstat(backup->file, &opened) == 0 && stat(backup->part, &named) == 0 &&
+                 opened.st_ino == named.st_ino && opened.st_dev == named.st_dev;
+        if (!locked) close(backup->file);
     }
     return true;
 }
 
 static bool find_target(struct backup *backup)
 {
-    struct stat facts;
+    struct stat info;
     if (realpath(backup->path, backup->target)) return true;
-    if (errno == ENOENT && lstat(backup->path, &facts)) {
+    if (errno == ENOENT && lstat(backup->path, &info)) {
         errno = ENAMETOOLONG;
         return snprintf(backup->target, sizeof backup->target, "%s", backup->path) < PATH_MAX ||
-               refuse_file(backup, "written");
+               fail_write(backup, "written");
     }
-    if (errno != ENOENT) return refuse_file(backup, "written");
+    if (errno != ENOENT) return fail_write(backup, "written");
     snprintf(backup->error, sizeof backup->error, "%s is a link to nothing; name the file itself",
              backup->path);
     return false;
@@ -109,10 +110,10 @@ static bool find_target(struct backup *backup)
 
 static bool open_file(struct backup *backup)
 {
-    struct stat facts;
+    struct stat info;
     backup->file = STDOUT_FILENO;
     if (is_stdout(backup)) return true;
-    if (stat(backup->path, &facts) == 0 && !S_ISREG(facts.st_mode)) {
+    if (stat(backup->path, &info) == 0 && !S_ISREG(info.st_mode)) {
         snprintf(backup->error, sizeof backup->error, "%s is no file; name one, or - for standard output",
                  backup->path);
         return false;
@@ -121,7 +122,7 @@ static bool open_file(struct backup *backup)
     snprintf(backup->part, sizeof backup->part, "%s.part", backup->target);
     if (open_part(backup)) return true;
     backup->part[0] = 0;
-    if (errno != EWOULDBLOCK) return refuse_file(backup, "written");
+    if (errno != EWOULDBLOCK) return fail_write(backup, "written");
     snprintf(backup->error, sizeof backup->error, "%s is being written by another coordd backup",
              backup->path);
     return false;
@@ -130,21 +131,21 @@ static bool open_file(struct backup *backup)
 static bool write_all(int file, const char *data, size_t size)
 {
     while (size) {
-        ssize_t put = write(file, data, size);
-        if (put < 0 && errno == EINTR) continue;
-        if (put <= 0) return false;
-        data += put;
-        size -= (size_t)put;
+        ssize_t written = write(file, data, size);
+        if (written < 0 && errno == EINTR) continue;
+        if (written <= 0) return false;
+        data += written;
+        size -= (size_t)written;
     }
     return true;
 }
 
 /* The disk may be that of a node, whose flushes wait for what is on its way there, and the memory its cache:
  * so a little goes there at a time, and does not stay. Only put_in_place makes it certain. */
-static bool put(struct backup *backup, struct slice piece)
+static bool write_chunk(struct backup *backup, struct slice chunk)
 {
-    if (!write_all(backup->file, (const char *)piece.data, piece.size)) return false;
-    backup->unflushed += piece.size;
+    if (!write_all(backup->file, (const char *)chunk.data, chunk.size)) return false;
+    backup->unflushed += chunk.size;
     if (is_stdout(backup) || backup->unflushed < FLUSH_BYTES) return true;
     backup->unflushed = 0;
     if (sync_file_range(backup->file, 0, 0, SYNC_FILE_RANGE_WRITE_AND_WAIT)) return false;
@@ -152,46 +153,46 @@ static bool put(struct backup *backup, struct slice piece)
     return true;
 }
 
-static bool put_in_place(struct backup *backup)
+static bool commit_file(struct backup *backup)
 {
     char folder[sizeof backup->target];
     if (is_stdout(backup)) return true;
-    if (fsync(backup->file) || rename(backup->part, backup->target)) return refuse_file(backup, "written");
+    if (fsync(backup->file) || rename(backup->part, backup->target)) return fail_write(backup, "written");
     backup->part[0] = 0;
     snprintf(folder, sizeof folder, "%s", backup->target);
     errno = -disk_sync_directory(dirname(folder));
-    return !errno || refuse_file(backup, "flushed");
+    return !errno || fail_write(backup, "flushed");
 }
 
 /* --- fetching --- */
 
-static bool take(void *context, struct slice piece)
+static bool handle_chunk(void *context, struct slice chunk)
 {
     struct backup *backup = context;
-    if (!backup_read(backup->reader, piece)) return false;
-    backup->gave |= is_stdout(backup);
-    backup->size += piece.size;
-    return put(backup, piece) || refuse_file(backup, "written");
+    if (!backup_read(backup->reader, chunk)) return false;
+    backup->wrote_stdout |= is_stdout(backup);
+    backup->size += chunk.size;
+    return write_chunk(backup, chunk) || fail_write(backup, "written");
 }
 
 /* Before the first byte a node writes all of it to its disk: that may take long, but it answers others
  * meanwhile. */
-static bool node_lives(const struct backup *backup)
+static bool node_is_alive(const struct backup *backup)
 {
-    struct answer answer = {0};
+    struct response response = {0};
     struct cluster node = *backup->cluster;
     node.endpoints = client_node(backup->client);
     struct client *client = client_open(&node, (char[512]){0}, 512);
-    struct request request = {.target = "/livez", .try_ms = SILENT_MS, .until_ms = 1};
-    client_ask(client, &request, &answer);
-    bool lives = answer.status;
-    answer_free(&answer);
+    struct request request = {.target = "/livez", .attempt_ms = STALL_MS, .until_ms = 1};
+    client_send(client, &request, &response);
+    bool alive = response.status;
+    response_free(&response);
     client_close(client);
-    return lives;
+    return alive;
 }
 
 /* Shows on a terminal how far it has come, and looks for signals and for nodes that are silent. */
-static int attend(void *context)
+static int poll_hook(void *context)
 {
     struct backup *backup = context;
     struct signalfd_siginfo info;
@@ -199,27 +200,28 @@ static int attend(void *context)
         backup->interrupted = true;
     if (isatty(STDERR_FILENO)) fprintf(stderr, "\r%llu MiB ", (unsigned long long)backup->size >> 20);
     if (backup->interrupted) return -1;
-    if (backup->size == backup->heard_size && boot_ms() < backup->heard_ms + SILENT_MS) return 500;
-    if (backup->size == backup->heard_size && !node_lives(backup))
-        snprintf(backup->silent, sizeof backup->silent, "%s", client_node(backup->client));
-    backup->heard_size = backup->size;
-    backup->heard_ms = boot_ms();
-    return *backup->silent ? -1 : 500;
+    if (backup->size == backup->progress_size && boot_ms() < backup->progress_ms + STALL_MS) return 500;
+    if (backup->size == backup->progress_size && !node_is_alive(backup))
+        snprintf(backup->unresponsive_node, sizeof backup->unresponsive_node, "%s",
+                 client_node(backup->client));
+    backup->progress_size = backup->size;
+    backup->progress_ms = boot_ms();
+    return *backup->unresponsive_node ? -1 : 500;
 }
 
 /* Why there is no backup, if nothing said so yet. */
-static void say_failure(struct backup *backup)
+static void explain_failure(struct backup *backup)
 {
     if (*backup->error) return;
     if (*backup_fault(backup->reader))
         snprintf(backup->error, sizeof backup->error, "what the node gives %s", backup_fault(backup->reader));
-    else if (*backup->silent)
-        snprintf(backup->error, sizeof backup->error, "%s does not answer", backup->silent);
+    else if (*backup->unresponsive_node)
+        snprintf(backup->error, sizeof backup->error, "%s does not answer", backup->unresponsive_node);
     else if (backup->interrupted)
         snprintf(backup->error, sizeof backup->error, "interrupted; %s is as it was", backup->path);
     else
-        snprintf(backup->error, sizeof backup->error, "%s%s", backup->answer.why,
-                 answer_hint(&backup->answer));
+        snprintf(backup->error, sizeof backup->error, "%s%s", backup->response.reason,
+                 response_hint(&backup->response));
 }
 
 static bool fetch(struct backup *backup)
@@ -227,27 +229,29 @@ static bool fetch(struct backup *backup)
     if (backup->reader) backup_reader_free(backup->reader);
     backup->reader = backup_reader_new(NULL, NULL);
     backup->error[0] = 0;
-    backup->size = backup->heard_size = 0;
-    backup->heard_ms = boot_ms();
-    *backup->silent = 0;
+    backup->size = backup->progress_size = 0;
+    backup->progress_ms = boot_ms();
+    *backup->unresponsive_node = 0;
     if (!is_stdout(backup) && (ftruncate(backup->file, 0) || lseek(backup->file, 0, SEEK_SET)))
-        return refuse_file(backup, "written");
-    struct request request = {
-        .target = "/v1/snapshot", .accept = "application/octet-stream", .take = take, .context = backup};
-    if (client_ask(backup->client, &request, &backup->answer) && backup->answer.whole &&
+        return fail_write(backup, "written");
+    struct request request = {.target = "/v1/snapshot",
+                              .accept = "application/octet-stream",
+                              .on_data = handle_chunk,
+                              .context = backup};
+    if (client_send(backup->client, &request, &backup->response) && backup->response.complete &&
         backup_read_all(backup->reader))
         return true;
-    say_failure(backup);
+    explain_failure(backup);
     return false;
 }
 
 /* A node whose backup breaks off, or is damaged, is not the only one. */
 static bool fetch_from_any(struct backup *backup)
 {
-    for (size_t tries = client_nodes(backup->client); tries; tries--) {
+    for (size_t tries = client_node_count(backup->client); tries; tries--) {
         if (fetch(backup)) return true;
-        bool next = backup->answer.status == 200 || *backup->silent;
-        if (!next || backup->interrupted || backup->gave || backup->stuck) return false;
+        bool next = backup->response.status == 200 || *backup->unresponsive_node;
+        if (!next || backup->interrupted || backup->wrote_stdout || backup->write_failed) return false;
     }
     return false;
 }
@@ -262,31 +266,31 @@ static void report(const struct backup *backup)
             (unsigned long long)backup_rows(backup->reader));
 }
 
-static bool run(struct backup *backup, struct cli_args *line)
+static bool run(struct backup *backup, struct cli_args *args)
 {
-    backup->cluster = &line->cluster;
-    backup->client = client_open(&line->cluster, backup->error, sizeof backup->error);
+    backup->cluster = &args->cluster;
+    backup->client = client_open(&args->cluster, backup->error, sizeof backup->error);
     if (!backup->client) return false;
     signal(SIGPIPE, SIG_IGN);
-    backup->signals[0] = signalfd(-1, signals_held(), SFD_CLOEXEC | SFD_NONBLOCK);
-    client_attend(backup->client, backup->signals, attend, backup);
-    return open_file(backup) && fetch_from_any(backup) && put_in_place(backup);
+    backup->signals[0] = signalfd(-1, signals_block(), SFD_CLOEXEC | SFD_NONBLOCK);
+    client_set_poll_hook(backup->client, backup->signals, poll_hook, backup);
+    return open_file(backup) && fetch_from_any(backup) && commit_file(backup);
 }
 
 int backup_command(int argc, char **argv)
 {
-    struct cli_args line;
+    struct cli_args args;
     struct backup backup = {.signals = {-1, -1}};
     int code;
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
-    backup.path = line.operands[0];
-    bool good = run(&backup, &line);
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    backup.path = args.operands[0];
+    bool good = run(&backup, &args);
     if (isatty(STDERR_FILENO)) fputs("\r\033[K", stderr);
     if (good) report(&backup);
     if (*backup.part) unlink(backup.part);
     if (backup.reader) backup_reader_free(backup.reader);
     client_close(backup.client);
-    answer_free(&backup.answer);
-    if (!good) cli_say(&line, "%s", backup.error);
-    return good ? EXIT_DONE : EXIT_REFUSED;
+    response_free(&backup.response);
+    if (!good) cli_message(&args, "%s", backup.error);
+    return good ? EXIT_DONE : EXIT_REJECTED;
 }

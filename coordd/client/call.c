@@ -12,10 +12,10 @@
 
 enum { BODY_MAX = 3 << 19 /* 1.5 MiB, as nodes have it */, WAIT_MAX_MS = 600000 };
 
-static const struct usage any = {
+static const struct usage generic_usage = {
     .name = "call",
     .operands = "OPERATION [NAME]... [ARGUMENT=VALUE]...",
-    .most = OPERANDS_MAX,
+    .max_operands = OPERANDS_MAX,
     .json = true,
     .text =
         "Does any operation of the API. Alone it lists them, and OPERATION --help tells of one.\n"
@@ -29,15 +29,15 @@ static const struct usage any = {
 
 struct call {
     const struct operation *operation;
-    const struct cli_args *line;
+    const struct cli_args *args;
     int next; /* operand */
     struct buffer target, fence;
     struct buffer form, body; /* a=1&b=2; JSON, or what a file has */
-    struct json members;      /* of the body */
+    struct json fields;       /* of the body */
     bool json;                /* some arguments are JSON: others are members beside them */
-    bool whole;               /* the body is that of a file */
+    bool has_whole_body;      /* the body is that of a file */
     uint64_t wait_ms;
-    const struct answer *answer; /* of a stream, while it is read */
+    const struct response *response; /* of a stream, while it is read */
     struct hold_deadline deadline;
 };
 
@@ -55,15 +55,15 @@ static bool looks_like_argument(const struct call *call, const char *text)
 
 static bool add_path(struct call *call)
 {
-    const struct cli_args *line = call->line;
+    const struct cli_args *args = call->args;
     struct slice path = slice_text(call->operation->path);
     while (buffer_add_slice(&call->target, slice_take_until(&path, '{')), path.size) {
-        const char *name = call->next < OPERANDS_MAX ? line->operands[call->next] : NULL;
+        const char *name = call->next < OPERANDS_MAX ? args->operands[call->next] : NULL;
         slice_take_until(&path, '}');
-        bool argument = name && call->next < line->literal && looks_like_argument(call, name);
+        bool argument = name && call->next < args->first_literal && looks_like_argument(call, name);
         if (!name || !*name || argument) {
-            cli_say(line, "a name is %s%s%s", name && !*name ? "empty" : "missing",
-                    argument ? "; write -- before one such as " : "", argument ? name : "");
+            cli_message(args, "a name is %s%s%s", name && !*name ? "empty" : "missing",
+                        argument ? "; write -- before one such as " : "", argument ? name : "");
             return false;
         }
         target_add(&call->target, "%s", name);
@@ -79,12 +79,12 @@ static bool is_json(const char *argument)
     return *argument != '@' && equals && equals - argument > 1 && equals[-1] == ':';
 }
 
-static void begin_member(struct call *call, struct slice name)
+static void begin_field(struct call *call, struct slice name)
 {
     char key[64];
     snprintf(key, sizeof key, "%.*s", SLICE_ARGS(name));
-    if (!call->body.size) json_open(&call->members, '{');
-    json_key(&call->members, key);
+    if (!call->body.size) json_open(&call->fields, '{');
+    json_key(&call->fields, key);
 }
 
 static bool add_json(struct call *call, struct slice name, struct slice value)
@@ -94,19 +94,20 @@ static bool add_json(struct call *call, struct slice name, struct slice value)
     bool valid = json_check(value, &arena, &fault);
     arena_free(&arena);
     if (valid) {
-        begin_member(call, name);
-        json_raw(&call->members, value);
+        begin_field(call, name);
+        json_raw(&call->fields, value);
     } else {
-        cli_say(call->line, "%.*s is no JSON: it %s, at byte %zu", SLICE_ARGS(name), fault.what, fault.at);
+        cli_message(call->args, "%.*s is no JSON: it %s, at byte %zu", SLICE_ARGS(name), fault.what,
+                    fault.at);
     }
     return valid;
 }
 
 /* A node reads it there as in a URL. Not so lists and parts of records, which are JSON themselves there. */
-static bool is_member(const struct call *call, struct slice name, struct slice value)
+static bool goes_in_json_body(const struct call *call, struct slice name, struct slice value)
 {
     const struct field *field = record_field(call->operation->args, name);
-    return call->json && !call->whole && field && field->type < FIELD_TEXTS && utf8_valid(value);
+    return call->json && !call->has_whole_body && field && field->type < FIELD_TEXTS && utf8_valid(value);
 }
 
 static void add_text(struct call *call, struct slice name, struct slice value)
@@ -114,9 +115,9 @@ static void add_text(struct call *call, struct slice name, struct slice value)
     struct buffer text = {0};
     if (name.size >= 4 && memcmp(name.data + name.size - 4, "wait", 4) == 0)
         duration_from_text(value, &call->wait_ms);
-    if (is_member(call, name, value)) {
-        begin_member(call, name);
-        json_text(&call->members, value);
+    if (goes_in_json_body(call, name, value)) {
+        begin_field(call, name);
+        json_text(&call->fields, value);
         return;
     }
     buffer_add_slice(&text, name);
@@ -133,24 +134,24 @@ static bool takes_raw_value(const struct operation *operation)
 /* An empty file is usually the output of a command that failed. A node would apply every default to it. */
 static bool read_body(struct call *call, const char *file)
 {
-    if (!cli_input(call->line, file, BODY_MAX, &call->body)) return false;
+    if (!cli_input(call->args, file, BODY_MAX, &call->body)) return false;
     struct slice body = buffer_slice(&call->body);
     body = utf8_skip_bom(body);
     if (takes_raw_value(call->operation) || text_trim(body).size) return true;
-    cli_say(call->line, "%s is empty; to use the default of every argument, leave out @%s",
-            strcmp(file, "-") ? file : "standard input", file);
+    cli_message(call->args, "%s is empty; to use the default of every argument, leave out @%s",
+                strcmp(file, "-") ? file : "standard input", file);
     return false;
 }
 
 /* The whole body: of a file, or the value of a key. */
 static bool add_body(struct call *call, const char *text, struct slice value)
 {
-    if (call->body.size || call->whole) {
-        cli_say(call->line, "%s: there is a body already", text);
+    if (call->body.size || call->has_whole_body) {
+        cli_message(call->args, "%s: there is a body already", text);
         return false;
     }
     buffer_add_slice(&call->body, value);
-    return call->whole = *text != '@' || read_body(call, text + 1);
+    return call->has_whole_body = *text != '@' || read_body(call, text + 1);
 }
 
 static bool add_argument(struct call *call, const char *text)
@@ -159,13 +160,13 @@ static bool add_argument(struct call *call, const char *text)
     bool raw = takes_raw_value(call->operation);
     if (*text == '@') return add_body(call, text, (struct slice){0});
     if (!equals || equals == text) {
-        cli_say(call->line, "%s is no ARGUMENT=VALUE", text);
+        cli_message(call->args, "%s is no ARGUMENT=VALUE", text);
         return false;
     }
     bool json = is_json(text);
     struct slice name = slice_of(text, (size_t)(equals - text) - json), value = slice_text(equals + 1);
-    if (json && (raw || call->whole)) {
-        cli_say(call->line, raw ? "%s: it takes no JSON" : "%s: there is a body already", text);
+    if (json && (raw || call->has_whole_body)) {
+        cli_message(call->args, raw ? "%s: it takes no JSON" : "%s: there is a body already", text);
         return false;
     }
     if (json) return add_json(call, name, value);
@@ -177,12 +178,12 @@ static bool add_argument(struct call *call, const char *text)
 /* Asked before anything is done. Events may have any. */
 static bool has_field(const struct call *call)
 {
-    const char *field = cli_option(call->line, "field");
+    const char *field = cli_option(call->args, "field");
     const struct record *result = call->operation->result;
     if (!field || call->operation->kind == OPERATION_STREAM ||
         (result && record_field(result, slice_of(field, strcspn(field, ".")))))
         return true;
-    cli_say(call->line, "the answer has no %s", field);
+    cli_message(call->args, "the answer has no %s", field);
     return false;
 }
 
@@ -192,16 +193,16 @@ static bool build(struct call *call, struct request *request)
     const struct operation *operation = call->operation;
     const struct field *within, *wait = operation_wait_field(operation, &within);
     bool get = strcmp(operation->method, "GET") == 0;
-    call->members.out = &call->body;
+    call->fields.out = &call->body;
     call->wait_ms = wait ? wait->initial : 0;
     if (!has_field(call) || !add_path(call)) return false;
-    for (int i = call->next; i < OPERANDS_MAX && call->line->operands[i]; i++)
-        call->json |= is_json(call->line->operands[i]);
-    for (; call->next < OPERANDS_MAX && call->line->operands[call->next]; call->next++)
-        if (!add_argument(call, call->line->operands[call->next])) return false;
-    if (call->body.size && !call->whole) json_close(&call->members, '}');
+    for (int i = call->next; i < OPERANDS_MAX && call->args->operands[i]; i++)
+        call->json |= is_json(call->args->operands[i]);
+    for (; call->next < OPERANDS_MAX && call->args->operands[call->next]; call->next++)
+        if (!add_argument(call, call->args->operands[call->next])) return false;
+    if (call->body.size && !call->has_whole_body) json_close(&call->fields, '}');
     if (call->body.size && get) {
-        cli_say(call->line, "takes no body and no JSON");
+        cli_message(call->args, "takes no body and no JSON");
         return false;
     }
     if (call->body.size && wait) call->wait_ms = WAIT_MAX_MS; /* it may say so */
@@ -213,8 +214,8 @@ static bool build(struct call *call, struct request *request)
     *request = (struct request){.method = get ? NULL : operation->method,
                                 .target = target_text(&call->target),
                                 .body = buffer_slice(in_body ? &call->form : &call->body),
-                                .fence = cli_fence(call->line, &call->fence),
-                                .final = true,
+                                .fence = cli_fence(call->args, &call->fence),
+                                .no_retry_on_rejection = true,
                                 .wait_ms = call->wait_ms};
     return true;
 }
@@ -223,65 +224,67 @@ static bool build(struct call *call, struct request *request)
 
 static const struct column *columns(void *context, const char *list)
 {
-    static struct described described;
+    static struct list_columns list_columns;
     const struct call *call = context;
-    return describe_list(call->operation, list, &described) ? described.columns : NULL;
+    return describe_list(call->operation, list, &list_columns) ? list_columns.columns : NULL;
 }
 
-static void show(struct call *call, const struct answer *answer)
+static void show(struct call *call, const struct response *response)
 {
-    const char *field = cli_option(call->line, "field"), *warning = answer_text(answer, "warning");
-    const char *page = describe_page(call->operation), *cursor = answer_text(answer, "cursor");
-    if (*warning && (field || page)) cli_say(call->line, "%s", warning);
+    const char *field = cli_option(call->args, "field"), *warning = response_string(response, "warning");
+    const char *page = describe_page(call->operation), *cursor = response_string(response, "cursor");
+    if (*warning && (field || page)) cli_message(call->args, "%s", warning);
     if (field)
-        table_write_value(stdout, table_value(answer->json, field));
-    else if (call->line->json || !answer->json)
-        fwrite(answer->body.data, 1, answer->body.size, stdout);
+        table_write_value(stdout, table_value(response->json, field));
+    else if (call->args->json || !response->json)
+        fwrite(response->body.data, 1, response->body.size, stdout);
     else if (page) {
-        table_write(stdout, columns(call, page), table_value(answer->json, page));
-        if (*cursor) cli_say(call->line, "there are more: cursor=%s", cursor);
+        table_write(stdout, columns(call, page), table_value(response->json, page));
+        if (*cursor) cli_message(call->args, "there are more: cursor=%s", cursor);
     } else
-        table_write_object(stdout, answer->json, columns, call);
+        table_write_object(stdout, response->json, columns, call);
 }
 
-static bool take_event(void *context, struct json_t *event)
+static bool print_event(void *context, struct json_t *event)
 {
     struct call *call = context;
-    const char *field = cli_option(call->line, "field");
+    const char *field = cli_option(call->args, "field");
     bool holds = call->operation->flags & OPERATION_WAITS;
-    if (holds && !hold_deadline_event(&call->deadline, call->answer->sent_ms, event)) return true;
+    if (holds && !hold_deadline_event(&call->deadline, call->response->sent_ms, event)) return true;
     table_write_value(stdout, field ? table_value(event, field) : event);
     return !fflush(stdout) && !ferror(stdout);
 }
 
 /* As long as the stream goes on. True: its reader has all that it wants. */
-static bool stream(struct client *client, struct call *call, struct request *request, struct answer *answer)
+static bool stream(struct client *client, struct call *call, struct request *request,
+                   struct response *response)
 {
-    client_attend(client, NULL, events_attend, NULL);
-    call->answer = answer;
-    bool ended = events_read(client, request, take_event, call, answer);
-    if (!ended && answer->status == 200 && !answer->whole) answer->status = 0;
-    if (answer->status == 200) snprintf(answer->why, sizeof answer->why, "the node has ended it");
+    client_set_poll_hook(client, NULL, events_poll_hook, NULL);
+    call->response = response;
+    bool ended = events_read(client, request, print_event, call, response);
+    if (!ended && response->status == 200 && !response->complete) response->status = 0;
+    if (response->status == 200) snprintf(response->reason, sizeof response->reason, "the node has ended it");
     return ended;
 }
 
-static int ask(struct client *client, struct call *call)
+static int send_call(struct client *client, struct call *call)
 {
     const struct operation *operation = call->operation;
     struct request request;
-    struct answer answer = {0};
+    struct response response = {0};
     if (!build(call, &request)) return EXIT_USAGE;
     bool raw = (operation->flags & OPERATION_RAW) && operation->kind == OPERATION_QUERY;
-    raw = raw && !call->line->json && !cli_option(call->line, "field");
+    raw = raw && !call->args->json && !cli_option(call->args, "field");
     if (raw) request.accept = "application/octet-stream";
     bool streams = operation->kind == OPERATION_STREAM;
-    bool done = streams ? stream(client, call, &request, &answer) : client_ask(client, &request, &answer);
+    bool done =
+        streams ? stream(client, call, &request, &response) : client_send(client, &request, &response);
     if (done && raw)
-        cli_value(&answer.body);
+        cli_value(&response.body);
     else if (done && !streams)
-        show(call, &answer);
-    int code = done ? EXIT_DONE : cli_failed(call->line, &answer);
-    answer_free(&answer);
+        show(call, &response);
+    int code = done ? EXIT_DONE : cli_failed(call->args, &response);
+    response_free(&response);
     return code;
 }
 
@@ -297,21 +300,21 @@ static int find_operation(int argc, char **argv)
     return at + (at < argc && strcmp(argv[at], "--") == 0);
 }
 
-static int call_none(int argc, char **argv)
+static int list_operations(int argc, char **argv)
 {
-    struct cli_args line;
+    struct cli_args args;
     int code;
-    if (!cli_read(&line, &any, argc, argv, &code)) return code;
-    const char *name = line.operands[0];
-    if (name) cli_say(&line, "there is no operation %s", name);
+    if (!cli_read(&args, &generic_usage, argc, argv, &code)) return code;
+    const char *name = args.operands[0];
+    if (name) cli_message(&args, "there is no operation %s", name);
     describe_all(name ? stderr : stdout, name ? name : "");
     return name ? EXIT_USAGE : EXIT_DONE;
 }
 
-static int call_one(const struct operation *operation, int argc, char **argv)
+static int call_operation(const struct operation *operation, int argc, char **argv)
 {
-    struct usage usage = any;
-    struct cli_args line;
+    struct usage usage = generic_usage;
+    struct cli_args args;
     struct buffer name = {0}, operands = {0}, text = {0};
     int code;
     buffer_printf(&name, "call %s", operation->name);
@@ -321,10 +324,10 @@ static int call_one(const struct operation *operation, int argc, char **argv)
     usage.name = target_text(&name);
     usage.operands = target_text(&operands);
     usage.text = target_text(&text);
-    if (cli_read(&line, &usage, argc, argv, &code)) {
-        struct call call = {.operation = operation, .line = &line};
-        struct client *client = cli_client(&line);
-        code = client ? ask(client, &call) : EXIT_NO_ANSWER;
+    if (cli_read(&args, &usage, argc, argv, &code)) {
+        struct call call = {.operation = operation, .args = &args};
+        struct client *client = cli_client(&args);
+        code = client ? send_call(client, &call) : EXIT_NO_RESPONSE;
         client_close(client);
         buffer_free(&call.target);
         buffer_free(&call.fence);
@@ -341,7 +344,7 @@ int call_command(int argc, char **argv)
 {
     int at = find_operation(argc, argv);
     const struct operation *operation = at < argc ? operation_by_name(slice_text(argv[at])) : NULL;
-    if (!operation || !operation->path) return call_none(argc, argv);
+    if (!operation || !operation->path) return list_operations(argc, argv);
     memmove(argv + at, argv + at + 1, (size_t)(argc - at) * sizeof *argv); /* with the NULL behind the last */
-    return call_one(operation, argc - 1, argv);
+    return call_operation(operation, argc - 1, argv);
 }

@@ -29,14 +29,14 @@ static const struct {
 };
 enum { COMMON = sizeof common / sizeof *common };
 
-static const char **common_place(struct cli_args *line, size_t i)
+static const char **common_slot(struct cli_args *args, size_t i)
 {
-    return (const char **)(void *)((char *)&line->cluster + common[i].offset);
+    return (const char **)(void *)((char *)&args->cluster + common[i].offset);
 }
 
-static int wrong(const struct usage *usage)
+static int usage_exit_code(const struct usage *usage)
 {
-    return usage->runs ? EXIT_FAILED : EXIT_USAGE;
+    return usage->runs_command ? EXIT_FAILED : EXIT_USAGE;
 }
 
 /* --- help --- */
@@ -51,7 +51,7 @@ static void show_option(FILE *out, const char *name, const char *value, const ch
 static void show_usage(const struct usage *usage, FILE *out)
 {
     fprintf(out, "usage: coordd %s%s%s [--OPTION VALUE]...%s\n", usage->name, *usage->operands ? " " : "",
-            usage->operands, usage->runs ? " -- COMMAND [ARGUMENT]..." : "");
+            usage->operands, usage->runs_command ? " -- COMMAND [ARGUMENT]..." : "");
 }
 
 static int help(const struct usage *usage)
@@ -62,8 +62,8 @@ static int help(const struct usage *usage)
         show_option(stdout, option->name, option->value, option->help);
     if (usage->json)
         show_option(stdout, "json", NULL,
-                    usage->runs ? "payload and result are JSON, not text"
-                                : "for programs: one JSON object a line");
+                    usage->runs_command ? "payload and result are JSON, not text"
+                                        : "for programs: one JSON object a line");
     for (size_t i = 0; i < COMMON; i++) show_option(stdout, common[i].name, common[i].value, common[i].help);
     puts("\nCOORDD_ENDPOINTS, COORDD_CA and so on stand for the last ones.");
     return EXIT_DONE;
@@ -72,24 +72,24 @@ static int help(const struct usage *usage)
 /* --- reading --- */
 
 /* Where the value of that option goes; NULL: there is none of the name. */
-static const char **place_of(struct cli_args *line, const char *name, size_t size, bool *is_switch)
+static const char **find_slot(struct cli_args *args, const char *name, size_t size, bool *is_switch)
 {
     *is_switch = false;
     for (size_t i = 0; i < COMMON; i++)
-        if (strncmp(common[i].name, name, size) == 0 && !common[i].name[size]) return common_place(line, i);
-    for (size_t i = 0; line->usage->options[i].name; i++) {
-        const struct option *option = &line->usage->options[i];
+        if (strncmp(common[i].name, name, size) == 0 && !common[i].name[size]) return common_slot(args, i);
+    for (size_t i = 0; args->usage->options[i].name; i++) {
+        const struct option *option = &args->usage->options[i];
         if (strncmp(option->name, name, size) != 0 || option->name[size]) continue;
         *is_switch = !option->value;
-        return &line->given[i];
+        return &args->values[i];
     }
     return NULL;
 }
 
 /* The URLs of nodes: a mistake in them is wrong use, not a node that does not answer. */
-static bool check_endpoints(const struct cli_args *line)
+static bool check_endpoints(const struct cli_args *args)
 {
-    const char *at = line->cluster.endpoints;
+    const char *at = args->cluster.endpoints;
     bool any = !at || !*at;
     for (size_t size; at && *(at += strspn(at, ", ")); at += size) {
         size = strcspn(at, ", ");
@@ -98,145 +98,146 @@ static bool check_endpoints(const struct cli_args *line)
         if (!scheme || scheme >= at + size || strncasecmp(at, "http://", 7) == 0 ||
             strncasecmp(at, "https://", 8) == 0 || strncmp(at, "unix:/", 6) == 0)
             continue;
-        cli_say(line, "%.*s is no endpoint: http://HOST:PORT, https://HOST:PORT or unix:/PATH", (int)size,
-                at);
+        cli_message(args, "%.*s is no endpoint: http://HOST:PORT, https://HOST:PORT or unix:/PATH", (int)size,
+                    at);
         return false;
     }
-    if (!any) cli_say(line, "--endpoints or COORDD_ENDPOINTS names none");
+    if (!any) cli_message(args, "--endpoints or COORDD_ENDPOINTS names none");
     return any;
 }
 
 /* Takes an option off the front. */
-static bool read_option(struct cli_args *line, int *argc, char ***argv)
+static bool read_option(struct cli_args *args, int *argc, char ***argv)
 {
     const char *name = **argv + 2;
     size_t size = strcspn(name, "=");
     bool is_switch;
     --*argc, ++*argv;
-    if (line->usage->json && strcmp(name, "json") == 0) return line->json = true;
-    const char **place = place_of(line, name, size, &is_switch);
-    if (!place) {
-        cli_say(line, "there is no option --%.*s", (int)size, name);
+    if (args->usage->json && strcmp(name, "json") == 0) return args->json = true;
+    const char **slot = find_slot(args, name, size, &is_switch);
+    if (!slot) {
+        cli_message(args, "there is no option --%.*s", (int)size, name);
         return false;
     }
     if (is_switch && name[size]) {
-        cli_say(line, "--%.*s takes no value", (int)size, name);
+        cli_message(args, "--%.*s takes no value", (int)size, name);
         return false;
     }
     if (is_switch) {
-        *place = "true";
+        *slot = "true";
     } else if (name[size]) {
-        *place = name + size + 1;
+        *slot = name + size + 1;
     } else if (*argc && strcmp(**argv, "--") != 0) {
-        *place = **argv;
+        *slot = **argv;
         --*argc, ++*argv;
     } else {
-        cli_say(line, "--%s needs a value", name);
+        cli_message(args, "--%s needs a value", name);
         return false;
     }
     return true;
 }
 
-static bool read_operand(struct cli_args *line, const char *text, int *count)
+static bool read_operand(struct cli_args *args, const char *text, int *count)
 {
-    if (*count < line->usage->most) {
-        line->operands[(*count)++] = text;
+    if (*count < args->usage->max_operands) {
+        args->operands[(*count)++] = text;
         return true;
     }
-    cli_say(line, "%s is one argument too many%s", text, line->usage->runs ? ": is -- missing?" : "");
+    cli_message(args, "%s is one argument too many%s", text,
+                args->usage->runs_command ? ": is -- missing?" : "");
     return false;
 }
 
 /* Behind -- is the command; where there is none, operands that may begin with --. */
-static bool read_all(struct cli_args *line, int argc, char **argv)
+static bool read_all(struct cli_args *args, int argc, char **argv)
 {
     int operands = 0;
     bool options = true;
-    line->literal = OPERANDS_MAX;
-    while (argc && !(options && line->usage->runs && strcmp(*argv, "--") == 0)) {
+    args->first_literal = OPERANDS_MAX;
+    while (argc && !(options && args->usage->runs_command && strcmp(*argv, "--") == 0)) {
         if (options && strncmp(*argv, "--", 2) == 0 && (*argv)[2]) {
-            if (!read_option(line, &argc, &argv)) return false;
+            if (!read_option(args, &argc, &argv)) return false;
             continue;
         }
         if (options && strcmp(*argv, "--") == 0) {
             options = false;
-            line->literal = operands;
-        } else if (!read_operand(line, *argv, &operands))
+            args->first_literal = operands;
+        } else if (!read_operand(args, *argv, &operands))
             return false;
         argc--, argv++;
     }
-    line->command = argc ? argv + 1 : NULL;
+    args->command = argc ? argv + 1 : NULL;
     bool empty = false; /* an unset variable of a shell */
-    for (int i = 0; i < line->usage->least && i < operands; i++) empty |= !*line->operands[i];
-    if (operands < line->usage->least || empty)
-        cli_say(line, "%s is %s", line->usage->operands, empty ? "empty" : "missing");
-    else if (argc < 2 && line->usage->runs)
-        cli_say(line, "needs -- and a command");
+    for (int i = 0; i < args->usage->min_operands && i < operands; i++) empty |= !*args->operands[i];
+    if (operands < args->usage->min_operands || empty)
+        cli_message(args, "%s is %s", args->usage->operands, empty ? "empty" : "missing");
+    else if (argc < 2 && args->usage->runs_command)
+        cli_message(args, "needs -- and a command");
     else
         return true;
     return false;
 }
 
 /* A number alone is milliseconds, here as in requests. What durations are for shows one in the help. */
-static void warn_of_numbers(const struct cli_args *line)
+static void warn_about_bare_numbers(const struct cli_args *args)
 {
-    enum { MEANT_MS = 10000 };
-    for (size_t i = 0; line->usage->options[i].name; i++) {
-        const struct option *option = &line->usage->options[i];
+    enum { PLAUSIBLE_MS = 10000 };
+    for (size_t i = 0; args->usage->options[i].name; i++) {
+        const struct option *option = &args->usage->options[i];
         uint64_t ms;
-        if (!line->given[i] || !option->value || !duration_from_text(slice_text(option->value), &ms))
+        if (!args->values[i] || !option->value || !duration_from_text(slice_text(option->value), &ms))
             continue;
-        ms = duration_bare_ms(slice_text(line->given[i]));
-        if (ms && ms < MEANT_MS)
-            cli_say(line, "--%s %s is read as milliseconds; write %llus for seconds", option->name,
-                    line->given[i], (unsigned long long)ms);
+        ms = duration_bare_ms(slice_text(args->values[i]));
+        if (ms && ms < PLAUSIBLE_MS)
+            cli_message(args, "--%s %s is read as milliseconds; write %llus for seconds", option->name,
+                        args->values[i], (unsigned long long)ms);
     }
 }
 
-bool cli_read(struct cli_args *line, const struct usage *usage, int argc, char **argv, int *status)
+bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char **argv, int *status)
 {
-    *line = (struct cli_args){.usage = usage};
+    *args = (struct cli_args){.usage = usage};
     for (size_t i = 0; i < COMMON; i++) {
         const char *value = getenv(common[i].variable);
-        if (value && *value) *common_place(line, i) = value;
+        if (value && *value) *common_slot(args, i) = value;
     }
     for (int i = 0; i < argc && strcmp(argv[i], "--") != 0; i++)
         if (strcmp(argv[i], "--help") == 0) {
             *status = help(usage);
             return false;
         }
-    *status = wrong(usage);
-    if (read_all(line, argc, argv) && check_endpoints(line)) {
-        warn_of_numbers(line);
+    *status = usage_exit_code(usage);
+    if (read_all(args, argc, argv) && check_endpoints(args)) {
+        warn_about_bare_numbers(args);
         return true;
     }
     show_usage(usage, stderr);
     return false;
 }
 
-const char *cli_option(const struct cli_args *line, const char *name)
+const char *cli_option(const struct cli_args *args, const char *name)
 {
-    for (size_t i = 0; line->usage->options[i].name; i++)
-        if (strcmp(line->usage->options[i].name, name) == 0) return line->given[i];
+    for (size_t i = 0; args->usage->options[i].name; i++)
+        if (strcmp(args->usage->options[i].name, name) == 0) return args->values[i];
     return NULL;
 }
 
-bool cli_duration(const struct cli_args *line, const char *name, uint64_t absent, uint64_t *ms)
+bool cli_duration(const struct cli_args *args, const char *name, uint64_t default_ms, uint64_t *ms)
 {
-    const char *text = cli_option(line, name);
-    *ms = absent;
+    const char *text = cli_option(args, name);
+    *ms = default_ms;
     if (!text || duration_from_text(slice_text(text), ms)) return true;
-    cli_say(line, "--%s %s is no duration: 500ms, 30s, 10m, 2h", name, text);
+    cli_message(args, "--%s %s is no duration: 500ms, 30s, 10m, 2h", name, text);
     return false;
 }
 
-bool line_count(const struct cli_args *line, const char *name, unsigned long *count)
+bool cli_count(const struct cli_args *args, const char *name, unsigned long *count)
 {
-    const char *text = cli_option(line, name);
+    const char *text = cli_option(args, name);
     char *end = NULL;
     *count = text ? strtoul(text, &end, 10) : 0;
     if (!text || (*count && !*end && *text != '-')) return true;
-    cli_say(line, "--%s %s is no number above 0", name, text);
+    cli_message(args, "--%s %s is no number above 0", name, text);
     return false;
 }
 
@@ -245,25 +246,25 @@ static void copy(const char **text)
     if (*text) *text = strdup(*text);
 }
 
-void cli_hide(struct cli_args *line, const char *name)
+void cli_hide(struct cli_args *args, const char *name)
 {
     char *start = program_invocation_name, *end = start;
-    for (size_t i = 0; i < OPERANDS_MAX; i++) copy(&line->operands[i]);
-    for (size_t i = 0; i < OPTIONS_MAX; i++) copy(&line->given[i]);
-    for (size_t i = 0; i < COMMON; i++) copy(common_place(line, i));
-    for (char **last = line->command; *last; last++) end = *last + strlen(*last);
+    for (size_t i = 0; i < OPERANDS_MAX; i++) copy(&args->operands[i]);
+    for (size_t i = 0; i < OPTIONS_MAX; i++) copy(&args->values[i]);
+    for (size_t i = 0; i < COMMON; i++) copy(common_slot(args, i));
+    for (char **last = args->command; *last; last++) end = *last + strlen(*last);
     memset(start, 0, (size_t)(end - start));
     snprintf(start, (size_t)(end - start), "%s", name);
-    line->command = NULL;
+    args->command = NULL;
 }
 
 /* The command may go to another directory before it calls coordd. */
-void cli_export(struct cli_args *line)
+void cli_export(struct cli_args *args)
 {
     char directory[PATH_MAX], path[2 * PATH_MAX];
     bool known = getcwd(directory, sizeof directory);
     for (size_t i = 0; i < COMMON; i++) {
-        const char *value = *common_place(line, i);
+        const char *value = *common_slot(args, i);
         if (!value) continue;
         bool relative = strcmp(common[i].value, "FILE") == 0 && *value != '/';
         if (relative && known) snprintf(path, sizeof path, "%s/%s", directory, value);
@@ -271,22 +272,22 @@ void cli_export(struct cli_args *line)
     }
 }
 
-void cli_parameters(const struct cli_args *line, struct buffer *target)
+void cli_parameters(const struct cli_args *args, struct buffer *target)
 {
-    for (size_t i = 0; line->usage->options[i].name; i++) {
-        if (!line->given[i] || line->usage->options[i].own) continue;
+    for (size_t i = 0; args->usage->options[i].name; i++) {
+        if (!args->values[i] || args->usage->options[i].client_only) continue;
         char name[64];
-        snprintf(name, sizeof name, "%s", line->usage->options[i].name);
+        snprintf(name, sizeof name, "%s", args->usage->options[i].name);
         for (char *c = name; *c; c++) /* on-conflict is called on_conflict there */
             if (*c == '-') *c = '_';
         target_parameter(target, name);
-        target_add(target, "%s", line->given[i]);
+        target_add(target, "%s", args->values[i]);
     }
 }
 
-const char *cli_fence(const struct cli_args *line, struct buffer *fence)
+const char *cli_fence(const struct cli_args *args, struct buffer *fence)
 {
-    const char *text = cli_option(line, "fence"), *token = text ? strrchr(text, ':') : NULL;
+    const char *text = cli_option(args, "fence"), *token = text ? strrchr(text, ':') : NULL;
     if (!text) return NULL;
     char *lock = strndup(text, token ? (size_t)(token - text) : strlen(text));
     target_add(fence, "%s:%s", lock, token ? token + 1 : "");
@@ -294,19 +295,19 @@ const char *cli_fence(const struct cli_args *line, struct buffer *fence)
     return target_text(fence);
 }
 
-bool cli_input(const struct cli_args *line, const char *file, size_t max, struct buffer *content)
+bool cli_input(const struct cli_args *args, const char *file, size_t max, struct buffer *content)
 {
-    enum { PIECE = 65536 };
-    bool given = strcmp(file, "-") == 0;
-    int from = given ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC);
+    enum { CHUNK = 65536 };
+    bool is_stdin = strcmp(file, "-") == 0;
+    int from = is_stdin ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC);
     ssize_t got = from;
-    while (got >= 0 && content->size <= max && (got = read(from, buffer_reserve(content, PIECE), PIECE)) > 0)
+    while (got >= 0 && content->size <= max && (got = read(from, buffer_reserve(content, CHUNK), CHUNK)) > 0)
         content->size += (size_t)got;
     if (got < 0)
-        cli_say(line, "%s: %s", given ? "standard input" : file, strerror(errno));
+        cli_message(args, "%s: %s", is_stdin ? "standard input" : file, strerror(errno));
     else if (got)
-        cli_say(line, "%s has more than %zu bytes", given ? "standard input" : file, max);
-    if (!given && from >= 0) close(from);
+        cli_message(args, "%s has more than %zu bytes", is_stdin ? "standard input" : file, max);
+    if (!is_stdin && from >= 0) close(from);
     return got == 0;
 }
 
@@ -319,7 +320,7 @@ void cli_value(const struct buffer *value)
     if (!ends && isatty(STDOUT_FILENO)) putchar('\n');
 }
 
-void cli_say(const struct cli_args *line, const char *format, ...)
+void cli_message(const struct cli_args *args, const char *format, ...)
 {
     char text[2048];
     va_list arguments;
@@ -328,23 +329,23 @@ void cli_say(const struct cli_args *line, const char *format, ...)
     va_end(arguments);
     struct buffer safe = {0}; /* it may have texts of other users */
     table_add_text(&safe, text);
-    fprintf(stderr, "coordd %s: %.*s\n", line->usage->name, SLICE_ARGS(buffer_slice(&safe)));
+    fprintf(stderr, "coordd %s: %.*s\n", args->usage->name, SLICE_ARGS(buffer_slice(&safe)));
     buffer_free(&safe);
 }
 
-int cli_failed(const struct cli_args *line, const struct answer *answer)
+int cli_failed(const struct cli_args *args, const struct response *response)
 {
-    cli_say(line, "%s%s", answer->why, answer_hint(answer));
-    if (line->usage->runs) return EXIT_FAILED;
-    if (strcmp(answer_text(answer, "code"), "bad_field") == 0) return EXIT_USAGE;
-    bool refused = (answer->status && answer->status < 500) || answer_refuses(answer);
-    return refused ? EXIT_REFUSED : EXIT_NO_ANSWER;
+    cli_message(args, "%s%s", response->reason, response_hint(response));
+    if (args->usage->runs_command) return EXIT_FAILED;
+    if (strcmp(response_string(response, "code"), "bad_field") == 0) return EXIT_USAGE;
+    bool rejected = (response->status && response->status < 500) || response_is_rejection(response);
+    return rejected ? EXIT_REJECTED : EXIT_NO_RESPONSE;
 }
 
-struct client *cli_client(struct cli_args *line)
+struct client *cli_client(struct cli_args *args)
 {
     char error[512];
-    struct client *client = client_open(&line->cluster, error, sizeof error);
-    if (!client) cli_say(line, "%s", error);
+    struct client *client = client_open(&args->cluster, error, sizeof error);
+    if (!client) cli_message(args, "%s", error);
     return client;
 }

@@ -12,24 +12,31 @@
 #include <sys/random.h>
 #include <time.h>
 
-enum { ENDPOINTS_MAX = 32, CONNECT_MS = 5000, TRY_MS = 5000, PAUSE_MS = 100, PAUSE_MAX_MS = 1000, FDS = 2 };
+enum {
+    ENDPOINTS_MAX = 32,
+    CONNECT_MS = 5000,
+    ATTEMPT_MS = 5000,
+    PAUSE_MS = 100,
+    PAUSE_MAX_MS = 1000,
+    FDS = 2
+};
 
 static const struct curl *curl;
 
 struct client {
     char *list; /* of endpoints, cut into pieces */
     const char *nodes[ENDPOINTS_MAX];
-    size_t node_count, at; /* who is asked next */
+    size_t node_count, node_index; /* who is asked next */
     struct cluster *cluster;
     CURL *easy;
     CURLM *multi;
     const int *fds;
-    int (*attend)(void *context);
+    int (*poll_hook)(void *context);
     void *context;
-    bool given_up;
+    bool cancelled;
     const struct request *request; /* under way */
-    struct answer *answer;
-    bool began; /* request->take has got some of it */
+    struct response *response;
+    bool streaming; /* request->take has got some of it */
     char error[CURL_ERROR_SIZE];
     uint64_t credentials_version; /* that libcurl has for this request */
     uint64_t rejected_ms;         /* since when all nodes have rejected the certificate; 0: they have not */
@@ -47,8 +54,8 @@ uint64_t boot_ms(void)
 static void split_endpoints(struct client *client, const char *endpoints)
 {
     client->list = strdup(endpoints && *endpoints ? endpoints : "http://127.0.0.1:7400");
-    char *rest = client->list, *node;
-    while ((node = strsep(&rest, ", ")) && client->node_count < ENDPOINTS_MAX) {
+    char *remaining = client->list, *node;
+    while ((node = strsep(&remaining, ", ")) && client->node_count < ENDPOINTS_MAX) {
         for (size_t size = strlen(node); size && node[size - 1] == '/'; size--) node[size - 1] = 0;
         if (*node) client->nodes[client->node_count++] = node;
     }
@@ -92,7 +99,7 @@ struct client *client_open(struct cluster *cluster, char *error, size_t error_si
     split_endpoints(client, cluster->endpoints);
     client->easy = curl->init();
     client->multi = curl->multi_init();
-    if (client->node_count) client->at = cluster->at % client->node_count;
+    if (client->node_count) client->node_index = cluster->preferred_node % client->node_count;
     if (!read_token(cluster, error, error_size) ||
         (uses_tls(client) && !credentials_open(cluster, error, error_size))) {
         client_close(client);
@@ -113,32 +120,33 @@ void client_close(struct client *client)
     free(client);
 }
 
-size_t client_nodes(const struct client *client)
+size_t client_node_count(const struct client *client)
 {
     return client->node_count;
 }
 
 const char *client_node(const struct client *client)
 {
-    return client->nodes[client->at];
+    return client->nodes[client->node_index];
 }
 
 /* --- waiting --- */
 
-void client_attend(struct client *client, const int fds[2], int (*attend)(void *context), void *context)
+void client_set_poll_hook(struct client *client, const int fds[2], int (*poll_hook)(void *context),
+                          void *context)
 {
-    client->given_up = false;
+    client->cancelled = false;
     client->fds = fds;
-    client->attend = attend;
+    client->poll_hook = poll_hook;
     client->context = context;
 }
 
 /* At most so long. False: given up. */
-static bool rest(struct client *client, uint64_t ms)
+static bool poll_once(struct client *client, uint64_t ms)
 {
-    int next = client->attend ? client->attend(client->context) : 1000;
-    client->given_up = next < 0;
-    if (client->given_up) return false;
+    int next = client->poll_hook ? client->poll_hook(client->context) : 1000;
+    client->cancelled = next < 0;
+    if (client->cancelled) return false;
     struct curl_waitfd fds[FDS];
     unsigned count = 0;
     for (size_t i = 0; client->fds && i < FDS; i++)
@@ -150,7 +158,8 @@ static bool rest(struct client *client, uint64_t ms)
 
 void client_pause(struct client *client, uint64_t until_ms)
 {
-    for (uint64_t now = boot_ms(); now < until_ms && rest(client, until_ms - now); now = boot_ms()) continue;
+    for (uint64_t now = boot_ms(); now < until_ms && poll_once(client, until_ms - now); now = boot_ms())
+        continue;
 }
 
 /* --- one request to one node --- */
@@ -162,15 +171,15 @@ static long status_of(const struct client *client)
     return status;
 }
 
-static size_t on_body(char *data, size_t one, size_t size, void *context)
+static size_t on_body(char *data, size_t item_size, size_t size, void *context)
 {
     struct client *client = context;
-    (void)one;
-    if (client->request->take && status_of(client) == 200) {
-        client->began = true;
-        return client->request->take(client->request->context, slice_of(data, size)) ? size : 0;
+    (void)item_size;
+    if (client->request->on_data && status_of(client) == 200) {
+        client->streaming = true;
+        return client->request->on_data(client->request->context, slice_of(data, size)) ? size : 0;
     }
-    buffer_add(&client->answer->body, data, size);
+    buffer_add(&client->response->body, data, size);
     return size;
 }
 
@@ -243,7 +252,7 @@ static void use_credentials(struct client *client)
 static void prepare(struct client *client, const struct request *request, const char *url)
 {
     CURL *easy = client->easy;
-    long limit_ms = (long)(request->try_ms ? request->try_ms : TRY_MS);
+    long limit_ms = (long)(request->attempt_ms ? request->attempt_ms : ATTEMPT_MS);
     curl->reset(easy);
     curl->setopt(easy, CURLOPT_URL, url);
     curl->setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
@@ -257,9 +266,9 @@ static void prepare(struct client *client, const struct request *request, const 
     curl->setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, limit_ms < CONNECT_MS ? limit_ms : (long)CONNECT_MS);
     use_credentials(client);
     curl->setopt(easy, CURLOPT_ERRORBUFFER, client->error);
-    if (!request->take)
+    if (!request->on_data)
         curl->setopt(easy, CURLOPT_TIMEOUT_MS, limit_ms + (long)request->wait_ms);
-    else if (request->try_ms) { /* of a stream: the longest silence */
+    else if (request->attempt_ms) { /* of a stream: the longest silence */
         curl->setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
         curl->setopt(easy, CURLOPT_LOW_SPEED_TIME, limit_ms / 1000);
     }
@@ -277,7 +286,7 @@ static CURLcode perform(struct client *client)
     CURLcode code = CURLE_ABORTED_BY_CALLBACK;
     curl->multi_add_handle(client->multi, client->easy);
     do curl->multi_perform(client->multi, &running);
-    while (running && rest(client, 1000));
+    while (running && poll_once(client, 1000));
     CURLMsg *message = curl->multi_info_read(client->multi, &left);
     if (!running && message) code = message->data.result;
     curl->multi_remove_handle(client->multi, client->easy);
@@ -293,7 +302,7 @@ static bool in_number(uint8_t byte)
  */
 json_t *client_json(struct slice text)
 {
-    enum { HELD = 18 /* digits */ };
+    enum { MAX_DIGITS = 18 /* digits */ };
     json_t *json = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
     if (json) return json;
     struct buffer all = {0};
@@ -304,8 +313,8 @@ json_t *client_json(struct slice text)
                        (string ? text.data[i + size] != '"' : number && in_number(text.data[i + size]));)
             size += text.data[i + size] == '\\' && i + size + 1 < text.size ? 2 : 1;
         if (string && i + size < text.size) size++;
-        bool quoted =
-            number && (size > HELD || memchr(text.data + i, 'e', size) || memchr(text.data + i, 'E', size));
+        bool quoted = number && (size > MAX_DIGITS || memchr(text.data + i, 'e', size) ||
+                                 memchr(text.data + i, 'E', size));
         if (quoted) buffer_add_byte(&all, '"');
         buffer_add(&all, text.data + i, size);
         if (quoted) buffer_add_byte(&all, '"');
@@ -315,31 +324,31 @@ json_t *client_json(struct slice text)
     return json;
 }
 
-static void read_answer(const struct client *client, CURLcode code)
+static void parse_response(const struct client *client, CURLcode code)
 {
-    struct answer *answer = client->answer;
+    struct response *response = client->response;
     const char *node = client_node(client);
-    buffer_add_byte(&answer->body, 0);
-    answer->body.size--;
-    if (answer->body.size && strchr("{[", *answer->body.data))
-        answer->json = client_json(buffer_slice(&answer->body));
-    const char *detail = answer_text(answer, "detail");
+    buffer_add_byte(&response->body, 0);
+    response->body.size--;
+    if (response->body.size && strchr("{[", *response->body.data))
+        response->json = client_json(buffer_slice(&response->body));
+    const char *detail = response_string(response, "detail");
     if (code != CURLE_OK)
-        snprintf(answer->why, sizeof answer->why, "%s: %s", node,
+        snprintf(response->reason, sizeof response->reason, "%s: %s", node,
                  *client->error ? client->error : curl->strerror(code));
-    else if (answer->status == 304)
-        snprintf(answer->why, sizeof answer->why, "nothing has changed");
-    else if (*detail && (answer->status < 500 || answer_refuses(answer)))
-        snprintf(answer->why, sizeof answer->why, "%s", detail);
+    else if (response->status == 304)
+        snprintf(response->reason, sizeof response->reason, "nothing has changed");
+    else if (*detail && (response->status < 500 || response_is_rejection(response)))
+        snprintf(response->reason, sizeof response->reason, "%s", detail);
     else
-        snprintf(answer->why, sizeof answer->why, "%s answers %ld%s%s", node, answer->status,
+        snprintf(response->reason, sizeof response->reason, "%s answers %ld%s%s", node, response->status,
                  *detail ? ": " : "", detail);
 }
 
-static CURLcode ask_node(struct client *client, const char *key)
+static CURLcode send_to_node(struct client *client, const char *key)
 {
-    struct answer *answer = client->answer;
-    const char *node = client->nodes[client->at];
+    struct response *response = client->response;
+    const char *node = client->nodes[client->node_index];
     bool file = strncmp(node, "unix:", 5) == 0;
     read_token(client->cluster, (char[256]){0}, 256); /* there may be a new one */
     struct buffer url = {0};
@@ -348,13 +357,13 @@ static CURLcode ask_node(struct client *client, const char *key)
     if (file) curl->setopt(client->easy, CURLOPT_UNIX_SOCKET_PATH, node + 5);
     struct curl_slist *headers = headers_of(client, key);
     curl->setopt(client->easy, CURLOPT_HTTPHEADER, headers);
-    answer_free(answer);
-    answer->sent_ms = boot_ms();
+    response_free(response);
+    response->sent_ms = boot_ms();
     *client->error = 0;
     CURLcode code = perform(client);
-    answer->whole = code == CURLE_OK;
-    answer->status = answer->whole || client->began ? status_of(client) : 0;
-    read_answer(client, code);
+    response->complete = code == CURLE_OK;
+    response->status = response->complete || client->streaming ? status_of(client) : 0;
+    parse_response(client, code);
     curl->slist_free_all(headers);
     buffer_free(&url);
     return code;
@@ -362,45 +371,47 @@ static CURLcode ask_node(struct client *client, const char *key)
 
 /* --- all nodes --- */
 
-bool answer_refuses(const struct answer *answer)
+bool response_is_rejection(const struct response *response)
 {
-    const struct outcome_facts *facts = outcome_called(answer_text(answer, "code"));
+    const struct outcome_facts *facts = outcome_called(response_string(response, "code"));
     return facts && facts->outcome < OUTCOME_BAD_REQUEST && facts->outcome != OUTCOME_SESSION_OVER &&
            facts->outcome != OUTCOME_RETRY_IN_FLIGHT && facts->outcome != OUTCOME_RETRY_FULL;
 }
 
-static bool same_again(const struct answer *answer)
+static bool is_retryable(const struct response *response)
 {
-    json_t *retryable = json_object_get(answer->json, "retryable");
-    return answer->status == 0 || answer->status == 429 || (answer->status >= 502 && answer->status <= 504) ||
-           (answer->status == 409 && json_is_true(retryable));
+    json_t *retryable = json_object_get(response->json, "retryable");
+    return response->status == 0 || response->status == 429 ||
+           (response->status >= 502 && response->status <= 504) ||
+           (response->status == 409 && json_is_true(retryable));
 }
 
 /* Returns true if the node has rejected this client's certificate. */
 static bool explain_tls_failure(struct client *client, CURLcode code)
 {
-    struct answer *answer = client->answer;
+    struct response *response = client->response;
     const char *node = client_node(client), *ca = client->cluster->ca;
     bool rejected = code != CURLE_OK && credentials_rejected(client->cluster, node, client->error,
-                                                             answer->why, sizeof answer->why);
+                                                             response->reason, sizeof response->reason);
     if (code == CURLE_PEER_FAILED_VERIFICATION)
-        snprintf(answer->why, sizeof answer->why, "cannot verify the certificate of %s with %s%s: %s", node,
+        snprintf(response->reason, sizeof response->reason,
+                 "cannot verify the certificate of %s with %s%s: %s", node,
                  ca ? "--ca " : "the system's CAs (see --ca)", ca ? ca : "", client->error);
-    answer->tls_failed = rejected || code == CURLE_PEER_FAILED_VERIFICATION;
+    response->tls_failed = rejected || code == CURLE_PEER_FAILED_VERIFICATION;
     /* The node closes the connection after its alert, and sometimes libcurl notices only that. */
     bool closed = code == CURLE_SEND_ERROR || code == CURLE_RECV_ERROR;
     if (rejected && !client->rejected_ms) client->rejected_ms = boot_ms();
-    if (!rejected && (!closed || client->began)) client->rejected_ms = 0;
-    answer->locked_out = rejected && boot_ms() - client->rejected_ms >= CLIENT_PATIENCE_MS;
+    if (!rejected && (!closed || client->streaming)) client->rejected_ms = 0;
+    response->locked_out = rejected && boot_ms() - client->rejected_ms >= CLIENT_RETRY_MS;
     return rejected;
 }
 
-const char *answer_hint(const struct answer *answer)
+const char *response_hint(const struct response *response)
 {
-    return answer->status || answer->tls_failed ? "" : "; is the node running there? (--endpoints)";
+    return response->status || response->tls_failed ? "" : "; is the node running there? (--endpoints)";
 }
 
-static void new_key(char key[33])
+static void new_idempotency_key(char key[33])
 {
     uint64_t random[2];
     if (getrandom(random, sizeof random, 0) != sizeof random) abort();
@@ -408,7 +419,7 @@ static void new_key(char key[33])
 }
 
 /* Nobody listens at any endpoint: more likely a mistake in their names than an election. */
-static bool is_nobody(CURLcode code)
+static bool is_unreachable(CURLcode code)
 {
     return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
            code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL ||
@@ -416,61 +427,61 @@ static bool is_nobody(CURLcode code)
            code == CURLE_SSL_CERTPROBLEM || code == CURLE_SSL_CONNECT_ERROR;
 }
 
-bool client_ask(struct client *client, const struct request *request, struct answer *answer)
+bool client_send(struct client *client, const struct request *request, struct response *response)
 {
-    char key[33], tls_failure[sizeof answer->why] = "";
-    bool keyed = request->method && !request->repeatable;
-    uint64_t until_ms = request->until_ms ? request->until_ms : boot_ms() + CLIENT_PATIENCE_MS;
+    char key[33], tls_failure[sizeof response->reason] = "";
+    bool keyed = request->method && !request->idempotent;
+    uint64_t until_ms = request->until_ms ? request->until_ms : boot_ms() + CLIENT_RETRY_MS;
     uint64_t pause_ms = PAUSE_MS, pause_max_ms = PAUSE_MAX_MS;
-    size_t nobody = 0;
-    if (request->try_ms && request->try_ms < pause_max_ms) pause_max_ms = request->try_ms;
-    if (keyed) new_key(key);
+    size_t unreachable = 0;
+    if (request->attempt_ms && request->attempt_ms < pause_max_ms) pause_max_ms = request->attempt_ms;
+    if (keyed) new_idempotency_key(key);
     client->request = request;
-    client->answer = answer;
-    client->began = client->given_up = false;
-    for (size_t tries = 1;; tries++) {
-        CURLcode code = ask_node(client, keyed ? key : NULL);
-        if (!answer->status && !client->given_up && has_old_credentials(client))
-            code = ask_node(client, keyed ? key : NULL);
+    client->response = response;
+    client->streaming = client->cancelled = false;
+    for (size_t attempts = 1;; attempts++) {
+        CURLcode code = send_to_node(client, keyed ? key : NULL);
+        if (!response->status && !client->cancelled && has_old_credentials(client))
+            code = send_to_node(client, keyed ? key : NULL);
         bool rejected = explain_tls_failure(client, code);
-        if (answer->tls_failed) memcpy(tls_failure, answer->why, sizeof tls_failure);
-        if (client->given_up || client->began || !same_again(answer) ||
-            (request->final && answer_refuses(answer)))
+        if (response->tls_failed) memcpy(tls_failure, response->reason, sizeof tls_failure);
+        if (client->cancelled || client->streaming || !is_retryable(response) ||
+            (request->no_retry_on_rejection && response_is_rejection(response)))
             break;
-        nobody = rejected || is_nobody(code) ? nobody + 1 : 0;
-        client->at = (client->at + 1) % client->node_count;
-        if ((nobody == client->node_count && !request->until_ms) || boot_ms() >= until_ms) break;
-        if (tries % client->node_count) continue;
+        unreachable = rejected || is_unreachable(code) ? unreachable + 1 : 0;
+        client->node_index = (client->node_index + 1) % client->node_count;
+        if ((unreachable == client->node_count && !request->until_ms) || boot_ms() >= until_ms) break;
+        if (attempts % client->node_count) continue;
         client_pause(client, boot_ms() + pause_ms);
-        if (client->given_up) break;
+        if (client->cancelled) break;
         pause_ms = pause_ms * 2 < pause_max_ms ? pause_ms * 2 : pause_max_ms;
     }
-    if (nobody && !answer->status && *tls_failure) { /* says more than that another node is down */
-        memcpy(answer->why, tls_failure, sizeof answer->why);
-        answer->tls_failed = true;
+    if (unreachable && !response->status && *tls_failure) { /* says more than that another node is down */
+        memcpy(response->reason, tls_failure, sizeof response->reason);
+        response->tls_failed = true;
     }
-    if (client->given_up || (client->began && !answer->whole))
-        client->at = (client->at + 1) % client->node_count;
-    client->cluster->at = client->at;
-    return answer->status >= 200 && answer->status < 300;
+    if (client->cancelled || (client->streaming && !response->complete))
+        client->node_index = (client->node_index + 1) % client->node_count;
+    client->cluster->preferred_node = client->node_index;
+    return response->status >= 200 && response->status < 300;
 }
 
-void answer_free(struct answer *answer)
+void response_free(struct response *response)
 {
-    buffer_free(&answer->body);
-    json_decref(answer->json);
-    *answer = (struct answer){0};
+    buffer_free(&response->body);
+    json_decref(response->json);
+    *response = (struct response){0};
 }
 
-const char *answer_text(const struct answer *answer, const char *name)
+const char *response_string(const struct response *response, const char *name)
 {
-    const char *text = json_string_value(json_object_get(answer->json, name));
+    const char *text = json_string_value(json_object_get(response->json, name));
     return text ? text : "";
 }
 
-uint64_t answer_number(const struct answer *answer, const char *name)
+uint64_t response_number(const struct response *response, const char *name)
 {
-    return (uint64_t)json_integer_value(json_object_get(answer->json, name));
+    return (uint64_t)json_integer_value(json_object_get(response->json, name));
 }
 
 /* --- targets --- */
@@ -479,15 +490,15 @@ void target_add(struct buffer *target, const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
-    for (const char *at = format; *at; at++) {
-        if (at[0] != '%' || at[1] != 's') {
-            buffer_add_byte(target, (uint8_t)*at);
+    for (const char *c = format; *c; c++) {
+        if (c[0] != '%' || c[1] != 's') {
+            buffer_add_byte(target, (uint8_t)*c);
             continue;
         }
         char *text = curl->escape(NULL, va_arg(arguments, const char *), 0);
         buffer_add_text(target, text);
         curl->free(text);
-        at++;
+        c++;
     }
     va_end(arguments);
 }

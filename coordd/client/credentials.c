@@ -22,7 +22,7 @@ static struct {
     BIO *ca_pem, *identity_pem;
     char reload_error[512]; /* why the current --cert and --key files are not in use, or "" */
     uint64_t version;
-} own;
+} loaded;
 
 /* --- reading --- */
 
@@ -52,7 +52,7 @@ static BIO *replace_pem(BIO **pem)
     BIO_free(*pem);
     *pem = BIO_new(BIO_s_mem());
     CHECK(*pem);
-    own.version++;
+    loaded.version++;
     return *pem;
 }
 
@@ -60,10 +60,10 @@ static BIO *replace_pem(BIO **pem)
 static bool read_ca(const struct cluster *cluster, char *error, size_t error_size)
 {
     const struct certificate_file file = {"--ca", cluster->ca};
-    if (!read_source(&own.ca, file, error, error_size)) return false;
-    STACK_OF(X509) *cas = certificate_file_parse(file, own.ca.content, error, error_size);
+    if (!read_source(&loaded.ca, file, error, error_size)) return false;
+    STACK_OF(X509) *cas = certificate_file_parse(file, loaded.ca.content, error, error_size);
     if (!cas) return false;
-    BIO *pem = replace_pem(&own.ca_pem);
+    BIO *pem = replace_pem(&loaded.ca_pem);
     for (int i = 0; i < sk_X509_num(cas); i++) CHECK(PEM_write_bio_X509_AUX(pem, sk_X509_value(cas, i)));
     sk_X509_pop_free(cas, X509_free);
     return true;
@@ -89,11 +89,11 @@ static void use_identity(SSL_CTX *context)
 {
     STACK_OF(X509) *chain = NULL;
     SSL_CTX_get0_chain_certs(context, &chain);
-    BIO *pem = replace_pem(&own.identity_pem);
+    BIO *pem = replace_pem(&loaded.identity_pem);
     CHECK(PEM_write_bio_X509(pem, SSL_CTX_get0_certificate(context)));
     for (int i = 0; i < sk_X509_num(chain); i++) CHECK(PEM_write_bio_X509(pem, sk_X509_value(chain, i)));
     CHECK(PEM_write_bio_PrivateKey(pem, SSL_CTX_get0_privatekey(context), NULL, NULL, 0, NULL, NULL));
-    *own.reload_error = 0;
+    *loaded.reload_error = 0;
 }
 
 /* Without --key, the key is in the file of --cert. */
@@ -102,12 +102,12 @@ static bool read_identity(const struct cluster *cluster, char *error, size_t err
     bool one_file = !cluster->key || strcmp(cluster->key, cluster->cert) == 0;
     struct certificate_files files = {.cert = {"--cert", cluster->cert}, .key = {"--key", cluster->key}};
     if (!cluster->key) files.key = files.cert;
-    bool changed = read_source(&own.cert, files.cert, error, error_size);
-    if (!own.cert.content) return false;
-    if (!one_file) changed |= read_source(&own.key, files.key, error, error_size);
-    BUF_MEM *key = one_file ? own.cert.content : own.key.content;
+    bool changed = read_source(&loaded.cert, files.cert, error, error_size);
+    if (!loaded.cert.content) return false;
+    if (!one_file) changed |= read_source(&loaded.key, files.key, error, error_size);
+    BUF_MEM *key = one_file ? loaded.cert.content : loaded.key.content;
     if (!changed || !key) return false;
-    SSL_CTX *context = certificates_parse_own(&files, own.cert.content, key, error, error_size);
+    SSL_CTX *context = certificates_parse_own(&files, loaded.cert.content, key, error, error_size);
     bool good =
         context && check_certificate(SSL_CTX_get0_certificate(context), cluster->cert, error, error_size);
     if (good) use_identity(context);
@@ -117,17 +117,17 @@ static bool read_identity(const struct cluster *cluster, char *error, size_t err
 
 bool credentials_open(const struct cluster *cluster, char *error, size_t error_size)
 {
-    if (!own.open)
-        own.open = (!cluster->ca || read_ca(cluster, error, error_size)) &&
-                   (!cluster->cert || read_identity(cluster, error, error_size));
-    return own.open;
+    if (!loaded.open)
+        loaded.open = (!cluster->ca || read_ca(cluster, error, error_size)) &&
+                      (!cluster->cert || read_identity(cluster, error, error_size));
+    return loaded.open;
 }
 
 void credentials_reload(const struct cluster *cluster)
 {
     char ignored[512];
-    if (own.ca_pem) read_ca(cluster, ignored, sizeof ignored);
-    if (own.identity_pem) read_identity(cluster, own.reload_error, sizeof own.reload_error);
+    if (loaded.ca_pem) read_ca(cluster, ignored, sizeof ignored);
+    if (loaded.identity_pem) read_identity(cluster, loaded.reload_error, sizeof loaded.reload_error);
 }
 
 static struct slice text_of(BIO *pem)
@@ -139,7 +139,7 @@ static struct slice text_of(BIO *pem)
 
 struct credentials credentials_current(void)
 {
-    return (struct credentials){text_of(own.ca_pem), text_of(own.identity_pem), own.version};
+    return (struct credentials){text_of(loaded.ca_pem), text_of(loaded.identity_pem), loaded.version};
 }
 
 /* --- rejections --- */
@@ -161,20 +161,20 @@ static const struct {
     {"alert handshake failure", "it has no name or two common names, or the TLS settings do not match"},
 };
 
-bool credentials_rejected(const struct cluster *cluster, const char *node, const char *curl_error, char *why,
-                          size_t why_size)
+bool credentials_rejected(const struct cluster *cluster, const char *node, const char *curl_error,
+                          char *reason, size_t reason_size)
 {
     const char *cause = NULL;
     for (size_t i = 0; i < sizeof alerts / sizeof *alerts; i++)
         if (strstr(curl_error, alerts[i].name)) cause = alerts[i].cause;
     if (!cause) return false;
-    if (own.identity_pem)
-        snprintf(why, why_size, "%s rejected the client certificate in --cert %s: %s%s%s", node,
+    if (loaded.identity_pem)
+        snprintf(reason, reason_size, "%s rejected the client certificate in --cert %s: %s%s%s", node,
                  cluster->cert, cause,
-                 *own.reload_error ? "; the previous files are still in use, because " : "",
-                 own.reload_error);
+                 *loaded.reload_error ? "; the previous files are still in use, because " : "",
+                 loaded.reload_error);
     else
-        snprintf(why, why_size, "%s %s a client certificate; use --cert and --key", node,
+        snprintf(reason, reason_size, "%s %s a client certificate; use --cert and --key", node,
                  strstr(curl_error, "certificate required") ? "requires"
                                                             : "rejected the TLS handshake and may require");
     return true;

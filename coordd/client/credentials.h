@@ -21,7 +21,7 @@ struct credentials credentials_current(void);
 
 /* Returns true if `curl_error` reports a TLS alert by which a node rejects this client, and explains it in
  * `why`. */
-bool credentials_rejected(const struct cluster *cluster, const char *node, const char *curl_error, char *why,
-                          size_t why_size);
+bool credentials_rejected(const struct cluster *cluster, const char *node, const char *curl_error,
+                          char *reason, size_t reason_size);
 
 #endif

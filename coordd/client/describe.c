@@ -15,7 +15,7 @@ void describe_names(const struct operation *operation, struct buffer *out)
     }
 }
 
-static bool is_like(const char *name, const char *like)
+static bool same_primitive(const char *name, const char *like)
 {
     size_t size = strcspn(like, ".");
     return strncmp(name, like, size) == 0 && (!size || !name[size] || name[size] == '.');
@@ -28,7 +28,7 @@ void describe_all(FILE *out, const char *like)
             const struct operation *operation = &primitives[p]->operations[i];
             struct buffer names = {0};
             char call[64];
-            if (!operation->path || !is_like(operation->name, like)) continue;
+            if (!operation->path || !same_primitive(operation->name, like)) continue;
             describe_names(operation, &names);
             snprintf(call, sizeof call, "%s %.*s", operation->name, SLICE_ARGS(buffer_slice(&names)));
             fprintf(out, "  %-34s %s\n", call, operation->about ? operation->about : "");
@@ -65,7 +65,7 @@ static void add_choices(struct buffer *out, const struct field *field)
 static void add_value(struct buffer *out, const struct field *field, uint64_t value)
 {
     if (field->type == FIELD_DURATION)
-        table_add_span(out, value);
+        table_add_duration(out, value);
     else if (field->type == FIELD_CHOICE)
         buffer_add_text(out, field->choices[value - 1]);
     else if (field->flags & FIELD_SIGNED)
@@ -104,11 +104,11 @@ static void add_limits(struct buffer *out, const struct record *record, const st
 
 static void add_fields(struct buffer *out, const struct record *record)
 {
-    const char *between = "";
+    const char *separator = "";
     for (size_t i = 0; i < record->field_count; i++) {
         if (record->fields[i].flags & FIELD_HIDDEN) continue;
-        buffer_printf(out, "%s%s", between, record->fields[i].name);
-        between = ", ";
+        buffer_printf(out, "%s%s", separator, record->fields[i].name);
+        separator = ", ";
     }
 }
 
@@ -117,7 +117,7 @@ static void add_row(struct buffer *out, const char *argument, const char *about)
     buffer_printf(out, "\n  %-26s %s", argument, about ? about : "");
 }
 
-static bool stands_in_path(const struct operation *operation, const struct field *field)
+static bool is_path_parameter(const struct operation *operation, const struct field *field)
 {
     struct slice path = slice_text(operation->path);
     while (slice_take_until(&path, '{'), path.size) {
@@ -129,13 +129,13 @@ static bool stands_in_path(const struct operation *operation, const struct field
 
 /* `within`: "claim.", of the members of a record; else "". */
 static void add_arguments(struct buffer *out, const struct operation *operation, const struct record *record,
-                          const char *within)
+                          const char *prefix)
 {
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
         struct buffer argument = {0};
-        if ((field->flags & FIELD_HIDDEN) || (!*within && stands_in_path(operation, field))) continue;
-        buffer_printf(&argument, "%s%s", within, field->name);
+        if ((field->flags & FIELD_HIDDEN) || (!*prefix && is_path_parameter(operation, field))) continue;
+        buffer_printf(&argument, "%s%s", prefix, field->name);
         if (field->type == FIELD_RECORD) {
             buffer_add(&argument, ".", 2);
             add_arguments(out, operation, field->record, (const char *)argument.data);
@@ -184,21 +184,23 @@ const char *describe_page(const struct operation *operation)
     return NULL;
 }
 
-static bool add_column(struct described *described, size_t at, const struct record *record, struct slice path)
+static bool add_column(struct list_columns *list_columns, size_t at, const struct record *record,
+                       struct slice path)
 {
-    if (at == DESCRIBED_COLUMNS) return false;
-    char *title = described->titles[at];
+    if (at == LIST_COLUMNS_MAX) return false;
+    char *title = list_columns->titles[at];
     struct slice name = path;
     for (struct slice rest = path; rest.size;) name = slice_take_until(&rest, '.');
-    bool span = name.size > 3 && memcmp(name.data + name.size - 3, "_ms", 3) == 0;
+    bool is_duration = name.size > 3 && memcmp(name.data + name.size - 3, "_ms", 3) == 0;
     const struct field *field = record_field(record, path);
-    snprintf(described->paths[at], sizeof *described->paths, "%.*s", SLICE_ARGS(path));
-    snprintf(title, sizeof *described->titles, "%.*s", (int)(name.size - (span ? 3 : 0)), name.data);
+    snprintf(list_columns->paths[at], sizeof *list_columns->paths, "%.*s", SLICE_ARGS(path));
+    snprintf(title, sizeof *list_columns->titles, "%.*s", (int)(name.size - (is_duration ? 3 : 0)),
+             name.data);
     for (char *c = title; *c; c++) *c = *c == '_' ? ' ' : (char)toupper(*c);
-    described->columns[at] = (struct column){title, described->paths[at],
-                                             span                                 ? COLUMN_SPAN
-                                             : field && field->type == FIELD_UINT ? COLUMN_NUMBER
-                                                                                  : COLUMN_TEXT};
+    list_columns->columns[at] = (struct column){title, list_columns->paths[at],
+                                                is_duration                          ? COLUMN_DURATION
+                                                : field && field->type == FIELD_UINT ? COLUMN_NUMBER
+                                                                                     : COLUMN_TEXT};
     return true;
 }
 
@@ -209,21 +211,22 @@ static bool is_cell(const struct field *field)
 }
 
 /* Of its items those fields that its plain form has; else the first ones. */
-bool describe_list(const struct operation *operation, const char *list, struct described *described)
+bool describe_list(const struct operation *operation, const char *list, struct list_columns *list_columns)
 {
     const struct field *field = operation->result ? record_field(operation->result, slice_text(list)) : NULL;
     size_t count = 0;
-    *described = (struct described){0};
+    *list_columns = (struct list_columns){0};
     if (!field || field->type != FIELD_LIST) return false;
     struct slice plain = slice_text(operation->plain ? operation->plain : "");
     if (!slice_is(slice_take_until(&plain, ':'), list)) plain.size = 0;
     while (plain.size) {
         struct slice path = slice_take_until(&plain, ' ');
-        if (path.size) count += add_column(described, count, field->record, path);
+        if (path.size) count += add_column(list_columns, count, field->record, path);
     }
     if (count) return true;
     for (size_t i = 0; i < field->record->field_count; i++)
         if (is_cell(&field->record->fields[i]))
-            count += add_column(described, count, field->record, slice_text(field->record->fields[i].name));
+            count +=
+                add_column(list_columns, count, field->record, slice_text(field->record->fields[i].name));
     return true;
 }

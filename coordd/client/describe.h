@@ -12,13 +12,13 @@ void describe_names(const struct operation *operation, struct buffer *out);
 /* What it does, its arguments with what each may be, and what is in its answer. */
 void describe_operation(const struct operation *operation, struct buffer *out);
 
-enum { DESCRIBED_COLUMNS = 10 };
-struct described {
-    struct column columns[DESCRIBED_COLUMNS + 1];
-    char titles[DESCRIBED_COLUMNS][32], paths[DESCRIBED_COLUMNS][64];
+enum { LIST_COLUMNS_MAX = 10 };
+struct list_columns {
+    struct column columns[LIST_COLUMNS_MAX + 1];
+    char titles[LIST_COLUMNS_MAX][32], paths[LIST_COLUMNS_MAX][64];
 };
 /* How to show the list of that name in its answer. False: the tables know none. */
-bool describe_list(const struct operation *operation, const char *list, struct described *described);
+bool describe_list(const struct operation *operation, const char *list, struct list_columns *list_columns);
 /* The list that its answer is a page of; NULL: it is none. */
 const char *describe_page(const struct operation *operation);
 

@@ -6,9 +6,9 @@ static const struct hold election = {
     .usage =
         {.name = "elect",
          .operands = "NAME",
-         .least = 1,
-         .most = 1,
-         .runs = true,
+         .min_operands = 1,
+         .max_operands = 1,
+         .runs_command = true,
          .text =
              "Stands in the election until it leads, runs COMMAND while it does, and ends with its status.\n"
              "COMMAND has the fencing token in COORD_TOKEN, the lease in COORD_LEASE. It is stopped before\n"
@@ -21,10 +21,10 @@ static const struct hold election = {
                      {"value", "TEXT", "shown to those who look for the leader, such as its address", false},
                      {"priority", "N", "0 to 255: higher leads before lower", false},
                      {"on-conflict", "takeover", "a leader of that --candidate died, and gives way", false}}},
-    .what = "the election",
+    .noun = "the election",
     .path = "/v1/elections/",
-    .take = "campaign",
-    .give_back = "resign",
+    .acquire_action = "campaign",
+    .release_action = "resign",
     .holder = {"leader", "candidate"}};
 
 int elect_command(int argc, char **argv)

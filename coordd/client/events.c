@@ -8,55 +8,55 @@
 
 struct stream {
     struct buffer line; /* that is not whole yet */
-    bool (*take)(void *context, json_t *event);
+    bool (*on_event)(void *context, json_t *event);
     void *context;
-    bool taken; /* all that was wanted */
+    bool stopped; /* all that was wanted */
 };
 
-static bool take_line(struct stream *stream)
+static bool handle_line(struct stream *stream)
 {
     json_t *event = client_json(buffer_slice(&stream->line));
     stream->line.size = 0;
-    if (event) stream->taken = !stream->take(stream->context, event);
+    if (event) stream->stopped = !stream->on_event(stream->context, event);
     json_decref(event);
-    return event && !stream->taken;
+    return event && !stream->stopped;
 }
 
-static bool take_piece(void *context, struct slice piece)
+static bool handle_chunk(void *context, struct slice chunk)
 {
     struct stream *stream = context;
-    while (piece.size) {
-        const uint8_t *end = memchr(piece.data, '\n', piece.size);
-        size_t size = end ? (size_t)(end - piece.data) : piece.size;
-        buffer_add(&stream->line, piece.data, size);
-        piece = slice_skip(piece, size + (end != NULL));
-        if (end && stream->line.size && !take_line(stream)) return false;
+    while (chunk.size) {
+        const uint8_t *end = memchr(chunk.data, '\n', chunk.size);
+        size_t size = end ? (size_t)(end - chunk.data) : chunk.size;
+        buffer_add(&stream->line, chunk.data, size);
+        chunk = slice_skip(chunk, size + (end != NULL));
+        if (end && stream->line.size && !handle_line(stream)) return false;
     }
     return true;
 }
 
-bool events_read(struct client *client, struct request *request, bool (*take)(void *context, json_t *event),
-                 void *context, struct answer *answer)
+bool events_read(struct client *client, struct request *request,
+                 bool (*on_event)(void *context, json_t *event), void *context, struct response *response)
 {
-    struct stream stream = {.take = take, .context = context};
+    struct stream stream = {.on_event = on_event, .context = context};
     request->accept = "application/x-ndjson";
-    request->try_ms = EVENTS_SILENCE_MS + request->wait_ms; /* a hold stream is silent until its grant */
-    request->take = take_piece;
+    request->attempt_ms = EVENTS_SILENCE_MS + request->wait_ms; /* a hold stream is silent until its grant */
+    request->on_data = handle_chunk;
     request->context = &stream;
-    client_ask(client, request, answer);
+    client_send(client, request, response);
     buffer_free(&stream.line);
-    return stream.taken;
+    return stream.stopped;
 }
 
-int events_attend(void *context)
+int events_poll_hook(void *context)
 {
     struct pollfd out = {.fd = STDOUT_FILENO};
     (void)context;
-    if (poll(&out, 1, 0) > 0 && (out.revents & POLLERR)) signals_end(SIGPIPE);
+    if (poll(&out, 1, 0) > 0 && (out.revents & POLLERR)) signals_exit(SIGPIPE);
     return 500;
 }
 
-static bool take_present(void *context, json_t *event)
+static bool collect_object(void *context, json_t *event)
 {
     const char *type = json_string_value(json_object_get(event, "type"));
     json_t *data = json_object_get(event, "data");
@@ -64,18 +64,18 @@ static bool take_present(void *context, json_t *event)
     return !type || strcmp(type, "bookmark") != 0;
 }
 
-json_t *events_present(struct client *client, const char *prefix, struct answer *answer)
+json_t *events_current_objects(struct client *client, const char *prefix, struct response *response)
 {
     struct buffer target = {0};
     json_t *found = json_array();
-    uint64_t end_ms = boot_ms() + CLIENT_PATIENCE_MS;
+    uint64_t end_ms = boot_ms() + CLIENT_RETRY_MS;
     target_add(&target, "/v1/watch?initial=true&prefix=%s", prefix);
     bool all = false;
     do {
         json_array_clear(found);
-        all = events_read(client, &(struct request){.target = target_text(&target)}, take_present, found,
-                          answer);
-    } while (!all && answer->status == 200 && boot_ms() < end_ms); /* it broke off */
+        all = events_read(client, &(struct request){.target = target_text(&target)}, collect_object, found,
+                          response);
+    } while (!all && response->status == 200 && boot_ms() < end_ms); /* it broke off */
     buffer_free(&target);
     if (all) return found;
     json_decref(found);

@@ -18,9 +18,9 @@ static const struct usage usage = {
 
 /* Where the node of this container listens, if it was told by the environment. Health pages are plain there,
  * even where all else needs TLS. */
-static const char *own_endpoint(char text[300])
+static const char *local_endpoint(char text[300])
 {
-    static const char *const all[] = {"", "*", "0.0.0.0", "[::]"};
+    static const char *const wildcards[] = {"", "*", "0.0.0.0", "[::]"};
     const char *listen = getenv("COORDD_LISTEN");
     if (!listen) return NULL;
     listen += strspn(listen, " \"'"); /* Docker's env files keep the quotes around a value */
@@ -36,8 +36,9 @@ static const char *own_endpoint(char text[300])
     int host = port ? (int)(port - listen - (ptrdiff_t)from) : 0;
     if (!port) return NULL;
     bool any = false;
-    for (size_t i = 0; i < sizeof all / sizeof *all; i++)
-        any |= strlen(all[i]) == (size_t)host && strncmp(all[i], listen + from, (size_t)host) == 0;
+    for (size_t i = 0; i < sizeof wildcards / sizeof *wildcards; i++)
+        any |=
+            strlen(wildcards[i]) == (size_t)host && strncmp(wildcards[i], listen + from, (size_t)host) == 0;
     snprintf(text, 300, "http://%.*s%.*s", any ? 9 : host, any ? "127.0.0.1" : listen + from,
              (int)(listen + size - port), port);
     return text;
@@ -46,22 +47,22 @@ static const char *own_endpoint(char text[300])
 int health_command(int argc, char **argv)
 {
     /* Of other nodes, and what health pages do not ask for. */
-    static const char *const others[] = {"COORDD_ENDPOINTS", "COORDD_TOKEN_FILE", "COORDD_TOKEN"};
-    struct cli_args line;
-    struct answer answer = {0};
+    static const char *const ignored[] = {"COORDD_ENDPOINTS", "COORDD_TOKEN_FILE", "COORDD_TOKEN"};
+    struct cli_args args;
+    struct response response = {0};
     int code;
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++) unsetenv(others[i]);
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code ? 1 : 0; /* 2 is reserved by Docker */
-    char own[300];
-    if (!line.cluster.endpoints) line.cluster.endpoints = own_endpoint(own);
-    struct client *client = cli_client(&line);
+    for (size_t i = 0; i < sizeof ignored / sizeof *ignored; i++) unsetenv(ignored[i]);
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code ? 1 : 0; /* 2 is reserved by Docker */
+    char local[300];
+    if (!args.cluster.endpoints) args.cluster.endpoints = local_endpoint(local);
+    struct client *client = cli_client(&args);
     if (!client) return 1;
-    struct request request = {.target = cli_option(&line, "live") ? "/livez" : "/readyz", .until_ms = 1};
-    bool well = client_ask(client, &request, &answer);
-    if (!well)
-        cli_say(&line, "%s%s%s", answer.why, *answer_text(&answer, "phase") ? ": " : "",
-                answer_text(&answer, "phase"));
-    answer_free(&answer);
+    struct request request = {.target = cli_option(&args, "live") ? "/livez" : "/readyz", .until_ms = 1};
+    bool healthy = client_send(client, &request, &response);
+    if (!healthy)
+        cli_message(&args, "%s%s%s", response.reason, *response_string(&response, "phase") ? ": " : "",
+                    response_string(&response, "phase"));
+    response_free(&response);
     client_close(client);
-    return well ? 0 : 1;
+    return healthy ? 0 : 1;
 }

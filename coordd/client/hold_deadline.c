@@ -23,7 +23,7 @@ static void expire(int signal)
     (void)signal;
     ssize_t written = would_block(STDERR_FILENO) ? 0 : write(STDERR_FILENO, message, sizeof message - 1);
     (void)written;
-    _exit(EXIT_REFUSED);
+    _exit(EXIT_REJECTED);
 }
 
 /* A signal also interrupts a blocked write. After the process was paused, it arrives before any buffered
@@ -66,7 +66,7 @@ bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, const
         uint64_t elapsed_ms = number_in(event, "elapsed_ms");
         uint64_t step_ms = elapsed_ms > deadline->elapsed_ms ? elapsed_ms - deadline->elapsed_ms : 0;
         uint64_t previous_ms = deadline->written_ms ? deadline->written_ms : sent_ms;
-        deadline->written_ms = least(boot_ms(), previous_ms + step_ms + step_ms / 1000);
+        deadline->written_ms = min_ms(boot_ms(), previous_ms + step_ms + step_ms / 1000);
         deadline->elapsed_ms = elapsed_ms;
         expire_at(deadline->written_ms + number_in(event, "expires_in_ms"));
     } else if (!deadline->written_ms) {

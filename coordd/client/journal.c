@@ -26,20 +26,20 @@ static const struct column columns[] = {{"TIME", "time", COLUMN_TEXT},
                                         {0}};
 
 /* A page can hold fewer entries than the limit if their arguments are large, so follow the cursor. */
-static bool fetch(struct client *client, const struct cli_args *line, size_t limit, json_t *events,
-                  struct answer *answer)
+static bool fetch(struct client *client, const struct cli_args *args, size_t limit, json_t *events,
+                  struct response *response)
 {
     struct buffer target = {0};
     bool done;
     do {
         target.size = 0;
-        target_add(&target, "/v1/events?cursor=%s", answer_text(answer, "cursor"));
-        cli_parameters(line, &target);
-        done = client_ask(client, &(struct request){.target = target_text(&target)}, answer);
-        const json_t *page = json_object_get(answer->json, "events");
+        target_add(&target, "/v1/events?cursor=%s", response_string(response, "cursor"));
+        cli_parameters(args, &target);
+        done = client_send(client, &(struct request){.target = target_text(&target)}, response);
+        const json_t *page = json_object_get(response->json, "events");
         for (size_t i = 0; i < json_array_size(page) && json_array_size(events) < limit; i++)
             json_array_append(events, json_array_get(page, i));
-    } while (done && json_array_size(events) < limit && *answer_text(answer, "cursor"));
+    } while (done && json_array_size(events) < limit && *response_string(response, "cursor"));
     buffer_free(&target);
     return done;
 }
@@ -47,21 +47,21 @@ static bool fetch(struct client *client, const struct cli_args *line, size_t lim
 int events_command(int argc, char **argv)
 {
     enum { DEFAULT_LIMIT = 100 };
-    struct cli_args line;
-    struct answer answer = {0};
+    struct cli_args args;
+    struct response response = {0};
     unsigned long limit;
     int code;
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
-    if (!line_count(&line, "limit", &limit)) return EXIT_USAGE;
-    struct client *client = cli_client(&line);
-    if (!client) return EXIT_NO_ANSWER;
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    if (!cli_count(&args, "limit", &limit)) return EXIT_USAGE;
+    struct client *client = cli_client(&args);
+    if (!client) return EXIT_NO_RESPONSE;
     json_t *events = json_array();
-    bool done = fetch(client, &line, limit ? limit : DEFAULT_LIMIT, events, &answer);
-    code = done ? EXIT_DONE : cli_failed(&line, &answer);
-    if (done && line.json) table_write_json(stdout, events);
-    if (done && !line.json) table_write(stdout, columns, events);
+    bool done = fetch(client, &args, limit ? limit : DEFAULT_LIMIT, events, &response);
+    code = done ? EXIT_DONE : cli_failed(&args, &response);
+    if (done && args.json) table_write_json(stdout, events);
+    if (done && !args.json) table_write(stdout, columns, events);
     json_decref(events);
-    answer_free(&answer);
+    response_free(&response);
     client_close(client);
     return code;
 }

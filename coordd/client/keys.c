@@ -9,16 +9,16 @@
 enum { VALUE_MAX = 1 << 20 };
 
 /* One request about the key that is the first operand; what is said of a failure is told. */
-static int ask_key(struct cli_args *line, struct request *request, struct answer *answer)
+static int send_key_request(struct cli_args *args, struct request *request, struct response *response)
 {
     struct buffer target = {0}, fence = {0};
-    struct client *client = cli_client(line);
-    if (!client) return EXIT_NO_ANSWER;
-    target_add(&target, "/v1/kv/%s", line->operands[0]);
-    cli_parameters(line, &target);
+    struct client *client = cli_client(args);
+    if (!client) return EXIT_NO_RESPONSE;
+    target_add(&target, "/v1/kv/%s", args->operands[0]);
+    cli_parameters(args, &target);
     request->target = target_text(&target);
-    request->fence = cli_fence(line, &fence);
-    int code = client_ask(client, request, answer) ? EXIT_DONE : cli_failed(line, answer);
+    request->fence = cli_fence(args, &fence);
+    int code = client_send(client, request, response) ? EXIT_DONE : cli_failed(args, response);
     buffer_free(&target);
     buffer_free(&fence);
     client_close(client);
@@ -26,13 +26,13 @@ static int ask_key(struct cli_args *line, struct request *request, struct answer
 }
 
 /* The body, if it is wanted. */
-static int finish(const struct cli_args *line, struct answer *answer, int code, bool print)
+static int finish(const struct cli_args *args, struct response *response, int code, bool print)
 {
-    if (code == EXIT_DONE && print && line->json)
-        fwrite(answer->body.data, 1, answer->body.size, stdout);
+    if (code == EXIT_DONE && print && args->json)
+        fwrite(response->body.data, 1, response->body.size, stdout);
     else if (code == EXIT_DONE && print)
-        cli_value(&answer->body);
-    answer_free(answer);
+        cli_value(&response->body);
+    response_free(response);
     return code;
 }
 
@@ -41,19 +41,19 @@ int get_command(int argc, char **argv)
     static const struct usage usage = {
         .name = "get",
         .operands = "KEY",
-        .least = 1,
-        .most = 1,
+        .min_operands = 1,
+        .max_operands = 1,
         .json = true,
         .text = "Prints the value of the key, byte for byte. Exit code 1: there is no such key.\n"
                 "--json: with its revision, version and lease.",
         .options = {{"at", "REVISION", "as it was then", false},
                     {"consistency", "stale", "what the node itself knows, without a leader", false}}};
-    struct cli_args line;
-    struct answer answer = {0};
+    struct cli_args args;
+    struct response response = {0};
     int code;
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
-    struct request request = {.accept = line.json ? NULL : "application/octet-stream"};
-    return finish(&line, &answer, ask_key(&line, &request, &answer), true);
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    struct request request = {.accept = args.json ? NULL : "application/octet-stream"};
+    return finish(&args, &response, send_key_request(&args, &request, &response), true);
 }
 
 int put_command(int argc, char **argv)
@@ -61,8 +61,8 @@ int put_command(int argc, char **argv)
     static const struct usage usage = {
         .name = "put",
         .operands = "KEY [VALUE]",
-        .least = 1,
-        .most = 2,
+        .min_operands = 1,
+        .max_operands = 2,
         .json = true,
         .text =
             "Sets the key to VALUE, or to what standard input gives. Exit code 1: a condition does not hold.",
@@ -73,17 +73,17 @@ int put_command(int argc, char **argv)
                     {"if-none-match", NULL, "only if it is not there", false},
                     {"fence", "LOCK:TOKEN",
                      "only while that is the lock's token, such as deploy:$COORD_TOKEN", true}}};
-    struct cli_args line;
-    struct answer answer = {0};
+    struct cli_args args;
+    struct response response = {0};
     struct buffer value = {0};
     int code;
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
-    if (line.operands[1])
-        buffer_add_text(&value, line.operands[1]);
-    else if (!cli_input(&line, "-", VALUE_MAX, &value))
-        return EXIT_REFUSED;
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    if (args.operands[1])
+        buffer_add_text(&value, args.operands[1]);
+    else if (!cli_input(&args, "-", VALUE_MAX, &value))
+        return EXIT_REJECTED;
     struct request request = {.method = "PUT", .body = buffer_slice(&value)};
-    code = finish(&line, &answer, ask_key(&line, &request, &answer), line.json);
+    code = finish(&args, &response, send_key_request(&args, &request, &response), args.json);
     buffer_free(&value);
     return code;
 }
@@ -93,8 +93,8 @@ int delete_command(int argc, char **argv)
     static const struct usage usage = {
         .name = "delete",
         .operands = "KEY",
-        .least = 1,
-        .most = 1,
+        .min_operands = 1,
+        .max_operands = 1,
         .json = true,
         .text =
             "Deletes the key. That it was not there is no failure. Exit code 1: a condition does not hold.",
@@ -102,28 +102,29 @@ int delete_command(int argc, char **argv)
                     {"if-exists", NULL, "only if it is there", false},
                     {"fence", "LOCK:TOKEN",
                      "only while that is the lock's token, such as deploy:$COORD_TOKEN", true}}};
-    struct cli_args line;
-    struct answer answer = {0};
+    struct cli_args args;
+    struct response response = {0};
     int code;
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
     struct request request = {.method = "DELETE"};
-    return finish(&line, &answer, ask_key(&line, &request, &answer), line.json);
+    return finish(&args, &response, send_key_request(&args, &request, &response), args.json);
 }
 
 /* Page after page, at the revision of the first. */
-static bool list_all(const struct cli_args *line, struct client *client, json_t *keys, struct answer *answer)
+static bool list_all(const struct cli_args *args, struct client *client, json_t *keys,
+                     struct response *response)
 {
     char cursor[2048] = "";
     do {
         struct buffer target = {0};
         target_add(&target, "/v1/kv?keys_only=true&limit=1000&prefix=%s",
-                   line->operands[0] ? line->operands[0] : "");
+                   args->operands[0] ? args->operands[0] : "");
         if (*cursor) target_add(&target, "&cursor=%s", cursor);
-        bool done = client_ask(client, &(struct request){.target = target_text(&target)}, answer);
+        bool done = client_send(client, &(struct request){.target = target_text(&target)}, response);
         buffer_free(&target);
         if (!done) return false;
-        json_array_extend(keys, json_object_get(answer->json, "keys"));
-        snprintf(cursor, sizeof cursor, "%s", answer_text(answer, "cursor"));
+        json_array_extend(keys, json_object_get(response->json, "keys"));
+        snprintf(cursor, sizeof cursor, "%s", response_string(response, "cursor"));
     } while (*cursor);
     return true;
 }
@@ -132,7 +133,7 @@ int list_command(int argc, char **argv)
 {
     static const struct usage usage = {.name = "list",
                                        .operands = "[PREFIX]",
-                                       .most = 1,
+                                       .max_operands = 1,
                                        .json = true,
                                        .text =
                                            "Lists the keys that begin with PREFIX, without their values."};
@@ -141,20 +142,20 @@ int list_command(int argc, char **argv)
                                             {"VERSION", "version", COLUMN_NUMBER},
                                             {"REVISION", "revision", COLUMN_NUMBER},
                                             {"LEASE", "lease", COLUMN_TEXT},
-                                            {"ENDS IN", "expires_in_ms", COLUMN_SPAN},
+                                            {"ENDS IN", "expires_in_ms", COLUMN_DURATION},
                                             {0}};
-    struct cli_args line;
-    struct answer answer = {0};
+    struct cli_args args;
+    struct response response = {0};
     int code;
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
-    struct client *client = cli_client(&line);
-    if (!client) return EXIT_NO_ANSWER;
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    struct client *client = cli_client(&args);
+    if (!client) return EXIT_NO_RESPONSE;
     json_t *keys = json_array();
-    code = list_all(&line, client, keys, &answer) ? EXIT_DONE : cli_failed(&line, &answer);
-    if (code == EXIT_DONE && line.json) table_write_json(stdout, keys);
-    if (code == EXIT_DONE && !line.json) table_write(stdout, columns, keys);
+    code = list_all(&args, client, keys, &response) ? EXIT_DONE : cli_failed(&args, &response);
+    if (code == EXIT_DONE && args.json) table_write_json(stdout, keys);
+    if (code == EXIT_DONE && !args.json) table_write(stdout, columns, keys);
     json_decref(keys);
-    answer_free(&answer);
+    response_free(&response);
     client_close(client);
     return code;
 }

@@ -46,7 +46,7 @@ const struct list listed_queues = {.title = "queues",
                                                                {"DONE", "done", COLUMN_NUMBER},
                                                                {"DEAD", "dead", COLUMN_NUMBER},
                                                                {"PAUSED", "paused", COLUMN_TEXT},
-                                                               {"OLDEST", "oldest_ready_ms", COLUMN_SPAN},
+                                                               {"OLDEST", "oldest_ready_ms", COLUMN_DURATION},
                                                                {0}}};
 
 const struct list listed_groups = {.title = "groups",
@@ -60,7 +60,7 @@ const struct list listed_groups = {.title = "groups",
                                                                       {"LEADER", "leader", COLUMN_TEXT},
                                                                       {0}}};
 
-void list_clean(const struct list *list, json_t *rows)
+void list_remove_unused(const struct list *list, json_t *rows)
 {
     for (size_t i = json_array_size(rows); list->in_use && i-- > 0;) {
         const json_t *row = json_array_get(rows, i);
@@ -73,22 +73,22 @@ void list_clean(const struct list *list, json_t *rows)
 static int show(const struct list *list, const char *text, int argc, char **argv)
 {
     const struct usage usage = {
-        .name = list->title, .operands = "[PREFIX]", .most = 1, .json = true, .text = text};
-    struct cli_args line;
-    struct answer answer = {0};
+        .name = list->title, .operands = "[PREFIX]", .max_operands = 1, .json = true, .text = text};
+    struct cli_args args;
+    struct response response = {0};
     struct buffer prefix = {0};
     int code;
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
-    struct client *client = cli_client(&line);
-    if (!client) return EXIT_NO_ANSWER;
-    buffer_printf(&prefix, "%s%s", list->prefix, line.operands[0] ? line.operands[0] : "");
-    json_t *rows = events_present(client, target_text(&prefix), &answer);
-    code = rows ? EXIT_DONE : cli_failed(&line, &answer);
-    list_clean(list, rows);
-    if (rows && line.json) table_write_json(stdout, rows);
-    if (rows && !line.json) table_write(stdout, list->columns, rows);
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    struct client *client = cli_client(&args);
+    if (!client) return EXIT_NO_RESPONSE;
+    buffer_printf(&prefix, "%s%s", list->prefix, args.operands[0] ? args.operands[0] : "");
+    json_t *rows = events_current_objects(client, target_text(&prefix), &response);
+    code = rows ? EXIT_DONE : cli_failed(&args, &response);
+    list_remove_unused(list, rows);
+    if (rows && args.json) table_write_json(stdout, rows);
+    if (rows && !args.json) table_write(stdout, list->columns, rows);
     json_decref(rows);
-    answer_free(&answer);
+    response_free(&response);
     buffer_free(&prefix);
     client_close(client);
     return code;

@@ -18,6 +18,6 @@ struct list {
 extern const struct list listed_locks, listed_elections, listed_queues, listed_groups;
 
 /* Takes out what is not in use. */
-void list_clean(const struct list *list, json_t *rows);
+void list_remove_unused(const struct list *list, json_t *rows);
 
 #endif

@@ -5,9 +5,9 @@
 static const struct hold lock = {
     .usage = {.name = "lock",
               .operands = "NAME",
-              .least = 1,
-              .most = 1,
-              .runs = true,
+              .min_operands = 1,
+              .max_operands = 1,
+              .runs_command = true,
               .text =
                   "Waits for the lock, runs COMMAND while it holds it, and ends with its status. COMMAND has "
                   "the\n"
@@ -25,10 +25,10 @@ static const struct hold lock = {
                           {"on-conflict", "takeover", "a holder of that --owner died, and gives way", false},
                           {"delay", "10s", "nobody gets the lock for so long after a holder that vanished",
                            false}}},
-    .what = "the lock",
+    .noun = "the lock",
     .path = "/v1/locks/",
-    .take = "acquire",
-    .give_back = "release",
+    .acquire_action = "acquire",
+    .release_action = "release",
     .holder = {"holder", "owner"}};
 
 int lock_command(int argc, char **argv)

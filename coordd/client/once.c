@@ -6,9 +6,9 @@ static const struct hold once = {
     .usage =
         {.name = "once",
          .operands = "NAME",
-         .least = 1,
-         .most = 1,
-         .runs = true,
+         .min_operands = 1,
+         .max_operands = 1,
+         .runs_command = true,
          .text =
              "Runs COMMAND unless that was done already under this NAME, and ends with its status. "
              "While another\n"
@@ -24,12 +24,12 @@ static const struct hold once = {
                       true},
                      {"wait", "10m", "give up after that; without it, wait until it is done", true},
                      {"owner", "TEXT", "shown to others (HOST:PID)", false}}},
-    .what = "once",
+    .noun = "once",
     .path = "/v1/once/",
-    .take = "begin",
-    .give_back = "complete",
-    .failed = "fail",
-    .settled = "already_done",
+    .acquire_action = "begin",
+    .release_action = "complete",
+    .fail_action = "fail",
+    .settled_code = "already_done",
     .holder = {NULL, "owner"}};
 
 int once_command(int argc, char **argv)

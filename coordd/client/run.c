@@ -14,28 +14,28 @@
 
 enum {
     STUCK_MS = 1000,
-    PASS_ON_MS = 50 /* later than whoever signals one process after the other gets to the keeper */
+    FORWARD_DELAY_MS = 50 /* later than whoever signals one process after the other gets to the keeper */
 };
 
 /* A signal of the terminal went to the whole job, so the command has it. */
-static void pass_on(const siginfo_t *info, pid_t keeper, struct ending *ending)
+static void forward_signal(const siginfo_t *info, pid_t supervisor, struct run_result *result)
 {
-    if (signals_is_end(info->si_signo)) ending->signal = info->si_signo;
+    if (signals_is_termination(info->si_signo)) result->signal = info->si_signo;
     if (info->si_code > 0) return;
-    usleep(PASS_ON_MS * 1000);
-    kill(keeper, info->si_signo);
+    usleep(FORWARD_DELAY_MS * 1000);
+    kill(supervisor, info->si_signo);
 }
 
 /* True: the keeper has ended. */
-static bool reap(pid_t keeper)
+static bool reap(pid_t supervisor)
 {
     pid_t id;
     bool ended = false;
-    while ((id = waitpid(-1, NULL, WNOHANG)) > 0) ended |= id == keeper;
+    while ((id = waitpid(-1, NULL, WNOHANG)) > 0) ended |= id == supervisor;
     return ended;
 }
 
-static void kill_the_rest(void)
+static void kill_descendants(void)
 {
     while (tree_signal(getpid(), SIGKILL)) {
         usleep(10000);
@@ -50,65 +50,65 @@ static bool is_stuck(const struct shared *shared)
     return !shared->ended && kill_ms != UINT64_MAX && boot_ms() >= kill_ms + STUCK_MS;
 }
 
-static void wait_for(pid_t keeper, struct shared *shared, const sigset_t *signals)
+static void wait_for(pid_t supervisor, struct shared *shared, const sigset_t *signals)
 {
     do {
         siginfo_t info;
-        int ms = shared_enforce(shared, keeper);
-        if (is_stuck(shared)) kill(keeper, SIGKILL);
+        int ms = shared_enforce_deadlines(shared, supervisor);
+        if (is_stuck(shared)) kill(supervisor, SIGKILL);
         struct timespec limit = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
         int number = sigtimedwait(signals, &info, &limit);
         if (number > 0 && number != SIGCHLD && shared->ended)
-            signals_end(number); /* the keeper finishes alone */
-        if (number > 0 && number != SIGCHLD) pass_on(&info, keeper, &shared->ending);
-    } while (!reap(keeper));
+            signals_exit(number); /* the keeper finishes alone */
+        if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, &shared->result);
+    } while (!reap(supervisor));
 }
 
-static void finish_for_keeper(struct run *run, struct shared *shared)
+static void finish_for_supervisor(struct run *run, struct shared *shared)
 {
     char error[512];
-    shared->ending.orphaned = true;
-    if (!shared->ending.error && !shared->ended) shared->ending.lost = true;
-    if (!shared->ended) kill_the_rest();
-    struct client *client = client_open(&run->line->cluster, error, sizeof error);
-    shared->ending.kept = !client || !run->finish(run, client, &shared->ending);
+    shared->result.orphaned = true;
+    if (!shared->result.error && !shared->ended) shared->result.lost = true;
+    if (!shared->ended) kill_descendants();
+    struct client *client = client_open(&run->args->cluster, error, sizeof error);
+    shared->result.release_failed = !client || !run->finish(run, client, &shared->result);
     client_close(client);
 }
 
-struct ending run_command(struct run *run)
+struct run_result run_command(struct run *run)
 {
-    const sigset_t *signals = signals_held();
+    const sigset_t *signals = signals_block();
     struct shared *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (shared == MAP_FAILED) abort();
-    shared_renewed(shared, run);
-    tree_spare();
+    shared_set_deadlines(shared, run);
+    tree_exclude_existing();
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     fflush(NULL);
-    pid_t self = getpid(), keeper = fork();
-    if (keeper == 0) supervisor_main(run, shared, self);
-    if (keeper < 0)
-        shared->ending.error = errno;
+    pid_t self = getpid(), supervisor = fork();
+    if (supervisor == 0) supervisor_main(run, shared, self);
+    if (supervisor < 0)
+        shared->result.error = errno;
     else
-        wait_for(keeper, shared, signals);
+        wait_for(supervisor, shared, signals);
     run->lease.sent_ms = shared->sent_ms;
-    if (!shared->finished) finish_for_keeper(run, shared);
-    struct ending ending = shared->ending;
+    if (!shared->finished) finish_for_supervisor(run, shared);
+    struct run_result result = shared->result;
     munmap(shared, sizeof *shared);
-    return ending;
+    return result;
 }
 
-int run_exit_code(const struct run *run, const struct ending *ending, const char *what)
+int run_exit_code(const struct run *run, const struct run_result *result, const char *description)
 {
-    if (ending->error) {
-        cli_say(run->line, "%s: %s", run->line->command[0], strerror(ending->error));
-        return ending->error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
+    if (result->error) {
+        cli_message(run->args, "%s: %s", run->args->command[0], strerror(result->error));
+        return result->error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
     }
-    if (ending->lost) {
-        cli_say(run->line, "%s is lost, the command was stopped", what);
+    if (result->lost) {
+        cli_message(run->args, "%s is lost, the command was stopped", description);
         return EXIT_LOST;
     }
-    if (!WIFSIGNALED(ending->status)) return WEXITSTATUS(ending->status);
-    if (WTERMSIG(ending->status) == SIGINT && ending->signal == SIGINT) signals_end(SIGINT);
-    return 128 + WTERMSIG(ending->status);
+    if (!WIFSIGNALED(result->status)) return WEXITSTATUS(result->status);
+    if (WTERMSIG(result->status) == SIGINT && result->signal == SIGINT) signals_exit(SIGINT);
+    return 128 + WTERMSIG(result->status);
 }

@@ -20,36 +20,37 @@
 
 #include "coordd/client/lease.h"
 
-struct ending {
-    int status;    /* as waitpid gives it */
-    int error;     /* errno: it could not be run */
-    bool lost;     /* it was stopped, since what it held was lost or about to end */
-    int signal;    /* that it was sent meanwhile, to end; 0 */
-    bool orphaned; /* the keeper was killed, and with it what the command had printed */
-    bool kept;     /* what was held could not be given back: it ends with its lease */
+struct run_result {
+    int status;          /* as waitpid gives it */
+    int error;           /* errno: it could not be run */
+    bool lost;           /* it was stopped, since what it held was lost or about to end */
+    int signal;          /* that it was sent meanwhile, to end; 0 */
+    bool orphaned;       /* the keeper was killed, and with it what the command had printed */
+    bool release_failed; /* what was held could not be given back: it ends with its lease */
 };
 
 struct run {
-    struct cli_args *line; /* whose command it is */
+    struct cli_args *args; /* whose command it is */
     struct client_lease lease;
-    bool unguarded;              /* goes on without the lease */
-    uint64_t began_ms, limit_ms; /* what is held ends so long after that, renewed or not; 0: it does not */
-    int input;                   /* a file for its standard input; -1: that of this process */
+    bool outlives_lease; /* goes on without the lease */
+    uint64_t started_ms,
+        timeout_ms;        /* what is held ends so long after that, renewed or not; 0: it does not */
+    int input;             /* a file for its standard input; -1: that of this process */
     struct buffer *output; /* gets its standard output, at most output_max bytes and one; NULL: nobody */
     size_t output_max;
     void *context;
     /* Both are called in the keeper, where nobody else sees what they change; the second one in the visible
      * process when the keeper was killed; false: see ending.kept. */
     enum renewal (*renew)(struct run *run, struct client *client, uint64_t until_ms);
-    bool (*finish)(struct run *run, struct client *client, const struct ending *ending);
+    bool (*finish)(struct run *run, struct client *client, const struct run_result *result);
 };
 
 /* When the command gets SIGTERM though all is renewed; UINT64_MAX: never. */
-uint64_t run_limit_ms(const struct run *run);
+uint64_t run_timeout_stop_ms(const struct run *run);
 /* run->lease is as it was last renewed, afterwards. */
-struct ending run_command(struct run *run);
+struct run_result run_command(struct run *run);
 /* The exit code of a command that has run one. Does not return when that was interrupted from the terminal:
  * this process ends by the same signal, so that a script that called it ends, too. */
-int run_exit_code(const struct run *run, const struct ending *ending, const char *what);
+int run_exit_code(const struct run *run, const struct run_result *result, const char *description);
 
 #endif

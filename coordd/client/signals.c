@@ -3,45 +3,45 @@
 #include <stddef.h>
 #include <unistd.h>
 
-static sigset_t held, former;
-static struct sigaction former_child;
-static bool are_held;
+static sigset_t handled, original_mask;
+static struct sigaction original_sigchld;
+static bool initialized;
 
-const sigset_t *signals_held(void)
+const sigset_t *signals_block(void)
 {
     const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
-    if (are_held) return &held;
-    are_held = true;
-    sigemptyset(&held);
-    sigaddset(&held, SIGCHLD);
+    if (initialized) return &handled;
+    initialized = true;
+    sigemptyset(&handled);
+    sigaddset(&handled, SIGCHLD);
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
         struct sigaction action;
         if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
-            sigaddset(&held, numbers[i]);
+            sigaddset(&handled, numbers[i]);
     }
-    sigset_t blocked = held;
+    sigset_t blocked = handled;
     sigaddset(&blocked, SIGPIPE); /* a libcurl before 7.87 may raise it */
-    sigprocmask(SIG_BLOCK, &blocked, &former);
+    sigprocmask(SIG_BLOCK, &blocked, &original_mask);
     /* Where a caller ignores it, the kernel forgets how a child ended. */
-    sigaction(SIGCHLD, &(struct sigaction){.sa_handler = SIG_DFL}, &former_child);
-    return &held;
+    sigaction(SIGCHLD, &(struct sigaction){.sa_handler = SIG_DFL}, &original_sigchld);
+    return &handled;
 }
 
-bool signals_is_end(int number)
+bool signals_is_termination(int number)
 {
     return number != SIGCHLD && number != SIGUSR1 && number != SIGUSR2 &&
-           sigismember(signals_held(), number) == 1;
+           sigismember(signals_block(), number) == 1;
 }
 
 void signals_restore(void)
 {
-    sigaction(SIGCHLD, &former_child, NULL);
-    sigprocmask(SIG_SETMASK, &former, NULL);
+    sigaction(SIGCHLD, &original_sigchld, NULL);
+    sigprocmask(SIG_SETMASK, &original_mask, NULL);
 }
 
-void signals_end(int number)
+void signals_exit(int number)
 {
-    signals_held(); /* so that there is something to restore */
+    signals_block(); /* so that there is something to restore */
     signal(SIGPIPE, SIG_IGN);
     signal(number, SIG_DFL);
     raise(number);

@@ -7,12 +7,12 @@
 #include <stdbool.h>
 
 /* From the first call on. Without those that are ignored (nohup); with SIGCHLD. */
-const sigset_t *signals_held(void);
+const sigset_t *signals_block(void);
 /* True: it asks a program to end. */
-bool signals_is_end(int number);
+bool signals_is_termination(int number);
 /* As at the start: for a command. */
 void signals_restore(void);
 /* Ends this process by that signal, as its caller expects it. */
-_Noreturn void signals_end(int number);
+_Noreturn void signals_exit(int number);
 
 #endif

@@ -18,45 +18,46 @@ static const struct column columns[] = {{"NODE", "name", COLUMN_TEXT},
                                         {"HEALTHY", "healthy", COLUMN_TEXT},
                                         {"PEER", "peer", COLUMN_TEXT},
                                         {"BEHIND", "lag", COLUMN_NUMBER},
-                                        {"SILENT", "silent_ms", COLUMN_SPAN},
+                                        {"SILENT", "silent_ms", COLUMN_DURATION},
                                         {"VERSION", "version", COLUMN_TEXT},
                                         {"LEVEL", "level", COLUMN_NUMBER},
                                         {0}};
 
-bool status_ask(struct client *client, struct answer *answer)
+bool status_fetch(struct client *client, struct response *response)
 {
-    return client_ask(client, &(struct request){.target = "/v1/cluster"}, answer);
+    return client_send(client, &(struct request){.target = "/v1/cluster"}, response);
 }
 
-void status_write(FILE *out, const struct answer *answer)
+void status_write(FILE *out, const struct response *response)
 {
-    const char *leader = answer_text(answer, "leader"), *note = answer_text(answer, "note");
-    fprintf(out, "cluster %s: %s%s, term %llu\n", answer_text(answer, "cluster_id"),
-            *leader ? "led by " : "nobody leads", leader, (unsigned long long)answer_number(answer, "term"));
+    const char *leader = response_string(response, "leader"), *note = response_string(response, "note");
+    fprintf(out, "cluster %s: %s%s, term %llu\n", response_string(response, "cluster_id"),
+            *leader ? "led by " : "nobody leads", leader,
+            (unsigned long long)response_number(response, "term"));
     if (*note) fprintf(out, "%s\n", note);
-    if (json_is_false(json_object_get(answer->json, "access_control")))
+    if (json_is_false(json_object_get(response->json, "access_control")))
         fputs("access control is off: everybody who reaches a node may do everything\n", out);
-    table_write(out, columns, json_object_get(answer->json, "members"));
+    table_write(out, columns, json_object_get(response->json, "members"));
 }
 
 int status_command(int argc, char **argv)
 {
-    struct cli_args line;
-    struct answer answer = {0};
+    struct cli_args args;
+    struct response response = {0};
     int code;
-    if (!cli_read(&line, &usage, argc, argv, &code)) return code;
-    struct client *client = cli_client(&line);
-    if (!client) return EXIT_NO_ANSWER;
-    if (!status_ask(client, &answer)) {
-        code = cli_failed(&line, &answer);
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code;
+    struct client *client = cli_client(&args);
+    if (!client) return EXIT_NO_RESPONSE;
+    if (!status_fetch(client, &response)) {
+        code = cli_failed(&args, &response);
     } else {
-        code = *answer_text(&answer, "leader") ? EXIT_DONE : EXIT_REFUSED;
-        if (line.json)
-            fwrite(answer.body.data, 1, answer.body.size, stdout);
+        code = *response_string(&response, "leader") ? EXIT_DONE : EXIT_REJECTED;
+        if (args.json)
+            fwrite(response.body.data, 1, response.body.size, stdout);
         else
-            status_write(stdout, &answer);
+            status_write(stdout, &response);
     }
-    answer_free(&answer);
+    response_free(&response);
     client_close(client);
     return code;
 }

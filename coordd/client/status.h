@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-bool status_ask(struct client *client, struct answer *answer);
-void status_write(FILE *out, const struct answer *answer);
+bool status_fetch(struct client *client, struct response *response);
+void status_write(FILE *out, const struct response *response);
 
 #endif

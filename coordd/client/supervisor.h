@@ -12,15 +12,15 @@ struct shared {
     _Atomic uint64_t stop_ms, kill_ms; /* when the command gets SIGTERM, and SIGKILL; UINT64_MAX: never */
     atomic_bool stopping;              /* SIGTERM was sent */
     _Atomic uint64_t sent_ms;          /* of the lease */
-    struct ending ending;
+    struct run_result result;
     bool ended;    /* the command has */
     bool finished; /* and what it held is given back */
 };
 
 /* The lease was. */
-void shared_renewed(struct shared *shared, const struct run *run);
+void shared_set_deadlines(struct shared *shared, const struct run *run);
 /* Stops all that descends from the keeper if it is time. Returns in how many ms to look again. */
-int shared_enforce(struct shared *shared, pid_t keeper);
+int shared_enforce_deadlines(struct shared *shared, pid_t supervisor);
 
 _Noreturn void supervisor_main(struct run *run, struct shared *shared, pid_t parent);
 

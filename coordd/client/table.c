@@ -33,7 +33,7 @@ void table_add_text(struct buffer *out, const char *text)
             buffer_add_byte(out, *c);
 }
 
-void table_add_span(struct buffer *out, uint64_t ms)
+void table_add_duration(struct buffer *out, uint64_t ms)
 {
     static const struct {
         uint64_t ms;
@@ -50,8 +50,8 @@ static void add_cell(struct buffer *out, const struct column *column, const json
 {
     if (json_is_string(value) && json_string_length(value))
         table_add_text(out, json_string_value(value));
-    else if (json_is_integer(value) && column->kind == COLUMN_SPAN)
-        table_add_span(out, (uint64_t)json_integer_value(value));
+    else if (json_is_integer(value) && column->kind == COLUMN_DURATION)
+        table_add_duration(out, (uint64_t)json_integer_value(value));
     else if (json_is_boolean(value))
         buffer_add_text(out, json_is_true(value) ? "yes" : "no");
     else if (!value || json_is_null(value) || json_is_string(value))
@@ -115,14 +115,14 @@ static bool is_list(const json_t *value)
     return json_is_object(json_array_get(value, 0));
 }
 
-static bool says_nothing(const json_t *value)
+static bool is_empty(const json_t *value)
 {
     return json_is_null(value) || (json_is_string(value) && !json_string_length(value)) ||
            (json_is_array(value) && !json_array_size(value));
 }
 
 /* Name and value of each, as cells; returns the width of the widest name. */
-static int add_members(struct buffer *cells, const char *within, json_t *object)
+static int add_fields(struct buffer *cells, const char *prefix, json_t *object)
 {
     static const struct column text = {.kind = COLUMN_TEXT};
     const char *name;
@@ -132,14 +132,14 @@ static int add_members(struct buffer *cells, const char *within, json_t *object)
     {
         struct buffer path = {0};
         int width = 0;
-        buffer_add_text(&path, within);
+        buffer_add_text(&path, prefix);
         table_add_text(&path, name);
         buffer_add_byte(&path, 0);
         if (json_is_object(value)) {
             path.data[path.size - 1] = '.';
             buffer_add_byte(&path, 0);
-            width = add_members(cells, (const char *)path.data, value);
-        } else if (!says_nothing(value) && (*within || !is_list(value))) {
+            width = add_fields(cells, (const char *)path.data, value);
+        } else if (!is_empty(value) && (*prefix || !is_list(value))) {
             width = width_of((const char *)path.data);
             buffer_add_slice(cells, buffer_slice(&path));
             add_cell(cells, &text, value);
@@ -156,7 +156,7 @@ void table_write_object(FILE *out, const json_t *object,
     struct buffer cells = {0};
     const char *name;
     json_t *value;
-    int width = add_members(&cells, "", (json_t *)object);
+    int width = add_fields(&cells, "", (json_t *)object);
     for (const char *cell = (const char *)cells.data, *end = cell + cells.size; cell < end;) {
         fprintf(out, "%s%*s  ", cell, width - width_of(cell), "");
         cell += strlen(cell) + 1;

@@ -10,8 +10,8 @@ struct json_t; /* of jansson */
 
 enum column_kind {
     COLUMN_TEXT,
-    COLUMN_NUMBER, /* to the right */
-    COLUMN_SPAN    /* of milliseconds: "1h 5m" */
+    COLUMN_NUMBER,  /* to the right */
+    COLUMN_DURATION /* of milliseconds: "1h 5m" */
 };
 
 struct column {
@@ -25,7 +25,7 @@ void table_write(FILE *out, const struct column *columns, const struct json_t *r
 struct json_t *table_value(const struct json_t *row, const char *path);
 /* A text of users, which cannot do anything to a terminal. */
 void table_add_text(struct buffer *out, const char *text);
-void table_add_span(struct buffer *out, uint64_t ms);
+void table_add_duration(struct buffer *out, uint64_t ms);
 /* The members of an object that say something, a line each: "leader.token  5". Its lists of objects are
  * tables behind them, whose columns `columns` gives; NULL: it knows none. */
 void table_write_object(FILE *out, const struct json_t *object,

@@ -36,33 +36,33 @@ static void sort(const struct list *list, json_t *rows, size_t count)
 }
 
 /* At most `room` rows; 0: all. */
-static void write_list(FILE *out, const struct list *list, json_t *rows, size_t room)
+static void write_list(FILE *out, const struct list *list, json_t *rows, size_t max_rows)
 {
-    size_t size = json_array_size(rows), left_out = room && size > room ? size - room : 0;
+    size_t size = json_array_size(rows), left_out = max_rows && size > max_rows ? size - max_rows : 0;
     fputc('\n', out);
-    sort(list, rows, room);
+    sort(list, rows, max_rows);
     while (json_array_size(rows) > size - left_out) json_array_remove(rows, json_array_size(rows) - 1);
     table_write(out, list->columns, rows);
     if (left_out) fprintf(out, "and %zu more %s\n", left_out, list->title);
 }
 
 /* In so many lines, which the lists share that have anything; 0: as many as it takes. */
-static bool write_all(FILE *out, struct client *client, struct answer *answer, size_t lines)
+static bool write_all(FILE *out, struct client *client, struct response *response, size_t lines)
 {
     json_t *rows[LISTS];
-    size_t used = 0, room = 0;
-    if (!status_ask(client, answer)) return false;
-    status_write(out, answer);
-    size_t head = json_array_size(json_object_get(answer->json, "members")) + 3;
+    size_t used = 0, max_rows = 0;
+    if (!status_fetch(client, response)) return false;
+    status_write(out, response);
+    size_t head = json_array_size(json_object_get(response->json, "members")) + 3;
     for (size_t i = 0; i < LISTS; i++) {
-        rows[i] = events_present(client, lists[i]->prefix, answer);
-        list_clean(lists[i], rows[i]);
+        rows[i] = events_current_objects(client, lists[i]->prefix, response);
+        list_remove_unused(lists[i], rows[i]);
         used += json_array_size(rows[i]) > 0;
     }
-    if (lines && used) room = lines > head ? (lines - head) / used : 0;
-    if (lines) room = room > 4 ? room - 3 : 1; /* a space, the titles, what is left out */
+    if (lines && used) max_rows = lines > head ? (lines - head) / used : 0;
+    if (lines) max_rows = max_rows > 4 ? max_rows - 3 : 1; /* a space, the titles, what is left out */
     for (size_t i = 0; i < LISTS; i++) {
-        if (json_array_size(rows[i])) write_list(out, lists[i], rows[i], room);
+        if (json_array_size(rows[i])) write_list(out, lists[i], rows[i], max_rows);
         json_decref(rows[i]);
     }
     return true;
@@ -85,7 +85,7 @@ static void show(const char *text, const struct winsize *size)
     fflush(stdout);
 }
 
-static void refresh(struct client *client, struct answer *answer)
+static void refresh(struct client *client, struct response *response)
 {
     char *text = NULL;
     size_t text_size = 0;
@@ -93,7 +93,7 @@ static void refresh(struct client *client, struct answer *answer)
     ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
     FILE *out = open_memstream(&text, &text_size);
     if (!out) abort();
-    if (!write_all(out, client, answer, size.ws_row)) fprintf(out, "%s\n", answer->why);
+    if (!write_all(out, client, response, size.ws_row)) fprintf(out, "%s\n", response->reason);
     fclose(out);
     show(text, &size);
     free(text);
@@ -101,19 +101,19 @@ static void refresh(struct client *client, struct answer *answer)
 
 int top_command(int argc, char **argv)
 {
-    struct cli_args line;
-    struct answer answer = {0};
-    uint64_t every_ms;
+    struct cli_args args;
+    struct response response = {0};
+    uint64_t interval_ms;
     int code = EXIT_USAGE;
-    if (!cli_read(&line, &usage, argc, argv, &code) || !cli_duration(&line, "every", 2000, &every_ms))
+    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "every", 2000, &interval_ms))
         return code;
-    struct client *client = cli_client(&line);
-    if (!client) return EXIT_NO_ANSWER;
+    struct client *client = cli_client(&args);
+    if (!client) return EXIT_NO_RESPONSE;
     if (!isatty(STDOUT_FILENO)) {
-        code = write_all(stdout, client, &answer, 0) ? EXIT_DONE : cli_failed(&line, &answer);
-        answer_free(&answer);
+        code = write_all(stdout, client, &response, 0) ? EXIT_DONE : cli_failed(&args, &response);
+        response_free(&response);
         client_close(client);
         return code;
     }
-    for (fputs("\033[2J", stdout);; client_pause(client, boot_ms() + every_ms)) refresh(client, &answer);
+    for (fputs("\033[2J", stdout);; client_pause(client, boot_ms() + interval_ms)) refresh(client, &response);
 }

@@ -13,7 +13,7 @@
 
 struct process {
     pid_t id, parent;
-    bool ours;
+    bool descendant;
 };
 
 struct processes {
@@ -21,7 +21,7 @@ struct processes {
     size_t count, capacity;
 };
 
-static struct processes spared; /* those that are marked as ours */
+static struct processes excluded; /* those that are marked as ours */
 
 /* The fourth word of its stat; the second one is its name in brackets, with whatever in it. */
 static pid_t parent_of(const char *id)
@@ -32,8 +32,8 @@ static pid_t parent_of(const char *id)
     if (!file) return 0;
     text[fread(text, 1, sizeof text - 1, file)] = 0;
     fclose(file);
-    const char *behind = strrchr(text, ')');
-    return behind && strlen(behind) > 4 ? (pid_t)strtol(behind + 4, NULL, 10) : 0;
+    const char *name_end = strrchr(text, ')');
+    return name_end && strlen(name_end) > 4 ? (pid_t)strtol(name_end + 4, NULL, 10) : 0;
 }
 
 static void read_processes(struct processes *found)
@@ -52,50 +52,51 @@ static void read_processes(struct processes *found)
     if (directory) closedir(directory);
 }
 
-static bool is_ours(const struct processes *all, pid_t root, pid_t id)
+static bool is_in_tree(const struct processes *all, pid_t root, pid_t id)
 {
     if (id == root) return true;
     for (size_t i = 0; i < all->count; i++)
-        if (all->items[i].id == id) return all->items[i].ours;
+        if (all->items[i].id == id) return all->items[i].descendant;
     return false;
 }
 
-static bool is_spared(pid_t id)
+static bool is_excluded(pid_t id)
 {
-    for (size_t i = 0; i < spared.count; i++)
-        if (spared.items[i].id == id) return spared.items[i].ours;
+    for (size_t i = 0; i < excluded.count; i++)
+        if (excluded.items[i].id == id) return excluded.items[i].descendant;
     return false;
 }
 
-static void find_ours(struct processes *all, pid_t root)
+static void mark_descendants(struct processes *all, pid_t root)
 {
     read_processes(all);
     for (bool more = true; more;) {
         more = false;
         for (size_t i = 0; i < all->count; i++) {
             struct process *process = &all->items[i];
-            if (process->ours || !process->parent || !is_ours(all, root, process->parent)) continue;
-            if (root != getpid() || !is_spared(process->id)) process->ours = more = true;
+            if (process->descendant || !process->parent || !is_in_tree(all, root, process->parent)) continue;
+            if (root != getpid() || !is_excluded(process->id)) process->descendant = more = true;
         }
     }
 }
 
-void tree_spare(void)
+void tree_exclude_existing(void)
 {
     struct processes all = {0};
-    free(spared.items);
-    spared = (struct processes){0};
+    free(excluded.items);
+    excluded = (struct processes){0};
     if (waitpid(-1, NULL, WNOHANG) < 0) return; /* no child, as most often */
-    find_ours(&all, getpid());
-    spared = all;
+    mark_descendants(&all, getpid());
+    excluded = all;
 }
 
 bool tree_signal(pid_t root, int number)
 {
     struct processes all = {0};
     bool any = false;
-    find_ours(&all, root);
-    for (size_t i = 0; i < all.count; i++) any |= all.items[i].ours && kill(all.items[i].id, number) == 0;
+    mark_descendants(&all, root);
+    for (size_t i = 0; i < all.count; i++)
+        any |= all.items[i].descendant && kill(all.items[i].id, number) == 0;
     free(all.items);
     return any;
 }

@@ -8,12 +8,12 @@
 #include <unistd.h>
 
 enum {
-    SLICE_MS = 600000, /* the most that a node waits */
+    WAIT_MAX_MS = 600000, /* the most that a node waits */
     PAUSE_MS = 1000,
-    LATE_MS = 3000 /* after the end of --wait: for a node that has waited so long, or a new leader */
+    GRACE_MS = 3000 /* after the end of --wait: for a node that has waited so long, or a new leader */
 };
 
-const char *waiting_name(void)
+const char *waiting_default_owner(void)
 {
     static char name[128];
     char host[100] = "";
@@ -26,40 +26,40 @@ const char *waiting_name(void)
 
 static bool renew(struct waiting *waiting)
 {
-    struct answer answer = {0};
+    struct response response = {0};
     struct buffer target = {0};
     target_add(&target, "/v1/leases/%s/renew", waiting->lease.id);
     enum renewal renewal =
-        client_lease_renew(&waiting->lease, waiting->renewer, target_text(&target), boot_ms(), &answer);
-    if (renewal == GONE) *waiting->lease.id = 0;
-    answer_free(&answer);
+        client_lease_renew(&waiting->lease, waiting->renewer, target_text(&target), boot_ms(), &response);
+    if (renewal == RENEWAL_LOST) *waiting->lease.id = 0;
+    response_free(&response);
     buffer_free(&target);
-    return renewal != GONE;
+    return renewal != RENEWAL_LOST;
 }
 
-static int attend(void *context)
+static int poll_hook(void *context)
 {
     struct waiting *waiting = context;
     struct signalfd_siginfo info;
     if (read(waiting->fds[0], &info, sizeof info) == sizeof info && info.ssi_signo != SIGCHLD)
         waiting->signal = (int)info.ssi_signo;
-    waiting->late = boot_ms() >= waiting->end_ms && boot_ms() - waiting->end_ms >= LATE_MS;
-    if (waiting->signal || waiting->late) return -1;
+    waiting->timed_out = boot_ms() >= waiting->end_ms && boot_ms() - waiting->end_ms >= GRACE_MS;
+    if (waiting->signal || waiting->timed_out) return -1;
     if (!*waiting->lease.id) return PAUSE_MS;
     if (boot_ms() >= client_lease_due_ms(&waiting->lease) && !renew(waiting)) return -1;
     uint64_t now = boot_ms(), due_ms = client_lease_due_ms(&waiting->lease),
-             again_ms = waiting->lease.ttl_ms / 20;
-    return (int)(due_ms > now + again_ms ? due_ms - now : again_ms);
+             retry_ms = waiting->lease.ttl_ms / 20;
+    return (int)(due_ms > now + retry_ms ? due_ms - now : retry_ms);
 }
 
 bool waiting_open(struct waiting *waiting)
 {
-    waiting->client = cli_client(waiting->line);
-    waiting->renewer = waiting->client ? cli_client(waiting->line) : NULL;
+    waiting->client = cli_client(waiting->args);
+    waiting->renewer = waiting->client ? cli_client(waiting->args) : NULL;
     if (!waiting->renewer) return false;
-    waiting->fds[0] = signalfd(-1, signals_held(), SFD_CLOEXEC | SFD_NONBLOCK);
+    waiting->fds[0] = signalfd(-1, signals_block(), SFD_CLOEXEC | SFD_NONBLOCK);
     waiting->fds[1] = -1;
-    client_attend(waiting->client, waiting->fds, attend, waiting);
+    client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
     return true;
 }
 
@@ -71,17 +71,17 @@ void waiting_close(struct waiting *waiting)
     close(waiting->fds[0]);
 }
 
-static int attend_end(void *context)
+static int cleanup_poll_hook(void *context)
 {
     const struct waiting *waiting = context;
-    return boot_ms() < waiting->end_ms ? LATE_MS / 10 : -1;
+    return boot_ms() < waiting->end_ms ? GRACE_MS / 10 : -1;
 }
 
 void waiting_end(struct waiting *waiting)
 {
-    waiting->end_ms = boot_ms() + LATE_MS;
-    client_attend(waiting->client, NULL, attend_end, waiting);
-    client_lease_end(&waiting->lease, waiting->client);
+    waiting->end_ms = boot_ms() + GRACE_MS;
+    client_set_poll_hook(waiting->client, NULL, cleanup_poll_hook, waiting);
+    client_lease_revoke(&waiting->lease, waiting->client);
     waiting_close(waiting);
 }
 
@@ -91,100 +91,105 @@ static _Noreturn void end_by_signal(struct waiting *waiting)
 {
     int number = waiting->signal;
     waiting_end(waiting);
-    signals_end(number);
+    signals_exit(number);
 }
 
 /* Nodes speak of parameters, where there are options here. */
-static void name_option(struct answer *answer)
+static void use_option_name(struct response *response)
 {
     static const char parameter[] = "on_conflict=takeover";
-    const char *at = strstr(answer->why, parameter);
-    struct buffer why = {0};
+    const char *at = strstr(response->reason, parameter);
+    struct buffer reason = {0};
     if (!at) return;
-    buffer_printf(&why, "%.*s--on-conflict takeover%s", (int)(at - answer->why), answer->why,
+    buffer_printf(&reason, "%.*s--on-conflict takeover%s", (int)(at - response->reason), response->reason,
                   at + sizeof parameter - 1);
-    snprintf(answer->why, sizeof answer->why, "%.*s", SLICE_ARGS(buffer_slice(&why)));
-    buffer_free(&why);
+    snprintf(response->reason, sizeof response->reason, "%.*s", SLICE_ARGS(buffer_slice(&reason)));
+    buffer_free(&reason);
 }
 
-static void say_who(const struct waiting *waiting, const struct answer *answer)
+static void report_holder(const struct waiting *waiting, const struct response *response)
 {
-    json_t *holder = waiting->holder[0] ? json_object_get(answer->json, waiting->holder[0]) : NULL;
+    json_t *holder = waiting->holder[0] ? json_object_get(response->json, waiting->holder[0]) : NULL;
     const char *name = json_string_value(json_object_get(holder, waiting->holder[1]));
-    bool more = strcmp(answer->why, answer_text(answer, "title")) != 0; /* of a holder of the same name */
+    bool has_detail =
+        strcmp(response->reason, response_string(response, "title")) != 0; /* of a holder of the same name */
     if (name)
-        cli_say(waiting->line, "waiting for %s: %s has it%s%s", waiting->what, name, more ? "; " : "",
-                more ? answer->why : "");
+        cli_message(waiting->args, "waiting for %s: %s has it%s%s", waiting->description, name,
+                    has_detail ? "; " : "", has_detail ? response->reason : "");
 }
 
-static bool ask(struct waiting *waiting, const char *target, uint64_t wait_ms, struct answer *answer)
+static bool request_grant(struct waiting *waiting, const char *target, uint64_t wait_ms,
+                          struct response *response)
 {
-    struct buffer whole = {0};
-    buffer_add_text(&whole, target);
-    target_parameter(&whole, "lease");
-    buffer_printf(&whole, "%s&wait=%llums", waiting->lease.id, (unsigned long long)wait_ms);
+    struct buffer full_target = {0};
+    buffer_add_text(&full_target, target);
+    target_parameter(&full_target, "lease");
+    buffer_printf(&full_target, "%s&wait=%llums", waiting->lease.id, (unsigned long long)wait_ms);
     struct request request = {.method = "POST",
-                              .target = target_text(&whole),
-                              .repeatable = waiting->repeatable,
+                              .target = target_text(&full_target),
+                              .idempotent = waiting->idempotent,
                               .wait_ms = wait_ms,
-                              .until_ms = boot_ms() + CLIENT_PATIENCE_MS};
-    client_attend(waiting->client, waiting->fds, attend, waiting);
-    bool granted = client_ask(waiting->client, &request, answer) &&
-                   (!waiting->is_granted || waiting->is_granted(answer));
-    buffer_free(&whole);
-    name_option(answer);
+                              .until_ms = boot_ms() + CLIENT_RETRY_MS};
+    client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
+    bool granted = client_send(waiting->client, &request, response) &&
+                   (!waiting->is_granted || waiting->is_granted(response));
+    buffer_free(&full_target);
+    use_option_name(response);
     if (waiting->signal) end_by_signal(waiting);
     return granted;
 }
 
-static bool no_answer(const struct answer *answer)
+static bool is_unavailable(const struct response *response)
 {
-    return answer->status == 0 || answer->status == 429 || answer->status >= 500;
+    return response->status == 0 || response->status == 429 || response->status >= 500;
 }
 
 /* On a lease of its own. False: a refusal that lasts. */
-static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_ms, struct answer *answer,
+static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response,
                      bool *granted)
 {
     *granted = false;
     if (*waiting->lease.id) {
-        *granted = ask(waiting, target, wait_ms, answer);
-        bool over = answer->status == 410 || !*waiting->lease.id;
-        if (over || (no_answer(answer) && !waiting->repeatable)) *waiting->lease.id = 0; /* begin anew */
-        if (*granted || over || answer->status == 423 || answer->status == 200) return true;
-    } else if (client_lease_make(&waiting->lease, waiting->line, waiting->client, waiting->owner, answer)) {
+        *granted = request_grant(waiting, target, wait_ms, response);
+        bool lease_ended = response->status == 410 || !*waiting->lease.id;
+        if (lease_ended || (is_unavailable(response) && !waiting->idempotent))
+            *waiting->lease.id = 0; /* begin anew */
+        if (*granted || lease_ended || response->status == 423 || response->status == 200) return true;
+    } else if (client_lease_create(&waiting->lease, waiting->args, waiting->client, waiting->owner,
+                                   response)) {
         return waiting->connected = true;
     }
     if (waiting->signal) end_by_signal(waiting);
-    if (!waiting->connected || !no_answer(answer) || answer->locked_out) return false;
-    cli_say(waiting->line, "%s; trying again", answer->why);
+    if (!waiting->connected || !is_unavailable(response) || response->locked_out) return false;
+    cli_message(waiting->args, "%s; trying again", response->reason);
     client_pause(waiting->client, boot_ms() + PAUSE_MS);
     return true;
 }
 
-int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct answer *answer)
+int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response)
 {
     uint64_t now = boot_ms(), end_ms = wait_ms < UINT64_MAX - now ? now + wait_ms : UINT64_MAX;
     waiting->end_ms = end_ms;
-    bool look = waiting->holder[0] && isatty(STDERR_FILENO), granted = false;
+    bool probe = waiting->holder[0] && isatty(STDERR_FILENO), granted = false;
     for (;;) {
         bool fresh = !*waiting->lease.id;
         now = boot_ms();
-        wait_ms = look || now >= end_ms ? 0 : end_ms - now < SLICE_MS ? end_ms - now : SLICE_MS;
-        bool go_on = try_once(waiting, target, wait_ms, answer, &granted);
-        if (waiting->late && !granted) {
-            if (!answer->status && !answer->tls_failed)
-                snprintf(answer->why, sizeof answer->why, "no node answers");
-            return EXIT_TIME;
+        wait_ms = probe || now >= end_ms ? 0 : end_ms - now < WAIT_MAX_MS ? end_ms - now : WAIT_MAX_MS;
+        bool proceed = try_once(waiting, target, wait_ms, response, &granted);
+        if (waiting->timed_out && !granted) {
+            if (!response->status && !response->tls_failed)
+                snprintf(response->reason, sizeof response->reason, "no node answers");
+            return EXIT_TIMEOUT;
         }
-        if (!go_on && waiting->settled && strcmp(answer_text(answer, "code"), waiting->settled) == 0)
+        if (!proceed && waiting->settled_code &&
+            strcmp(response_string(response, "code"), waiting->settled_code) == 0)
             return 0;
-        if (!go_on) return cli_failed(waiting->line, answer);
+        if (!proceed) return cli_failed(waiting->args, response);
         if (granted && boot_ms() < client_lease_stop_ms(&waiting->lease)) return 0;
-        if (granted) client_lease_end(&waiting->lease, waiting->client); /* so late that it may be over */
+        if (granted) client_lease_revoke(&waiting->lease, waiting->client); /* so late that it may be over */
         if (fresh || granted) continue;
-        if (look && answer->status == 423) say_who(waiting, answer);
-        if (!look && boot_ms() >= end_ms) return EXIT_TIME;
-        look = false;
+        if (probe && response->status == 423) report_holder(waiting, response);
+        if (!probe && boot_ms() >= end_ms) return EXIT_TIMEOUT;
+        probe = false;
     }
 }

@@ -9,7 +9,7 @@
 static const struct usage usage = {
     .name = "watch",
     .operands = "[PREFIX]",
-    .most = 1,
+    .max_operands = 1,
     .json = true,
     .text = "Prints every change of the objects whose paths begin with PREFIX (/locks/, /kv/app/, "
             "/queues/mail),\n"
@@ -22,10 +22,10 @@ static const struct usage usage = {
                 {"events", "N", "end after so many", true}}};
 
 struct watch {
-    const struct cli_args *line;
+    const struct cli_args *args;
     char since[24];
     bool initial;       /* the present state is still to come */
-    bool anew;          /* the history does not reach back to `since` */
+    bool history_lost;  /* the history does not reach back to `since` */
     unsigned long left; /* events to print; 0: no end */
     bool done;
     unsigned printed, skip; /* events of a revision that is not complete; those that come again of it */
@@ -35,25 +35,25 @@ static void print_event(struct watch *watch, const json_t *event, const char *ty
 {
     struct buffer text = {0};
     const json_t *path = json_object_get(event, "path");
-    if (!watch->line->json) {
+    if (!watch->args->json) {
         const char *time = json_string_value(json_object_get(event, "time"));
         table_add_text(&text, json_is_string(path) ? json_string_value(path) : "(no text)");
         printf("%s  %-12s %.*s  ", time ? time : "-", type, SLICE_ARGS(buffer_slice(&text)));
     }
-    table_print_json(stdout, watch->line->json ? event : json_object_get(event, "data"));
+    table_print_json(stdout, watch->args->json ? event : json_object_get(event, "data"));
     putchar('\n');
     watch->done = fflush(stdout) || ferror(stdout) || (watch->left && --watch->left == 0);
     buffer_free(&text);
 }
 
-static bool take(void *context, json_t *event)
+static bool handle_event(void *context, json_t *event)
 {
     struct watch *watch = context;
     const char *type = json_string_value(json_object_get(event, "type"));
     json_int_t revision = json_integer_value(json_object_get(event, "revision"));
     if (!type || strcmp(type, "end") == 0) return true;
-    watch->anew = strcmp(type, "reset") == 0;
-    if (watch->anew) return false;
+    watch->history_lost = strcmp(type, "reset") == 0;
+    if (watch->history_lost) return false;
     if (strcmp(type, "bookmark") == 0)
         watch->initial = false;
     else if (watch->skip)
@@ -68,53 +68,53 @@ static bool take(void *context, json_t *event)
     return true;
 }
 
-static void read_once(struct watch *watch, struct client *client, struct answer *answer)
+static void read_once(struct watch *watch, struct client *client, struct response *response)
 {
     struct buffer target = {0};
-    const char *prefix = watch->line->operands[0];
+    const char *prefix = watch->args->operands[0];
     watch->skip = watch->initial ? 0 : watch->printed;
     watch->printed = 0;
     target_add(&target, "/v1/watch?prefix=%s", prefix ? prefix : "/");
-    cli_parameters(watch->line, &target);
+    cli_parameters(watch->args, &target);
     if (watch->initial)
         buffer_add_text(&target, "&initial=true");
     else if (*watch->since)
         target_add(&target, "&since=%s", watch->since);
-    events_read(client, &(struct request){.target = target_text(&target)}, take, watch, answer);
+    events_read(client, &(struct request){.target = target_text(&target)}, handle_event, watch, response);
     buffer_free(&target);
 }
 
 int watch_command(int argc, char **argv)
 {
-    struct cli_args line;
-    struct answer answer = {0};
+    struct cli_args args;
+    struct response response = {0};
     unsigned long events;
     int code = EXIT_USAGE;
-    if (!cli_read(&line, &usage, argc, argv, &code) || !line_count(&line, "events", &events)) return code;
-    const char *since = cli_option(&line, "since");
-    struct watch watch = {.line = &line, .initial = cli_option(&line, "initial"), .left = events};
+    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_count(&args, "events", &events)) return code;
+    const char *since = cli_option(&args, "since");
+    struct watch watch = {.args = &args, .initial = cli_option(&args, "initial"), .left = events};
     snprintf(watch.since, sizeof watch.since, "%s", since ? since : "");
-    struct client *client = cli_client(&line);
-    if (!client) return EXIT_NO_ANSWER;
-    client_attend(client, NULL, events_attend, NULL);
+    struct client *client = cli_client(&args);
+    if (!client) return EXIT_NO_RESPONSE;
+    client_set_poll_hook(client, NULL, events_poll_hook, NULL);
     for (bool connected = false;; connected = true) {
-        read_once(&watch, client, &answer);
+        read_once(&watch, client, &response);
         if (watch.done) break;
-        if (answer.status == 410)
-            watch.anew = true;
-        else if (answer.status != 200 &&
-                 (!connected || answer.locked_out || (answer.status && answer.status < 500)))
+        if (response.status == 410)
+            watch.history_lost = true;
+        else if (response.status != 200 &&
+                 (!connected || response.locked_out || (response.status && response.status < 500)))
             break;
-        if (watch.anew) {
-            cli_say(&line, "the history since revision %s is gone; going on with what comes now",
-                    watch.since);
+        if (watch.history_lost) {
+            cli_message(&args, "the history since revision %s is gone; going on with what comes now",
+                        watch.since);
             *watch.since = 0;
-            watch.anew = false;
+            watch.history_lost = false;
         }
         client_pause(client, boot_ms() + 100);
     }
-    code = watch.done ? EXIT_DONE : cli_failed(&line, &answer);
-    answer_free(&answer);
+    code = watch.done ? EXIT_DONE : cli_failed(&args, &response);
+    response_free(&response);
     client_close(client);
     return code;
 }

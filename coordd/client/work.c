@@ -18,9 +18,9 @@ enum { RESULT_MAX = 65536 };
 static const struct usage usage = {
     .name = "work",
     .operands = "QUEUE",
-    .least = 1,
-    .most = 1,
-    .runs = true,
+    .min_operands = 1,
+    .max_operands = 1,
+    .runs_command = true,
     .json = true,
     .text =
         "Claims one task after the other and runs COMMAND for each, with the payload on its standard input.\n"
@@ -37,7 +37,7 @@ static const struct usage usage = {
                 {"tasks", "N", "end after so many", true}}};
 
 struct work {
-    struct cli_args *line;
+    struct cli_args *args;
     struct waiting waiting;
     json_t *task;
     struct slice payload; /* as it was written, in the answer */
@@ -45,9 +45,9 @@ struct work {
     int signal; /* that this process was sent, to end */
 };
 
-static bool has_task(const struct answer *answer)
+static bool has_task(const struct response *response)
 {
-    return json_array_size(json_object_get(answer->json, "tasks")) > 0;
+    return json_array_size(json_object_get(response->json, "tasks")) > 0;
 }
 
 static const char *task_id(const struct work *work)
@@ -55,76 +55,76 @@ static const char *task_id(const struct work *work)
     return json_string_value(json_object_get(work->task, "id"));
 }
 
-static void add_call(struct buffer *target, const struct work *work, const char *call)
+static void add_action_path(struct buffer *target, const struct work *work, const char *action)
 {
-    target_add(target, "/v1/queues/%s/tasks/%s/", work->line->operands[0], task_id(work));
-    target_add(target, "%s?token=%s", call, work->token);
+    target_add(target, "/v1/queues/%s/tasks/%s/", work->args->operands[0], task_id(work));
+    target_add(target, "%s?token=%s", action, work->token);
 }
 
 /* --- in the keeper --- */
 
 static enum renewal extend(struct run *run, struct client *client, uint64_t until_ms)
 {
-    struct answer answer = {0};
+    struct response response = {0};
     struct buffer target = {0};
-    add_call(&target, run->context, "extend");
-    enum renewal renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, &answer);
-    if (json_is_true(json_object_get(answer.json, "cancel_requested"))) renewal = GONE;
-    answer_free(&answer);
+    add_action_path(&target, run->context, "extend");
+    enum renewal renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, &response);
+    if (json_is_true(json_object_get(response.json, "cancel_requested"))) renewal = RENEWAL_LOST;
+    response_free(&response);
     buffer_free(&target);
     return renewal;
 }
 
-enum told { TOLD, REFUSED, UNTOLD };
+enum report_status { REPORT_OK, REPORT_REJECTED, REPORT_FAILED };
 
 /* How the task ended. A worker that has done it tells that for as long as it takes, also when no node
  * answers: a claim does not age while there is no leader. TOLD: or it is the task of others by now. */
-static enum told tell(struct run *run, struct client *client, const char *call, struct slice body,
-                      char why[1024])
+static enum report_status report_task(struct run *run, struct client *client, const char *action,
+                                      struct slice body, char reason[1024])
 {
-    struct answer answer = {0};
+    struct response response = {0};
     struct buffer target = {0};
-    add_call(&target, run->context, call);
+    add_action_path(&target, run->context, action);
     struct request request = {.method = "POST", .target = target_text(&target), .body = body};
-    client_lease_limit(&run->lease, &request);
-    if (strcmp(call, "release") != 0) request.until_ms = UINT64_MAX;
-    bool done = client_ask(client, &request, &answer);
-    enum told told = done || answer.status == 410                  ? TOLD
-                     : answer.status >= 400 && answer.status < 500 ? REFUSED
-                                                                   : UNTOLD;
-    snprintf(why, 1024, "%s", answer.why);
-    if (!done) cli_say(run->line, "task %s: %s", task_id(run->context), why);
-    answer_free(&answer);
+    client_lease_set_timeouts(&run->lease, &request);
+    if (strcmp(action, "release") != 0) request.until_ms = UINT64_MAX;
+    bool done = client_send(client, &request, &response);
+    enum report_status report = done || response.status == 410                    ? REPORT_OK
+                                : response.status >= 400 && response.status < 500 ? REPORT_REJECTED
+                                                                                  : REPORT_FAILED;
+    snprintf(reason, 1024, "%s", response.reason);
+    if (!done) cli_message(run->args, "task %s: %s", task_id(run->context), reason);
+    response_free(&response);
     buffer_free(&target);
-    return told;
+    return report;
 }
 
 static bool fail(struct run *run, struct client *client, const char *error)
 {
-    char why[1024];
-    cli_say(run->line, "task %s failed: %s", task_id(run->context), error);
+    char reason[1024];
+    cli_message(run->args, "task %s failed: %s", task_id(run->context), error);
     json_t *fields = json_pack("{s:s}", "error", error);
     char *body = json_dumps(fields, JSON_COMPACT);
-    enum told told = tell(run, client, "fail", slice_text(body), why);
+    enum report_status report = report_task(run, client, "fail", slice_text(body), reason);
     free(body);
     json_decref(fields);
-    return told == TOLD;
+    return report == REPORT_OK;
 }
 
 /* What was done is not done again for what it printed: a text is made to fit. */
 static char *text_result(const struct run *run)
 {
-    struct buffer fitting = {0};
+    struct buffer fitted = {0};
     struct slice text = buffer_slice(run->output);
     if (text.size && text.size <= RESULT_MAX && text.data[text.size - 1] == '\n') text.size--;
     if (!text.size) return strdup("null");
-    if (!text_fit(&fitting, text, RESULT_MAX))
-        cli_say(run->line, "task %s: its result is not all that was printed, but 64 KiB of UTF-8 at most",
-                task_id(run->context));
-    json_t *string = json_stringn((const char *)fitting.data, fitting.size);
+    if (!text_fit(&fitted, text, RESULT_MAX))
+        cli_message(run->args, "task %s: its result is not all that was printed, but 64 KiB of UTF-8 at most",
+                    task_id(run->context));
+    json_t *string = json_stringn((const char *)fitted.data, fitted.size);
     char *result = json_dumps(string, JSON_ENCODE_ANY);
     json_decref(string);
-    buffer_free(&fitting);
+    buffer_free(&fitted);
     return result;
 }
 
@@ -133,39 +133,39 @@ static char *json_result(struct slice output)
 {
     struct arena arena = {0};
     struct json_fault fault;
-    bool right = output.size <= RESULT_MAX && json_check(output, &arena, &fault);
+    bool valid = output.size <= RESULT_MAX && json_check(output, &arena, &fault);
     arena_free(&arena);
-    return right ? strndup((const char *)output.data, output.size) : NULL;
+    return valid ? strndup((const char *)output.data, output.size) : NULL;
 }
 
 static bool complete(struct run *run, struct client *client)
 {
-    char why[1024];
+    char reason[1024];
     const struct buffer *output = run->output;
     struct buffer body = {0};
-    char *result = run->line->json && output->size ? json_result(buffer_slice(output)) : text_result(run);
+    char *result = run->args->json && output->size ? json_result(buffer_slice(output)) : text_result(run);
     if (!result) return fail(run, client, "what it printed is no JSON of at most 64 KiB");
     buffer_printf(&body, "{\"result\":%s}", result);
-    enum told told = tell(run, client, "complete", buffer_slice(&body), why);
+    enum report_status report = report_task(run, client, "complete", buffer_slice(&body), reason);
     buffer_free(&body);
     free(result);
-    return told == REFUSED ? fail(run, client, why) : told == TOLD;
+    return report == REPORT_REJECTED ? fail(run, client, reason) : report == REPORT_OK;
 }
 
-static bool finish(struct run *run, struct client *client, const struct ending *ending)
+static bool finish(struct run *run, struct client *client, const struct run_result *result)
 {
-    char why[1024];
-    int status = ending->status;
-    if (ending->lost && boot_ms() >= run_limit_ms(run)) {
-        cli_say(run->line, "task %s: its timeout is over", task_id(run->context));
+    char reason[1024];
+    int status = result->status;
+    if (result->lost && boot_ms() >= run_timeout_stop_ms(run)) {
+        cli_message(run->args, "task %s: its timeout is over", task_id(run->context));
         return false; /* so that it counts: else one that hangs would have no end */
     }
-    if (ending->error || ending->lost || ending->orphaned || (ending->signal && status))
-        return tell(run, client, "release", (struct slice){0}, why) == TOLD;
+    if (result->error || result->lost || result->orphaned || (result->signal && status))
+        return report_task(run, client, "release", (struct slice){0}, reason) == REPORT_OK;
     if (status == 0) return complete(run, client);
-    snprintf(why, sizeof why, WIFSIGNALED(status) ? "ended by signal %d" : "exit status %d",
+    snprintf(reason, sizeof reason, WIFSIGNALED(status) ? "ended by signal %d" : "exit status %d",
              WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
-    return fail(run, client, why);
+    return fail(run, client, reason);
 }
 
 /* --- in the visible process --- */
@@ -176,9 +176,9 @@ static int payload_file(const struct work *work)
     struct arena arena = {0};
     struct buffer text = {0};
     bool string = work->payload.data[0] == '"', none = work->payload.data[0] == 'n';
-    if (string && !work->line->json)
+    if (string && !work->args->json)
         buffer_add_slice(&text, json_unquote(work->payload, &arena));
-    else if (!none || work->line->json)
+    else if (!none || work->args->json)
         json_pass(work->payload, JSON_SHORTEST, &arena, &text);
     int file = memfd_create("payload", MFD_CLOEXEC);
     FILE *out = file < 0 ? NULL : fdopen(dup(file), "w");
@@ -191,13 +191,13 @@ static int payload_file(const struct work *work)
     return file;
 }
 
-static struct ending run_task(struct work *work)
+static struct run_result run_task(struct work *work)
 {
     struct buffer output = {0};
-    struct run run = {.line = work->line,
+    struct run run = {.args = work->args,
                       .lease = work->waiting.lease,
-                      .began_ms = boot_ms(),
-                      .limit_ms = (uint64_t)json_integer_value(json_object_get(work->task, "timeout_ms")),
+                      .started_ms = boot_ms(),
+                      .timeout_ms = (uint64_t)json_integer_value(json_object_get(work->task, "timeout_ms")),
                       .input = payload_file(work),
                       .output = &output,
                       .output_max = RESULT_MAX,
@@ -209,11 +209,12 @@ static struct ending run_task(struct work *work)
     setenv("COORD_TASK", task_id(work), 1);
     setenv("COORD_TOKEN", work->token, 1);
     setenv("COORD_LEASE", run.lease.id, 1);
-    struct ending ending = run_command(&run);
+    struct run_result result = run_command(&run);
     work->waiting.lease = run.lease;
-    if (ending.lost || ending.kept) *work->waiting.lease.id = 0; /* what is left of it ends by itself */
+    if (result.lost || result.release_failed)
+        *work->waiting.lease.id = 0; /* what is left of it ends by itself */
     close(run.input);
-    return ending;
+    return result;
 }
 
 /* Of the first task of an answer. */
@@ -230,52 +231,52 @@ static struct slice payload_in(struct slice body)
 /* False: that was the last one, and *code says why. */
 static bool next_task(struct work *work, const char *target, uint64_t wait_ms, int *code)
 {
-    struct answer answer = {0};
+    struct response response = {0};
     *code = EXIT_FAILED;
     if (!waiting_open(&work->waiting)) return false;
-    *code = waiting_for(&work->waiting, target, wait_ms, &answer);
+    *code = waiting_for(&work->waiting, target, wait_ms, &response);
     if (*code) {
-        if (*code == EXIT_TIME && !work->waiting.late)
+        if (*code == EXIT_TIMEOUT && !work->waiting.timed_out)
             *code = EXIT_DONE;
-        else if (*code == EXIT_TIME)
-            *code = cli_failed(work->line, &answer);
+        else if (*code == EXIT_TIMEOUT)
+            *code = cli_failed(work->args, &response);
         waiting_end(&work->waiting);
-        answer_free(&answer);
+        response_free(&response);
         return false;
     }
     waiting_close(&work->waiting);
-    work->task = json_array_get(json_object_get(answer.json, "tasks"), 0);
-    work->payload = payload_in(buffer_slice(&answer.body));
-    struct ending ending = run_task(work);
-    if (ending.error) *code = run_exit_code(&(struct run){.line = work->line}, &ending, "");
-    answer_free(&answer);
-    work->signal = ending.signal;
-    return !ending.error && !ending.signal;
+    work->task = json_array_get(json_object_get(response.json, "tasks"), 0);
+    work->payload = payload_in(buffer_slice(&response.body));
+    struct run_result result = run_task(work);
+    if (result.error) *code = run_exit_code(&(struct run){.args = work->args}, &result, "");
+    response_free(&response);
+    work->signal = result.signal;
+    return !result.error && !result.signal;
 }
 
 int work_command(int argc, char **argv)
 {
-    struct cli_args line;
+    struct cli_args args;
     struct buffer target = {0};
     int code = EXIT_FAILED;
     uint64_t wait_ms;
     unsigned long left;
-    if (!cli_read(&line, &usage, argc, argv, &code) || !cli_duration(&line, "wait", UINT64_MAX, &wait_ms) ||
-        !line_count(&line, "tasks", &left))
+    if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
+        !cli_count(&args, "tasks", &left))
         return code;
-    const char *worker = cli_option(&line, "worker");
-    struct work work = {.line = &line,
-                        .waiting = {.line = &line,
-                                    .owner = worker ? worker : waiting_name(),
-                                    .what = "a task",
+    const char *worker = cli_option(&args, "worker");
+    struct work work = {.args = &args,
+                        .waiting = {.args = &args,
+                                    .owner = worker ? worker : waiting_default_owner(),
+                                    .description = "a task",
                                     .is_granted = has_task}};
-    struct client *client = cli_client(&line);
+    struct client *client = cli_client(&args);
     if (!client) return EXIT_FAILED;
-    target_add(&target, "/v1/queues/%s/claim?worker=%s", line.operands[0], work.waiting.owner);
+    target_add(&target, "/v1/queues/%s/claim?worker=%s", args.operands[0], work.waiting.owner);
     client_close(client);
     while (next_task(&work, target_text(&target), wait_ms, &code) && (!left || --left)) continue;
     if (*work.waiting.lease.id && waiting_open(&work.waiting)) waiting_end(&work.waiting);
     buffer_free(&target);
-    if (work.signal) signals_end(work.signal);
+    if (work.signal) signals_exit(work.signal);
     return code;
 }

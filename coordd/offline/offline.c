@@ -38,13 +38,13 @@ int offline_failed(const char *command, const char *error)
     return 1;
 }
 
-bool offline_knows_level(uint64_t level, const char *what, char error[OFFLINE_ERROR])
+bool offline_supports_level(uint64_t level, const char *source, char error[OFFLINE_ERROR])
 {
     if (level <= LEVEL_NEWEST) return true;
     snprintf(error, OFFLINE_ERROR,
              "%s is of a cluster at level %llu, and this coordd (%s) knows levels up to %d; install the "
              "version that the cluster ran",
-             what, (unsigned long long)level, COORDD_VERSION, LEVEL_NEWEST);
+             source, (unsigned long long)level, COORDD_VERSION, LEVEL_NEWEST);
     return false;
 }
 
@@ -61,15 +61,16 @@ static bool find_owner(const char *data_dir, struct stat *owner)
 static bool change_owner(const struct stat *owner)
 {
     struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct rights[_LINUX_CAPABILITY_U32S_3];
+    struct __user_cap_data_struct capabilities[_LINUX_CAPABILITY_U32S_3];
     setfsgid(owner->st_gid);
     setfsuid(owner->st_uid);
-    if ((uid_t)setfsuid((uid_t)-1) != owner->st_uid || syscall(SYS_capget, &head, rights)) return false;
-    for (size_t i = 0; i < _LINUX_CAPABILITY_U32S_3; i++) rights[i].effective = rights[i].permitted;
-    return syscall(SYS_capset, &head, rights) == 0;
+    if ((uid_t)setfsuid((uid_t)-1) != owner->st_uid || syscall(SYS_capget, &head, capabilities)) return false;
+    for (size_t i = 0; i < _LINUX_CAPABILITY_U32S_3; i++)
+        capabilities[i].effective = capabilities[i].permitted;
+    return syscall(SYS_capset, &head, capabilities) == 0;
 }
 
-bool offline_be_owner(const char *data_dir, unsigned *user, char error[OFFLINE_ERROR])
+bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLINE_ERROR])
 {
     struct stat owner;
     if (geteuid() != 0 || !find_owner(data_dir, &owner) || owner.st_uid == 0) return true;
@@ -82,7 +83,7 @@ bool offline_be_owner(const char *data_dir, unsigned *user, char error[OFFLINE_E
     return false;
 }
 
-void offline_say_more(const struct state *state, uint64_t last, unsigned user)
+void offline_print_notes(const struct state *state, uint64_t last, unsigned user)
 {
     struct state_mark mark = state_mark(state);
     if (user) printf("its files belong to user %u, as the directory does\n", user);

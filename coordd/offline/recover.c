@@ -12,7 +12,7 @@
 struct recover {
     struct datadir *directory;
     struct datadir_contents contents;
-    struct survivor_told told;
+    struct survivor_told result;
     unsigned user; /* to whom the files belong */
     char error[OFFLINE_ERROR];
 };
@@ -31,20 +31,20 @@ static int usage(FILE *out)
 
 static void report(const struct recover *recover, const char *data_dir)
 {
-    const struct survivor_told *told = &recover->told;
+    const struct survivor_told *result = &recover->result;
     printf("recovered %s: node %s is a new cluster of one (%016llx) with all that it had, up to revision "
            "%llu; it goes on from revision %llu\n"
            "start it as before; the others enter with empty directories: "
            "coordd serve --name NAME --data-dir EMPTY --join %s\n",
-           data_dir, told->self.name, (unsigned long long)told->cluster, (unsigned long long)told->last,
+           data_dir, result->self.name, (unsigned long long)result->cluster, (unsigned long long)result->last,
            (unsigned long long)state_mark(recover->contents.state).applied,
-           told->self.address[0] ? told->self.address : "HOST:7401");
-    offline_say_more(recover->contents.state, told->last, recover->user);
+           result->self.address[0] ? result->self.address : "HOST:7401");
+    offline_print_notes(recover->contents.state, result->last, recover->user);
     access_report(state_rows(recover->contents.state));
 }
 
 /* It has stopped because its state is not that of the others. */
-static bool differs(struct recover *recover, const char *data_dir)
+static bool has_diverged(struct recover *recover, const char *data_dir)
 {
     char path[PATH_SIZE];
     datadir_inside(recover->directory, "differs", path);
@@ -61,9 +61,9 @@ static bool run(struct recover *recover, const struct config *config)
     char *error = recover->error;
     struct datadir_settings settings = {.name = config->name};
     struct datadir_contents *contents = &recover->contents;
-    if (!offline_be_owner(config->data_dir, &recover->user, error)) return false;
+    if (!offline_become_owner(config->data_dir, &recover->user, error)) return false;
     recover->directory = datadir_take(config->data_dir, error, OFFLINE_ERROR);
-    if (!recover->directory || differs(recover, config->data_dir)) return false;
+    if (!recover->directory || has_diverged(recover, config->data_dir)) return false;
     if (datadir_fresh(recover->directory)) {
         snprintf(error, OFFLINE_ERROR,
                  "%s holds no data of a node; name the directory of the survivor (--data-dir)",
@@ -72,8 +72,8 @@ static bool run(struct recover *recover, const struct config *config)
     }
     struct arena found = {0};
     bool good = datadir_open(recover->directory, &settings, &found, contents, error, OFFLINE_ERROR) &&
-                offline_knows_level(level_of(state_rows(contents->state)), config->data_dir, error) &&
-                survivor_goes_on(recover->directory, contents, wallclock_ms(), &recover->told, error);
+                offline_supports_level(level_of(state_rows(contents->state)), config->data_dir, error) &&
+                survivor_goes_on(recover->directory, contents, wallclock_ms(), &recover->result, error);
     if (good) report(recover, config->data_dir);
     arena_free(&found);
     return good;

@@ -42,12 +42,12 @@ static int usage(FILE *out)
 
 static bool read_file(struct restore *restore, struct backup_reader *reader)
 {
-    static char piece[256 * 1024];
+    static char chunk[256 * 1024];
     FILE *file = fopen(restore->file, "re");
     bool good = file;
     size_t got;
-    while (good && (got = fread(piece, 1, sizeof piece, file)) > 0)
-        good = backup_read(reader, slice_of(piece, got));
+    while (good && (got = fread(chunk, 1, sizeof chunk, file)) > 0)
+        good = backup_read(reader, slice_of(chunk, got));
     if (!file || ferror(file)) {
         snprintf(restore->error, sizeof restore->error, "%s cannot be read: %s", restore->file,
                  strerror(errno));
@@ -61,8 +61,8 @@ static bool read_file(struct restore *restore, struct backup_reader *reader)
 
 static bool check(struct restore *restore)
 {
-    struct stat facts;
-    if (stat(restore->file, &facts) == 0 && !S_ISREG(facts.st_mode)) {
+    struct stat info;
+    if (stat(restore->file, &info) == 0 && !S_ISREG(info.st_mode)) {
         snprintf(restore->error, sizeof restore->error,
                  "%s is no file: all of it is checked before anything is made; write it to a file first",
                  restore->file);
@@ -70,13 +70,13 @@ static bool check(struct restore *restore)
     }
     struct backup_reader *reader = backup_reader_new(NULL, NULL);
     bool good = read_file(restore, reader) &&
-                offline_knows_level(backup_head(reader)->level, restore->file, restore->error);
+                offline_supports_level(backup_head(reader)->level, restore->file, restore->error);
     restore->last = backup_place(reader)->index;
     backup_reader_free(reader);
     return good;
 }
 
-static bool take(void *context, uint64_t number, struct slice chunk)
+static bool import_chunk(void *context, uint64_t number, struct slice chunk)
 {
     struct restore *restore = context;
     enum intake_result result = snapshot_intake_chunk(restore->intake, number, chunk);
@@ -92,7 +92,7 @@ static bool take(void *context, uint64_t number, struct slice chunk)
 
 /* --- making --- */
 
-static bool make(struct restore *restore, const char *name)
+static bool create_cluster(struct restore *restore, const char *name)
 {
     struct datadir_settings settings = {.name = name};
     struct datadir_contents *contents = &restore->contents;
@@ -101,7 +101,7 @@ static bool make(struct restore *restore, const char *name)
         return false;
     restore->intake = snapshot_intake_begin(restore->directory, restore->error, sizeof restore->error);
     if (!restore->intake) return false;
-    struct backup_reader *reader = backup_reader_new(take, restore);
+    struct backup_reader *reader = backup_reader_new(import_chunk, restore);
     bool good = read_file(restore, reader);
     backup_reader_free(reader);
     return good && force_new_cluster(snapshot_intake_state(restore->intake), contents,
@@ -118,16 +118,17 @@ static void report(const struct restore *restore, const char *data_dir)
            "empty\n",
            restore->file, data_dir, identity->name, (unsigned long long)identity->cluster,
            (unsigned long long)state_mark(restore->contents.state).applied, data_dir);
-    offline_say_more(restore->contents.state, restore->last, restore->user);
+    offline_print_notes(restore->contents.state, restore->last, restore->user);
     access_report(state_rows(restore->contents.state));
 }
 
 static bool run(struct restore *restore, const struct config *config)
 {
-    if (!check(restore) || !offline_be_owner(config->data_dir, &restore->user, restore->error)) return false;
+    if (!check(restore) || !offline_become_owner(config->data_dir, &restore->user, restore->error))
+        return false;
     restore->directory = datadir_take_to_restore(config->data_dir, restore->error, sizeof restore->error);
     if (!restore->directory) return false;
-    bool good = make(restore, config->name);
+    bool good = create_cluster(restore, config->name);
     if (restore->intake) snapshot_intake_end(restore->intake);
     if (good && datadir_restored(restore->directory, restore->error, sizeof restore->error)) {
         report(restore, config->data_dir);
@@ -142,7 +143,7 @@ static bool run(struct restore *restore, const struct config *config)
 }
 
 /* Takes the one argument that belongs to no flag, the first or the last, off argv. NULL: there is none. */
-static const char *take_file(int *argc, char ***argv)
+static const char *take_file_operand(int *argc, char ***argv)
 {
     if (*argc == 0) return NULL;
     --*argc;
@@ -155,7 +156,7 @@ int restore_command(int argc, char **argv)
     struct restore restore = {0};
     struct config config;
     if (argc == 1 && strcmp(argv[0], "--help") == 0) return usage(stdout);
-    restore.file = take_file(&argc, &argv);
+    restore.file = take_file_operand(&argc, &argv);
     if (!restore.file) return usage(stderr);
     if (!offline_begin(&config, "restore", argc, argv)) return 2;
     bool good = run(&restore, &config);

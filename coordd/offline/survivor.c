@@ -16,7 +16,7 @@ struct survivor {
     char *error;
 };
 
-static bool no_room(struct survivor *survivor)
+static bool fail_no_space(struct survivor *survivor)
 {
     snprintf(survivor->error, OFFLINE_ERROR,
              "the disk is full, or the process is out of address space (ulimit -v); make room for a second "
@@ -27,7 +27,7 @@ static bool no_room(struct survivor *survivor)
 static bool commit_if_due(struct survivor *survivor)
 {
     struct next_state *next = &survivor->next;
-    return !next_state_commit_is_due(next) || next_state_commit(next) || no_room(survivor);
+    return !next_state_commit_is_due(next) || next_state_commit(next) || fail_no_space(survivor);
 }
 
 static bool copy_rows(struct survivor *survivor)
@@ -94,7 +94,7 @@ static struct raft_member find_self(const struct raftlog_found *found)
     return self;
 }
 
-static bool has_nothing(const struct survivor *survivor, const struct datadir *directory)
+static bool has_no_data(const struct survivor *survivor, const struct datadir *directory)
 {
     const struct datadir_contents *contents = survivor->contents;
     if (state_mark(contents->state).applied + contents->found.entry_count) return false;
@@ -104,16 +104,16 @@ static bool has_nothing(const struct survivor *survivor, const struct datadir *d
 }
 
 bool survivor_goes_on(struct datadir *directory, struct datadir_contents *contents, uint64_t now_ms,
-                      struct survivor_told *told, char error[OFFLINE_ERROR])
+                      struct survivor_told *result, char error[OFFLINE_ERROR])
 {
     struct survivor survivor = {.contents = contents, .error = error};
-    *told = (struct survivor_told){.cluster = random_number(), .self = find_self(&contents->found)};
-    bool good = !has_nothing(&survivor, directory) &&
-                next_state_begin(&survivor.next, directory, told->cluster, error, OFFLINE_ERROR) &&
+    *result = (struct survivor_told){.cluster = random_number(), .self = find_self(&contents->found)};
+    bool good = !has_no_data(&survivor, directory) &&
+                next_state_begin(&survivor.next, directory, result->cluster, error, OFFLINE_ERROR) &&
                 copy_rows(&survivor) && apply_log(&survivor);
     if (good) {
-        told->last = state_mark(survivor.next.state).applied;
-        good = force_new_cluster(&survivor.next, contents, told->cluster, &told->self, now_ms, error,
+        result->last = state_mark(survivor.next.state).applied;
+        good = force_new_cluster(&survivor.next, contents, result->cluster, &result->self, now_ms, error,
                                  OFFLINE_ERROR);
     }
     next_state_drop(&survivor.next);

@@ -12,6 +12,6 @@ struct survivor_told {
 /* `contents` are of its directory, and then what the new cluster begins with: durable when it returns true.
  * False: nothing has changed. now_ms: since 1970. */
 bool survivor_goes_on(struct datadir *directory, struct datadir_contents *contents, uint64_t now_ms,
-                      struct survivor_told *told, char error[OFFLINE_ERROR]);
+                      struct survivor_told *result, char error[OFFLINE_ERROR]);
 
 #endif

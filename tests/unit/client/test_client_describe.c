@@ -15,7 +15,7 @@ static const char *names(const char *operation)
     return (const char *)text.data;
 }
 
-static bool says(const char *operation, const char *wanted)
+static bool help_contains(const char *operation, const char *wanted)
 {
     text.size = 0;
     describe_operation(operation_by_name(slice_text(operation)), &text);
@@ -23,65 +23,66 @@ static bool says(const char *operation, const char *wanted)
     return strstr((const char *)text.data, wanted);
 }
 
-static void names_stand_in_the_path(void **state)
+static void names_come_from_the_path(void **state)
 {
     (void)state;
     assert_string_equal(names("counter.add"), "NAME");
     assert_string_equal(names("kv.get"), "KEY");
     assert_string_equal(names("group.join"), "GROUP ID");
     assert_string_equal(names("txn"), "");
-    assert_false(says("group.join", "  id="));
-    assert_true(says("group.join", "  address=TEXT "));
+    assert_false(help_contains("group.join", "  id="));
+    assert_true(help_contains("group.join", "  address=TEXT "));
 }
 
 static void arguments_have_types_and_limits(void **state)
 {
     (void)state;
-    assert_true(says("counter.add",
-                     "  by=N                       how much; below 0 it is taken away [1 unless given]"));
-    assert_true(says("counter.add", "may not come below it\n"));
-    assert_true(says("lock.acquire", "  mode=exclusive|"));
-    assert_true(says("commit.begin", "[1ms to 7d, 30s unless given]"));
-    assert_true(says("commit.begin", "[at most 100, required]"));
-    assert_true(says("queue.next", "  claim.max=N "));
-    assert_true(says("policy.put", "each has path, may"));
-    assert_true(says("counter.get", "  since=REVISION "));
-    assert_true(says("counter.get", "The answer has: name, value, previous, revision."));
-    assert_false(says("queue.patch", "unless given]")); /* what is not given stays */
+    assert_true(help_contains(
+        "counter.add", "  by=N                       how much; below 0 it is taken away [1 unless given]"));
+    assert_true(help_contains("counter.add", "may not come below it\n"));
+    assert_true(help_contains("lock.acquire", "  mode=exclusive|"));
+    assert_true(help_contains("commit.begin", "[1ms to 7d, 30s unless given]"));
+    assert_true(help_contains("commit.begin", "[at most 100, required]"));
+    assert_true(help_contains("queue.next", "  claim.max=N "));
+    assert_true(help_contains("policy.put", "each has path, may"));
+    assert_true(help_contains("counter.get", "  since=REVISION "));
+    assert_true(help_contains("counter.get", "The answer has: name, value, previous, revision."));
+    assert_false(help_contains("queue.patch", "unless given]")); /* what is not given stays */
 }
 
 /* Of a new type of fields, too. */
 static void every_operation_is_described(void **state)
 {
-    struct described described;
+    struct list_columns list_columns;
     (void)state;
     for (size_t p = 0; primitives[p]; p++)
         for (size_t i = 0; i < primitives[p]->operation_count; i++) {
             const struct operation *operation = &primitives[p]->operations[i];
             if (!operation->path) continue;
-            assert_false(says(operation->name, "(null)"));
+            assert_false(help_contains(operation->name, "(null)"));
             const char *page = describe_page(operation);
-            if (page) assert_true(describe_list(operation, page, &described) && described.columns[0].title);
+            if (page)
+                assert_true(describe_list(operation, page, &list_columns) && list_columns.columns[0].title);
         }
 }
 
 static void lists_have_the_columns_of_their_plain_form(void **state)
 {
-    struct described described;
+    struct list_columns list_columns;
     (void)state;
-    assert_true(describe_list(operation_by_name(SLICE("lock.list")), "locks", &described));
-    assert_string_equal(described.columns[1].path, "holder.token");
-    assert_string_equal(described.columns[3].title, "EXPIRES IN");
-    assert_int_equal(described.columns[3].kind, COLUMN_SPAN);
-    assert_null(described.columns[4].title);
-    assert_true(describe_list(operation_by_name(SLICE("policy.get")), "rules", &described));
-    assert_string_equal(described.columns[1].title, "MAY");
-    assert_false(describe_list(operation_by_name(SLICE("counter.get")), "value", &described));
+    assert_true(describe_list(operation_by_name(SLICE("lock.list")), "locks", &list_columns));
+    assert_string_equal(list_columns.columns[1].path, "holder.token");
+    assert_string_equal(list_columns.columns[3].title, "EXPIRES IN");
+    assert_int_equal(list_columns.columns[3].kind, COLUMN_DURATION);
+    assert_null(list_columns.columns[4].title);
+    assert_true(describe_list(operation_by_name(SLICE("policy.get")), "rules", &list_columns));
+    assert_string_equal(list_columns.columns[1].title, "MAY");
+    assert_false(describe_list(operation_by_name(SLICE("counter.get")), "value", &list_columns));
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(names_stand_in_the_path),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(names_come_from_the_path),
                                        cmocka_unit_test(arguments_have_types_and_limits),
                                        cmocka_unit_test(every_operation_is_described),
                                        cmocka_unit_test(lists_have_the_columns_of_their_plain_form)};

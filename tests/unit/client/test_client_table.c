@@ -7,7 +7,7 @@
 
 static const struct column columns[] = {{"NAME", "name", COLUMN_TEXT},
                                         {"N", "inner.0.count", COLUMN_NUMBER},
-                                        {"SINCE", "since_ms", COLUMN_SPAN},
+                                        {"SINCE", "since_ms", COLUMN_DURATION},
                                         {"LAST", "last", COLUMN_TEXT},
                                         {0}};
 
@@ -37,7 +37,7 @@ static void columns_align(void **state)
           "-         -  -      -\n");
 }
 
-static void a_text_cannot_command_a_terminal(void **state)
+static void control_characters_are_escaped(void **state)
 {
     (void)state;
     shows("[{\"name\":\"a\\n\\u001b[31m\\u007f\\u009b1m\",\"last\":\"x\"}]",
@@ -48,7 +48,7 @@ static void a_text_cannot_command_a_terminal(void **state)
           "{\"a\":\"\\u001B\\x9b1m\"}  -  -      x\n");
 }
 
-static void spans(void **state)
+static void durations(void **state)
 {
     static const struct {
         uint64_t ms;
@@ -58,7 +58,7 @@ static void spans(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct buffer text = {0};
-        table_add_span(&text, cases[i].ms);
+        table_add_duration(&text, cases[i].ms);
         assert_true(slice_is(buffer_slice(&text), cases[i].text));
         buffer_free(&text);
     }
@@ -67,7 +67,7 @@ static void spans(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(columns_align),
-                                       cmocka_unit_test(a_text_cannot_command_a_terminal),
-                                       cmocka_unit_test(spans)};
+                                       cmocka_unit_test(control_characters_are_escaped),
+                                       cmocka_unit_test(durations)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,14 +12,14 @@ static void fits(struct slice text, size_t max, const char *expected, bool same)
     buffer_free(&out);
 }
 
-static void a_text_stays(void **state)
+static void valid_text_is_unchanged(void **state)
 {
     (void)state;
     fits(slice_text("caf\u00e9 \U0001f600\n"), 100, "caf\u00e9 \U0001f600\n", true);
     fits(slice_text("abc"), 5, "abc", true);
 }
 
-static void what_is_no_text_is_replaced(void **state)
+static void invalid_utf8_is_replaced(void **state)
 {
     (void)state;
     fits(slice_text("caf\xe9"), 100, "caf\ufffd", false);
@@ -27,7 +27,7 @@ static void what_is_no_text_is_replaced(void **state)
     fits(slice_text("\xc3"), 100, "\ufffd", false);
 }
 
-static void it_is_cut_between_characters(void **state)
+static void text_is_truncated_between_characters(void **state)
 {
     (void)state;
     fits(slice_text("abcd"), 5, "abc", false);
@@ -41,9 +41,9 @@ static void it_is_cut_between_characters(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_text_stays),
-        cmocka_unit_test(what_is_no_text_is_replaced),
-        cmocka_unit_test(it_is_cut_between_characters),
+        cmocka_unit_test(valid_text_is_unchanged),
+        cmocka_unit_test(invalid_utf8_is_replaced),
+        cmocka_unit_test(text_is_truncated_between_characters),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
