@@ -1,5 +1,5 @@
-/* coordd backup: fetches a backup from the first node that gives one, checks it while it is written, and
- * gives it its name only when all of it is good and on the disk. */
+/* coordd backup: downloads a backup from the first node that provides one, and verifies it while writing
+ * it to a temporary file. The file gets its final name only once it is complete, valid and durable. */
 #include "coordd/client/cli_args.h"
 #include "coordd/client/signals.h"
 #include "coordd/commands.h"
@@ -19,8 +19,9 @@
 #include <unistd.h>
 
 enum {
-    FLUSH_BYTES = 256 * 1024, /* at once */
-    STALL_MS = 5000           /* then a node is asked whether it lives, and has as long to answer */
+    FLUSH_BYTES = 256 * 1024, /* bytes written between flushes */
+    /* After this long without data, the client probes the node, which then has the same time to respond. */
+    STALL_MS = 5000
 };
 
 static const struct usage usage = {
@@ -34,20 +35,22 @@ static const struct usage usage = {
 
 struct backup {
     const char *path;         /* "-": standard output */
-    char target[PATH_MAX];    /* what it names, behind links */
-    char part[PATH_MAX + 16]; /* under which name it is written; "" when there is none */
+    char target[PATH_MAX];    /* `path` with symbolic links resolved */
+    char part[PATH_MAX + 16]; /* name of the temporary file; "" if there is none */
     int file;
     const struct cluster *cluster;
     struct client *client;
     struct response response;
     struct backup_reader *reader;
-    int signals[2];                            /* a file that can be read when one has come */
-    uint64_t size, progress_size, progress_ms; /* what has come, and had when it was last seen to grow */
+    int signals[2]; /* a signalfd and -1, for the poll hook */
+    /* `size` counts the bytes received. The other two hold the size and the time when the download last
+     * made progress or the node was last probed. */
+    uint64_t size, progress_size, progress_ms;
     size_t unflushed;
-    char unresponsive_node[1024]; /* a node that was given up for that */
+    char unresponsive_node[1024]; /* the endpoint that was abandoned because it stopped responding, or "" */
     bool interrupted;
-    bool wrote_stdout; /* some of it went to standard output */
-    bool write_failed; /* the file cannot be written: no other node can help */
+    bool wrote_stdout; /* part of the backup has gone to standard output */
+    bool write_failed; /* the file cannot be written, so trying another node is pointless */
     char error[2048];
 };
 
@@ -66,7 +69,8 @@ static bool is_stdout(const struct backup *backup)
     return strcmp(backup->path, "-") == 0;
 }
 
-/* Where the file system knows no locks each has a name of its own, and a killed one leaves it. */
+/* The fallback for file systems without locks. Each run uses a unique temporary name, so a run that is
+ * killed leaves its file behind. */
 static bool open_unique_part(struct backup *backup)
 {
     close(backup->file);
@@ -76,8 +80,9 @@ static bool open_unique_part(struct backup *backup)
     return backup->file >= 0;
 }
 
-/* One name for all that are written to this file, so that what a killed one leaves is used by the next. The
- * lock says whose it is; who has put it in place meanwhile has taken the name off. */
+/* Opens and locks the temporary file. All backups to one target use the same temporary name, so the next
+ * run reuses the file that a killed run left behind. Another run may rename the file between our open and
+ * our flock, so the loop checks that the name still refers to the locked file. */
 static bool open_part(struct backup *backup)
 {
     struct stat opened, named;
@@ -140,8 +145,9 @@ static bool write_all(int file, const char *data, size_t size)
     return true;
 }
 
-/* The disk may be that of a node, whose flushes wait for what is on its way there, and the memory its cache:
- * so a little goes there at a time, and does not stay. Only put_in_place makes it certain. */
+/* Writes a chunk. A node may share this disk and page cache, and its fsync calls would wait behind a large
+ * backlog of our writes. The data is therefore flushed in small batches and dropped from the cache. Only
+ * commit_file makes it durable. */
 static bool write_chunk(struct backup *backup, struct slice chunk)
 {
     if (!write_all(backup->file, (const char *)chunk.data, chunk.size)) return false;
@@ -175,8 +181,8 @@ static bool handle_chunk(void *context, struct slice chunk)
     return write_chunk(backup, chunk) || fail_write(backup, "written");
 }
 
-/* Before the first byte a node writes all of it to its disk: that may take long, but it answers others
- * meanwhile. */
+/* Probes /livez of the current node. A node writes the whole backup to its own disk before it sends the
+ * first byte. That can take long, but the node responds to other requests meanwhile. */
 static bool node_is_alive(const struct backup *backup)
 {
     struct response response = {0};
@@ -191,7 +197,7 @@ static bool node_is_alive(const struct backup *backup)
     return alive;
 }
 
-/* Shows on a terminal how far it has come, and looks for signals and for nodes that are silent. */
+/* Shows the progress on a terminal, and cancels the download on a signal or if the node stops responding. */
 static int poll_hook(void *context)
 {
     struct backup *backup = context;
@@ -209,7 +215,7 @@ static int poll_hook(void *context)
     return *backup->unresponsive_node ? -1 : 500;
 }
 
-/* Why there is no backup, if nothing said so yet. */
+/* Sets the error message, unless an earlier step has set one. */
 static void explain_failure(struct backup *backup)
 {
     if (*backup->error) return;
@@ -245,7 +251,7 @@ static bool fetch(struct backup *backup)
     return false;
 }
 
-/* A node whose backup breaks off, or is damaged, is not the only one. */
+/* Tries the next node if a download is interrupted, stalls or is corrupt. */
 static bool fetch_from_any(struct backup *backup)
 {
     for (size_t tries = client_node_count(backup->client); tries; tries--) {

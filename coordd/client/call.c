@@ -1,4 +1,4 @@
-/* coordd call: any operation, by its name in the tables of lib/coord. */
+/* coordd call: invokes any API operation by its name in the operation tables of lib/coord. */
 #include "base/json_read.h"
 #include "base/json.h"
 #include "coord/codec/time_text.h"
@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-enum { BODY_MAX = 3 << 19 /* 1.5 MiB, as nodes have it */, WAIT_MAX_MS = 600000 };
+enum { BODY_MAX = 3 << 19 /* 1.5 MiB, the same limit as on a node */, WAIT_MAX_MS = 600000 };
 
 static const struct usage generic_usage = {
     .name = "call",
@@ -30,20 +30,20 @@ static const struct usage generic_usage = {
 struct call {
     const struct operation *operation;
     const struct cli_args *args;
-    int next; /* operand */
+    int next; /* index of the next operand */
     struct buffer target, fence;
-    struct buffer form, body; /* a=1&b=2; JSON, or what a file has */
-    struct json fields;       /* of the body */
-    bool json;                /* some arguments are JSON: others are members beside them */
-    bool has_whole_body;      /* the body is that of a file */
+    struct buffer form, body; /* form: "a=1&b=2"; body: JSON, a raw value or a file's content */
+    struct json fields;       /* writes the JSON object in `body` */
+    bool json;                /* some argument is JSON, so plain arguments go into the JSON body too */
+    bool has_whole_body;      /* the body was given as a whole, by @FILE or a raw value */
     uint64_t wait_ms;
-    const struct response *response; /* of a stream, while it is read */
+    const struct response *response; /* the response of the stream that is being read */
     struct hold_deadline deadline;
 };
 
 /* --- the request --- */
 
-/* A name was forgotten, and its argument would become one. */
+/* Detects a forgotten name, where the first ARGUMENT=VALUE or @FILE would otherwise be used as the name. */
 static bool looks_like_argument(const struct call *call, const char *text)
 {
     struct slice name = slice_of(text, strcspn(text, "="));
@@ -72,7 +72,7 @@ static bool add_path(struct call *call)
     return true;
 }
 
-/* NAME:=JSON */
+/* Returns true if the argument has the form NAME:=JSON. */
 static bool is_json(const char *argument)
 {
     const char *equals = strchr(argument, '=');
@@ -103,7 +103,8 @@ static bool add_json(struct call *call, struct slice name, struct slice value)
     return valid;
 }
 
-/* A node reads it there as in a URL. Not so lists and parts of records, which are JSON themselves there. */
+/* Returns true if a plain argument can be sent as a string in the JSON body, where a node parses it as it
+ * would in a URL. This excludes lists and fields of nested records, which must be real JSON in a body. */
 static bool goes_in_json_body(const struct call *call, struct slice name, struct slice value)
 {
     const struct field *field = record_field(call->operation->args, name);
@@ -143,7 +144,7 @@ static bool read_body(struct call *call, const char *file)
     return false;
 }
 
-/* The whole body: of a file, or the value of a key. */
+/* Sets the whole body, from @FILE or from a raw value such as that of a key. */
 static bool add_body(struct call *call, const char *text, struct slice value)
 {
     if (call->body.size || call->has_whole_body) {
@@ -175,7 +176,8 @@ static bool add_argument(struct call *call, const char *text)
     return true;
 }
 
-/* Asked before anything is done. Events may have any. */
+/* Checks before the request is sent that --field names a field of the result. Any name is accepted for a
+ * stream, because events can have any field. */
 static bool has_field(const struct call *call)
 {
     const char *field = cli_option(call->args, "field");
@@ -187,7 +189,7 @@ static bool has_field(const struct call *call)
     return false;
 }
 
-/* Arguments go in the body where there may be one, since a target is short. */
+/* Builds the request. Arguments go in the body if the method allows one, because a URL has a short limit. */
 static bool build(struct call *call, struct request *request)
 {
     const struct operation *operation = call->operation;
@@ -205,7 +207,7 @@ static bool build(struct call *call, struct request *request)
         cli_message(call->args, "takes no body and no JSON");
         return false;
     }
-    if (call->body.size && wait) call->wait_ms = WAIT_MAX_MS; /* it may say so */
+    if (call->body.size && wait) call->wait_ms = WAIT_MAX_MS; /* the body may set a wait */
     bool in_body = *operation->method == 'P' && !call->body.size && !(operation->flags & OPERATION_RAW);
     if (!in_body && call->form.size) {
         buffer_add_byte(&call->target, '?');
@@ -220,7 +222,7 @@ static bool build(struct call *call, struct request *request)
     return true;
 }
 
-/* --- the answer --- */
+/* --- the response --- */
 
 static const struct column *columns(void *context, const char *list)
 {
@@ -255,7 +257,8 @@ static bool print_event(void *context, struct json_t *event)
     return !fflush(stdout) && !ferror(stdout);
 }
 
-/* As long as the stream goes on. True: its reader has all that it wants. */
+/* Prints events until the stream ends. Returns true if print_event stopped it, because standard output no
+ * longer accepts data. */
 static bool stream(struct client *client, struct call *call, struct request *request,
                    struct response *response)
 {
@@ -290,7 +293,7 @@ static int send_call(struct client *client, struct call *call)
 
 /* --- the command --- */
 
-/* Options may stand before it, and the -- that ends them. */
+/* Returns the index of the operation's name, which may come after options and after the -- that ends them. */
 static int find_operation(int argc, char **argv)
 {
     int at = 0;
@@ -345,6 +348,7 @@ int call_command(int argc, char **argv)
     int at = find_operation(argc, argv);
     const struct operation *operation = at < argc ? operation_by_name(slice_text(argv[at])) : NULL;
     if (!operation || !operation->path) return list_operations(argc, argv);
-    memmove(argv + at, argv + at + 1, (size_t)(argc - at) * sizeof *argv); /* with the NULL behind the last */
+    /* Remove the operation's name from argv. The final NULL moves too. */
+    memmove(argv + at, argv + at + 1, (size_t)(argc - at) * sizeof *argv);
     return call_operation(operation, argc - 1, argv);
 }

@@ -12,7 +12,7 @@
 #include <strings.h>
 #include <unistd.h>
 
-/* What all commands have: option and variable of the environment. */
+/* The options that every command has, each with its environment variable. */
 static const struct {
     const char *name, *value, *variable;
     size_t offset;
@@ -69,9 +69,9 @@ static int help(const struct usage *usage)
     return EXIT_DONE;
 }
 
-/* --- reading --- */
+/* --- parsing --- */
 
-/* Where the value of that option goes; NULL: there is none of the name. */
+/* Returns where the value of the named option is stored, or NULL if there is no such option. */
 static const char **find_slot(struct cli_args *args, const char *name, size_t size, bool *is_switch)
 {
     *is_switch = false;
@@ -86,7 +86,7 @@ static const char **find_slot(struct cli_args *args, const char *name, size_t si
     return NULL;
 }
 
-/* The URLs of nodes: a mistake in them is wrong use, not a node that does not answer. */
+/* Checks the endpoint URLs, so that a mistake is reported as a usage error and not as an unreachable node. */
 static bool check_endpoints(const struct cli_args *args)
 {
     const char *at = args->cluster.endpoints;
@@ -106,7 +106,7 @@ static bool check_endpoints(const struct cli_args *args)
     return any;
 }
 
-/* Takes an option off the front. */
+/* Consumes one option and its value from the front of argv. */
 static bool read_option(struct cli_args *args, int *argc, char ***argv)
 {
     const char *name = **argv + 2;
@@ -148,7 +148,8 @@ static bool read_operand(struct cli_args *args, const char *text, int *count)
     return false;
 }
 
-/* Behind -- is the command; where there is none, operands that may begin with --. */
+/* Parses all arguments. For a command that runs a child command, the child follows --. For other commands,
+ * everything after -- is an operand, even if it starts with --. */
 static bool read_all(struct cli_args *args, int argc, char **argv)
 {
     int operands = 0;
@@ -167,7 +168,7 @@ static bool read_all(struct cli_args *args, int argc, char **argv)
         argc--, argv++;
     }
     args->command = argc ? argv + 1 : NULL;
-    bool empty = false; /* an unset variable of a shell */
+    bool empty = false; /* an empty operand usually comes from an unset shell variable */
     for (int i = 0; i < args->usage->min_operands && i < operands; i++) empty |= !*args->operands[i];
     if (operands < args->usage->min_operands || empty)
         cli_message(args, "%s is %s", args->usage->operands, empty ? "empty" : "missing");
@@ -178,7 +179,8 @@ static bool read_all(struct cli_args *args, int argc, char **argv)
     return false;
 }
 
-/* A number alone is milliseconds, here as in requests. What durations are for shows one in the help. */
+/* Warns about a small duration without a unit. It is read as milliseconds, as in the API, but the user
+ * probably meant seconds. An option counts as a duration if its placeholder in the help is one. */
 static void warn_about_bare_numbers(const struct cli_args *args)
 {
     enum { PLAUSIBLE_MS = 10000 };
@@ -258,7 +260,7 @@ void cli_hide(struct cli_args *args, const char *name)
     args->command = NULL;
 }
 
-/* The command may go to another directory before it calls coordd. */
+/* File paths are made absolute, because the child command may change its directory before it calls coordd. */
 void cli_export(struct cli_args *args)
 {
     char directory[PATH_MAX], path[2 * PATH_MAX];
@@ -278,7 +280,7 @@ void cli_parameters(const struct cli_args *args, struct buffer *target)
         if (!args->values[i] || args->usage->options[i].client_only) continue;
         char name[64];
         snprintf(name, sizeof name, "%s", args->usage->options[i].name);
-        for (char *c = name; *c; c++) /* on-conflict is called on_conflict there */
+        for (char *c = name; *c; c++) /* the option on-conflict is the parameter on_conflict */
             if (*c == '-') *c = '_';
         target_parameter(target, name);
         target_add(target, "%s", args->values[i]);
@@ -311,7 +313,7 @@ bool cli_input(const struct cli_args *args, const char *file, size_t max, struct
     return got == 0;
 }
 
-/* --- telling --- */
+/* --- output --- */
 
 void cli_value(const struct buffer *value)
 {
@@ -327,7 +329,7 @@ void cli_message(const struct cli_args *args, const char *format, ...)
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    struct buffer safe = {0}; /* it may have texts of other users */
+    struct buffer safe = {0}; /* the message may contain strings from other users */
     table_add_text(&safe, text);
     fprintf(stderr, "coordd %s: %.*s\n", args->usage->name, SLICE_ARGS(buffer_slice(&safe)));
     buffer_free(&safe);

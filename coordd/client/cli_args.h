@@ -1,4 +1,5 @@
-/* The command line of a client: one table for each command, from which it is read and its help is written. */
+/* Command-line handling for the client commands. Each command has one `struct usage`, which drives both
+ * its argument parsing and its help text. */
 #ifndef COORDD_CLIENT_CLI_ARGS_H
 #define COORDD_CLIENT_CLI_ARGS_H
 
@@ -6,33 +7,34 @@
 
 enum { OPERANDS_MAX = 64, OPTIONS_MAX = 12 };
 
-/* Exit codes. A command that runs another passes its status on, so it has codes of its own. */
+/* Exit codes. A command that runs a child command exits with the child's status, so it reports its own
+ * failures with the codes from 120 up. */
 enum exit_code {
     EXIT_DONE = 0,
-    EXIT_REJECTED = 1, /* an answer that says no */
+    EXIT_REJECTED = 1, /* the cluster rejected the request */
     EXIT_USAGE = 2,
-    EXIT_NO_RESPONSE = 3,  /* of any node */
-    EXIT_LOST = 120,       /* what was held; the command was stopped */
+    EXIT_NO_RESPONSE = 3,  /* no node responded, or the response was a server error */
+    EXIT_LOST = 120,       /* the grant was lost, and the command was stopped */
     EXIT_UNRECORDED = 121, /* the command of `once` succeeded, but the cluster has not confirmed that */
-    EXIT_TIMEOUT = 124,    /* --wait is over */
-    EXIT_FAILED = 125,     /* wrong use, refused or no answer: nothing was run */
-    EXIT_NOT_RUN = 126,    /* the command is there, but cannot be run */
+    EXIT_TIMEOUT = 124,    /* --wait has expired */
+    EXIT_FAILED = 125,     /* usage error, rejection or no response; nothing was run */
+    EXIT_NOT_RUN = 126,    /* the command exists but cannot be executed */
     EXIT_NOT_FOUND = 127
 };
 
 struct option {
     const char *name;
-    const char *value; /* what it is called in the help; NULL: a switch */
+    const char *value; /* placeholder in the help; NULL: the option takes no value */
     const char *help;
-    bool client_only; /* not a parameter of the request */
+    bool client_only; /* cli_parameters does not send it as a request parameter */
 };
 
 struct usage {
-    const char *name;               /* of the command */
-    const char *operands;           /* "NAME", as the help shows them */
-    int min_operands, max_operands; /* operands */
-    bool runs_command;              /* a command behind -- */
-    bool json;                      /* has --json */
+    const char *name;     /* the name of the command */
+    const char *operands; /* as shown in the help, such as "NAME" */
+    int min_operands, max_operands;
+    bool runs_command; /* a child command follows -- */
+    bool json;         /* accepts --json */
     const char *text;
     struct option options[OPTIONS_MAX];
 };
@@ -42,38 +44,43 @@ struct cli_args {
     struct cluster cluster;
     bool json;
     const char *operands[OPERANDS_MAX];
-    int first_literal;               /* the first operand behind --, where no command is */
-    const char *values[OPTIONS_MAX]; /* of usage->options; a switch: "true" */
+    /* The index of the first operand after --, or OPERANDS_MAX if there is no -- or a child command
+     * follows it. */
+    int first_literal;
+    const char *values[OPTIONS_MAX]; /* indexed like usage->options; "true" for a switch */
     char **command;
 };
 
-/* False: there is nothing more to do than to return *status. */
+/* Parses the command line. Returns false after --help or a usage error; the caller then exits with
+ * *status. */
 bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char **argv, int *status);
-const char *cli_option(const struct cli_args *args, const char *name); /* NULL: not given */
-/* In ms; `absent` when it is not given. False, and told, when it is no duration. */
+const char *cli_option(const struct cli_args *args, const char *name); /* NULL if the option is absent */
+/* Reads an option as a duration in milliseconds. Prints an error and returns false if it is invalid. */
 bool cli_duration(const struct cli_args *args, const char *name, uint64_t default_ms, uint64_t *ms);
-/* 0 when it is not given. False, and told, when it is no number above 0. */
+/* Reads an option as a positive number, or as 0 if it is absent. Prints an error and returns false if it
+ * is invalid. */
 bool cli_count(const struct cli_args *args, const char *name, unsigned long *count);
-/* Shows that name in place of the arguments to who looks at the processes. They are copied, so a text that
- * was taken from them before is gone; the command, too. */
+/* Replaces this process's command line with `name` in process listings. This overwrites argv. The strings
+ * in `args` are copied first, but pointers obtained earlier become invalid, and args->command becomes
+ * NULL. */
 void cli_hide(struct cli_args *args, const char *name);
-/* Tells the environment which cluster it is, and what to show there. */
+/* Exports the endpoints and the credential options as COORDD_* variables, for a child command to inherit. */
 void cli_export(struct cli_args *args);
-/* Adds the options that are parameters to a target. */
+/* Appends the given options to a request target as query parameters, except those that are client_only. */
 void cli_parameters(const struct cli_args *args, struct buffer *target);
-/* The option "fence", LOCK:TOKEN, as a request has it; NULL: it is not given. */
+/* Returns --fence LOCK:TOKEN encoded for the Coord-Fence header, or NULL if the option is absent. */
 const char *cli_fence(const struct cli_args *args, struct buffer *fence);
-/* What is in a file; "-": standard input. False, and told: it cannot be read, or has more than `max` bytes.
- */
+/* Reads a whole file, or standard input for "-". Prints an error and returns false if the file cannot be
+ * read or has more than `max` bytes. */
 bool cli_input(const struct cli_args *args, const char *file, size_t max, struct buffer *content);
-/* Prints a value byte for byte; on a terminal it ends with a line break. */
+/* Prints a value byte for byte. On a terminal, it adds a final line break if the value has none. */
 void cli_value(const struct buffer *value);
 
-/* A line on standard error that begins with the command's name. */
+/* Prints one line to standard error, prefixed with the name of the command. */
 void cli_message(const struct cli_args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The same of an answer that is no success; returns the exit code. */
+/* Prints why a request failed, and returns the exit code for that failure. */
 int cli_failed(const struct cli_args *args, const struct response *response);
-/* client_open, or NULL, and told. */
+/* Calls client_open. Prints an error and returns NULL on failure. */
 struct client *cli_client(struct cli_args *args);
 
 #endif

@@ -24,9 +24,9 @@ enum {
 static const struct curl *curl;
 
 struct client {
-    char *list; /* of endpoints, cut into pieces */
+    char *list; /* a copy of the endpoint list, into which `nodes` points */
     const char *nodes[ENDPOINTS_MAX];
-    size_t node_count, node_index; /* who is asked next */
+    size_t node_count, node_index; /* node_index: the node that gets the next attempt */
     struct cluster *cluster;
     CURL *easy;
     CURLM *multi;
@@ -34,11 +34,11 @@ struct client {
     int (*poll_hook)(void *context);
     void *context;
     bool cancelled;
-    const struct request *request; /* under way */
+    const struct request *request; /* the request in flight */
     struct response *response;
-    bool streaming; /* request->take has got some of it */
+    bool streaming; /* request->on_data has received part of the body */
     char error[CURL_ERROR_SIZE];
-    uint64_t credentials_version; /* that libcurl has for this request */
+    uint64_t credentials_version; /* the version that libcurl was given for this request */
     uint64_t rejected_ms;         /* since when all nodes have rejected the certificate; 0: they have not */
 };
 
@@ -61,7 +61,8 @@ static void split_endpoints(struct client *client, const char *endpoints)
     }
 }
 
-/* Of the file, else of the environment. Where there is no good one, what was read before stays. */
+/* Reads the access token from the token file or, if there is none, from the environment. If the file holds
+ * no valid token, the previous token stays in use. */
 static bool read_token(struct cluster *cluster, char *error, size_t error_size)
 {
     static const char variable[] = "COORDD_TOKEN";
@@ -141,7 +142,7 @@ void client_set_poll_hook(struct client *client, const int fds[2], int (*poll_ho
     client->context = context;
 }
 
-/* At most so long. False: given up. */
+/* Runs the poll hook, then waits at most `ms` for activity. Returns false if the hook cancels the wait. */
 static bool poll_once(struct client *client, uint64_t ms)
 {
     int next = client->poll_hook ? client->poll_hook(client->context) : 1000;
@@ -183,7 +184,7 @@ static size_t on_body(char *data, size_t item_size, size_t size, void *context)
     return size;
 }
 
-/* `value` has no line breaks. */
+/* Does nothing if `value` is NULL. The value must not contain line breaks. */
 static struct curl_slist *add_header(struct curl_slist *list, const char *name, const char *value)
 {
     struct buffer line = {0};
@@ -194,7 +195,7 @@ static struct curl_slist *add_header(struct curl_slist *list, const char *name, 
     return list;
 }
 
-/* Whatever every request says of itself stands here. */
+/* Builds the request headers. `key` is the idempotency key, or NULL. */
 static struct curl_slist *headers_of(const struct client *client, const char *key)
 {
     const struct request *request = client->request;
@@ -206,8 +207,8 @@ static struct curl_slist *headers_of(const struct client *client, const char *ke
     list = add_header(list, "Authorization", token->size ? bearer : NULL);
     list = add_header(list, "Idempotency-Key", key);
     list = add_header(list, "Coord-Fence", request->fence);
-    list = curl->slist_append(list, "Content-Type:"); /* none: a value has no type */
-    return curl->slist_append(list, "Expect:");       /* nobody waits for 100 Continue */
+    list = curl->slist_append(list, "Content-Type:"); /* omit the header, because values are untyped */
+    return curl->slist_append(list, "Expect:");       /* do not wait for 100 Continue */
 }
 
 static bool has_old_credentials(const struct client *client)
@@ -256,8 +257,8 @@ static void prepare(struct client *client, const struct request *request, const 
     curl->reset(easy);
     curl->setopt(easy, CURLOPT_URL, url);
     curl->setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl->setopt(easy, CURLOPT_PATH_AS_IS, 1L); /* a key may be called .. */
-    curl->setopt(easy, CURLOPT_NOPROXY, "*");   /* http_proxy is for the world outside */
+    curl->setopt(easy, CURLOPT_PATH_AS_IS, 1L); /* a KV key may be named ".." */
+    curl->setopt(easy, CURLOPT_NOPROXY, "*");   /* http_proxy is meant for external hosts */
     curl->setopt(easy, CURLOPT_USERAGENT, "coordd/" COORDD_VERSION);
     curl->setopt(easy, CURLOPT_NOSIGNAL, 1L);
     curl->setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
@@ -268,7 +269,7 @@ static void prepare(struct client *client, const struct request *request, const 
     curl->setopt(easy, CURLOPT_ERRORBUFFER, client->error);
     if (!request->on_data)
         curl->setopt(easy, CURLOPT_TIMEOUT_MS, limit_ms + (long)request->wait_ms);
-    else if (request->attempt_ms) { /* of a stream: the longest silence */
+    else if (request->attempt_ms) { /* a stream has only an idle timeout */
         curl->setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
         curl->setopt(easy, CURLOPT_LOW_SPEED_TIME, limit_ms / 1000);
     }
@@ -298,11 +299,11 @@ static bool in_number(uint8_t byte)
     return (byte >= '0' && byte <= '9') || (byte && strchr("+-.eE", byte));
 }
 
-/* What users put into a task or a lock may hold numbers that the library does not take: then those are texts.
- */
+/* User data in a task or a lock may contain numbers that are too large for jansson. If parsing fails, long
+ * numbers and numbers with an exponent are therefore turned into strings, and the text is parsed again. */
 json_t *client_json(struct slice text)
 {
-    enum { MAX_DIGITS = 18 /* digits */ };
+    enum { MAX_DIGITS = 18 /* always fits in int64_t */ };
     json_t *json = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
     if (json) return json;
     struct buffer all = {0};
@@ -350,7 +351,7 @@ static CURLcode send_to_node(struct client *client, const char *key)
     struct response *response = client->response;
     const char *node = client->nodes[client->node_index];
     bool file = strncmp(node, "unix:", 5) == 0;
-    read_token(client->cluster, (char[256]){0}, 256); /* there may be a new one */
+    read_token(client->cluster, (char[256]){0}, 256); /* the token may have been rotated */
     struct buffer url = {0};
     buffer_printf(&url, "%s%s", file ? "http://localhost" : node, client->request->target);
     prepare(client, client->request, target_text(&url));
@@ -369,7 +370,7 @@ static CURLcode send_to_node(struct client *client, const char *key)
     return code;
 }
 
-/* --- all nodes --- */
+/* --- retries across nodes --- */
 
 bool response_is_rejection(const struct response *response)
 {
@@ -418,7 +419,8 @@ static void new_idempotency_key(char key[33])
     snprintf(key, 33, "%016llx%016llx", (unsigned long long)random[0], (unsigned long long)random[1]);
 }
 
-/* Nobody listens at any endpoint: more likely a mistake in their names than an election. */
+/* Returns true if no connection to the endpoint could be established. If that holds for every endpoint, a
+ * configuration mistake is more likely than a leader election, so client_send fails early by default. */
 static bool is_unreachable(CURLcode code)
 {
     return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
@@ -456,7 +458,8 @@ bool client_send(struct client *client, const struct request *request, struct re
         if (client->cancelled) break;
         pause_ms = pause_ms * 2 < pause_max_ms ? pause_ms * 2 : pause_max_ms;
     }
-    if (unreachable && !response->status && *tls_failure) { /* says more than that another node is down */
+    /* A TLS failure tells the user more than the fact that some other node is down. */
+    if (unreachable && !response->status && *tls_failure) {
         memcpy(response->reason, tls_failure, sizeof response->reason);
         response->tls_failed = true;
     }
@@ -484,7 +487,7 @@ uint64_t response_number(const struct response *response, const char *name)
     return (uint64_t)json_integer_value(json_object_get(response->json, name));
 }
 
-/* --- targets --- */
+/* --- request targets --- */
 
 void target_add(struct buffer *target, const char *format, ...)
 {

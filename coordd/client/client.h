@@ -1,57 +1,62 @@
-/* Requests to a cluster. Any node takes any of them: one that fails is asked of the next node, in a way that
- * does it once. */
+/* The HTTP client of all commands. Any node accepts any request, so a request that fails is retried on the
+ * next node. A write that is not idempotent carries an Idempotency-Key, so that a retry does not apply it
+ * twice. */
 #ifndef COORDD_CLIENT_CLIENT_H
 #define COORDD_CLIENT_CLIENT_H
 
 #include "base/buffer.h"
 #include "coordd/secret_file.h"
 
-struct json_t; /* of jansson */
+struct json_t; /* jansson's JSON value */
 
-enum { CLIENT_RETRY_MS = 30000 }; /* for nodes that are busy, or without a leader */
+enum { CLIENT_RETRY_MS = 30000 }; /* how long to retry while nodes are busy or have no leader */
 
 struct cluster {
-    const char *endpoints; /* "https://n1:7400,unix:/run/coordd.sock"; NULL or "": the node of this machine */
-    const char *ca;        /* a file of certificates to trust; NULL: those of the system */
-    const char *cert, *key; /* files: this client's certificate; NULL: none */
-    const char *token_file; /* NULL: the environment's COORDD_TOKEN, if there is one */
-    struct secret token;    /* as it was read last: the file may be a pipe, or gone for a moment */
-    size_t preferred_node;  /* which of them answered last: it is asked first */
+    /* A list such as "https://n1:7400,unix:/run/coordd.sock". NULL or "" means the node on this machine. */
+    const char *endpoints;
+    const char *ca;         /* file of trusted CA certificates; NULL: use the system's */
+    const char *cert, *key; /* files of the client certificate and its key; NULL: none */
+    const char *token_file; /* NULL: use COORDD_TOKEN from the environment, if it is set */
+    struct secret token;    /* the last token read, kept because the file may be a pipe or briefly missing */
+    size_t preferred_node;  /* index of the endpoint to try first, normally the last one that responded */
 };
 
 struct request {
     const char *method; /* NULL: GET */
-    const char *target; /* "/v1/locks/deploy?..." */
+    const char *target; /* path and query string, such as "/v1/locks/deploy?..." */
     struct slice body;
     const char *accept;         /* NULL: application/json */
-    const char *fence;          /* for Coord-Fence, or NULL */
-    bool idempotent;            /* is not done twice when it is sent twice, so it needs no Idempotency-Key */
-    bool no_retry_on_rejection; /* an operation that says no is not asked again (answer_refuses) */
-    uint64_t wait_ms;           /* how long it may wait at the node */
-    uint64_t
-        attempt_ms; /* how long a node may take beyond that, 0: 5 s; no longer is the pause between tries */
-    uint64_t until_ms; /* of boot_ms: when the last try begins. 0: for CLIENT_PATIENCE_MS, and not when
-                        * there is no node at all */
-    /* Takes the body of a success, which may have no end, instead of the answer. False: no more of it. A body
-     * that breaks off is not asked for again. */
+    const char *fence;          /* value of the Coord-Fence header, or NULL */
+    bool idempotent;            /* safe to send twice, so it needs no Idempotency-Key */
+    bool no_retry_on_rejection; /* never retry a response for which response_is_rejection is true */
+    uint64_t wait_ms;           /* how long the node may hold the request (long poll) */
+    /* The timeout of one attempt, in addition to wait_ms (0: 5 s). It also caps the pause between
+         * attempts. For a stream, it is the longest allowed silence (0: no limit). */
+    uint64_t attempt_ms;
+    /* The boot_ms time at which retries stop. With 0, they stop after CLIENT_RETRY_MS, or as soon as every
+     * endpoint has turned out to be unreachable. */
+    uint64_t until_ms;
+    /* If set, this callback receives the body of a 200 response in chunks, and response.body stays empty.
+     * The body may be endless; the callback returns false to stop reading. A request is not retried once
+     * its body has started to arrive. */
     bool (*on_data)(void *context, struct slice chunk);
     void *context;
 };
 
 struct response {
-    long status;         /* of HTTP; 0: there is none */
-    struct buffer body;  /* with a NUL behind it */
-    struct json_t *json; /* the body when it is JSON, else NULL */
-    uint64_t sent_ms;    /* of boot_ms: when the request was sent that was answered */
-    bool complete;       /* the body did not break off */
+    long status;         /* HTTP status; 0: no response */
+    struct buffer body;  /* followed by a NUL byte */
+    struct json_t *json; /* the parsed body if it is JSON, otherwise NULL */
+    uint64_t sent_ms;    /* boot_ms at which the last attempt was sent */
+    bool complete;       /* the whole body arrived */
     bool tls_failed;     /* a node is running, but its certificate or this client's was rejected */
-    bool locked_out;     /* all nodes have rejected this client's certificate for CLIENT_PATIENCE_MS */
-    char reason[1024];   /* there is no success; for people */
+    bool locked_out;     /* all nodes have rejected this client's certificate for CLIENT_RETRY_MS */
+    char reason[1024];   /* human-readable cause of a failure */
 };
 
-/* Milliseconds of a clock that goes on while the machine sleeps. */
+/* Returns the time in milliseconds of a monotonic clock that keeps running while the machine is suspended. */
 uint64_t boot_ms(void);
-/* The earlier of two times, the shorter of two spans. */
+/* Returns the earlier of two times, or the shorter of two durations. */
 static inline uint64_t min_ms(uint64_t a, uint64_t b)
 {
     return a < b ? a : b;
@@ -59,38 +64,43 @@ static inline uint64_t min_ms(uint64_t a, uint64_t b)
 
 struct client;
 
-/* NULL with the reason in error. */
+/* Returns NULL on failure, with the cause in `error`. */
 struct client *client_open(struct cluster *cluster, char *error, size_t error_size);
 void client_close(struct client *client);
-size_t client_node_count(const struct client *client); /* how many it knows */
-const char *client_node(const struct client *client);  /* which is asked */
+size_t client_node_count(const struct client *client);
+const char *client_node(const struct client *client); /* the endpoint that the client currently uses */
 
-/* While the client waits for anything, `attend` is called: when one of `fds` can be read (-1: none; they are
- * looked up each time), and after as many ms as it returned. Below 0: the client gives up what it does. */
+/* Sets a hook that runs while the client waits for a response or pauses. The hook is called when one of
+ * `fds` is readable, and at the latest after the number of milliseconds that it last returned. A negative
+ * return value cancels the current request or pause. `fds` may be NULL. The array is read before every
+ * wait, so the caller may change it, and entries of -1 are ignored. */
 void client_set_poll_hook(struct client *client, const int fds[2], int (*poll_hook)(void *context),
                           void *context);
 
-/* True: status 200 to 299. The answer is overwritten, and freed by the caller. */
+/* Sends a request, with retries, and returns true if the status is 2xx. `response` must be zeroed or hold
+ * an earlier response, which is replaced. The caller frees it. */
 bool client_send(struct client *client, const struct request *request, struct response *response);
 void response_free(struct response *response);
-/* What to append to `why` when a command fails; may be "". */
+/* Returns a hint to append to `reason` when a command fails. It may be "". */
 const char *response_hint(const struct response *response);
-/* NULL: it is no JSON. */
+/* Parses JSON. Returns NULL if the text is not valid JSON. */
 struct json_t *client_json(struct slice text);
-/* The operation itself says no, whatever the status: a rate is reached, a breaker is open. */
+/* Returns true if the operation itself rejected the request, whatever the HTTP status is. Examples are an
+ * exhausted rate limit and an open circuit breaker. */
 bool response_is_rejection(const struct response *response);
-/* A member of the answer that is a text, else "". */
+/* These return a top-level field of the response, or "" and 0 if it is missing or has a different type. */
 const char *response_string(const struct response *response, const char *name);
-uint64_t response_number(const struct response *response, const char *name); /* else 0 */
+uint64_t response_number(const struct response *response, const char *name);
 
-/* Sleeps until then, attending. */
+/* Sleeps until the boot_ms time `until_ms`. The poll hook keeps running and can end the pause early. */
 void client_pause(struct client *client, uint64_t until_ms);
 
-/* Adds to a target; each %s is percent-encoded. For after client_open. */
+/* Appends to a request target. The only supported conversion is %s, whose argument is percent-encoded.
+ * This needs libcurl, so call it only after client_open. */
 void target_add(struct buffer *target, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Begins a parameter: "?name=" or "&name=". */
+/* Starts a query parameter by appending "?name=" or "&name=". */
 void target_parameter(struct buffer *target, const char *name);
-/* As a text, until more is added. */
+/* Returns the target as a C string, which is valid until the buffer changes. */
 const char *target_text(struct buffer *target);
 
 #endif

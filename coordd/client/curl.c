@@ -10,7 +10,7 @@ static struct curl curl;
 
 static const struct {
     const char *name;
-    void *slot; /* a pointer to a function */
+    void *slot; /* address of the function pointer to fill in */
 } functions[] = {{"curl_easy_init", &curl.init},
                  {"curl_easy_reset", &curl.reset},
                  {"curl_easy_setopt", &curl.setopt},

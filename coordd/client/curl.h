@@ -1,12 +1,12 @@
-/* libcurl for the commands that speak HTTP. It is loaded when one of them runs: with all that it brings, it
- * would nearly double the memory of a node. Only client.c calls it. */
+/* Loads libcurl at run time, when a client command needs it. Linking it with its dependencies would nearly
+ * double the memory use of a node. Only client.c calls it. */
 #ifndef COORDD_CLIENT_CURL_H
 #define COORDD_CLIENT_CURL_H
 
 #include <curl/curl.h>
 #include <stddef.h>
 
-/* As in libcurl, without curl_ and curl_easy_. */
+/* The functions have their libcurl names, without the prefix curl_ or curl_easy_. */
 struct curl {
     CURL *(*init)(void);
     void (*reset)(CURL *curl);
@@ -28,7 +28,7 @@ struct curl {
     CURLMcode (*multi_cleanup)(CURLM *multi);
 };
 
-/* NULL with what to do in error. */
+/* Returns NULL on failure, with the cause and an installation hint in `error`. */
 const struct curl *curl_load(char *error, size_t error_size);
 
 #endif

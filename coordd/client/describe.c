@@ -2,7 +2,7 @@
 
 #include <ctype.h>
 
-/* --- all --- */
+/* --- the list of operations --- */
 
 void describe_names(const struct operation *operation, struct buffer *out)
 {
@@ -36,9 +36,9 @@ void describe_all(FILE *out, const char *like)
         }
 }
 
-/* --- one --- */
+/* --- help for one operation --- */
 
-/* How each type is written. */
+/* The syntax that the help shows for an argument of each type. */
 static const char *const forms[] = {
     [FIELD_UINT] = "=N",
     [FIELD_DURATION] = "=30s",
@@ -74,7 +74,7 @@ static void add_value(struct buffer *out, const struct field *field, uint64_t va
         buffer_add_decimal(out, value);
 }
 
-/* "[1s to 1d, 30s unless given]" */
+/* Appends the range and the default of an argument, such as "[1s to 1d, 30s unless given]". */
 static void add_limits(struct buffer *out, const struct record *record, const struct field *field)
 {
     bool number = field->type == FIELD_UINT || field->type == FIELD_DURATION;
@@ -127,7 +127,8 @@ static bool is_path_parameter(const struct operation *operation, const struct fi
     return false;
 }
 
-/* `within`: "claim.", of the members of a record; else "". */
+/* Appends one help line per argument. `prefix` is "" at the top level, or the path of a nested record,
+ * such as "claim.". */
 static void add_arguments(struct buffer *out, const struct operation *operation, const struct record *record,
                           const char *prefix)
 {
@@ -210,7 +211,8 @@ static bool is_cell(const struct field *field)
            field->type != FIELD_LEASES;
 }
 
-/* Of its items those fields that its plain form has; else the first ones. */
+/* The columns are the fields of the operation's text/plain format if that format covers this list.
+ * Otherwise they are the first fields that fit in a cell. */
 bool describe_list(const struct operation *operation, const char *list, struct list_columns *list_columns)
 {
     const struct field *field = operation->result ? record_field(operation->result, slice_text(list)) : NULL;

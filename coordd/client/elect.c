@@ -1,4 +1,4 @@
-/* coordd elect: runs a command while it leads. */
+/* coordd elect: runs a command while this client is the leader of an election. */
 #include "coordd/client/hold.h"
 #include "coordd/commands.h"
 

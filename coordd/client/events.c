@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 struct stream {
-    struct buffer line; /* that is not whole yet */
+    struct buffer line; /* the incomplete last line */
     bool (*on_event)(void *context, json_t *event);
     void *context;
-    bool stopped; /* all that was wanted */
+    bool stopped; /* on_event has returned false */
 };
 
 static bool handle_line(struct stream *stream)
@@ -40,7 +40,8 @@ bool events_read(struct client *client, struct request *request,
 {
     struct stream stream = {.on_event = on_event, .context = context};
     request->accept = "application/x-ndjson";
-    request->attempt_ms = EVENTS_SILENCE_MS + request->wait_ms; /* a hold stream is silent until its grant */
+    /* a hold stream sends nothing until its grant */
+    request->attempt_ms = EVENTS_SILENCE_MS + request->wait_ms;
     request->on_data = handle_chunk;
     request->context = &stream;
     client_send(client, request, response);
@@ -75,7 +76,7 @@ json_t *events_current_objects(struct client *client, const char *prefix, struct
         json_array_clear(found);
         all = events_read(client, &(struct request){.target = target_text(&target)}, collect_object, found,
                           response);
-    } while (!all && response->status == 200 && boot_ms() < end_ms); /* it broke off */
+    } while (!all && response->status == 200 && boot_ms() < end_ms); /* retry if the stream was interrupted */
     buffer_free(&target);
     if (all) return found;
     json_decref(found);

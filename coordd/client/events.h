@@ -1,21 +1,22 @@
-/* Streams of events: /v1/watch. */
+/* Reads event streams in NDJSON format, such as /v1/watch. */
 #ifndef COORDD_CLIENT_EVENTS_H
 #define COORDD_CLIENT_EVENTS_H
 
 #include "coordd/client/client.h"
 
-enum { EVENTS_SILENCE_MS = 15000 /* a node says something every 5 s */ };
+enum { EVENTS_SILENCE_MS = 15000 /* a node sends a line at least every 5 s */ };
 
-/* Gives each event to `take` until that returns false: true. Or until the stream ends: false, and the answer
- * says how. */
+/* Passes each event to `on_event`. Returns true if the callback stopped the stream by returning false.
+ * Returns false if the stream ended or failed first; `response` then has the details. */
 bool events_read(struct client *client, struct request *request,
                  bool (*on_event)(void *context, struct json_t *event), void *context,
                  struct response *response);
-/* Who writes them to standard output attends so (client_attend): it ends when nobody reads any more, as after
- * `head`, though nothing happens that could be written. */
+/* The poll hook (see client_set_poll_hook) for commands that print events. It terminates the process when
+ * the reader of standard output has exited, as `head` does, even if no further event arrives. */
 int events_poll_hook(void *context);
 
-/* The objects whose paths begin so, as their GETs show them: an array. NULL: the answer says why not. */
+/* Returns an array of the objects whose paths start with `prefix`, each as its GET would return it.
+ * Returns NULL on failure, with the cause in `response`. */
 struct json_t *events_current_objects(struct client *client, const char *prefix, struct response *response);
 
 #endif

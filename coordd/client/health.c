@@ -1,4 +1,5 @@
-/* coordd health: tells by its exit code if a node serves. For containers. */
+/* coordd health: reports through its exit code whether a node serves requests, for container health
+ * checks. */
 #include "coordd/client/cli_args.h"
 #include "coordd/commands.h"
 
@@ -16,8 +17,8 @@ static const struct usage usage = {
     .options = {{"live", NULL, "only ask if it runs: a node without a quorum does, and need not be restarted",
                  true}}};
 
-/* Where the node of this container listens, if it was told by the environment. Health pages are plain there,
- * even where all else needs TLS. */
+/* Derives the endpoint of the local node from COORDD_LISTEN, or returns NULL. It never uses https, because
+ * the health endpoints accept plain HTTP even on a TLS listener. */
 static const char *local_endpoint(char text[300])
 {
     static const char *const wildcards[] = {"", "*", "0.0.0.0", "[::]"};
@@ -46,13 +47,13 @@ static const char *local_endpoint(char text[300])
 
 int health_command(int argc, char **argv)
 {
-    /* Of other nodes, and what health pages do not ask for. */
+    /* COORDD_ENDPOINTS may name other nodes, and the health endpoints need no access token. */
     static const char *const ignored[] = {"COORDD_ENDPOINTS", "COORDD_TOKEN_FILE", "COORDD_TOKEN"};
     struct cli_args args;
     struct response response = {0};
     int code;
     for (size_t i = 0; i < sizeof ignored / sizeof *ignored; i++) unsetenv(ignored[i]);
-    if (!cli_read(&args, &usage, argc, argv, &code)) return code ? 1 : 0; /* 2 is reserved by Docker */
+    if (!cli_read(&args, &usage, argc, argv, &code)) return code ? 1 : 0; /* Docker reserves exit code 2 */
     char local[300];
     if (!args.cluster.endpoints) args.cluster.endpoints = local_endpoint(local);
     struct client *client = cli_client(&args);

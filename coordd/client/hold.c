@@ -19,13 +19,14 @@ static void add_action_path(struct buffer *target, const struct held *held, cons
     buffer_add_text(target, action);
 }
 
-/* Tells whether the token is still current, which a renewal of the lease alone does not. */
+/* Renews through the lock or election, because that also checks that the fencing token is still current.
+ * Renewing only the lease would not. */
 static enum renewal renew(struct run *run, struct client *client, uint64_t until_ms)
 {
     struct held *held = run->context;
     struct buffer target = {0};
     struct response response = {0};
-    if (held->hold->fail_action) { /* it is only lost with the lease */
+    if (held->hold->fail_action) { /* a grant of `once` can only be lost together with its lease */
         target_add(&target, "/v1/leases/%s/renew", run->lease.id);
     } else {
         add_action_path(&target, held, "renew");
@@ -46,7 +47,8 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     bool failed = held->hold->fail_action && (result->status || result->error || result->lost);
     bool completes = held->hold->fail_action && !failed;
     if (failed && !result->error && cli_option(held->args, "at-most-once")) {
-        client_lease_revoke(&run->lease, client); /* it was begun, and is not done: nobody does it any more */
+        /* The run started but did not complete, so no client may start it again. */
+        client_lease_revoke(&run->lease, client);
         return true;
     }
     add_action_path(&target, held, failed ? held->hold->fail_action : held->hold->release_action);
@@ -56,7 +58,7 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     /* No lease expires while the cluster has no leader, so a completion can succeed after the TTL. */
     if (completes) request.until_ms = boot_ms() + CLIENT_RETRY_MS;
     bool done = client_send(client, &request, &response);
-    bool already_ended = response.status == 409 || response.status == 410; /* the grant had ended already */
+    bool already_ended = response.status == 409 || response.status == 410; /* the grant had already ended */
     if (!done && completes)
         cli_message(run->args,
                     "%s; the command succeeded, but %s %s may not be recorded as done and may run again",
@@ -108,7 +110,9 @@ int hold_command(const struct hold *hold, int argc, char **argv)
                               .description = description,
                               .holder = {hold->holder[0], hold->holder[1]},
                               .settled_code = hold->settled_code,
-                              .idempotent = !hold->fail_action}; /* on the same lease it is the same grant */
+                              /* Repeating the request on the same lease returns the same grant, except for
+                               * `once`. */
+                              .idempotent = !hold->fail_action};
     snprintf(description, sizeof description, "%s %s", hold->noun, args.operands[0]);
     if (!waiting_open(&waiting)) return EXIT_FAILED;
     add_action_path(&target, &held, hold->acquire_action);

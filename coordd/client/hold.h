@@ -1,5 +1,5 @@
-/* What `lock`, `elect` and `once` have in common: they wait for something that one at a time holds, and run a
- * command while they do. */
+/* The shared implementation of `coordd lock`, `elect` and `once`. Each waits for a grant and runs a
+ * command while it holds that grant. */
 #ifndef COORDD_CLIENT_HOLD_H
 #define COORDD_CLIENT_HOLD_H
 
@@ -7,13 +7,15 @@
 
 struct hold {
     struct usage usage;
-    const char *noun;           /* "the lock" */
-    const char *path;           /* "/v1/locks/" */
-    const char *acquire_action; /* "acquire", "release": the last part of its requests */
+    const char *noun;           /* used in messages, such as "the lock" */
+    const char *path;           /* path prefix, such as "/v1/locks/" */
+    const char *acquire_action; /* last segment of the request path, such as "acquire" */
     const char *release_action;
-    const char *fail_action;  /* in its place, when the command was not successful; NULL: the same */
-    const char *settled_code; /* the code of a refusal that means there is nothing to do; NULL: none does */
-    const char *holder[2];    /* where a refusal tells who has it; the second one is the parameter, too */
+    const char *fail_action;  /* replaces release_action if the command failed; NULL: always release */
+    const char *settled_code; /* error code that means there is nothing to do, or NULL */
+    /* The object and the field that name the current holder in a rejection, such as {"holder", "owner"}.
+     * The second string is also the name of the option and of the request parameter. */
+    const char *holder[2];
 };
 
 int hold_command(const struct hold *hold, int argc, char **argv);

@@ -70,7 +70,7 @@ bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, const
         deadline->elapsed_ms = elapsed_ms;
         expire_at(deadline->written_ms + number_in(event, "expires_in_ms"));
     } else if (!deadline->written_ms) {
-        expire_at(boot_ms() + EVENTS_SILENCE_MS); /* a cluster below level 5 sends no keepalives */
+        expire_at(boot_ms() + EVENTS_SILENCE_MS); /* a cluster below feature level 5 sends no keepalives */
     }
     return !(keepalive || has_type(event, "bookmark")) || !would_block(STDOUT_FILENO);
 }

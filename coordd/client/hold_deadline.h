@@ -7,7 +7,7 @@
 
 struct hold_deadline {
     uint64_t written_ms; /* boot_ms at which the node wrote the last keepalive, as estimated; 0: none yet */
-    uint64_t elapsed_ms; /* of that keepalive */
+    uint64_t elapsed_ms; /* the elapsed_ms field of that keepalive */
 };
 
 /* Call this for each event before printing it. `sent_ms` is when the request was sent. At the deadline, the

@@ -1,4 +1,4 @@
-/* coordd events: what happened to the cluster itself. */
+/* coordd events: lists the events of the cluster itself, such as leader changes. */
 #include "coordd/client/cli_args.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"

@@ -1,4 +1,4 @@
-/* coordd get, put, delete, list: keys and their values. */
+/* coordd get, put, delete and list: the commands of the key-value store. */
 #include "coordd/client/cli_args.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"
@@ -8,7 +8,7 @@
 
 enum { VALUE_MAX = 1 << 20 };
 
-/* One request about the key that is the first operand; what is said of a failure is told. */
+/* Sends one request for the key in the first operand. Prints any error and returns the exit code. */
 static int send_key_request(struct cli_args *args, struct request *request, struct response *response)
 {
     struct buffer target = {0}, fence = {0};
@@ -25,7 +25,7 @@ static int send_key_request(struct cli_args *args, struct request *request, stru
     return code;
 }
 
-/* The body, if it is wanted. */
+/* Prints the body of a successful response if `print` is set, frees the response, and returns `code`. */
 static int finish(const struct cli_args *args, struct response *response, int code, bool print)
 {
     if (code == EXIT_DONE && print && args->json)
@@ -110,7 +110,7 @@ int delete_command(int argc, char **argv)
     return finish(&args, &response, send_key_request(&args, &request, &response), args.json);
 }
 
-/* Page after page, at the revision of the first. */
+/* Fetches all pages. The cursor keeps them at the revision of the first page. */
 static bool list_all(const struct cli_args *args, struct client *client, json_t *keys,
                      struct response *response)
 {

@@ -1,4 +1,4 @@
-/* coordd locks, elections, queues, groups: tables of what there is. */
+/* coordd locks, elections, queues and groups: each prints a table of the existing objects of its type. */
 #include "coordd/client/lists.h"
 
 #include "coordd/client/events.h"

@@ -1,4 +1,4 @@
-/* What there is of each kind: for the commands of lists.c, and for `top`. */
+/* Describes how each type of object is listed, for the commands in lists.c and for `coordd top`. */
 #ifndef COORDD_CLIENT_LISTS_H
 #define COORDD_CLIENT_LISTS_H
 
@@ -7,17 +7,19 @@
 #include <jansson.h>
 
 struct list {
-    const char *title;  /* "locks" */
-    const char *prefix; /* of the paths of such objects */
-    const char *order;  /* a number: those with the largest come first in `top` */
-    const char *in_use; /* paths of numbers or objects: one of them is there, or the object is not listed */
+    const char *title;  /* such as "locks" */
+    const char *prefix; /* path prefix of these objects */
+    const char *order;  /* numeric field by which `top` sorts, in descending order */
+    /* The paths of two numeric fields. An object is listed only if at least one of them is nonzero. If
+     * in_use is NULL, all objects are listed. */
+    const char *in_use;
     const char *or_in_use;
     const struct column *columns;
 };
 
 extern const struct list listed_locks, listed_elections, listed_queues, listed_groups;
 
-/* Takes out what is not in use. */
+/* Removes the rows of objects that are not in use. */
 void list_remove_unused(const struct list *list, json_t *rows);
 
 #endif

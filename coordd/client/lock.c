@@ -1,4 +1,4 @@
-/* coordd lock: runs a command while it holds a lock. */
+/* coordd lock: runs a command while holding a lock. */
 #include "coordd/client/hold.h"
 #include "coordd/commands.h"
 

@@ -1,4 +1,4 @@
-/* coordd member: runs a command as a member of a group, with heartbeats as long as it runs. */
+/* coordd member: runs a command as a member of a group, and sends heartbeats while the command runs. */
 #include "coordd/client/run.h"
 #include "coordd/commands.h"
 
@@ -58,7 +58,9 @@ static enum renewal send_heartbeat(struct run *run, struct client *client, uint6
     add_path(&target, member);
     target_add(&target, "/heartbeat?token=%s", member->token);
     enum renewal renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, &response);
-    if (renewal == RENEWAL_LOST && response.status != 409) { /* failed, left, or the group is new */
+    /* The member was marked as failed or has left, or the group was recreated. A 409 means instead that
+     * another process has taken its ID. */
+    if (renewal == RENEWAL_LOST && response.status != 409) {
         cli_message(run->args, "%s; joining again", response.reason);
         renewal = join(member, client, &run->lease, until_ms, &response) ? RENEWAL_OK : RENEWAL_FAILED;
     }

@@ -1,4 +1,4 @@
-/* coordd once: runs a command that many could run, and one shall. */
+/* coordd once: runs a command on only one of the many hosts that could run it. */
 #include "coordd/client/hold.h"
 #include "coordd/commands.h"
 

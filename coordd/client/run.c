@@ -14,10 +14,13 @@
 
 enum {
     STUCK_MS = 1000,
-    FORWARD_DELAY_MS = 50 /* later than whoever signals one process after the other gets to the keeper */
+    /* Forwarding is delayed so that a sender that signals each process in turn reaches the supervisor
+     * first. The supervisor then recognizes the forwarded signal as a duplicate. */
+    FORWARD_DELAY_MS = 50
 };
 
-/* A signal of the terminal went to the whole job, so the command has it. */
+/* Forwards a signal to the supervisor. A signal from the terminal (si_code > 0) is not forwarded, because
+ * it went to the whole job and the command already has it. */
 static void forward_signal(const siginfo_t *info, pid_t supervisor, struct run_result *result)
 {
     if (signals_is_termination(info->si_signo)) result->signal = info->si_signo;
@@ -26,7 +29,7 @@ static void forward_signal(const siginfo_t *info, pid_t supervisor, struct run_r
     kill(supervisor, info->si_signo);
 }
 
-/* True: the keeper has ended. */
+/* Reaps all children that have exited. Returns true if the supervisor was among them. */
 static bool reap(pid_t supervisor)
 {
     pid_t id;
@@ -43,7 +46,8 @@ static void kill_descendants(void)
     }
 }
 
-/* It should have seen to the end of the command by now: it hangs, or somebody has stopped it. */
+/* Returns true if the supervisor should have reaped the command by now, which means that the supervisor
+ * hangs or has been suspended. */
 static bool is_stuck(const struct shared *shared)
 {
     uint64_t kill_ms = atomic_load(&shared->kill_ms);
@@ -59,7 +63,7 @@ static void wait_for(pid_t supervisor, struct shared *shared, const sigset_t *si
         struct timespec limit = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
         int number = sigtimedwait(signals, &info, &limit);
         if (number > 0 && number != SIGCHLD && shared->ended)
-            signals_exit(number); /* the keeper finishes alone */
+            signals_exit(number); /* the supervisor finishes the cleanup on its own */
         if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, &shared->result);
     } while (!reap(supervisor));
 }

@@ -1,56 +1,61 @@
-/* Runs a command for as long as something is held, and stops it before that can end.
+/* Runs a command while the client holds a grant (a lock, leadership, a task or a group membership), and stops
+ * the command before the grant can expire. Three processes are involved:
  *
- *   coordd lock           the process that its caller sees: passes signals on
- *     keeper              renews
+ *   coordd lock     the main process, which the caller sees; forwards signals
+ *     supervisor    renews the lease; appears as "keeper" in process listings
  *       COMMAND
  *
- * Both know when the lease ends at the earliest, and each stops the command in time, whatever holds the other
- * one up: looking up a name, a SIGSTOP. Both inherit what loses its parent, so they find all that the command
- * has started, whatever its process group. They share the command's group, so a terminal treats them as one
- * job.
+ * The main process and the supervisor both know the earliest time at which the lease can expire. Each stops
+ * the command in time even if the other is blocked, for example by a DNS lookup or SIGSTOP. Both are child
+ * subreapers, so they find every descendant of the command, whatever its process group is. They share the
+ * command's process group, so a terminal treats all three as one job.
  *
- * killed (SIGKILL)      who stops the command
- *   the visible process   the keeper, which has another name and other arguments, so that killall and pkill
- *                         miss it
- *   the keeper            the kernel (PR_SET_PDEATHSIG), and the visible process what the command has started
- *   both at once          the kernel; what the command has started may go on
- * Whoever is left gives back what was held. */
+ * SIGKILL is handled as follows:
+ * - If the main process is killed, the supervisor stops the command. The supervisor has a different name and
+ *   command line, so that killall and pkill miss it.
+ * - If the supervisor is killed, the kernel kills the command (PR_SET_PDEATHSIG) and the main process kills
+ *   the command's descendants.
+ * - If both are killed, the kernel kills the command, but its descendants may keep running.
+ * The surviving process, if there is one, releases the grant. */
 #ifndef COORDD_CLIENT_RUN_H
 #define COORDD_CLIENT_RUN_H
 
 #include "coordd/client/lease.h"
 
 struct run_result {
-    int status;          /* as waitpid gives it */
-    int error;           /* errno: it could not be run */
-    bool lost;           /* it was stopped, since what it held was lost or about to end */
-    int signal;          /* that it was sent meanwhile, to end; 0 */
-    bool orphaned;       /* the keeper was killed, and with it what the command had printed */
-    bool release_failed; /* what was held could not be given back: it ends with its lease */
+    int status;          /* wait status, as from waitpid */
+    int error;           /* errno if the command could not be started */
+    bool lost;           /* the command was stopped because its grant was lost or about to end */
+    int signal;          /* the termination signal received during the run, or 0 */
+    bool orphaned;       /* the supervisor was killed, so the captured output is lost */
+    bool release_failed; /* the grant could not be released and will end with its lease */
 };
 
 struct run {
-    struct cli_args *args; /* whose command it is */
+    struct cli_args *args; /* args->command is the command to run */
     struct client_lease lease;
-    bool outlives_lease; /* goes on without the lease */
-    uint64_t started_ms,
-        timeout_ms;        /* what is held ends so long after that, renewed or not; 0: it does not */
-    int input;             /* a file for its standard input; -1: that of this process */
-    struct buffer *output; /* gets its standard output, at most output_max bytes and one; NULL: nobody */
+    bool outlives_lease; /* the command keeps running when the lease expires */
+    /* The grant ends timeout_ms after started_ms, even if it is renewed. A timeout of 0 means no limit. */
+    uint64_t started_ms, timeout_ms;
+    int input;             /* descriptor for the command's standard input; -1: inherit */
+    struct buffer *output; /* captures up to output_max + 1 bytes of standard output; NULL: inherit */
     size_t output_max;
     void *context;
-    /* Both are called in the keeper, where nobody else sees what they change; the second one in the visible
-     * process when the keeper was killed; false: see ending.kept. */
+    /* Both callbacks run in the supervisor, so the main process does not see what they change in memory.
+     * If the supervisor was killed, the main process calls `finish` instead. `finish` returns false if it
+     * could not release the grant (see run_result.release_failed). */
     enum renewal (*renew)(struct run *run, struct client *client, uint64_t until_ms);
     bool (*finish)(struct run *run, struct client *client, const struct run_result *result);
 };
 
-/* When the command gets SIGTERM though all is renewed; UINT64_MAX: never. */
+/* Returns the boot_ms time at which the command gets SIGTERM because of run->timeout_ms, or UINT64_MAX if
+ * there is no timeout. */
 uint64_t run_timeout_stop_ms(const struct run *run);
-/* run->lease is as it was last renewed, afterwards. */
+/* Runs the command and waits for it to end. Afterwards, run->lease reflects the last renewal. */
 struct run_result run_command(struct run *run);
-/* The exit code of a command that has run one. Does not return when that was interrupted from the terminal:
- * this process ends by the same signal, so that a script that called it ends, too. */
+/* Returns the exit code for a finished run. `description` names the grant in the message if it was lost.
+ * If SIGINT (Ctrl-C) ended the command, this function does not return: the process dies by the same
+ * signal, so that a calling script stops too. */
 int run_exit_code(const struct run *run, const struct run_result *result, const char *description);
 
 #endif

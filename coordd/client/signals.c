@@ -20,9 +20,9 @@ const sigset_t *signals_block(void)
             sigaddset(&handled, numbers[i]);
     }
     sigset_t blocked = handled;
-    sigaddset(&blocked, SIGPIPE); /* a libcurl before 7.87 may raise it */
+    sigaddset(&blocked, SIGPIPE); /* libcurl before 7.87 may raise SIGPIPE */
     sigprocmask(SIG_BLOCK, &blocked, &original_mask);
-    /* Where a caller ignores it, the kernel forgets how a child ended. */
+    /* If SIGCHLD was inherited as ignored, the kernel would discard the exit status of children. */
     sigaction(SIGCHLD, &(struct sigaction){.sa_handler = SIG_DFL}, &original_sigchld);
     return &handled;
 }
@@ -41,7 +41,7 @@ void signals_restore(void)
 
 void signals_exit(int number)
 {
-    signals_block(); /* so that there is something to restore */
+    signals_block(); /* saves the original state for signals_restore */
     signal(SIGPIPE, SIG_IGN);
     signal(number, SIG_DFL);
     raise(number);

@@ -1,18 +1,19 @@
-/* Signals that end a program, or are passed on to the command that it runs. They wait until they are asked
- * for, so none comes at a bad time. */
+/* Handling of the signals that terminate the program or are forwarded to its child command. They are
+ * blocked and read synchronously, so that none interrupts the program at an unsafe point. */
 #ifndef COORDD_CLIENT_SIGNALS_H
 #define COORDD_CLIENT_SIGNALS_H
 
 #include <signal.h>
 #include <stdbool.h>
 
-/* From the first call on. Without those that are ignored (nohup); with SIGCHLD. */
+/* Blocks these signals on the first call, and returns their set. The set includes SIGCHLD and excludes
+ * signals that were inherited as ignored, as under nohup. */
 const sigset_t *signals_block(void);
-/* True: it asks a program to end. */
+/* Returns true if the signal asks the program to terminate. */
 bool signals_is_termination(int number);
-/* As at the start: for a command. */
+/* Restores the original signal mask and SIGCHLD action, for use before executing a command. */
 void signals_restore(void);
-/* Ends this process by that signal, as its caller expects it. */
+/* Terminates this process by the given signal, so that its parent sees the expected wait status. */
 _Noreturn void signals_exit(int number);
 
 #endif

@@ -1,4 +1,4 @@
-/* coordd status: the nodes of the cluster. */
+/* coordd status: shows the nodes of the cluster. */
 #include "coordd/client/status.h"
 
 #include "coordd/client/cli_args.h"

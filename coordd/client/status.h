@@ -1,4 +1,4 @@
-/* The nodes of the cluster, for `status` and `top`. */
+/* Fetches and prints the cluster status, for `coordd status` and `coordd top`. */
 #ifndef COORDD_CLIENT_STATUS_H
 #define COORDD_CLIENT_STATUS_H
 

@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 enum {
-    KILL_POLL_MS = 20,        /* while the command is killed: for what it starts meanwhile */
-    GRACE_MS = 10000,         /* from SIGTERM to SIGKILL, if the lease lasts that long */
-    DUPLICATE_SIGNAL_MS = 500 /* a signal that comes to the keeper twice in that time is the same */
+    KILL_POLL_MS = 20,        /* SIGKILL is repeated at this interval, to catch newly started processes */
+    GRACE_MS = 10000,         /* time from SIGTERM to SIGKILL, if the lease lasts that long */
+    DUPLICATE_SIGNAL_MS = 500 /* a signal that arrives twice within this time counts as one */
 };
 
 /* --- in both processes --- */
@@ -41,11 +41,12 @@ void shared_set_deadlines(struct shared *shared, const struct run *run)
     atomic_store(&shared->stop_ms, stop_ms);
 }
 
-/* Wakes this process then, at once if the machine has slept until later: a timeout stands still meanwhile. */
+/* Sends SIGCHLD to this process at the boot_ms time `ms`. A poll timeout does not advance while the
+ * machine is suspended, but this timer fires immediately on resume if the time has passed. */
 static void wake_at(uint64_t ms)
 {
     static timer_t timer;
-    static pid_t owner; /* of the timer: a fork does not inherit it */
+    static pid_t owner; /* the process that created the timer, since fork does not inherit timers */
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGCHLD};
     struct itimerspec at = {
         .it_value = {.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000}};
@@ -72,23 +73,22 @@ int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
     return next - now < 1000 ? (int)(next - now) : 1000;
 }
 
-/* --- in the keeper --- */
+/* --- in the supervisor --- */
 
 struct supervisor {
     struct run *run;
     struct shared *shared;
     struct client *client;
     pid_t parent, command;
-    int fds[2]; /* signals, the command's output */
+    int fds[2]; /* the signalfd, and the pipe from the command's standard output */
     uint64_t renew_ms;
-    uint64_t
-        direct_signal_ms[_NSIG];  /* when each signal came last that the visible process did not pass on */
-    uint64_t cleanup_deadline_ms; /* what was held is given back by then, if nobody waits for it */
-    bool exited, childless;       /* the command has; nothing that it started is there */
+    /* When each signal last arrived from a sender other than the main process. */
+    uint64_t direct_signal_ms[_NSIG];
+    uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
+    bool exited, childless;       /* the command has exited; no descendant remains */
 };
 
-/* In the child. What fails here is told by shared->ending.error, which the kernel keeps for us over a fork.
- */
+/* Runs in the forked child. A failure is reported in shared->result, which is in shared memory. */
 static _Noreturn void exec_command(struct supervisor *supervisor, pid_t parent, int output)
 {
     char **command = supervisor->run->args->command;
@@ -96,9 +96,9 @@ static _Noreturn void exec_command(struct supervisor *supervisor, pid_t parent, 
     if (getppid() != parent) _exit(EXIT_LOST);
     if (supervisor->run->input >= 0) dup2(supervisor->run->input, STDIN_FILENO);
     if (output >= 0) dup2(output, STDOUT_FILENO);
-    cli_export(supervisor->run->args); /* for coordd within it */
+    cli_export(supervisor->run->args); /* for coordd commands that the command itself runs */
     signals_restore();
-    /* This process may have been stopped, or the machine asleep, since it was granted. */
+    /* The process may have been stopped, or the machine suspended, since the grant was received. */
     if (boot_ms() >= atomic_load(&supervisor->shared->stop_ms)) {
         supervisor->shared->result.lost = true;
         _exit(EXIT_LOST);
@@ -124,7 +124,8 @@ static void start_command(struct supervisor *supervisor)
     supervisor->fds[1] = ends[0];
 }
 
-/* More than is wanted is read, so that the command does not hang, and forgotten. */
+/* Captures the command's output. Output above the limit is read and discarded, so that the command never
+ * blocks on a full pipe. */
 static void read_output(struct supervisor *supervisor)
 {
     char chunk[4096];
@@ -139,8 +140,8 @@ static void read_output(struct supervisor *supervisor)
     supervisor->fds[1] = -1;
 }
 
-/* The visible process passes on what it gets. What came here, too, went to the whole group, and so to the
- * command. */
+/* Delivers to the command the signals that the main process forwards. If the supervisor has just received
+ * the same signal directly, it went to the whole process group, so the command already has it. */
 static void read_signals(struct supervisor *supervisor)
 {
     struct signalfd_siginfo info;
@@ -167,7 +168,7 @@ static void reap(struct supervisor *supervisor)
     supervisor->childless = id < 0 && errno == ECHILD;
 }
 
-/* SIGTERM is due now, and SIGKILL soon. */
+/* Makes SIGTERM due immediately, and SIGKILL after the grace period at the latest. */
 static void stop_soon(struct supervisor *supervisor)
 {
     uint64_t kill_ms = boot_ms() + GRACE_MS;
@@ -176,7 +177,8 @@ static void stop_soon(struct supervisor *supervisor)
     atomic_store(&supervisor->shared->stop_ms, 0);
 }
 
-/* What is left of a command that was not meant to leave anything; nothing is lost by it. */
+/* Stops the remaining processes after the command was interrupted or the main process died. This does not
+ * count as a lost grant. */
 static void stop_descendants(struct supervisor *supervisor)
 {
     if (atomic_exchange(&supervisor->shared->stopping, true)) return;
@@ -184,7 +186,8 @@ static void stop_descendants(struct supervisor *supervisor)
     tree_signal(getpid(), SIGTERM);
 }
 
-/* What a command leaves running that ended by itself is meant to go on. */
+/* Returns true when the run is over. If the command exited on its own, background processes that it
+ * started are allowed to continue. If it is being stopped, all its descendants must have exited too. */
 static bool is_finished(const struct supervisor *supervisor)
 {
     return supervisor->exited && (supervisor->childless || !atomic_load(&supervisor->shared->stopping));
@@ -194,7 +197,8 @@ static int poll_hook(void *context)
 {
     struct supervisor *supervisor = context;
     read_output(supervisor);
-    reap(supervisor); /* first: of what the command has ended, the signal is there by now */
+    /* Reap first: if a signal to the process group ended the command, that signal is pending here by now. */
+    reap(supervisor);
     read_signals(supervisor);
     const struct run_result *result = &supervisor->shared->result;
     bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->signal);
@@ -203,7 +207,8 @@ static int poll_hook(void *context)
     return is_finished(supervisor) ? -1 : shared_enforce_deadlines(supervisor->shared, getpid());
 }
 
-/* While what was held is given back. */
+/* The poll hook while the grant is released. It cancels the release CLIENT_RETRY_MS after the main process
+ * has exited. */
 static int cleanup_poll_hook(void *context)
 {
     struct supervisor *supervisor = context;
@@ -229,15 +234,16 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     struct supervisor supervisor = {.run = run, .shared = shared, .parent = parent, .fds = {-1, -1}};
     char error[512];
     sigset_t signals;
-    sigfillset(&signals); /* Ctrl-Z, too: what a stopped job holds is renewed */
+    sigfillset(&signals); /* includes Ctrl-Z, so that the lease of a suspended job is still renewed */
     sigprocmask(SIG_BLOCK, &signals, NULL);
-    prctl(PR_SET_NAME, "keeper"); /* killall -9 coordd leaves one to clean up */
+    prctl(PR_SET_NAME, "keeper"); /* killall -9 coordd then misses this process, which cleans up */
     prctl(PR_SET_PDEATHSIG, SIGCHLD);
     prctl(PR_SET_CHILD_SUBREAPER, 1);
     supervisor.fds[0] = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
-    tree_exclude_existing();    /* nobody: all that will descend from this process belongs to the command */
-    start_command(&supervisor); /* before there are connections that it could inherit */
-    cli_hide(run->args, "keeper"); /* and so does pkill -9 -f 'coordd lock' */
+    /* clears the inherited list, since every future descendant belongs to the command */
+    tree_exclude_existing();
+    start_command(&supervisor);    /* before any connection exists that the command could inherit */
+    cli_hide(run->args, "keeper"); /* pkill -9 -f 'coordd lock' then misses this process too */
     supervisor.client = client_open(&run->args->cluster, error, sizeof error);
     if (!supervisor.client) abort();
     supervisor.renew_ms = client_lease_due_ms(&run->lease);

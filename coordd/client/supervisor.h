@@ -1,4 +1,4 @@
-/* The process that renews, and is the parent of the command: see run.h. */
+/* The supervisor process, which renews the lease and is the parent of the command. See run.h. */
 #ifndef COORDD_CLIENT_SUPERVISOR_H
 #define COORDD_CLIENT_SUPERVISOR_H
 
@@ -7,19 +7,20 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-/* What both processes see. Times are those of boot_ms. */
+/* The memory that the main process and the supervisor share. All times are boot_ms values. */
 struct shared {
-    _Atomic uint64_t stop_ms, kill_ms; /* when the command gets SIGTERM, and SIGKILL; UINT64_MAX: never */
-    atomic_bool stopping;              /* SIGTERM was sent */
-    _Atomic uint64_t sent_ms;          /* of the lease */
+    _Atomic uint64_t stop_ms, kill_ms; /* when the command gets SIGTERM and SIGKILL; UINT64_MAX: never */
+    atomic_bool stopping;              /* SIGTERM has been sent */
+    _Atomic uint64_t sent_ms;          /* client_lease.sent_ms of the last renewal */
     struct run_result result;
-    bool ended;    /* the command has */
-    bool finished; /* and what it held is given back */
+    bool ended;    /* the command has ended */
+    bool finished; /* the supervisor has run the finish callback */
 };
 
-/* The lease was. */
+/* Recomputes the deadlines from the lease and the timeout. Call it at the start and after each renewal. */
 void shared_set_deadlines(struct shared *shared, const struct run *run);
-/* Stops all that descends from the keeper if it is time. Returns in how many ms to look again. */
+/* Sends SIGTERM or SIGKILL to all descendants of the supervisor once the deadline for that signal has
+ * passed. Returns the number of milliseconds until the next call is due. */
 int shared_enforce_deadlines(struct shared *shared, pid_t supervisor);
 
 _Noreturn void supervisor_main(struct run *run, struct shared *shared, pid_t parent);

@@ -27,7 +27,7 @@ void table_add_text(struct buffer *out, const char *text)
     for (const uint8_t *c = (const uint8_t *)text; *c; c++)
         if (*c < 0x20 || *c == 0x7f)
             buffer_printf(out, "\\x%02x", *c);
-        else if (*c == 0xc2 && c[1] >= 0x80 && c[1] < 0xa0) /* U+0080 to U+009F */
+        else if (*c == 0xc2 && c[1] >= 0x80 && c[1] < 0xa0) /* the C1 controls, U+0080 to U+009F */
             buffer_printf(out, "\\x%02x", *++c);
         else
             buffer_add_byte(out, *c);
@@ -66,7 +66,7 @@ static void add_cell(struct buffer *out, const struct column *column, const json
 
 /* --- the table --- */
 
-/* In characters. */
+/* Returns the width in code points. */
 static int width_of(const char *text)
 {
     int width = 0;
@@ -87,7 +87,7 @@ static void write_cell(FILE *out, const char *text, const struct column *column,
 
 void table_write(FILE *out, const struct column *columns, const json_t *rows)
 {
-    struct buffer cells = {0}; /* one after the other, each with a NUL */
+    struct buffer cells = {0}; /* consecutive NUL-terminated strings */
     int widths[16] = {0};
     size_t count = 0;
     for (; columns[count].title; count++) {
@@ -121,7 +121,7 @@ static bool is_empty(const json_t *value)
            (json_is_array(value) && !json_array_size(value));
 }
 
-/* Name and value of each, as cells; returns the width of the widest name. */
+/* Appends two cells for each field, its name and its value. Returns the width of the widest name. */
 static int add_fields(struct buffer *cells, const char *prefix, json_t *object)
 {
     static const struct column text = {.kind = COLUMN_TEXT};

@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 
-/* The bytes of the character at the front; 0: it is none. */
+/* Returns the size in bytes of the first UTF-8 character of `text`, or 0 if it is invalid. */
 static size_t character(struct slice text)
 {
     for (size_t size = 1; size <= 4 && size <= text.size; size++)
@@ -19,7 +19,7 @@ static size_t json_size(struct slice character)
 
 bool text_fit(struct buffer *out, struct slice text, size_t max)
 {
-    size_t used = 2; /* quotes */
+    size_t used = 2; /* the two quotes */
     bool same = true;
     while (text.size) {
         size_t size = character(text);

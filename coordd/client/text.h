@@ -1,11 +1,11 @@
-/* Texts of commands that may be anything. */
+/* Converts the arbitrary output of a command into a string that JSON can hold. */
 #ifndef COORDD_CLIENT_TEXT_H
 #define COORDD_CLIENT_TEXT_H
 
 #include "base/buffer.h"
 
-/* Adds a text that takes at most `max` bytes as JSON: what is no UTF-8 becomes U+FFFD, and what does not fit
- * is left out. True: it is the same text. */
+/* Appends as much of `text` as fits in a JSON string of `max` bytes, counting quotes and escapes. NUL and
+ * bytes that are not valid UTF-8 become U+FFFD. Returns true if nothing was replaced or truncated. */
 bool text_fit(struct buffer *out, struct slice text, size_t max);
 
 #endif

@@ -1,4 +1,4 @@
-/* coordd top: nodes, queues, locks, elections and groups on one screen. */
+/* coordd top: shows nodes, queues, locks, elections and groups on one screen. */
 #include "coordd/client/events.h"
 #include "coordd/client/cli_args.h"
 #include "coordd/client/lists.h"
@@ -20,7 +20,7 @@ enum { LISTS = 4 };
 static const struct list *const lists[LISTS] = {&listed_queues, &listed_locks, &listed_elections,
                                                 &listed_groups};
 
-/* Moves the `count` with the largest numbers to the front. */
+/* Moves the `count` rows with the largest list->order values to the front, in descending order. */
 static void sort(const struct list *list, json_t *rows, size_t count)
 {
     for (size_t i = 0; i < count && i < json_array_size(rows); i++) {
@@ -35,7 +35,7 @@ static void sort(const struct list *list, json_t *rows, size_t count)
     }
 }
 
-/* At most `room` rows; 0: all. */
+/* Prints at most `max_rows` rows, or all rows if it is 0. */
 static void write_list(FILE *out, const struct list *list, json_t *rows, size_t max_rows)
 {
     size_t size = json_array_size(rows), left_out = max_rows && size > max_rows ? size - max_rows : 0;
@@ -46,7 +46,7 @@ static void write_list(FILE *out, const struct list *list, json_t *rows, size_t 
     if (left_out) fprintf(out, "and %zu more %s\n", left_out, list->title);
 }
 
-/* In so many lines, which the lists share that have anything; 0: as many as it takes. */
+/* Prints the status and all non-empty lists. The lists share `lines` lines equally; 0 means no limit. */
 static bool write_all(FILE *out, struct client *client, struct response *response, size_t lines)
 {
     json_t *rows[LISTS];
@@ -60,7 +60,8 @@ static bool write_all(FILE *out, struct client *client, struct response *respons
         used += json_array_size(rows[i]) > 0;
     }
     if (lines && used) max_rows = lines > head ? (lines - head) / used : 0;
-    if (lines) max_rows = max_rows > 4 ? max_rows - 3 : 1; /* a space, the titles, what is left out */
+    /* Each list also needs a blank line, a heading and the "and N more" line. */
+    if (lines) max_rows = max_rows > 4 ? max_rows - 3 : 1;
     for (size_t i = 0; i < LISTS; i++) {
         if (json_array_size(rows[i])) write_list(out, lists[i], rows[i], max_rows);
         json_decref(rows[i]);
@@ -68,7 +69,7 @@ static bool write_all(FILE *out, struct client *client, struct response *respons
     return true;
 }
 
-/* The text, no wider than the terminal, in place of what it shows. */
+/* Replaces the screen contents with `text`, clipped to the size of the terminal. */
 static void show(const char *text, const struct winsize *size)
 {
     fputs("\033[H", stdout);

@@ -21,9 +21,10 @@ struct processes {
     size_t count, capacity;
 };
 
-static struct processes excluded; /* those that are marked as ours */
+static struct processes excluded; /* only the entries marked as `descendant` are excluded */
 
-/* The fourth word of its stat; the second one is its name in brackets, with whatever in it. */
+/* Reads the parent PID, the fourth field of /proc/PID/stat. The second field is the process name in
+ * parentheses and may contain any character, so parsing starts at the last ')'. */
 static pid_t parent_of(const char *id)
 {
     char path[64], text[512] = "";
@@ -85,7 +86,7 @@ void tree_exclude_existing(void)
     struct processes all = {0};
     free(excluded.items);
     excluded = (struct processes){0};
-    if (waitpid(-1, NULL, WNOHANG) < 0) return; /* no child, as most often */
+    if (waitpid(-1, NULL, WNOHANG) < 0) return; /* the common case: there are no children */
     mark_descendants(&all, getpid());
     excluded = all;
 }

@@ -1,14 +1,14 @@
-/* The processes that descend from another one. */
+/* Finds the descendants of a process through /proc, and signals them. */
 #ifndef COORDD_CLIENT_TREE_H
 #define COORDD_CLIENT_TREE_H
 
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* What descends from this process now is left alone from now on: the shell that became coordd may have
- * started it, or a command that has ended. */
+/* Excludes the current descendants of this process from later calls of tree_signal on this process. They
+ * may have been started by a shell before it executed coordd, or by an earlier command that has finished. */
 void tree_exclude_existing(void);
-/* Sends the signal to all that descend from `root`. False: there was nobody who could get it. */
+/* Sends the signal to all descendants of `root`. Returns false if no process received it. */
 bool tree_signal(pid_t root, int number);
 
 #endif

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 enum {
-    WAIT_MAX_MS = 600000, /* the most that a node waits */
+    WAIT_MAX_MS = 600000, /* the longest wait that a node accepts in one request */
     PAUSE_MS = 1000,
-    GRACE_MS = 3000 /* after the end of --wait: for a node that has waited so long, or a new leader */
+    GRACE_MS = 3000 /* extra time after --wait, for the node's response or a leader election */
 };
 
 const char *waiting_default_owner(void)
@@ -85,7 +85,7 @@ void waiting_end(struct waiting *waiting)
     waiting_close(waiting);
 }
 
-/* --- asking --- */
+/* --- requesting the grant --- */
 
 static _Noreturn void end_by_signal(struct waiting *waiting)
 {
@@ -94,7 +94,7 @@ static _Noreturn void end_by_signal(struct waiting *waiting)
     signals_exit(number);
 }
 
-/* Nodes speak of parameters, where there are options here. */
+/* Rewrites an error message from the node so that it names the CLI option instead of the API parameter. */
 static void use_option_name(struct response *response)
 {
     static const char parameter[] = "on_conflict=takeover";
@@ -111,8 +111,8 @@ static void report_holder(const struct waiting *waiting, const struct response *
 {
     json_t *holder = waiting->holder[0] ? json_object_get(response->json, waiting->holder[0]) : NULL;
     const char *name = json_string_value(json_object_get(holder, waiting->holder[1]));
-    bool has_detail =
-        strcmp(response->reason, response_string(response, "title")) != 0; /* of a holder of the same name */
+    /* The response adds details to its title if the holder has the same name as this client. */
+    bool has_detail = strcmp(response->reason, response_string(response, "title")) != 0;
     if (name)
         cli_message(waiting->args, "waiting for %s: %s has it%s%s", waiting->description, name,
                     has_detail ? "; " : "", has_detail ? response->reason : "");
@@ -144,7 +144,8 @@ static bool is_unavailable(const struct response *response)
     return response->status == 0 || response->status == 429 || response->status >= 500;
 }
 
-/* On a lease of its own. False: a refusal that lasts. */
+/* Makes one attempt: creates a lease if there is none, and otherwise requests the grant on it. Returns
+ * false on an error that retrying will not fix. */
 static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response,
                      bool *granted)
 {
@@ -153,7 +154,7 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
         *granted = request_grant(waiting, target, wait_ms, response);
         bool lease_ended = response->status == 410 || !*waiting->lease.id;
         if (lease_ended || (is_unavailable(response) && !waiting->idempotent))
-            *waiting->lease.id = 0; /* begin anew */
+            *waiting->lease.id = 0; /* start again with a new lease */
         if (*granted || lease_ended || response->status == 423 || response->status == 200) return true;
     } else if (client_lease_create(&waiting->lease, waiting->args, waiting->client, waiting->owner,
                                    response)) {
@@ -186,7 +187,8 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
             return 0;
         if (!proceed) return cli_failed(waiting->args, response);
         if (granted && boot_ms() < client_lease_stop_ms(&waiting->lease)) return 0;
-        if (granted) client_lease_revoke(&waiting->lease, waiting->client); /* so late that it may be over */
+        /* The grant arrived so late that its lease may have expired. */
+        if (granted) client_lease_revoke(&waiting->lease, waiting->client);
         if (fresh || granted) continue;
         if (probe && response->status == 423) report_holder(waiting, response);
         if (!probe && boot_ms() >= end_ms) return EXIT_TIMEOUT;

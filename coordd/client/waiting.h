@@ -1,5 +1,5 @@
-/* Waits until the cluster grants something, on a lease that is renewed meanwhile: the place in the queue
- * outlives the node that has the request, and nothing stays with a client that goes away. */
+/* Waits for a grant on a lease, and renews that lease during the wait. The lease keeps the client's place
+ * in the wait queue if the node that has the request fails, and it frees everything if the client dies. */
 #ifndef COORDD_CLIENT_WAITING_H
 #define COORDD_CLIENT_WAITING_H
 
@@ -7,31 +7,32 @@
 
 struct waiting {
     struct cli_args *args;
-    const char *owner;        /* of the lease */
-    const char *description;  /* is waited for */
-    const char *holder[2];    /* where a refusal tells who has it: {"holder", "owner"} */
-    const char *settled_code; /* the code of a refusal that is as good as a grant; NULL: there is none */
-    bool idempotent;          /* the request, as in client.h */
-    bool (*is_granted)(const struct response *response); /* NULL: by any success */
-    struct client_lease lease;                           /* on which it is granted */
-    /* Its own: */
+    const char *owner;        /* the owner of the lease */
+    const char *description;  /* what the client waits for, as named in messages */
+    const char *holder[2];    /* where a rejection names the holder, such as {"holder", "owner"} */
+    const char *settled_code; /* error code that ends the wait successfully, or NULL */
+    bool idempotent;          /* as in struct request */
+    bool (*is_granted)(const struct response *response); /* NULL: every 2xx response is a grant */
+    struct client_lease lease;                           /* the lease to which the grant is attached */
+    /* Internal state: */
     struct client *client, *renewer;
     int fds[2], signal;
-    uint64_t end_ms; /* of --wait */
+    uint64_t end_ms; /* when --wait expires */
     bool connected, timed_out;
 };
 
-/* Opens connections. False, and told: it could not. */
+/* Opens the HTTP clients. Prints an error and returns false on failure. */
 bool waiting_open(struct waiting *waiting);
-/* 0: the answer says what is granted, or that it is settled. Else the exit code, and what there was to say is
- * told. A signal ends the process, after the lease. */
+/* Returns 0 if `response` holds a grant or the settled_code error. Otherwise returns an exit code, after
+ * printing the error unless the code is EXIT_TIMEOUT. On a signal, it revokes the lease and terminates the
+ * process. */
 int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response);
-/* Closes the connections; the lease stays. Before a command is run. */
+/* Closes the HTTP clients but keeps the lease. Call it before running a command. */
 void waiting_close(struct waiting *waiting);
-/* The same, and ends the lease. */
+/* Revokes the lease and closes the HTTP clients. */
 void waiting_end(struct waiting *waiting);
 
-/* HOST:PID, for who looks at owners. */
+/* Returns HOST:PID, which identifies this process to other clients. */
 const char *waiting_default_owner(void);
 
 #endif

@@ -1,4 +1,4 @@
-/* coordd watch: prints changes as they happen, and goes on at another node when one ends. */
+/* coordd watch: prints changes as they happen, and resumes on another node if the stream ends. */
 #include "coordd/client/events.h"
 #include "coordd/client/cli_args.h"
 #include "coordd/client/table.h"
@@ -24,11 +24,13 @@ static const struct usage usage = {
 struct watch {
     const struct cli_args *args;
     char since[24];
-    bool initial;       /* the present state is still to come */
-    bool history_lost;  /* the history does not reach back to `since` */
-    unsigned long left; /* events to print; 0: no end */
+    bool initial;       /* the initial state has not been received completely */
+    bool history_lost;  /* the history no longer reaches back to `since` */
+    unsigned long left; /* events still to print; 0: unlimited */
     bool done;
-    unsigned printed, skip; /* events of a revision that is not complete; those that come again of it */
+    /* `printed` counts the events received so far of an incomplete revision. The node sends them again
+     * after a reconnect, and `skip` counts how many of them must still be dropped. */
+    unsigned printed, skip;
 };
 
 static void print_event(struct watch *watch, const json_t *event, const char *type)

@@ -1,5 +1,5 @@
-/* coordd work: runs a command for each task of a queue: payload on standard input, result from standard
- * output, done or failed by the exit status. */
+/* coordd work: runs a command for each task of a queue. The command gets the payload on standard input,
+ * its standard output becomes the result, and its exit status decides whether the task is done or failed. */
 #include "base/json_read.h"
 #include "coordd/client/run.h"
 #include "coordd/client/signals.h"
@@ -40,9 +40,9 @@ struct work {
     struct cli_args *args;
     struct waiting waiting;
     json_t *task;
-    struct slice payload; /* as it was written, in the answer */
+    struct slice payload; /* the raw JSON, which points into the response */
     char token[24];
-    int signal; /* that this process was sent, to end */
+    int signal; /* the termination signal that this process received, or 0 */
 };
 
 static bool has_task(const struct response *response)
@@ -61,7 +61,7 @@ static void add_action_path(struct buffer *target, const struct work *work, cons
     target_add(target, "%s?token=%s", action, work->token);
 }
 
-/* --- in the keeper --- */
+/* --- in the supervisor --- */
 
 static enum renewal extend(struct run *run, struct client *client, uint64_t until_ms)
 {
@@ -77,8 +77,9 @@ static enum renewal extend(struct run *run, struct client *client, uint64_t unti
 
 enum report_status { REPORT_OK, REPORT_REJECTED, REPORT_FAILED };
 
-/* How the task ended. A worker that has done it tells that for as long as it takes, also when no node
- * answers: a claim does not age while there is no leader. TOLD: or it is the task of others by now. */
+/* Reports how the task ended. A completion or failure is retried without a time limit, because a claim
+ * does not expire while the cluster has no leader. REPORT_OK also covers a task that this worker no longer
+ * owns. */
 static enum report_status report_task(struct run *run, struct client *client, const char *action,
                                       struct slice body, char reason[1024])
 {
@@ -111,7 +112,8 @@ static bool fail(struct run *run, struct client *client, const char *error)
     return report == REPORT_OK;
 }
 
-/* What was done is not done again for what it printed: a text is made to fit. */
+/* Returns the output as a JSON string, or as null if it is empty. Invalid or oversized output is repaired
+ * or truncated, because a finished task must not run again just because of what it printed. */
 static char *text_result(const struct run *run)
 {
     struct buffer fitted = {0};
@@ -128,7 +130,7 @@ static char *text_result(const struct run *run)
     return result;
 }
 
-/* As it was printed. NULL: it is no JSON, or too long. */
+/* Returns a copy of the output, or NULL if it is not valid JSON or is too long. */
 static char *json_result(struct slice output)
 {
     struct arena arena = {0};
@@ -158,7 +160,9 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     int status = result->status;
     if (result->lost && boot_ms() >= run_timeout_stop_ms(run)) {
         cli_message(run->args, "task %s: its timeout is over", task_id(run->context));
-        return false; /* so that it counts: else one that hangs would have no end */
+        /* Do not release the task. The timeout must count as an attempt, or a task that hangs would be
+         * retried forever. */
+        return false;
     }
     if (result->error || result->lost || result->orphaned || (result->signal && status))
         return report_task(run, client, "release", (struct slice){0}, reason) == REPORT_OK;
@@ -168,9 +172,10 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     return fail(run, client, reason);
 }
 
-/* --- in the visible process --- */
+/* --- in the main process --- */
 
-/* A file with the payload: a text as it is, anything else as JSON, in the form that is easy for a shell. */
+/* Returns an in-memory file with the payload. Without --json, a string is written without quotes and null
+ * is written as nothing. Everything else is written as compact JSON, which is easy to handle in a shell. */
 static int payload_file(const struct work *work)
 {
     struct arena arena = {0};
@@ -211,13 +216,13 @@ static struct run_result run_task(struct work *work)
     setenv("COORD_LEASE", run.lease.id, 1);
     struct run_result result = run_command(&run);
     work->waiting.lease = run.lease;
-    if (result.lost || result.release_failed)
-        *work->waiting.lease.id = 0; /* what is left of it ends by itself */
+    /* Abandon the lease in these cases. It expires on its own, with everything still attached to it. */
+    if (result.lost || result.release_failed) *work->waiting.lease.id = 0;
     close(run.input);
     return result;
 }
 
-/* Of the first task of an answer. */
+/* Returns the raw payload of the first task in a response body. */
 static struct slice payload_in(struct slice body)
 {
     struct arena arena = {0};
@@ -228,7 +233,7 @@ static struct slice payload_in(struct slice body)
     return payload;
 }
 
-/* False: that was the last one, and *code says why. */
+/* Claims and runs one task. Returns false if the worker must stop, with the exit code in *code. */
 static bool next_task(struct work *work, const char *target, uint64_t wait_ms, int *code)
 {
     struct response response = {0};

@@ -15,7 +15,7 @@
 
 enum { CLOCK_SLACK_MS = 60000 };
 
-/* base/check.h has said why. */
+/* Turns an abort into exit code 1. The code in base/check.h has already printed the cause. */
 static void on_fatal(int number)
 {
     (void)number;
@@ -56,8 +56,8 @@ static bool find_owner(const char *data_dir, struct stat *owner)
     return errno == ENOENT && stat(dirname(path), owner) == 0;
 }
 
-/* Files belong to another user now, which takes the right to pass closed folders; root has it all the same.
- */
+/* Switches the file system user and group. That drops root's capability to enter directories regardless of
+ * their permissions, so the capabilities are enabled again afterwards. */
 static bool change_owner(const struct stat *owner)
 {
     struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};

@@ -1,4 +1,4 @@
-/* What the commands on a data directory share. */
+/* Helpers shared by the commands that work directly on a data directory. */
 #ifndef COORDD_OFFLINE_H
 #define COORDD_OFFLINE_H
 
@@ -9,21 +9,23 @@
 
 enum { OFFLINE_ERROR = 1024 };
 
-/* The settings of `serve`, as `serve` reads them. Afterwards what is damaged ends the process with code 1.
- * False: wrong use, which was said. */
+/* Reads the settings in the same way as `coordd serve`. From then on, a fatal error such as corrupt data
+ * ends the process with exit code 1. Prints a message and returns false on a usage error. */
 bool offline_begin(struct config *config, const char *command, int argc, char **argv);
-/* Says why on standard error. Returns the exit code. */
+/* Prints the error to standard error and returns the exit code. */
 int offline_failed(const char *command, const char *error);
-/* This version knows what a cluster of that level does. */
+/* Returns true if this version supports the cluster feature level. `source` names the backup or the
+ * directory in the error message. */
 bool offline_supports_level(uint64_t level, const char *source, char error[OFFLINE_ERROR]);
-/* Root can reach the directory of any service, which runs as another user: from here on what is made belongs
- * to the owner of data_dir, or of the folder that it will be made in. That user; 0: nothing has changed.
- * False with why in error. */
+/* An operator may run these commands as root, while the service runs as a different user. In that case,
+ * this function makes all files created from now on belong to the owner of data_dir, or of its parent if
+ * data_dir does not exist yet, and stores that owner in *user. Otherwise *user is unchanged. Returns false
+ * on failure, with the cause in `error`. */
 bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLINE_ERROR]);
-/* Says what else there is to say of a new cluster: to whom its files belong, and whether the clock that gave
- * it its place may be wrong. `last`: the newest entry that was there. */
+/* Prints notes about the new cluster: who owns its files, and a warning if the clock, which determines its
+ * first revision, may be wrong. `last` is the index of the last entry taken over from the old cluster. */
 void offline_print_notes(const struct state *state, uint64_t last, unsigned user);
-/* Closes what is open. */
+/* Closes the state, the log and the directory, as far as they are open. `directory` may be NULL. */
 void offline_end(struct datadir *directory, struct datadir_contents *contents);
 
 #endif

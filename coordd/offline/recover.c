@@ -1,5 +1,5 @@
-/* coordd recover: a member that has lost the majority for good becomes a new cluster of one, with all that
- * it has. */
+/* coordd recover: turns a node whose cluster has permanently lost its quorum into a new single-node
+ * cluster with all the data of that node. */
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "coordd/commands.h"
@@ -13,7 +13,7 @@ struct recover {
     struct datadir *directory;
     struct datadir_contents contents;
     struct survivor_told result;
-    unsigned user; /* to whom the files belong */
+    unsigned user; /* the owner of the files if root acts for a different user, otherwise 0 */
     char error[OFFLINE_ERROR];
 };
 
@@ -43,7 +43,7 @@ static void report(const struct recover *recover, const char *data_dir)
     access_report(state_rows(recover->contents.state));
 }
 
-/* It has stopped because its state is not that of the others. */
+/* Returns true if the node has stopped because its state diverged from that of the other nodes. */
 static bool has_diverged(struct recover *recover, const char *data_dir)
 {
     char path[PATH_SIZE];

@@ -1,6 +1,7 @@
-/* coordd restore: a new cluster of one from a backup.
+/* coordd restore: creates a new single-node cluster from a backup.
  *
- * The file is read twice: nothing is made in the directory before all of it was found good. */
+ * The file is read twice, so that nothing is created in the directory until the whole backup has been
+ * verified. */
 #include "coordd/clock.h"
 #include "coordd/commands.h"
 #include "coordd/offline/access_report.h"
@@ -18,8 +19,8 @@ struct restore {
     struct datadir_contents contents;
     struct snapshot_intake *intake;
     struct arena arena;
-    uint64_t last; /* entry of the backup */
-    unsigned user; /* to whom the files belong */
+    uint64_t last; /* index of the last log entry in the backup */
+    unsigned user; /* the owner of the files if root acts for a different user, otherwise 0 */
     char error[OFFLINE_ERROR];
 };
 
@@ -90,7 +91,7 @@ static bool import_chunk(void *context, uint64_t number, struct slice chunk)
     return result == INTAKE_MORE || result == INTAKE_WHOLE;
 }
 
-/* --- making --- */
+/* --- creating the cluster --- */
 
 static bool create_cluster(struct restore *restore, const char *name)
 {
@@ -142,7 +143,8 @@ static bool run(struct restore *restore, const struct config *config)
     return false;
 }
 
-/* Takes the one argument that belongs to no flag, the first or the last, off argv. NULL: there is none. */
+/* Removes the FILE operand from argv and returns it. It is the last argument if the first one is a flag,
+ * and otherwise the first. Returns NULL if there are no arguments. */
 static const char *take_file_operand(int *argc, char ***argv)
 {
     if (*argc == 0) return NULL;

@@ -1,6 +1,6 @@
-/* Its rows are copied into a new state, and the rest of its log is applied there, also entries of which
- * nobody can tell any more whether they were committed: what was acknowledged is among them. The old state
- * and the log stay as they are until one record replaces both. */
+/* The survivor's records are copied into a new state store, and the rest of its log is applied to that
+ * copy. This includes entries that are not known to be committed, because acknowledged writes may be among
+ * them. The old state and the log stay untouched until a single log record replaces both. */
 #include "coordd/offline/survivor.h"
 
 #include "coord/coord.h"
@@ -81,7 +81,7 @@ static bool apply_log(struct survivor *survivor)
     return good;
 }
 
-/* As the newest configuration that it has says: its address stays. */
+/* Returns this node's entry in the newest cluster configuration that it has, so that it keeps its address. */
 static struct raft_member find_self(const struct raftlog_found *found)
 {
     struct raft_config config = found->config;

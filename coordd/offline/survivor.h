@@ -1,16 +1,17 @@
-/* A member that has lost the others for good becomes a new cluster of one, with all that it has. */
+/* Turns a node that has permanently lost the other members into a new single-node cluster with all its
+ * data. */
 #ifndef COORDD_SURVIVOR_H
 #define COORDD_SURVIVOR_H
 
 #include "coordd/offline/offline.h"
 
 struct survivor_told {
-    struct raft_member self; /* the new cluster's only one */
-    uint64_t cluster, last;  /* last: the newest entry that it had */
+    struct raft_member self; /* the only member of the new cluster */
+    uint64_t cluster, last;  /* the new cluster ID; the index of the survivor's last entry */
 };
 
-/* `contents` are of its directory, and then what the new cluster begins with: durable when it returns true.
- * False: nothing has changed. now_ms: since 1970. */
+/* On entry, `contents` holds the opened data of `directory`. On success, it holds the initial data of the
+ * new cluster, which is durable. On failure, nothing has changed. `now_ms` is Unix time in milliseconds. */
 bool survivor_goes_on(struct datadir *directory, struct datadir_contents *contents, uint64_t now_ms,
                       struct survivor_told *result, char error[OFFLINE_ERROR]);
 

@@ -1,5 +1,5 @@
 // links: daemon
-/* The command lines of clients: as meant, or refused. What a refusal says goes to standard error. */
+/* Tests the parsing of client command lines. The messages for invalid ones go to standard error. */
 #include "coordd/client/cli_args.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -92,7 +92,7 @@ static void parameters_are_encoded(void **state)
     client_close(client);
 }
 
-/* Users may have put them beside anything else. */
+/* User data may contain a huge number next to values of any other type. */
 static void numbers_of_any_size_can_be_read(void **state)
 {
     (void)state;

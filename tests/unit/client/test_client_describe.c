@@ -1,5 +1,5 @@
 // links: daemon
-/* What `coordd call` says of operations: of each the tables have all that it takes. */
+/* Tests the help of `coordd call`, and that the operation tables hold everything that it needs. */
 #include "coordd/client/describe.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -47,10 +47,10 @@ static void arguments_have_types_and_limits(void **state)
     assert_true(help_contains("policy.put", "each has path, may"));
     assert_true(help_contains("counter.get", "  since=REVISION "));
     assert_true(help_contains("counter.get", "The answer has: name, value, previous, revision."));
-    assert_false(help_contains("queue.patch", "unless given]")); /* what is not given stays */
+    assert_false(help_contains("queue.patch", "unless given]")); /* a patch has no defaults */
 }
 
-/* Of a new type of fields, too. */
+/* This also catches a new field type that describe.c does not know. */
 static void every_operation_is_described(void **state)
 {
     struct list_columns list_columns;

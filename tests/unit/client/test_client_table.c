@@ -1,5 +1,5 @@
 // links: daemon
-/* Tables for people: columns that align, and texts of users that stay texts. */
+/* Tests that table columns align and that user-supplied strings cannot control the terminal. */
 #include "coordd/client/table.h"
 #include "tests/unit/cmocka_all.h"
 

@@ -1,5 +1,5 @@
 // links: daemon
-/* Whatever a command printed becomes a text that fits into JSON of a size. */
+/* Tests that any command output becomes a valid JSON string within the size limit. */
 #include "coordd/client/text.h"
 #include "tests/unit/cmocka_all.h"
 
