@@ -20,7 +20,7 @@ void credentials_reload(const struct cluster *cluster);
 struct credentials credentials_current(void);
 
 /* Returns true if `curl_error` reports a TLS alert by which a node rejects this client, and explains it in
- * `why`. */
+ * `reason`. */
 bool credentials_rejected(const struct cluster *cluster, const char *node, const char *curl_error,
                           char *reason, size_t reason_size);
 
