@@ -22,7 +22,8 @@ static struct {
     uint64_t warned_ms;
 } own;
 
-/* The protocols that a client offers, each behind its length: HTTP/1 must be among them. */
+/* The ALPN callback. `offered` lists the client's protocols, each prefixed with its length. The handshake
+ * fails unless HTTP/1.1 or HTTP/1.0 is among them. */
 static int choose_protocol(SSL *tls, const unsigned char **chosen, unsigned char *size,
                            const unsigned char *offered, unsigned offered_size, void *context)
 {
@@ -36,7 +37,7 @@ static int choose_protocol(SSL *tls, const unsigned char **chosen, unsigned char
     return SSL_TLSEXT_ERR_OK;
 }
 
-/* A certificate without a name would be nobody's. */
+/* Rejects a client certificate that has no name, because the name is what identifies the client. */
 static int check_client(int good, X509_STORE_CTX *check)
 {
     if (!good || X509_STORE_CTX_get_error_depth(check) > 0) return good;
@@ -58,7 +59,7 @@ static void ask_for_certificates(SSL_CTX *context)
     ERR_clear_error();
 }
 
-/* Replaces own.current, or returns false with one line for the operator in `error`. */
+/* Reads the files and replaces state.current, or returns false with one line for the operator in `error`. */
 static bool read_files(char *error, size_t error_size)
 {
     file_watch_reset(&own.watch);
@@ -66,7 +67,8 @@ static bool read_files(char *error, size_t error_size)
     if (!context) return false;
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
-    SSL_CTX_clear_mode(context, SSL_MODE_AUTO_RETRY); /* what is no data of HTTP takes one read each */
+    /* Makes SSL_read return after each TLS record that carries no application data, instead of reading on. */
+    SSL_CTX_clear_mode(context, SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, NULL);
     if (own.files.ca.path) ask_for_certificates(context);
     if (!certificate_allows(SSL_CTX_get0_certificate(context), X509_PURPOSE_SSL_SERVER))
@@ -115,8 +117,8 @@ bool api_tls_reload(struct api *api)
     return true;
 }
 
-/* Clients that speak another language than the address that they ask, or cannot agree on keys: once a minute
- * at most. */
+/* Logs failed TLS handshakes, and clients that use TLS on a plaintext port or plaintext on a TLS port.
+ * Logs at most once a minute. */
 static void tell_of_trouble(struct api *api, uint64_t now_ms)
 {
     enum { PAUSE_MS = 60 * 1000 };

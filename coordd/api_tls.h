@@ -11,8 +11,8 @@ bool api_tls_open(const struct config *config, char *error, size_t error_size);
 void api_tls_close(void);
 /* The context is NULL without TLS. It stays valid until the next reload. */
 struct api_tls api_tls_current(void);
-/* Reads the files again for new connections. On failure it logs the cause, keeps the old ones and returns
- * false. */
+/* Reloads the files for new connections. On failure it logs the cause, keeps the current context and
+ * returns false. */
 bool api_tls_reload(struct api *api);
 /* Call this about once a second. It reloads changed files, warns before the certificate expires, and logs
  * failed handshakes. Returns true if it has reloaded the files. */

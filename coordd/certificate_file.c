@@ -116,7 +116,7 @@ static int no_passphrase(char *passphrase, int size, int writing, void *asked)
     return 0;
 }
 
-/* Both return false if the file has a damaged certificate. */
+/* parse_pem and parse_der return false if the file has a damaged certificate. */
 static bool parse_pem(BUF_MEM *content, STACK_OF(X509) * certificates)
 {
     BIO *pem = open_pem(content);
@@ -162,7 +162,8 @@ static EVP_PKEY *parse_key(BUF_MEM *content, bool *encrypted)
     if (!is_pem(content)) {
         const unsigned char *at = (const unsigned char *)content->data;
         *encrypted =
-            is_der_of(content, ASN1_ITEM_rptr(X509_SIG)); /* the structure of an encrypted PKCS #8 key */
+            /* An encrypted PKCS #8 key has the ASN.1 structure of X509_SIG. */
+            is_der_of(content, ASN1_ITEM_rptr(X509_SIG));
         return d2i_AutoPrivateKey(NULL, &at, (long)content->length);
     }
     BIO *pem = open_pem(content);

@@ -26,8 +26,8 @@ static bool is_not_valid_yet(const X509 *certificate)
     return X509_cmp_current_time(X509_get0_notBefore(certificate)) > 0;
 }
 
-/* Both remove the certificate that they return from the stack. A file can have several certificates for one
- * key, if a renewed one was appended. */
+/* Removes the certificate for `key` from the stack and returns it, or NULL. A file can have several
+ * certificates for one key if a renewed one was appended, so one that is currently valid is preferred. */
 static X509 *take_certificate_of(STACK_OF(X509) * certificates, const EVP_PKEY *key)
 {
     int first = -1;
@@ -234,8 +234,9 @@ static void add_own_intermediates(STACK_OF(X509) * certificates, SSL_CTX *contex
     CHECK(X509_add_certs(certificates, chain, X509_ADD_FLAG_UP_REF));
 }
 
-/* The CAs between the two need not be in either CA file, because the holder of a certificate sends them. The
- * chains of the node's own certificates may have them. */
+/* The intermediates that link a CA of `other` to a CA of `context` need not be in either CA file, because
+ * the holder of a certificate sends them. The chains of the node's own certificates may contain them, so
+ * those are searched too. */
 bool certificates_trust_ca_of(SSL_CTX *context, SSL_CTX *other)
 {
     STACK_OF(X509) *ours = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
@@ -273,7 +274,7 @@ uint64_t certificates_end_ms(SSL_CTX *context)
     uint64_t least_ms = ends_ms(own);
     SSL_CTX_get0_chain_certs(context, &between);
     if (search && X509_STORE_CTX_init(search, SSL_CTX_get_cert_store(context), own, between) == 1) {
-        X509_verify_cert(search); /* whatever it finds wrong: it finds those above */
+        X509_verify_cert(search); /* This call only builds the chain of issuers, so its result is ignored. */
         STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(search);
         for (int i = 0; i < sk_X509_num(chain); i++) {
             uint64_t end_ms = ends_ms(sk_X509_value(chain, i));

@@ -1,6 +1,6 @@
-/* The subcommands beside `serve`. Each takes the arguments behind its name and returns the exit code: 0 done,
- * 1 failed, with a line on standard error that says what to do, 2 wrong use; those of client/ have more of
- * them (client/line.h). */
+/* The subcommands other than `serve`. Each takes the arguments after its name and returns the exit code: 0
+ * for success, 1 for a failure and 2 for a usage error. On failure it prints a line on standard error that
+ * says what to do. The commands in client/ have additional exit codes (client/cli_args.h). */
 #ifndef COORDD_COMMANDS_H
 #define COORDD_COMMANDS_H
 
@@ -9,10 +9,10 @@ struct subcommand {
     int (*run)(int argc, char **argv);
 };
 
-/* Up to one without a name. */
+/* The table ends with an entry whose name is NULL. */
 extern const struct subcommand commands[];
 
-int lock_command(int argc, char **argv); /* client/lock.c, and so on */
+int lock_command(int argc, char **argv); /* client/lock.c; most commands have a file of their name */
 int elect_command(int argc, char **argv);
 int once_command(int argc, char **argv);
 int work_command(int argc, char **argv);

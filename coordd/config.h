@@ -1,7 +1,11 @@
-/* The configuration of `coordd serve`: flags, then environment (COORDD_DATA_DIR for --data-dir), then a
- * --config file of `key = value` lines; the first that names a setting wins. Whatever is unknown or out of
- * range is refused by name; what a Service of Kubernetes puts into the environment is left alone. What
- * version 0.1.0 started with starts, too: where it can hardly be meant so there is a warning. */
+/* The configuration of `coordd serve`. A setting comes from the first of these sources that specifies it:
+ * 1. A flag, such as --data-dir.
+ * 2. An environment variable, such as COORDD_DATA_DIR.
+ * 3. A `key = value` line in the --config file.
+ *
+ * An unknown setting or an out-of-range value is an error that names the setting. The variables that
+ * Kubernetes injects for a Service are ignored. Every configuration that the first release (cluster
+ * feature level 1) accepted is still accepted, with a warning if it is probably a mistake. */
 #ifndef COORDD_CONFIG_H
 #define COORDD_CONFIG_H
 
@@ -14,9 +18,9 @@ struct config_warning {
 };
 
 struct config {
-    const char *name; /* NULL: what the data directory says, at first "n1" */
+    const char *name; /* NULL: use the name stored in the data directory, or "n1" for a new one */
     const char *data_dir, *listen, *socket_mode, *hosts, *log_format, *log_level, *config;
-    const char *peer_listen, *advertise_peer, *initial_cluster, *join; /* NULL: not given */
+    const char *peer_listen, *advertise_peer, *initial_cluster, *join; /* NULL if not set */
     const char *tls_cert, *tls_key, *tls_client_ca, *tls_client_auth;
     const char *admin_token_file, *second_admin_token_file;
     const char *cluster_secret_file, *second_cluster_secret_file, *peer_cert, *peer_key, *peer_ca;
@@ -24,19 +28,20 @@ struct config {
         connections_per_address, streams_max, idle_timeout_ms, client_connections_max, client_waiting_max,
         client_requests_per_second, client_bytes_per_second;
 
-    int argc; /* what it was read from, and can be read from again */
+    int argc; /* The original arguments, kept so that a reload can parse them again. */
     char *const *argv;
-    struct arena texts;                    /* that are in no source as they are here */
-    const struct config_warning *warnings; /* for the log */
+    struct arena texts; /* Owns the strings that do not point into argv or the environment. */
+    const struct config_warning *warnings; /* The caller logs these. */
 };
 
-/* False with one line for the operator in error; what was read until then is set. The texts live as long as
- * argv, the environment and the config. */
+/* On failure, returns false with one line for the operator in `error`, and the settings read so far stay
+ * set. The strings are valid as long as argv, the environment and `config` are. */
 bool config_read(struct config *config, int argc, char *const *argv, char *error, size_t error_size);
 void config_free(struct config *config);
-/* The settings that are not the same, but for those that SIGHUP is enough for: "listen, hosts". */
+/* Appends the names of the settings that differ and need a restart, such as "listen, hosts". Settings that
+ * SIGHUP reloads are omitted. */
 void config_differences(const struct config *a, const struct config *b, struct buffer *names);
-/* One line a setting: flag, default, what it means. */
+/* Prints one line for each setting, with its flag, description and default. */
 void config_help(void);
 
 #endif

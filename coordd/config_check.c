@@ -24,7 +24,7 @@ bool check_ports(const char *addresses, uint64_t least, char *why, size_t why_si
 
 /* --- hosts --- */
 
-/* What is left of a URL, or of HOST:PORT, when only the host may stand there. */
+/* Extracts the host from a URL or from HOST:PORT, and removes trailing dots. */
 static struct slice host_in(struct slice text)
 {
     for (size_t i = 0; i + 3 <= text.size; i++)
@@ -120,7 +120,7 @@ static char plain(char letter)
     return letter == '_' ? '-' : letter >= 'A' && letter <= 'Z' ? (char)(letter | 0x20) : letter;
 }
 
-/* Levenshtein's, row by row. */
+/* Computes the Levenshtein distance, keeping one row of the matrix at a time. */
 size_t check_distance(const char *a, const char *b)
 {
     enum { MOST = 64 };

@@ -12,7 +12,7 @@ enum { LINE_MAX_BYTES = 1022, FILE_MAX_BYTES = 1024 * 1024 };
 struct reading {
     const char *path;
     struct arena *arena;
-    unsigned number; /* of the line */
+    unsigned number; /* the current line number */
     char *error;
     size_t error_size;
 };
@@ -46,7 +46,7 @@ static const char *keep(struct reading *reading, struct slice text)
     return (const char *)arena_printf(reading->arena, "%.*s", SLICE_ARGS(text)).data;
 }
 
-/* Without the quotes and blanks that word processors put around a value. */
+/* Removes the typographic quotes and invisible spaces that word processors put around a value. */
 static struct slice trim_odd(struct slice value)
 {
     static const char *const odd[] = {"\u201c", "\u201d", "\u201e", "\u2018", "\u2019",
@@ -62,7 +62,8 @@ static struct slice trim_odd(struct slice value)
     return value;
 }
 
-/* False: it is not all in quotes, but for a comment. */
+/* Sets `value` to the text between the quotes. Returns false unless `text` is one quoted string,
+ * optionally followed by a comment. */
 static bool take_quoted(struct slice text, struct slice *value)
 {
     const uint8_t *end = text.size > 1 ? memchr(text.data + 1, text.data[0], text.size - 1) : NULL;
@@ -72,7 +73,8 @@ static bool take_quoted(struct slice text, struct slice *value)
     return !behind.size || (behind.data[0] == '#' && is_blank(rest.data[0]));
 }
 
-/* `text` is trimmed; `spaced`: there is a blank before it. */
+/* Returns the value without its quotes or trailing comment. `text` is already trimmed, and `after_blank`
+ * is true if a blank preceded it, in which case a leading '#' starts a comment. */
 static struct slice take_value(struct slice text, bool spaced)
 {
     struct slice value;
@@ -121,9 +123,10 @@ static bool take_lines(struct reading *reading, struct slice text, const struct 
         return false;
     }
     text = utf8_skip_bom(text);
-    while (text.size && !text.data[text.size - 1]) text.size--; /* a crash of the machine leaves such */
+    /* A machine crash can leave zero bytes at the end of a file. */
+    while (text.size && !text.data[text.size - 1]) text.size--;
     *lines = NULL;
-    /* With LF or CRLF; with CR alone only where no line ends otherwise. */
+    /* Lines end with LF or CRLF. A lone CR ends a line only in a file that has no LF. */
     uint8_t end = text.size && memchr(text.data, '\n', text.size) ? '\n' : '\r';
     for (reading->number = 1; text.size; reading->number++)
         if (!take_line(reading, next_line(&text, end), &lines)) return false;

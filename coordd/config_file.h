@@ -1,7 +1,9 @@
-/* A --config file: lines of `key = value`, as people, Windows and spreadsheets save them. A `#` at the
- * beginning of a line or behind a blank begins a comment; a value may stand in quotes, "..." or '...', and is
- * then taken as it is. Quotes and blanks of word processors around it are left out. What is no such line is
- * refused with its number. */
+/* Parses a --config file, which consists of `key = value` lines. The parser accepts files as editors,
+ * Windows and spreadsheets save them.
+ *
+ * A `#` at the start of a line or after a blank begins a comment. A value in "..." or '...' is taken
+ * literally. Typographic quotes and invisible spaces around a value are removed. A malformed line is an
+ * error that gives the line number. */
 #ifndef COORDD_CONFIG_FILE_H
 #define COORDD_CONFIG_FILE_H
 
@@ -11,11 +13,13 @@ struct config_line {
     const struct config_line *next;
     unsigned number;
     const char *key, *value;
-    const char *whole; /* all behind the equals sign: what version 0.1.0 took for the value */
+    /* Everything after the equals sign, which the first release (cluster feature level 1) used as the
+     * value. */
+    const char *whole;
 };
 
-/* The lines with a setting, in their order, in the arena: *lines is NULL when there are none. False with one
- * line for the operator in error. */
+/* Sets *lines to the settings in file order, allocated in `arena`, or to NULL if there are none. On
+ * failure, returns false with one line for the operator in `error`. */
 bool config_file_read(const char *path, struct arena *arena, const struct config_line **lines, char *error,
                       size_t error_size);
 

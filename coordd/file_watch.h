@@ -13,8 +13,8 @@ struct file_stamp {
 
 struct file_watch {
     const char *paths[FILE_WATCH_MAX];      /* NULL entries are ignored */
-    struct file_stamp read[FILE_WATCH_MAX]; /* when the files were last read */
-    struct file_stamp seen[FILE_WATCH_MAX]; /* at the last poll */
+    struct file_stamp read[FILE_WATCH_MAX]; /* the state of the files when they were last read */
+    struct file_stamp seen[FILE_WATCH_MAX]; /* their state at the last poll */
 };
 
 /* Call this just before reading the files, so that a change during the read is noticed later. */

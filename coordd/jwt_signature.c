@@ -45,7 +45,8 @@ static EVP_PKEY *p256_key(const struct jwk *jwk)
     return key;
 }
 
-/* A JWT has r and s side by side, and OpenSSL expects DER. Returns no bytes for a malformed signature. */
+/* A JWT signature is r followed by s, but OpenSSL expects DER. Returns an empty slice if the signature is
+ * malformed. */
 static struct slice es256_to_der(struct slice signature, uint8_t der[ES256_DER_MAX])
 {
     if (signature.size != ES256_SIZE) return (struct slice){0};

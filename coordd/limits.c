@@ -8,15 +8,14 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-/* --- memory: the least of what the machine has, control groups (a container, a service) and the process may
- * --- */
+/* --- memory --- */
 
 static void lower(uint64_t *limit, uint64_t to)
 {
     if (to < *limit) *limit = to;
 }
 
-/* The file holds a number, or "max". */
+/* Lowers *limit to the number in a cgroup file. A missing file or the word "max" means no limit. */
 static void read_limit(const char *path, uint64_t *limit)
 {
     char text[32] = "";
@@ -27,7 +26,7 @@ static void read_limit(const char *path, uint64_t *limit)
     fclose(file);
 }
 
-/* A group's limit holds for those below it too. */
+/* A cgroup's limit also applies to its descendants, so this reads `group` and all of its ancestors. */
 static void look_at_groups(const char *top, char *group, const char *name, uint64_t *limit)
 {
     char path[1200];
@@ -40,7 +39,7 @@ static void look_at_groups(const char *top, char *group, const char *name, uint6
     }
 }
 
-/* Lines of "NUMBER:CONTROLLERS:/GROUP"; version 2 names no controllers. */
+/* Handles one line of /proc/self/cgroup, "NUMBER:CONTROLLERS:/GROUP". CONTROLLERS is empty in cgroup v2. */
 static void look_at_line(char *line, uint64_t *limit)
 {
     line[strcspn(line, "\n")] = 0;
@@ -53,6 +52,7 @@ static void look_at_line(char *line, uint64_t *limit)
         look_at_groups("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes", limit);
 }
 
+/* Returns the smallest of physical memory, RLIMIT_DATA and the cgroup limits of the container or service. */
 static uint64_t memory_limit(void)
 {
     uint64_t limit = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
@@ -96,7 +96,7 @@ void limits_tick(struct api *api)
     enum { PAUSE_MS = 60 * 1000 };
     static uint64_t told[METRICS_REFUSALS], told_ms;
     uint64_t refused[METRICS_REFUSALS] = {0}, all = 0, now_ms = boottime_ms();
-    struct log_pair pairs[METRICS_REFUSALS + 1]; /* the first is not shown */
+    struct log_pair pairs[METRICS_REFUSALS + 1]; /* log_pairs skips the first pair */
     char text[CAPACITY_ADDRESS_TEXT];
     api_tick(api);
     for (enum metrics_refusal i = REFUSED_NOT + 1; i < METRICS_REFUSALS; i++) {

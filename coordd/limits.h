@@ -1,22 +1,22 @@
-/* What the machine allows this process, and what its clients feel of that. */
+/* Resource limits of the process (memory and open files), and the limits that apply to its clients. */
 #ifndef COORDD_LIMITS_H
 #define COORDD_LIMITS_H
 
 #include "api/api.h"
 #include "coordd/config.h"
 
-/* How many bytes of large requests and answers may be under way: an eighth of the memory that this process
- * may use, but 32 MiB at least and 1 GiB at most. */
+/* Returns how many bytes of large requests and responses may be in flight. This is one eighth of the
+ * memory that the process may use, but at least 32 MiB and at most 1 GiB. */
 size_t limits_bytes(void);
 
-/* What each client may take. */
+/* Returns the configured per-client quotas. */
 struct quota_limits limits_of_clients(const struct config *config);
 
-/* Says so when the process may not open as many files as connections were asked for. */
+/* Logs a warning if the limit on open files allows fewer than `connections_max` connections. */
 void limits_check(const struct api *api, uint64_t connections_max);
 
-/* To be called about once a second: gives memory back, and says once a minute at most what was refused, and
- * to whom. */
+/* Call this about once a second. It returns unused memory to the system. At most once a minute, it logs
+ * how many requests each limit has rejected, and names the client that is most affected. */
 void limits_tick(struct api *api);
 
 #endif

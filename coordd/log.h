@@ -1,4 +1,5 @@
-/* Log lines: a fact and what follows from it, as logfmt or JSON, on standard error. One line is one write. */
+/* Structured logging to standard error, as logfmt or JSON. A line has a message (the field `fact`) and
+ * key-value pairs, and is written with a single write call. */
 #ifndef COORDD_LOG_H
 #define COORDD_LOG_H
 
@@ -11,24 +12,24 @@ struct log_pair {
     const char *key, *value;
 };
 
-/* Lines below `least` ("debug" ...) are left out; format: "text", "json". Any thread, at any time. What ends
- * the process (base/check.h) becomes a line, too. */
+/* Sets the minimum level ("debug", "info", "warn" or "error") and the format ("text" or "json"). Any
+ * thread may call this at any time. It also sends fatal errors (base/check.h) to the log. */
 void log_configure(const char *least, const char *format);
 void log_pairs(enum log_level level, const char *fact, const struct log_pair *pairs, unsigned count);
 
-/* LOG(INFO, "ready", {"listen", address}, {"term", log_number(term)}); every value is text and is
- * escaped, but for what log_number gives: that is a number in JSON. */
+/* Example: LOG(INFO, "ready", {"listen", address}, {"term", log_number(term)}). Every value is a string
+ * and is escaped, except that a result of log_number appears as a number in JSON. */
 #define LOG(level, fact, ...)                                                                                \
     log_pairs(LOG_##level, fact, (const struct log_pair[]){{"", ""}, __VA_ARGS__},                           \
               sizeof((const struct log_pair[]){{"", ""}, __VA_ARGS__}) / sizeof(struct log_pair))
 
-/* The same without pairs. */
+/* Logs a message without pairs. */
 #define LOG_FACT(level, fact) log_pairs(LOG_##level, fact, NULL, 0)
 
-/* Lives until this thread has made 32 more. */
+/* Formats a number. The string stays valid until this thread has called log_number 32 more times. */
 const char *log_number(uint64_t number);
 
-/* Text that lives until the end of the enclosing block. */
+/* Formats a number in hexadecimal. The string stays valid until the end of the enclosing block. */
 #define log_hex(n) (log_hexadecimal((n), (char[24]){0}))
 const char *log_hexadecimal(uint64_t number, char text[24]);
 

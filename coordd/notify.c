@@ -19,7 +19,7 @@ static bool tell(const char *path, const char *state)
         return false;
     }
     memcpy(address.sun_path, path, size);
-    if (*path == '@') address.sun_path[0] = 0; /* of the abstract namespace */
+    if (*path == '@') address.sun_path[0] = 0; /* a socket in the abstract namespace */
     int socket_ = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (socket_ < 0) return false;
     socklen_t address_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);

@@ -1,8 +1,9 @@
-/* Tells systemd, or whoever else started the process with NOTIFY_SOCKET, how far it is: sd_notify(3). */
+/* Reports the state of the process to systemd, or to any supervisor that sets NOTIFY_SOCKET. See
+ * sd_notify(3). */
 #ifndef COORDD_NOTIFY_H
 #define COORDD_NOTIFY_H
 
-/* "READY=1", "STOPPING=1"; lines may follow each other. Says nothing when nobody asked for it. */
+/* Sends one or more lines such as "READY=1" or "STOPPING=1". Does nothing if NOTIFY_SOCKET is not set. */
 void notify(const char *state);
 
 #endif

@@ -12,7 +12,8 @@ static const char *keys_of(const struct config *config)
     return config->cluster_secret_file ? "secret" : "none";
 }
 
-/* Returns the number of tokens for the log, or "as before" if a file cannot be used. */
+/* Reloads the admin tokens. Returns their number as a word for the log, or "as before" if a file cannot be
+ * used. */
 static const char *reload_admin(const struct config *config, struct api *api)
 {
     char error[1024];

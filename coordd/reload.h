@@ -1,4 +1,4 @@
-/* SIGHUP: what can be taken without a restart is read again, and one line says what was. */
+/* Reloads the settings, secrets and certificates that can change without a restart. */
 #ifndef COORDD_RELOAD_H
 #define COORDD_RELOAD_H
 
@@ -6,7 +6,8 @@
 #include "coordd/config.h"
 #include "coordd/node/node.h"
 
-/* `config` is what the node runs with, and stays so. */
+/* Handles SIGHUP, and logs one line that reports what was reloaded. `config` is the configuration that the
+ * node started with, and is not modified. */
 void reload(const struct config *config, struct node *node, struct api *api);
 /* Call this about once a second. It reloads the certificate, key and CA files of both ports when they have
  * changed. */

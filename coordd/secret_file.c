@@ -14,13 +14,14 @@
 _Static_assert((int)BEARER_TOKEN_MAX >= (int)GATE_HEADERS_MAX,
                "a client can send every token that a node accepts");
 
-enum { FILE_MAX_BYTES = 2 * BEARER_TOKEN_MAX + 64 }; /* UTF-16, with a mark and lines that are empty */
+/* The maximum size allows for UTF-16, a byte-order mark and blank lines. */
+enum { FILE_MAX_BYTES = 2 * BEARER_TOKEN_MAX + 64 };
 
 static bool load(const char *option, const char *path, uint8_t bytes[FILE_MAX_BYTES], size_t *size,
                  char *error, size_t error_size)
 {
     FILE *file = fopen(path, "re");
-    if (file) setvbuf(file, NULL, _IONBF, 0); /* nothing stays in a buffer of the library */
+    if (file) setvbuf(file, NULL, _IONBF, 0); /* keeps the secret out of stdio's buffer */
     *size = file ? fread(bytes, 1, FILE_MAX_BYTES, file) : 0;
     if (*size == FILE_MAX_BYTES) errno = EFBIG;
     bool good = file && !ferror(file) && *size < FILE_MAX_BYTES;
@@ -29,7 +30,8 @@ static bool load(const char *option, const char *path, uint8_t bytes[FILE_MAX_BY
     return good;
 }
 
-/* Text in UTF-16 that ASCII can hold becomes that; any other bytes stay as they are. */
+/* Converts UTF-16 with a byte-order mark to ASCII, in place, if every character is ASCII. Any other
+ * content is returned unchanged. */
 static struct slice without_utf16(uint8_t *bytes, size_t size)
 {
     struct slice text = slice_of(bytes, size);
@@ -43,9 +45,10 @@ static struct slice without_utf16(uint8_t *bytes, size_t size)
 
 static bool is_around(uint8_t byte)
 {
-    return !byte || isspace(byte); /* zeros: a crash of the machine leaves such */
+    return !byte || isspace(byte); /* A machine crash can leave zero bytes in a file. */
 }
 
+/* Returns the content of a file without its byte-order mark and the padding around it. */
 static struct slice meant(uint8_t *bytes, size_t size)
 {
     struct slice text = without_utf16(bytes, size);
@@ -61,7 +64,8 @@ static void keep(struct secret *secret, struct slice text)
     if (text.size) memcpy(secret->bytes, text.data, text.size);
 }
 
-/* Version 0.1.0 leaves out one LF at the end; each later one knows that secret, too. */
+/* The first release (cluster feature level 1) removes only one trailing LF. Every later version accepts
+ * that form of the secret too. */
 bool secret_file_read(const char *option, const char *path, struct secret *secret, struct secret *former,
                       char *error, size_t error_size)
 {
@@ -72,7 +76,8 @@ bool secret_file_read(const char *option, const char *path, struct secret *secre
     size_t whole = size - (size && bytes[size - 1] == '\n');
     if (whole <= SECRET_MAX + 1) keep(former, slice_of(bytes, whole));
     struct slice text = meant(bytes, size);
-    bool good = text.size && text.size <= SECRET_MAX && whole >= SECRET_MIN; /* what was enough still is */
+    /* The minimum applies to the untrimmed size, so that a file that was long enough before still is. */
+    bool good = text.size && text.size <= SECRET_MAX && whole >= SECRET_MIN;
     if (good) keep(secret, text);
     if (!good || (former->size == secret->size && !memcmp(former->bytes, secret->bytes, secret->size)))
         OPENSSL_cleanse(former, sizeof *former);
@@ -84,7 +89,7 @@ bool secret_file_read(const char *option, const char *path, struct secret *secre
     return good;
 }
 
-/* NULL: none. */
+/* Returns why `text` is not a valid bearer token, or NULL if it is valid. */
 static const char *objection(struct slice text)
 {
     size_t size = text.size;

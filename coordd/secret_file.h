@@ -1,5 +1,5 @@
-/* Secrets in files, as people, editors and Windows save them: a byte-order mark, and blanks, newlines and
- * zeros around the text do not count; UTF-16 is read as what it says. */
+/* Reads secrets and tokens from files as editors and Windows save them. A byte-order mark and any white
+ * space or zero bytes around the text are ignored, and UTF-16 is decoded. */
 #ifndef COORDD_SECRET_FILE_H
 #define COORDD_SECRET_FILE_H
 
@@ -12,19 +12,20 @@ enum { SECRET_MIN = 16, SECRET_MAX = 4096 };
 enum { BEARER_TOKEN_MAX = 16 * 1024 };
 
 struct secret {
-    size_t size; /* 0: none */
+    size_t size; /* 0 if there is no secret */
     uint8_t bytes[BEARER_TOKEN_MAX + 1];
 };
 
-/* All of these: false with one line in error, which names the option that gave the path. */
+/* On failure, the two read functions return false with one line in `error`. That line names `option`, the
+ * flag that specified the path. */
 
-/* Any bytes that are enough to be a secret. `former`: as released versions read that file, so that old and
- * new nodes know each other; its size is 0 where that is the same. */
+/* Reads a secret, which can be any bytes of a sufficient length. `legacy` receives the secret as the first
+ * release reads the same file, so that old and new nodes can authenticate each other. Its size is 0 if the
+ * two forms are equal. */
 bool secret_file_read(const char *option, const char *path, struct secret *secret, struct secret *former,
                       char *error, size_t error_size);
 
-/* A token as the header Authorization carries it (RFC 6750), of up to BEARER_TOKEN_MAX bytes, with a 0 behind
- * it. */
+/* Reads a bearer token (RFC 6750) of up to BEARER_TOKEN_MAX bytes. The result is null-terminated. */
 bool secret_file_read_token(const char *option, const char *path, struct secret *token, char *error,
                             size_t error_size);
 
@@ -32,8 +33,8 @@ bool secret_file_read_token(const char *option, const char *path, struct secret 
  * is read. */
 bool secret_file_is_absent(const char *path);
 
-/* A file that others may read is worth a line in the log of a server, no more: that is how containers are
- * given theirs. */
+/* Logs a warning if other users can access the file. This is not an error, because secrets are commonly
+ * mounted into containers with such permissions. */
 void secret_file_warn(const char *path);
 
 #endif

@@ -17,8 +17,8 @@
 
 enum { NAMES_MAX = 4096, FILE_MAX = 64 * 1024, DEPTH_MAX = 3, PATH_SIZE = 512 };
 
-/* When the directory and the file that names the version have changed: packages replace files, others write
- * into them. */
+/* The change times of the tzdata directory and of its version file. Both are needed, because package
+ * managers replace files, while other tools overwrite them in place. */
 struct stamp {
     struct timespec directory, version;
 };
@@ -26,14 +26,14 @@ struct stamp {
 struct zones {
     struct arena arena;
     struct slice version;
-    struct slice *texts; /* as zone.h stores them, by name in whatever case */
+    struct slice *texts; /* the zones in the format of zone.h, sorted by name ignoring case */
     size_t count;
     struct stamp stamp;
-    int64_t from_s; /* what is before is left out */
+    int64_t from_s; /* the load time; earlier transitions are omitted */
 };
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static struct zones *current; /* under the lock */
+static struct zones *current; /* protected by `lock` */
 
 static const char *top(void)
 {
@@ -43,7 +43,7 @@ static const char *top(void)
 
 /* --- reading --- */
 
-/* All of a file, or none when it is larger. */
+/* Returns the content of a file, or an empty slice if it is unreadable or has FILE_MAX bytes or more. */
 static struct slice read_file(const char *path, uint8_t *bytes)
 {
     int file = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -64,7 +64,8 @@ static void add_file(struct zones *zones, const char *name, uint8_t *bytes)
         zones->texts[zones->count++] = stored;
 }
 
-/* Copies of all zones, some with leap seconds, and names that mean another zone on each machine. */
+/* Skips hidden files, duplicate copies of the database (one has leap seconds), and names whose meaning
+ * differs between machines. */
 static bool is_left_out(const char *name)
 {
     static const char *const names[] = {"posix", "right", "posixrules", "localtime", "Factory"};
@@ -89,7 +90,8 @@ static void add_directory(struct zones *zones, const char *within, int depth, ui
     if (directory) closedir(directory);
 }
 
-/* "# version 2026f" is how it begins; of a build of one's own perhaps "unknown", which is newer than none. */
+/* Reads the version from the first line of tzdata.zi, such as "# version 2026f". A custom build can have
+ * "unknown" there. That is returned as empty, because it would compare as newer than any real version. */
 static struct slice read_version(struct arena *arena)
 {
     char path[PATH_SIZE], text[32] = "", line[64] = "";
@@ -128,7 +130,7 @@ static void let_go(struct zones *zones)
     free(zones);
 }
 
-/* NULL: there is none, or less than a zone for each hour. */
+/* Loads all zones. Returns NULL if tzdata is missing or has fewer zones than a day has hours. */
 static struct zones *load(void)
 {
     enum { LEAST = 24 };
@@ -145,9 +147,9 @@ static struct zones *load(void)
     return NULL;
 }
 
-/* --- looking up --- */
+/* --- lookup --- */
 
-/* There is none, or what is built in is newer than a package that nobody has updated since. */
+/* The built-in table takes precedence if the machine has no tzdata, or if its tzdata is an older version. */
 static bool is_old(const struct zones *zones)
 {
     return !zones ||
@@ -174,7 +176,7 @@ static enum zone_known find(struct slice name, struct arena *arena, struct slice
     return known || found ? ZONE_KNOWN : ZONE_UNKNOWN;
 }
 
-/* --- life --- */
+/* --- lifecycle --- */
 
 void zones_open(void)
 {
@@ -186,7 +188,8 @@ void zones_open(void)
         {"version", zone_table_version});
 }
 
-/* The clock was wrong when they were read, or that was long ago: other changes are the next ones. */
+/* A loaded zone has only the transitions after its load time. It must be reloaded if the clock has moved
+ * back before that time, and once a month, so that it has the upcoming transitions. */
 static bool is_out_of_date(const struct zones *zones)
 {
     enum { MONTH_S = 30 * 24 * 3600 };
@@ -203,7 +206,8 @@ void zones_tick(void)
     if (now_ms < looked_ms + LOOK_MS) return;
     looked_ms = now_ms;
     struct stamp stamp = stamp_of();
-    bool settled = memcmp(&stamp, &seen, sizeof stamp) == 0; /* the package is not being unpacked */
+    /* An unchanged stamp means that the package is not being unpacked right now. */
+    bool settled = memcmp(&stamp, &seen, sizeof stamp) == 0;
     seen = stamp;
     bool updated = !current || memcmp(&stamp, &current->stamp, sizeof stamp) != 0;
     if (!settled || (!updated && !is_out_of_date(current))) return;

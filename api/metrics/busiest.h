@@ -1,8 +1,8 @@
-/* Figures of single things by their names, of a bounded number of names: the busiest are shown in /metrics.
- * Not for several threads at once.
+/* A bounded table of metrics for named objects, such as locks. /metrics shows only the busiest of them.
+ * The table is not thread-safe.
  *
- * Invariant: at most `max` names are known at a time. One that is not known takes the place of one that had
- * little to do lately, and begins at zero. */
+ * The table tracks at most `max` names. When it is full, a new name evicts one that has had little recent
+ * use, and its counters start at zero. */
 #ifndef COORDD_API_BUSIEST_H
 #define COORDD_API_BUSIEST_H
 
@@ -10,36 +10,36 @@
 
 struct busiest;
 
-/* What the caller's struct of figures begins with. */
+/* The caller's struct of metrics must have this struct as its first member. */
 struct busiest_name {
     uint32_t hash;
     uint8_t size;
     uint8_t name[255];
-    uint64_t serial; /* counts the names that have become known */
-    uint64_t lately; /* uses, halved whenever somebody looks for a place */
-    uint64_t weight; /* by which the busiest are found; the caller's to raise */
-    bool exists;     /* the caller's to say */
+    uint64_t serial; /* a sequence number, assigned when the name enters the table */
+    uint64_t lately; /* the use count, halved each time that the eviction scan passes this entry */
+    uint64_t weight; /* ranks the entries; the caller increases it */
+    bool exists;     /* whether the object exists; the caller sets it */
 };
 
 struct busiest *busiest_new(size_t figures_size, size_t max);
 void busiest_free(struct busiest *busiest);
 
-/* The figures of that name (at most 255 bytes), new ones when it is not known. NULL: another name has the
- * same hash; this one is left out. */
+/* Returns the entry for `name` (at most 255 bytes), and creates it if necessary. Returns NULL if a
+ * different name has the same hash, in which case `name` is not tracked. */
 void *busiest_use(struct busiest *busiest, struct slice name);
-/* The same without making or using one. NULL: not known. */
+/* Returns the entry for `name`, or NULL. It neither creates an entry nor counts as a use. */
 void *busiest_find(const struct busiest *busiest, struct slice name);
 size_t busiest_known(const struct busiest *busiest);
-/* Where the figures of the `max` heaviest are, heaviest first; of equals, the one known longer. Returns how
- * many there are. */
+/* Fills `figures` with pointers to at most `max` entries in order of descending weight, and returns their
+ * number. Entries of equal weight keep their order in the table. */
 size_t busiest_shown(const struct busiest *busiest, void **figures, size_t max);
 
-/* Replaces the name in a copy of the figures with "#" and its serial number, which reveals nothing. */
+/* Replaces the name in a copy of an entry with "#" and its serial number, which reveals nothing. */
 void busiest_anonymize(struct busiest_name *copy);
 
-/* As Prometheus wants it, in quotes. */
+/* Appends a Prometheus label value, quoted and escaped. */
 void label_value(struct slice value, struct buffer *out);
-/* {LABEL="NAME" without the closing brace, as Prometheus wants it. */
+/* Appends {LABEL="NAME" without the closing brace, so that the caller can add more labels. */
 void busiest_label(const struct busiest_name *name, const char *label, struct buffer *out);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "api/metrics/figures.h"
 
-/* Upper bounds in microseconds; the last bucket is everything above. */
+/* The upper bounds of the buckets, in microseconds. The last bucket has no upper bound. */
 static const uint64_t bounds_us[DISK_BUCKETS - 1] = {250,   500,    1000,   2500,    5000,   10000,
                                                      25000, 100000, 250000, 1000000, 5000000};
 

@@ -1,5 +1,5 @@
-/* What /metrics tells of the node's disk. The node thread fills it in; it travels in the window
- * (api/call/mailbox.h). */
+/* The disk metrics of the node. The node thread fills them in and publishes them as part of struct
+ * node_view (api/call/mailbox.h). */
 #ifndef COORDD_API_METRICS_DISK_H
 #define COORDD_API_METRICS_DISK_H
 
@@ -9,12 +9,12 @@
 
 enum { DISK_BUCKETS = 12 };
 struct disk_times {
-    uint64_t by_duration[DISK_BUCKETS]; /* not cumulative */
+    uint64_t by_duration[DISK_BUCKETS]; /* the count of each bucket, not cumulative */
     uint64_t sum_us;
 };
 
 struct node_disk {
-    struct disk_times flushes, commits; /* of the log, of the state */
+    struct disk_times flushes, commits; /* flushes of the Raft log, commits of the state store */
     uint64_t free_bytes, state_bytes, state_free_bytes, state_map_bytes;
     bool slow;
 };

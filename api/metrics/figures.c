@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 
-/* In the order of the page. */
+/* /metrics lists the primitives in this order. */
 static const struct figures_kind *const kinds[] = {
     &lock_figures,
     &queue_figures,
@@ -13,7 +13,7 @@ enum { KINDS = sizeof kinds / sizeof kinds[0], LOOK_MS = 1000 };
 
 struct figures {
     struct figures_kept kept[KINDS];
-    uint64_t next_look_ms; /* the node thread's */
+    uint64_t next_look_ms; /* used only by the node thread */
 };
 
 struct figures *figures_new(void)
@@ -56,9 +56,9 @@ void figures_look(struct figures *figures, struct rows *rows, uint64_t now_ms)
         if (kinds[i]->look) kinds[i]->look(&figures->kept[i], rows);
 }
 
-/* --- the text --- */
+/* --- text output --- */
 
-/* Upper bounds in milliseconds; the last bucket is everything above. */
+/* The upper bounds of the buckets, in milliseconds. The last bucket has no upper bound. */
 static const uint64_t bounds_ms[FIGURE_BUCKETS - 1] = {10, 100, 1000, 10000, 60000, 600000, 3600000};
 
 void figure_add_time(struct figure_times *times, uint64_t ms)
@@ -84,7 +84,7 @@ static const char *type_of(const struct figure *figure)
 struct text {
     const struct node_view *view;
     uint64_t time_ms;
-    const char *label; /* of the names; NULL: these are the figures of all */
+    const char *label; /* the label for object names; NULL when writing the totals */
     struct buffer *out;
 };
 
@@ -137,7 +137,7 @@ static void add_line(const struct text *text, const struct figure *figure, const
         buffer_printf(text->out, " %llu\n", (unsigned long long)value);
 }
 
-/* Of `count` structs of that size, one behind the other. */
+/* Appends every metric in the table `figure` for each of the `count` consecutive structs at `from`. */
 static void add_figures(const struct text *text, const struct figure *figure, const char *from, size_t size,
                         size_t count)
 {

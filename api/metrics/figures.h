@@ -1,7 +1,8 @@
-/* Figures of primitives, for /metrics: what the events of applied entries tell, and how things stand in the
- * rows. The node thread counts and looks, the api threads read.
+/* The metrics of primitives for /metrics, which the code calls figures. Counters come from the events of
+ * applied entries, and gauges come from the records in the state store. The node thread updates them, and
+ * the API threads read them.
  *
- * A primitive that has some is one file, NAME_metrics.c, and one line of the list in figures.c. */
+ * A primitive with metrics has one file, NAME_metrics.c, and one line in the list in figures.c. */
 #ifndef COORDD_API_FIGURES_H
 #define COORDD_API_FIGURES_H
 
@@ -14,61 +15,69 @@
 
 enum figure_unit {
     FIGURE_NUMBER,
-    FIGURE_SECONDS,   /* of a number of ms */
-    FIGURE_AGE,       /* in seconds, of a time in ms since 1970; 0: there is none */
-    FIGURE_HISTOGRAM, /* of a struct figure_times */
-    FIGURE_OF_NODE    /* the number lies in the struct node_view */
+    FIGURE_SECONDS,   /* stored in ms, shown in seconds */
+    FIGURE_AGE,       /* stored as ms since 1970 (0 for none), shown as an age in seconds */
+    FIGURE_HISTOGRAM, /* stored as a struct figure_times */
+    FIGURE_OF_NODE    /* a number that is stored in struct node_view */
 };
 
-/* One metric. Its type follows from its name and unit. */
+/* Describes one metric. It is a histogram if its unit says so, a counter if its name ends in "_total", and
+ * otherwise a gauge. */
 struct figure {
     const char *name, *help;
-    size_t offset; /* of the uint64_t, or of the first of `count` */
+    size_t offset; /* the offset of the uint64_t, or of the first of `count` values */
     enum figure_unit unit;
-    size_t count; /* 0: one, without the label */
+    size_t count; /* the number of label values; 0 for a single value without `label` */
     const char *label, *const *values;
-    const struct event_kind *events; /* in place of `values` */
-    bool sparse;                     /* zeros are left out */
+    const struct event_kind *events; /* if set, the event names replace `values` */
+    bool sparse;                     /* omit the samples that are zero */
 };
 
 enum { FIGURE_BUCKETS = 8 };
 struct figure_times {
-    uint64_t by_duration[FIGURE_BUCKETS]; /* not cumulative */
+    uint64_t by_duration[FIGURE_BUCKETS]; /* the count of each bucket, not cumulative */
     uint64_t sum_ms;
 };
 void figure_add_time(struct figure_times *times, uint64_t ms);
 
-/* The node thread alone changes them, under the mutex; so it reads them without. */
+/* The metrics of one primitive. Only the node thread changes them, while holding the mutex, so that thread
+ * can read them without locking. */
 struct figures_kept {
     pthread_mutex_t mutex;
-    struct busiest *names; /* the figures of single things; only those that exist are shown in full */
-    void *all;             /* the figures of all together */
-    struct key from;       /* the node thread's: where its next look goes on, as `look` likes */
+    /* Per-object metrics. An object that does not exist shows only its sparse metrics and histograms. */
+    struct busiest *names;
+    void *all;       /* the totals over all objects */
+    struct key from; /* where `look` resumes its scan; used only by the node thread */
 };
 
 struct figures_kind {
-    uint8_t primitive;               /* whose events are counted */
-    const char *label;               /* what its things are called */
-    bool private_names;              /* With access control on, only protected metrics have the names. */
-    size_t size, all_size;           /* of the structs in figures_kept; 0: there are none */
-    size_t shown;                    /* so many of the busiest, at most FIGURES_SHOWN_MAX */
-    const struct figure *each, *all; /* what is in those structs; behind the last is one without a name */
-    void (*count)(struct figures_kept *kept, const struct event *event); /* under the mutex */
-    /* Once a second at most. Takes the mutex itself, never while it reads rows: these may come from the disk,
-     * and an api thread would wait for it. NULL: there is nothing to look at. */
+    uint8_t primitive;     /* the code of the primitive whose events are counted */
+    const char *label;     /* the label that has the object's name */
+    bool private_names;    /* With access control on, the names are shown only if /metrics is protected. */
+    size_t size, all_size; /* the sizes of the per-object and totals structs; 0 if absent */
+    size_t shown;          /* how many of the busiest objects to show, at most FIGURES_SHOWN_MAX */
+    /* The metrics in those two structs. Each table ends with an entry whose name is NULL. */
+    const struct figure *each, *all;
+    /* Counts one event. The caller holds the mutex. */
+    void (*count)(struct figures_kept *kept, const struct event *event);
+    /* Refreshes the gauges from the state store, at most once a second. May be NULL. It locks the mutex
+     * itself, and must not hold it while reading records, because a disk read would then block an API
+     * thread. */
     void (*look)(struct figures_kept *kept, struct rows *rows);
 };
-enum { FIGURES_SHOWN_MAX = 100, FIGURES_KNOWN_MAX = 1024 /* names of a primitive */ };
+enum { FIGURES_SHOWN_MAX = 100, FIGURES_KNOWN_MAX = 1024 /* names tracked per primitive */ };
 extern const struct figures_kind lock_figures, queue_figures, group_figures, schedule_figures;
 
 struct figures;
 
 struct figures *figures_new(void);
 void figures_free(struct figures *figures);
-void figures_count(struct figures *figures, const struct event *events); /* of one entry */
-/* `now_ms`, of any clock, says when it is time for a look again. */
+/* Counts the events of one applied entry. */
+void figures_count(struct figures *figures, const struct event *events);
+/* Refreshes the gauges if a second has passed since the last refresh. `now_ms` can come from any clock. */
 void figures_look(struct figures *figures, struct rows *rows, uint64_t now_ms);
-/* In Prometheus' text format; `time_ms`: of entries. */
+/* Appends the metrics in the Prometheus text format. `time_ms` is the current time on the clock that
+ * timestamps log entries. */
 void figures_text(struct figures *figures, const struct node_view *view, uint64_t time_ms,
                   struct buffer *out);
 

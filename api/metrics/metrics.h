@@ -1,5 +1,5 @@
-/* What /metrics shows, in Prometheus' text format. Each api thread counts in its own structure, without
- * locks; any thread may read. */
+/* The request and connection metrics, and the /metrics page in the Prometheus text format. Each API thread
+ * updates its own struct metrics without locks, and any thread may read it. */
 #ifndef COORDD_API_METRICS_H
 #define COORDD_API_METRICS_H
 
@@ -10,45 +10,47 @@
 
 enum { METRICS_BUCKETS = 12, METRICS_SLOTS = 120, METRICS_WINDOWS = 2 };
 
-/* What there was no room for. */
+/* The limit that a connection or request ran into. */
 enum metrics_refusal {
     REFUSED_NOT,
-    REFUSED_CONNECTION,         /* the node has as many connections as it may */
-    REFUSED_ADDRESS,            /* the client's address has */
-    REFUSED_BYTES,              /* large requests and answers: too much is in flight */
-    REFUSED_CLIENT_CONNECTIONS, /* api/call/quota.h, as the next three */
+    REFUSED_CONNECTION,         /* the node's connection limit */
+    REFUSED_ADDRESS,            /* the connection limit of the client's address */
+    REFUSED_BYTES,              /* the limit on bytes of large requests and responses in flight */
+    REFUSED_CLIENT_CONNECTIONS, /* this and the next three are per-client quotas (api/call/quota.h) */
     REFUSED_CLIENT_WAITING,
     REFUSED_CLIENT_REQUESTS,
     REFUSED_CLIENT_BYTES,
-    REFUSED_REFUSALS, /* its address gets too many refusals: this one came late */
+    REFUSED_REFUSALS, /* an error response was delayed, because its address causes too many of them */
     METRICS_REFUSALS
 };
 
 typedef _Atomic uint64_t metric;
 
-/* Requests of one operation. */
+/* The metrics of the requests for one operation. */
 struct operation_metrics {
-    metric *by_outcome;                  /* by problem_outcome_position */
-    metric by_duration[METRICS_BUCKETS]; /* how many took at most the bucket's bound; not cumulative */
-    metric duration_us;                  /* sum */
-    metric by_slot[METRICS_SLOTS];       /* finer, for percentiles: see metrics_slot_us */
-    metric most_us[METRICS_WINDOWS];     /* since stats.c took it last */
+    metric *by_outcome;                  /* indexed by problem_outcome_position */
+    metric by_duration[METRICS_BUCKETS]; /* the count of each bucket, not cumulative */
+    metric duration_us;                  /* the sum of all durations */
+    metric by_slot[METRICS_SLOTS];       /* finer buckets for percentiles; see metrics_slot_us */
+    metric most_us[METRICS_WINDOWS];     /* the longest duration since stats.c last reset it */
 };
 
 struct metrics {
     size_t operation_count;
     struct operation_metrics
-        *operations; /* by route number; then one for pages, one for what met no operation */
+        /* Indexed by route number. Two more rows follow: one for pages such as /metrics, and one for
+         * requests that matched no operation. */
+        *operations;
     metric connections, connections_max, under_way, waiting, streams; /* gauges */
     metric bytes_in_flight, bytes_in_flight_max;                      /* gauges */
     metric accepted, body_bytes_in, body_bytes_out, gone, undelivered;
     metric refused[METRICS_REFUSALS];
-    metric handshakes, handshakes_failed; /* of TLS */
-    metric wrong_tls, wrong_plain; /* clients that speak TLS to a plain address, and the other way round */
-    metric certificate_ends;       /* seconds since 1970; 0: there is none */
+    metric handshakes, handshakes_failed; /* TLS handshakes */
+    metric wrong_tls, wrong_plain;        /* TLS clients on a plaintext port, and the reverse */
+    metric certificate_ends;              /* the expiry in seconds since 1970; 0 without a certificate */
 };
 
-/* The limit, as /metrics and the log call it. */
+/* Returns the name of the limit, as it appears in /metrics and in the log. */
 const char *metrics_limit(enum metrics_refusal refusal);
 
 struct metrics *metrics_new(const struct routes *routes);
@@ -57,7 +59,7 @@ void metrics_free(struct metrics *metrics);
 size_t metrics_row_of_pages(const struct metrics *metrics);
 size_t metrics_row_of_none(const struct metrics *metrics);
 
-/* The owner thread only. */
+/* Only the thread that owns the counter may call this, because the increment is not atomic. */
 static inline void metric_add(metric *counter, uint64_t value)
 {
     uint64_t old = atomic_load_explicit(counter, memory_order_relaxed);
@@ -71,10 +73,12 @@ static inline void metric_set(metric *gauge, uint64_t value)
 
 void metrics_request(struct metrics *metrics, size_t row, enum outcome outcome, uint64_t duration_ns);
 
-/* The longest time in us that counts there: slots are at most a quarter wide. */
+/* Returns the longest duration in microseconds that falls into `slot`. The width of a slot is at most a
+ * quarter of its lower bound. */
 uint64_t metrics_slot_us(size_t slot);
 
-/* All threads' counts as one text, with the view of the node and what the kernel says of the process. */
+/* Appends the whole /metrics page: the sums over all API threads, the node's metrics from `view`, and the
+ * kernel's statistics of the process. */
 void metrics_text(struct metrics *const *all, size_t count, const struct routes *routes,
                   const struct node_view *view, const char *node, struct buffer *out);
 

@@ -9,13 +9,15 @@
 enum { KEPT_MAX = 61 };
 static const struct window {
     const char *name;
-    uint64_t every_ms, length_ms; /* of snapshots; at most KEPT_MAX */
+    /* The snapshot interval and the window length. A window must not need more than SNAPSHOTS_MAX
+     * snapshots. */
+    uint64_t every_ms, length_ms;
 } windows[METRICS_WINDOWS] = {{"minute", 10000, 60000}, {"hour", 60000, 3600000}};
 
-/* A counter that is not 0. */
+/* A nonzero counter in a snapshot. */
 struct item {
-    uint16_t row, what; /* see value_of */
-    uint32_t value;     /* modulo 2^32: only differences count */
+    uint16_t row, what; /* the operation and its counter; see counter_sum */
+    uint32_t value;     /* modulo 2^32, which is enough because only differences are used */
 };
 struct snapshot {
     uint64_t at_ms;
@@ -23,7 +25,7 @@ struct snapshot {
 };
 struct ring {
     struct snapshot snapshots[KEPT_MAX];
-    size_t taken; /* ever; the first is of the start, when all were 0 */
+    size_t taken; /* the total number of snapshots taken; the first has the zeros at startup */
 };
 
 struct stats {
@@ -31,11 +33,13 @@ struct stats {
     size_t count, rows, width;
     const struct routes *routes;
     _Atomic uint64_t due_ms;
-    pthread_mutex_t mutex; /* of the rings */
+    pthread_mutex_t mutex; /* protects `rings` */
     struct ring rings[METRICS_WINDOWS];
 };
 
-/* Times by METRICS_SLOTS, then outcomes; the last is the longest time since the snapshot before. */
+/* Returns the sum of one counter over all API threads. A row has METRICS_SLOTS columns for the latency
+ * slots, followed by one column for each outcome. Snapshots add a last column (stats->width) with the
+ * longest duration since the previous snapshot. */
 static uint32_t value_of(const struct stats *stats, size_t row, size_t what)
 {
     uint64_t sum = 0;
@@ -120,7 +124,7 @@ void stats_free(struct stats *stats)
     free(stats);
 }
 
-/* --- a window --- */
+/* --- windows --- */
 
 static const struct item *item_at(const struct snapshot *snapshot, size_t i)
 {
@@ -128,8 +132,8 @@ static const struct item *item_at(const struct snapshot *snapshot, size_t i)
     return i < snapshot->items.size / sizeof *items ? &items[i] : NULL;
 }
 
-/* What happened since the newest snapshot that is as old as the window is long, or since the oldest. Returns
- * how long that was. */
+/* Fills `values` with the changes since the newest snapshot that is at least one window length old, or
+ * since the oldest snapshot if there is none. Returns the time since that snapshot. */
 static uint64_t look(struct stats *stats, size_t w, uint64_t now_ms, uint32_t *values)
 {
     size_t each = stats->width + 1, back = 0;

@@ -1,8 +1,8 @@
-/* GET /v1/stats: of each operation how often it was asked for, how that ended and how long it took, over the
- * last minute and the last hour, as this node answered.
+/* Implements GET /v1/stats, which reports the count, errors and latency of each operation over the last
+ * minute and the last hour. It covers the requests that this node has responded to.
  *
- * The counters of the api threads only rise. So a window is what they are now, less what they were when it
- * began: snapshots of them are kept, each of the counters that are not 0. */
+ * The counters of the API threads only increase, so the values for a window are the current counters minus
+ * a snapshot from the start of the window. A snapshot stores only the counters that are not zero. */
 #ifndef COORDD_API_STATS_H
 #define COORDD_API_STATS_H
 
@@ -13,7 +13,7 @@ struct stats;
 struct stats *stats_new(struct metrics *const *all, size_t count, const struct routes *routes,
                         uint64_t now_ms);
 void stats_free(struct stats *stats);
-/* Every api thread, at least that often: takes a snapshot when it is time for one. */
+/* Every API thread calls stats_tick at least this often. It takes a snapshot when one is due. */
 enum { STATS_TICK_MS = 10000 };
 void stats_tick(struct stats *stats, uint64_t now_ms);
 void stats_json(struct stats *stats, const char *node, uint64_t now_ms, struct buffer *out);

@@ -1,7 +1,9 @@
-/* Authentication of a peer connection by a secret that all nodes share: HMAC-SHA-256 (RFC 2104) over both
- * greetings, which hold a nonce of each side, proves that the other knows it; keys derived from it, one a
- * direction and connection, and a counter then seal every frame: what is replayed, reordered or spliced from
- * another connection does not pass. */
+/* Authenticates a peer connection with the secret that all nodes share.
+ *
+ * Each side proves that it knows the secret with an HMAC-SHA-256 (RFC 2104) of both greetings, which
+ * contain a nonce from each side. After that, every frame carries a MAC (it is "sealed"). The MAC covers a
+ * frame counter, and its key is derived separately for each connection and direction. A frame that is
+ * replayed, reordered or copied from another connection therefore fails verification. */
 #ifndef COORDD_PEER_AUTH_H
 #define COORDD_PEER_AUTH_H
 
@@ -10,20 +12,21 @@
 
 enum { PEER_PROOF_SIZE = 32 };
 
-/* One direction of a connection. */
+/* The MAC state of one direction of a connection. */
 struct peer_seal {
-    struct evp_mac_ctx_st *mac; /* keyed; NULL: not begun */
+    struct evp_mac_ctx_st *mac; /* has the derived key; NULL before peer_seal_begin */
     uint64_t counter;
 };
 
-/* Of who dialled (or who accepted), for the greetings in the order dialler's, accepter's. */
+/* Computes the proof of the dialling side if `dialler` is true, or else of the accepting side. `greetings`
+ * is the dialling side's greeting followed by the accepting side's. */
 void peer_prove(const struct secret *secret, bool dialler, struct slice greetings,
                 uint8_t proof[PEER_PROOF_SIZE]);
 void peer_seal_begin(struct peer_seal *seal, const struct secret *secret, bool dialler,
                      struct slice greetings);
 void peer_seal_end(struct peer_seal *seal);
-/* The MAC of the next frame in that direction. */
+/* Computes the MAC of the next frame in this direction, and advances the counter. */
 void peer_seal_next(struct peer_seal *seal, struct slice body, uint8_t mac[PEER_MAC_SIZE]);
-bool peer_equal(const uint8_t *a, const uint8_t *b, size_t size); /* in constant time */
+bool peer_equal(const uint8_t *a, const uint8_t *b, size_t size); /* compares in constant time */
 
 #endif

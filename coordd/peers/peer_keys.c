@@ -180,7 +180,8 @@ static bool take_newer(struct peers *peers)
     return reloaded;
 }
 
-/* A node that is still joining knows no members yet, and keeps its links until it does. */
+/* Closes the links of non-members that authenticated before a reload. A node that is still joining knows
+ * no members yet, and keeps its links until it does. */
 static void close_outdated_links(struct peers *peers, bool reloaded)
 {
     for (size_t i = 0; i < peers->link_count; i++) {

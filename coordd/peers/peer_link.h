@@ -1,5 +1,6 @@
-/* One connection to another node: a session (peer_session.h) on an h2o socket, by itself or inside TLS. It is
- * made, used and ended on the node thread, and closed by its owner, never inside a callback of its socket. */
+/* A link is one connection to another node: a session (peer_session.h) on an h2o socket, with or without
+ * TLS. Only the node thread uses links. The owner (peers.c) closes a link, and never does so inside a
+ * callback of its socket. */
 #ifndef COORDD_PEER_LINK_H
 #define COORDD_PEER_LINK_H
 
@@ -11,58 +12,64 @@ struct st_h2o_evloop_t;
 struct st_h2o_socket_t;
 struct peers;
 
-enum peer_wire { WIRE_CONNECTING, WIRE_SECURING, WIRE_OPEN }; /* securing: the TLS handshake */
+/* WIRE_SECURING means that the TLS handshake is in progress. */
+enum peer_wire { WIRE_CONNECTING, WIRE_SECURING, WIRE_OPEN };
 
 struct peer_link {
     struct peers *peers;
     struct st_h2o_socket_t *socket;
-    const struct peer_tls *tls; /* NULL: none */
+    const struct peer_tls *tls; /* NULL without TLS */
     enum peer_wire wire;
     struct peer_session session;
-    size_t target;         /* of one that dials: which target */
-    uint64_t began_ms;     /* of the connection */
-    uint64_t heard_ms;     /* when bytes last came */
-    uint64_t said_ms;      /* when bytes last went */
-    uint64_t doubted_ms;   /* another process came that is the same node, and no bytes since then; 0: none */
-    bool overdue;          /* it is over unless the next pass of the loop brings something */
-    bool lingered;         /* its refusal had one more pass of the loop to leave */
-    bool left;             /* the other side closed it, nobody refused anything */
-    bool refused;          /* nobody listens there */
-    bool predates_reload;  /* it began before the secrets or certificates were last reloaded */
-    bool is_writing;       /* `writing` has not wholly gone */
-    bool is_broken;        /* nothing can be written any more */
-    bool is_touched;       /* with TLS: h2o may want a pass before it is written to, see peers.c */
-    struct buffer writing; /* what session.out was */
-    size_t written;        /* of it, without TLS */
-    char from[64];         /* its numeric address */
+    size_t target;     /* for an outgoing link, its index in peers->targets */
+    uint64_t began_ms; /* when the connection was started */
+    uint64_t heard_ms; /* when bytes were last received */
+    uint64_t said_ms;  /* when bytes were last sent */
+    /* When another process claimed the same node ID. The link then gets a shorter timeout, because its
+     * process may have died. Reset to 0 when bytes arrive. */
+    uint64_t doubted_ms;
+    bool overdue;         /* a deadline has passed; the link ends unless the next loop pass brings data */
+    bool lingered;        /* the link was kept for one more loop pass to send its refusal */
+    bool left;            /* the other side closed the connection without a refusal */
+    bool refused;         /* connect() failed with ECONNREFUSED */
+    bool predates_reload; /* opened before the secrets or certificates were last reloaded */
+    bool is_writing;      /* `writing` has not been sent completely */
+    bool is_broken;       /* a write has failed, and further output is discarded */
+    /* With TLS, h2o may need a loop pass before the next write. See must_settle in peers.c. */
+    bool is_touched;
+    struct buffer writing; /* the output that is being sent, taken from session.out */
+    size_t written;        /* the bytes of `writing` already sent; unused with TLS */
+    char from[64];         /* the numeric address of the other side */
 };
 
-/* For an accepted connection; the session begins. */
+/* Creates the link for an accepted connection, and starts its handshake. */
 struct peer_link *peer_link_accepted(struct peers *peers, struct st_h2o_socket_t *socket,
                                      const struct peer_world *world, const struct peer_tls *tls);
-/* NULL with errno: it could not even be tried. `expected`: the node that is to answer, 0: any. */
+/* Starts to connect. Returns NULL and sets errno if the attempt fails immediately. `expected` is the ID of
+ * the node that should respond, or 0 for any node. */
 struct peer_link *peer_link_dial(struct peers *peers, struct st_h2o_evloop_t *loop,
                                  const struct sockaddr_storage *address, socklen_t size,
                                  const struct peer_world *world, const struct peer_tls *tls,
                                  uint64_t expected);
-/* What has come up or in goes to its owner (peers.c). */
+/* A link calls these functions of its owner (peers.c) when it comes up and when it receives a frame. */
 void peers_link_up(struct peers *peers, struct peer_link *link);
 void peers_link_frame(struct peers *peers, struct peer_link *link, struct slice body);
 
 bool peer_link_up(const struct peer_link *link);
 bool peer_link_over(const struct peer_link *link);
-/* The other side has closed it, though nobody has read so yet. */
+/* Returns true if the other side has closed the connection, even if the event loop has not noticed yet. */
 bool peer_link_closed(const struct peer_link *link);
-/* Hands what waits to the kernel unless a write is under way. With TLS, outside a pass of the loop, only when
- * it is not touched. */
+/* Starts to send the pending output, unless a write is in progress. With TLS, call this outside a loop
+ * pass only while is_touched is false. */
 void peer_link_flush(struct peer_link *link);
 void peer_link_end(struct peer_link *link, const char *why);
 void peer_link_free(struct peer_link *link);
 
-/* This thread did not look for that long until now: nobody's time passed. */
+/* Reports that this thread was stalled for the last `time_ms`. The link's timeouts are extended by that
+ * time, so that the stall is not blamed on the other side. */
 void peer_link_held_up(struct peer_link *link, uint64_t time_ms, uint64_t now_ms);
-/* What time brings: pings (to be flushed), and the ends of those that are too slow or silent. When to ask
- * again. */
+/* Handles the timers of the link. It queues a ping if one is due (the caller must flush it), and ends a
+ * link whose handshake is too slow or whose peer is unresponsive. Returns when to call it again. */
 uint64_t peer_link_tend(struct peer_link *link, uint64_t now_ms, uint64_t heartbeat_ms);
 
 #endif

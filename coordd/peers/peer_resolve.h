@@ -1,5 +1,5 @@
-/* Names of peers into addresses, in a thread of its own for each look-up: a name server that does not answer
- * holds up nobody. Numeric addresses need no thread. */
+/* Resolves peer addresses. Each DNS lookup runs in a dedicated thread, so that an unresponsive name server
+ * blocks nothing else. Numeric addresses need no thread. */
 #ifndef COORDD_PEER_RESOLVE_H
 #define COORDD_PEER_RESOLVE_H
 
@@ -13,18 +13,19 @@ struct peer_addresses {
     struct sockaddr_storage list[PEER_ADDRESSES_MAX];
     socklen_t sizes[PEER_ADDRESSES_MAX];
     size_t count;
-    char error[96]; /* count 0: why */
+    char error[96]; /* the reason if count is 0 */
 };
 
 struct peer_lookup;
 
-/* "HOST:PORT", "[::1]:PORT". `passive`: to listen on. True when it is known at once: a numeric address, or
- * one that cannot be one. */
+/* Resolves "HOST:PORT" or "[::1]:PORT" without DNS. Set `passive` for an address to listen on. Returns
+ * true if `found` is final, because the address is numeric or malformed, and false if a lookup is needed. */
 bool peer_resolve_now(const char *address, bool passive, struct peer_addresses *found);
-/* wake: an eventfd that is written when it is done; negative: none. */
+/* Starts a lookup. `wake` is an eventfd that is signalled on completion, or negative for none. */
 struct peer_lookup *peer_lookup_begin(const char *address, int wake);
 bool peer_lookup_done(const struct peer_lookup *lookup);
-/* What was found; when it is not done yet the thread gives it back itself later. */
+/* Copies the result to `found` and frees the lookup. If the lookup is still running, its thread frees it
+ * later. */
 void peer_lookup_end(struct peer_lookup *lookup, struct peer_addresses *found);
 
 #endif

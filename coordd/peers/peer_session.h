@@ -1,18 +1,23 @@
-/* The conversation with another node without the socket under it: bytes that came go in, in any pieces; bytes
- * to be sent gather in `out`. No clock and no randomness either: two sessions can be driven against each
- * other byte by byte.
+/* The protocol state machine of one peer connection, without the socket. The caller passes in received bytes
+ * in pieces of any size, and sends the bytes that collect in `out`. A session uses no clock and no randomness,
+ * so a test can run two sessions against each other byte by byte.
  *
- *   who dialled                 who accepted
- *   greeting ------>            <------ greeting     both at once
- *   proof    ------>                                 with a shared secret: who only knocks gets no proof,
- *                               <------ proof        nothing to try secrets on
- *   ready    ------>            <------ ready        an empty frame: "you are accepted"
- *   frames   ------>            <------ frames       an empty one says only that the sender is there
+ *   dialling side       accepting side
+ *   greeting ------>    <------ greeting    sent concurrently
+ *   proof    ------>                        only with a shared secret
+ *                       <------ proof
+ *   ready    ------>    <------ ready       an empty frame that means "you are accepted"
+ *   frames   ------>    <------ frames      an empty frame is a keepalive
  *
- * Invariants: 1. nothing that comes is believed before all of it has passed; until then a session takes no
- * memory but its own. 2. A session is up only once the other side has said that it accepts this one: with
- * TLS 1.3 a client's handshake is done before its certificate is judged. 3. After the end nothing is taken or
- * sent, but a refusal in `out`. */
+ * The accepting side sends its proof only after it has verified the other proof. An attacker who merely
+ * connects therefore gets nothing to test guessed secrets against.
+ *
+ * Invariants:
+ * 1. Nothing that the peer sends is trusted until it has passed all checks. Until then, the session allocates
+ *    no memory for it.
+ * 2. A session is up only after the peer has confirmed that it accepts this side. This is necessary because a
+ *    TLS 1.3 client finishes its handshake before the server has verified its certificate.
+ * 3. After a session has ended, it consumes and sends nothing, except for a refusal in `out`. */
 #ifndef COORDD_PEER_SESSION_H
 #define COORDD_PEER_SESSION_H
 
@@ -22,27 +27,28 @@
 enum { PEER_WHERE_SIZE = 100 };
 
 enum peer_stage {
-    PEER_GREETING, /* waits for the greeting */
-    PEER_PROVING,  /* for the proof */
-    PEER_AGREEING, /* for "ready" */
+    PEER_GREETING, /* waiting for the greeting */
+    PEER_PROVING,  /* waiting for the proof of the secret */
+    PEER_AGREEING, /* waiting for "ready" */
     PEER_UP,
     PEER_OVER
 };
 
-/* Who this node is and what it asks of others; outlives its sessions. */
+/* This node's identity and its requirements for peers. It is shared by all sessions and outlives them. */
 struct peer_world {
     const struct peers_identity *identity;
     const char *advertise;
     /* The accepted secrets. The dialling side proves one of them, and the other side replies with the same
      * one. */
     const struct secret *secrets;
-    size_t secret_count;                /* 0: the cluster has no secret */
-    const struct peers_member *members; /* none while the node belongs to no cluster */
+    size_t secret_count;                /* 0 if the cluster has no secret */
+    const struct peers_member *members; /* empty while the node belongs to no cluster */
     size_t member_count;
-    uint64_t level;        /* the most that this node can do */
-    const uint64_t *floor; /* who can do less is refused; NULL: nobody */
-    uint64_t process;      /* a random number */
-    /* Whether another process that is the same node is linked already, and where; NULL: nobody looks. */
+    uint64_t level;        /* the highest cluster feature level that this node supports */
+    const uint64_t *floor; /* the lowest level that a peer must support; NULL for no minimum */
+    uint64_t process;      /* a random ID of this process */
+    /* Returns true if another process with the peer's node ID is already connected, and describes its
+     * address in `where`. May be NULL. */
     bool (*is_taken)(const struct peer_world *world, const struct peer_greeting *theirs,
                      char where[PEER_WHERE_SIZE]);
     /* Whether the certificate with this name is known to belong to a client. May be NULL. */
@@ -51,33 +57,37 @@ struct peer_world {
 
 struct peer_session {
     const struct peer_world *world;
-    bool dials;        /* this side made the connection */
-    uint64_t expected; /* node that is to answer, 0: any */
-    SSL *tls;          /* what it runs over, NULL: nothing */
+    bool dials;        /* this side opened the connection */
+    uint64_t expected; /* the ID of the node that should respond, or 0 for any */
+    SSL *tls;          /* the underlying TLS connection, or NULL */
     size_t secret;     /* index into world->secrets, modulo their count */
     enum peer_stage stage;
     bool was_up;
     struct peer_greeting theirs;
-    uint8_t greetings[2 * PEER_GREETING_SIZE]; /* dialler's, accepter's */
+    uint8_t greetings[2 * PEER_GREETING_SIZE]; /* the dialling side's, then the accepting side's */
     struct peer_seal sealing, opening;
     struct buffer out;
-    uint32_t code; /* of the refusal that ended it, from either side; 0: none */
-    char why[128]; /* it is over */
+    uint32_t code; /* the enum peer_refusal that either side ended the session with, or 0 */
+    char why[128]; /* the reason why the session ended */
 };
 
-/* Zeroes but for world, dials, expected and tls; the greeting goes out with this nonce. */
+/* Queues the greeting with this nonce. The session must be zeroed, except for world, dials, expected, tls
+ * and secret. */
 void peer_session_begin(struct peer_session *session, const uint8_t nonce[PEER_NONCE_SIZE]);
-void peer_session_free(struct peer_session *session); /* what it holds, not itself */
+/* Frees the resources of the session, but not the struct itself. */
+void peer_session_free(struct peer_session *session);
 
-/* Takes one piece off the front of the bytes. Returns how many it took; 0: it wants more first, or is over.
- * A frame's body is set when one was complete. */
+/* Consumes one greeting, proof or frame from the front of `bytes`, and returns its size. Returns 0 if more
+ * bytes are needed or the session has ended. Sets `body` if it consumed a frame with a payload. */
 size_t peer_session_take(struct peer_session *session, struct slice bytes, struct slice *body);
 
-/* The other side can do less than the cluster; a link that was up before may have become so. */
+/* Returns true if the peer does not support the cluster's feature level. This can become true for an
+ * established link when the cluster's level is raised. */
 bool peer_session_too_old(const struct peer_session *session);
 /* Whether the other side is one of world->members. */
 bool peer_session_is_member(const struct peer_session *session);
-void peer_session_send(struct peer_session *session, struct slice body); /* when up */
-void peer_session_end(struct peer_session *session, const char *why);    /* the first reason counts */
+void peer_session_send(struct peer_session *session, struct slice body); /* The session must be up. */
+/* Ends the session. If it has already ended, the first reason is kept. */
+void peer_session_end(struct peer_session *session, const char *why);
 
 #endif

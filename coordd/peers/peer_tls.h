@@ -1,5 +1,6 @@
-/* TLS 1.3 between nodes: each shows a certificate that the given authority signed, and whose DNS names hold
- * the node's name (its id is a random number made at its first start, which no certificate can know). */
+/* Mutual TLS 1.3 between nodes. Each node presents a certificate that the configured CA has issued and
+ * whose DNS names include the node's name. The name is used because the node's ID is a random number
+ * chosen at its first start, which no certificate can contain. */
 #ifndef COORDD_PEER_TLS_H
 #define COORDD_PEER_TLS_H
 
@@ -27,11 +28,12 @@ void peer_tls_warn(const struct peer_tls *tls, const char *name, const char *cer
 bool peer_tls_peer_is_server(const SSL *connection);
 /* The name that the other side's certificate would have on the client port, or NULL. The caller frees it. */
 char *peer_tls_client_name(const SSL *connection);
-/* The certificate that came over this connection has the node's name, whole, among its DNS names: no common
- * name, no wildcard. */
+/* Returns true if the other side's certificate is valid and has exactly `name` among its DNS names. The
+ * common name and wildcards do not count. */
 bool peer_tls_names(SSL *connection, const char *name);
 
-/* Why the handshake failed, or the other side broke off: as OpenSSL puts it; "" it does not say. */
+/* Writes OpenSSL's reason for a failed handshake or an aborted connection to `text`, or "" if there is
+ * none. */
 void peer_tls_reason(const SSL *connection, char *text, size_t size);
 
 #endif

@@ -1,11 +1,13 @@
-/* The links to the other nodes: framed, authenticated connections on the peer port, driven by the node thread
- * (no thread of its own but one that resolves names). The simulator links its own definitions.
+/* The links to the other nodes, which are framed and authenticated connections on the peer port. The node
+ * thread drives them; the only additional threads resolve names. The simulator links its own
+ * implementation of this header.
  *
- * Every node dials every member it follows; frames flow both ways over any connection, so that a node that
- * is not a member here can be answered. A frame is delivered whole, unchanged and from whom it says, or not
- * at all; it may be lost, and frames that went over different connections may overtake each other.
+ * Every node dials every node that it follows (peers_follow). Frames flow in both directions over any
+ * connection, so this node can also reply to a node that it does not know as a member. A frame is
+ * delivered complete, unchanged and with its true sender, or not at all. Frames can be lost, and frames on
+ * different connections can be reordered.
  *
- * Ownership: peers_send copies. What peers_take gives lives until the next peers_take. */
+ * peers_send copies the body. The frames that peers_take returns are valid until its next call. */
 #ifndef COORDD_PEERS_H
 #define COORDD_PEERS_H
 
@@ -13,8 +15,10 @@
 #include "raft/raft.h"
 
 enum {
-    PEERS_FRAME_MAX = 5 * 1024 * 1024,  /* body of a frame; longer ones are refused before memory is taken */
-    PEERS_QUEUE_MAX = 16 * 1024 * 1024, /* bytes that wait for one slow peer; beyond, frames are dropped */
+    /* The maximum size of a frame body. A larger frame is rejected before any memory is allocated. */
+    PEERS_FRAME_MAX = 5 * 1024 * 1024,
+    /* The maximum number of bytes queued for one slow peer. Further frames are dropped. */
+    PEERS_QUEUE_MAX = 16 * 1024 * 1024,
     PEERS_TARGETS_MAX = 4 * RAFT_MEMBERS_MAX
 };
 
@@ -22,34 +26,38 @@ struct peers;
 struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
 
 struct peers_identity {
-    uint64_t cluster; /* 0: not known yet: a node that waits to be founded or added */
+    uint64_t cluster; /* 0 while the node waits to bootstrap or join a cluster */
     uint64_t node;
     const char *name;
 };
 
 struct peers_settings {
     struct peers_identity identity;
-    const char *listen;      /* HOST:PORT; NULL: no peer port (a cluster of one) */
-    const char *advertise;   /* HOST:PORT by which the others reach this node; NULL: listen */
-    const char *known;       /* what that was before, for a listen that is every address; NULL: nothing */
-    const char *secret_file; /* authentication by a shared secret */
+    const char *listen;    /* HOST:PORT, or NULL for a single node without a peer port */
+    const char *advertise; /* HOST:PORT at which other nodes reach this node; NULL means `listen` */
+    /* The address that was advertised previously, or NULL. It is used if `advertise` is not set and
+     * `listen` is a wildcard address. */
+    const char *known;
+    const char *secret_file;        /* authentication by a shared secret */
     const char *second_secret_file; /* also accepted during a rotation; the file may be missing or empty */
     const char *cert_file, *key_file, *ca_file; /* authentication by certificates */
     /* Whether the certificate with this name belongs to a client; see peers_check_client_cas. May be NULL. */
     bool (*is_client)(void *context, const char *name);
     void *context;
-    uint64_t level;        /* the most that this node can do (coord/level.h) */
-    const uint64_t *floor; /* who can do less is refused; it may rise meanwhile. NULL: anybody may come */
-    int wake;              /* a descriptor whose readability ends peers_wait; negative: none */
+    uint64_t level; /* the highest cluster feature level that this node supports (coord/level.h) */
+    /* Points to the lowest level that a peer must support, which can increase at any time. NULL means no
+     * minimum. */
+    const uint64_t *floor;
+    int wake; /* peers_wait returns when this descriptor is readable; negative for none */
     uint64_t heartbeat_ms;
 };
 
-/* NULL with one line for the operator in error: an address that cannot be had, a secret or certificate that
- * cannot be read, a listen address beyond loopback without either kind of authentication. */
+/* On failure, returns NULL with one line for the operator in `error`. It fails if the address cannot be
+ * bound, if a secret or certificate cannot be read, or if a non-loopback address has no authentication. */
 struct peers *peers_open(const struct peers_settings *settings, char *error, size_t error_size);
 void peers_close(struct peers *peers);
-unsigned peers_port(const struct peers *peers);       /* of the peer port; 0: none */
-const char *peers_address(const struct peers *peers); /* what this node advertises, HOST:PORT */
+unsigned peers_port(const struct peers *peers);       /* the peer port, or 0 if there is none */
+const char *peers_address(const struct peers *peers); /* the advertised HOST:PORT */
 
 /* One thread, which need not be the node thread, may call the following three functions while the links are
  * in use.
@@ -66,66 +74,78 @@ bool peers_watch_certificates(struct peers *peers);
  * starts to consult `is_client`. */
 void peers_check_client_cas(struct peers *peers, struct ssl_ctx_st *clients);
 
-/* When the first of the certificates that let this node in expires, ms since 1970; 0: there is none. */
+/* Returns the earliest expiry in this node's certificate chain, in ms since 1970, or 0 without
+ * certificates. */
 uint64_t peers_certificate_ends_ms(const struct peers *peers);
 
-/* From now on this is who we are (a node without a cluster found one): every connection is made anew. */
+/* Sets the cluster ID after the node has bootstrapped or joined a cluster. All links are reconnected, so
+ * that their greetings carry the new ID. */
 void peers_identify(struct peers *peers, uint64_t cluster);
 
-/* Whom to keep a link to; ends the links to all others. `node` 0: whoever answers at that address. A node may
- * stand there with several addresses: all are tried, until it is linked by one. */
+/* peers_follow sets the nodes to keep a link to, and closes the outgoing links to all others. If `node` is
+ * 0, any node at that address is accepted. A node can be listed with several addresses, which are all
+ * tried until one connects. */
 struct peers_target {
     uint64_t node;
     const char *address;
 };
 void peers_follow(struct peers *peers, const struct peers_target *targets, size_t count);
 
-/* The current members, which the peer port trusts more than other nodes (peer_session.c, peer_keys.c).
- * Copies. */
+/* peers_know copies the list of current members, which the peer port trusts more than other nodes
+ * (peer_session.c, peer_keys.c). */
 struct peers_member {
     uint64_t node;
     char name[RAFT_NAME_SIZE];
 };
 void peers_know(struct peers *peers, const struct peers_member *members, size_t count);
 
-/* Waits until until_ms (CLOCK_BOOTTIME), a frame or greeting has come, or `wake` is readable; never longer.
- */
+/* Waits until a frame or greeting arrives or `wake` is readable, but no later than until_ms
+ * (CLOCK_BOOTTIME). */
 void peers_wait(struct peers *peers, uint64_t until_ms);
 
-/* What came since the last call, in the order of arrival per connection. A greeting (body empty) comes once
- * for each connection that was made, before its frames. That a followed node is gone comes once, behind all
- * that it said: its process has ended, since no connection is left and nobody listens where it was reached,
- * or since another process greets. A cut cable or a dead machine looks otherwise: nothing comes. */
+/* peers_take returns what has arrived since its last call, in arrival order for each connection. Besides
+ * ordinary frames, the list has two kinds of notices:
+ * - A greeting has an empty body. It appears once for each new connection, before that connection's
+ *   frames.
+ * - `gone` means that the process of a followed node has exited. It appears once, after all frames of that
+ *   process. The evidence is either that no connection is left and the node's last address refuses
+ *   connections, or that a different process has greeted with the same node ID. A network partition or a
+ *   dead machine produces no such notice. */
 struct peer_frame {
     const struct peer_frame *next;
-    uint64_t from;       /* authenticated as a node of this cluster (with a secret: as one that says so) */
-    uint64_t cluster;    /* of the sender; 0: it has none yet */
-    uint64_t process;    /* of the sender: another number after each start; 0: of version 0.1.0 */
-    bool greeting, gone; /* gone: of `from`, nothing else is said */
-    const char *name, *address; /* greeting: the sender's name and advertised address */
-    uint64_t level;             /* greeting: the most that it can do (coord/level.h); 0: not known */
+    /* The sender's node ID. It is authenticated as a node of this cluster, but a shared secret does not
+     * prove which node it is. */
+    uint64_t from;
+    uint64_t cluster;           /* the sender's cluster ID, or 0 if it has none yet */
+    uint64_t process;           /* changes with each start of the sender; 0 if it supports only level 1 */
+    bool greeting, gone;        /* If `gone` is set, only `from` is meaningful. */
+    const char *name, *address; /* in a greeting: the sender's name and advertised address */
+    uint64_t level;             /* in a greeting: the highest level that the sender supports; 0 if unknown */
     struct slice body;
 };
 const struct peer_frame *peers_take(struct peers *peers);
 
-/* Hands a frame to a link to that node. False: there is none, or its queue is full; then it is lost. */
+/* Queues a frame on a link to node `to`. Returns false and drops the frame if there is no link or its
+ * queue is full. */
 bool peers_send(struct peers *peers, uint64_t to, struct slice body);
-/* Everything that was handed over is given to the kernel as far as it takes it. */
+/* Writes as much of the queued output as the kernel accepts without blocking. */
 void peers_flush(struct peers *peers);
 
-/* After how much silence a link is given up. */
+/* Returns how long a link may receive nothing before it is closed. */
 static inline uint64_t peers_patience_ms(uint64_t heartbeat_ms)
 {
     return 5 * heartbeat_ms + 500;
 }
 
-/* How the link to a followed node stands, for people. */
+/* The status of the link to a followed node, as shown to operators. */
 struct peer_link_state {
     bool up;
-    bool twin;         /* refused there: another process that is this node is linked, `error` says where */
+    /* The peer refused because another process with our node ID is connected to it. `error` has its
+     * address. */
+    bool twin;
     size_t foreign;    /* the number of its addresses at which a node of another cluster responds */
-    uint64_t since_ms; /* CLOCK_BOOTTIME of the last change; 0: never connected */
-    char error[128];   /* why it is down: "connection refused" */
+    uint64_t since_ms; /* CLOCK_BOOTTIME of the last change; 0 if never connected */
+    char error[128];   /* why the link is down, such as "connection refused" */
 };
 struct peer_link_state peers_state(const struct peers *peers, uint64_t node);
 

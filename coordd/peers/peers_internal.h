@@ -1,4 +1,4 @@
-/* What the files of the peer links share: the links themselves, and whom to dial. */
+/* The state that the files of this folder share: the links, the addresses to dial, and the credentials. */
 #ifndef COORDD_PEERS_INTERNAL_H
 #define COORDD_PEERS_INTERNAL_H
 
@@ -12,48 +12,50 @@
 
 enum {
     LINKS_MAX = 256,
-    STRANGERS_MAX = 64, /* accepted connections that have not proved yet who they are */
+    STRANGERS_MAX = 64, /* the limit on accepted connections that have not authenticated yet */
     MEMBERS_MAX = RAFT_MEMBERS_MAX
 };
 
-/* The secrets of both files, each also in the form in which version 0.1.0 reads that file. */
+/* The secrets of both files. Each can also appear in its legacy form (see secret_file_read). */
 struct peer_secrets {
     struct secret list[4];
     size_t count;
 };
 
 struct peer_keys {
-    /* In use by the node thread: */
+    /* The node thread owns these fields. */
     struct peer_secrets secrets;
     struct peer_tls tls; /* its contexts are NULL without certificates */
-    uint64_t warned_ms;  /* when the expiry was last checked; 0: never */
+    uint64_t warned_ms;  /* when the expiry was last checked; 0 if never */
 
-    /* Passed from the thread that reloads to the node thread: */
+    /* The reloading thread passes these fields to the node thread. */
     struct peer_secrets *_Atomic newer_secrets;
     struct peer_tls *_Atomic newer_tls;
     atomic_bool trusts_client_ca; /* client certificates pass the TLS handshake, and there is no secret */
 
-    /* In use by the thread that reloads: */
+    /* The reloading thread owns these fields. */
     struct file_watch watch;
     SSL_CTX *latest;           /* the context that was read last */
     bool requires_both_usages; /* a certificate without serverAuth or clientAuth is an error, not a warning */
 };
 
+/* An address that this node keeps an outgoing link to. */
 struct target {
-    uint64_t node; /* 0: whoever answers */
+    uint64_t node; /* 0 accepts any node at this address */
     char address[160];
     struct peer_link *link;
     struct peer_lookup *lookup;
     uint64_t lookup_began_ms;
     struct peer_addresses found;
-    size_t tried;  /* of the addresses that were found last */
+    size_t tried;  /* how many addresses in `found` have been tried */
     size_t secret; /* which secret to try; it advances when the other side rejects one */
     uint64_t dial_at_ms, backoff_ms, changed_ms;
     char error[128];
     bool twin, foreign; /* see struct peer_link_state */
-    /* Of the node, when it was linked last by whatever target; zeroes: never, or it is gone since. */
+    /* The process ID in the node's latest greeting, over any link. This field and `reached` are zero if
+     * the node was never connected or has exited since. */
     uint64_t process;
-    char reached[64]; /* the numeric address at which it was dialled */
+    char reached[64]; /* the numeric address at which the node was last dialled successfully */
 };
 
 struct peers {
@@ -67,10 +69,10 @@ struct peers {
     unsigned port;
     struct st_h2o_evloop_t *loop;
     struct st_h2o_socket_t *listener, *waker, *finder;
-    int found_fd; /* an eventfd: a name was looked up; negative: no loop yet */
+    int found_fd; /* an eventfd that signals a finished lookup; negative until the loop exists */
     bool woken;
-    uint64_t looked_ms;       /* when this thread last cared for the links */
-    uint64_t accept_again_ms; /* 0: accepting */
+    uint64_t looked_ms;       /* when this thread last serviced the links */
+    uint64_t accept_again_ms; /* when to resume accepting; 0 if not paused */
     struct peer_link *links[LINKS_MAX];
     size_t link_count;
     struct target targets[PEERS_TARGETS_MAX];
@@ -85,7 +87,7 @@ static inline const struct peer_tls *peers_tls(const struct peers *peers)
     return peers->keys.tls.server ? &peers->keys.tls : NULL;
 }
 
-/* peers_open.c: what can be done and fail before there is a loop. */
+/* peers_open.c: performs the setup steps that can fail, before the event loop exists. */
 bool peers_prepare(struct peers *peers, char *error, size_t error_size);
 
 /* peer_keys.c */
@@ -96,16 +98,18 @@ void peers_keys_tick(struct peers *peers, uint64_t now_ms);
 
 /* peer_target.c */
 void target_drop(struct target *target);
-/* Looks its name up, dials, as far as it is time; when to ask again. */
+/* Resolves and dials the target when its backoff has passed. Returns when to call it again. */
 uint64_t target_tend(struct peers *peers, struct target *target, uint64_t now_ms);
 void target_up(struct peers *peers, struct peer_link *link);
-/* A link is up, whoever made it. True: the process to which the last one led has ended. */
+/* Call this when any link comes up, incoming or outgoing. Returns true if the node has restarted, which
+ * means that the process of its previous link has exited. */
 bool target_met(struct peers *peers, const struct peer_link *link);
-/* Its link is over. False: it is no target's. */
+/* Call this when a link has ended. Returns false for an incoming link, which belongs to no target. */
 bool target_down(struct peers *peers, struct peer_link *link);
 
 /* peers.c */
 void peers_need_loop(struct peers *peers);
-void peers_gone(struct peers *peers, uint64_t node); /* its process has ended */
+/* Queues the notice that the node's process has exited. */
+void peers_gone(struct peers *peers, uint64_t node);
 
 #endif
