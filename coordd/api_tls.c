@@ -20,7 +20,7 @@ static struct {
     bool requires_certificate;
     struct api_tls current;
     uint64_t warned_ms;
-} own;
+} state;
 
 /* The ALPN callback. `offered` lists the client's protocols, each prefixed with its length. The handshake
  * fails unless HTTP/1.1 or HTTP/1.0 is among them. */
@@ -38,9 +38,9 @@ static int choose_protocol(SSL *tls, const unsigned char **chosen, unsigned char
 }
 
 /* Rejects a client certificate that has no name, because the name is what identifies the client. */
-static int check_client(int good, X509_STORE_CTX *check)
+static int verify_client(int preverified, X509_STORE_CTX *check)
 {
-    if (!good || X509_STORE_CTX_get_error_depth(check) > 0) return good;
+    if (!preverified || X509_STORE_CTX_get_error_depth(check) > 0) return preverified;
     char *name = certificate_name(X509_STORE_CTX_get0_cert(check));
     if (!name) X509_STORE_CTX_set_error(check, X509_V_ERR_APPLICATION_VERIFICATION);
     free(name);
@@ -49,10 +49,10 @@ static int check_client(int good, X509_STORE_CTX *check)
 
 /* The handshake lists the accepted CAs, so that a client with several certificates can choose the right one.
  */
-static void ask_for_certificates(SSL_CTX *context)
+static void request_client_certificates(SSL_CTX *context)
 {
-    int required = own.requires_certificate ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
-    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | required, check_client);
+    int required = state.requires_certificate ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER | required, verify_client);
     STACK_OF(X509) *cas = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
     for (int i = 0; i < sk_X509_num(cas); i++) SSL_CTX_add_client_CA(context, sk_X509_value(cas, i));
     sk_X509_pop_free(cas, X509_free);
@@ -62,21 +62,22 @@ static void ask_for_certificates(SSL_CTX *context)
 /* Reads the files and replaces state.current, or returns false with one line for the operator in `error`. */
 static bool read_files(char *error, size_t error_size)
 {
-    file_watch_reset(&own.watch);
-    SSL_CTX *context = certificates_read(TLS1_2_VERSION, &own.files, own.current.context, error, error_size);
+    file_watch_reset(&state.watch);
+    SSL_CTX *context =
+        certificates_read(TLS1_2_VERSION, &state.files, state.current.context, error, error_size);
     if (!context) return false;
     SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
     /* Makes SSL_read return after each TLS record that carries no application data, instead of reading on. */
     SSL_CTX_clear_mode(context, SSL_MODE_AUTO_RETRY);
     SSL_CTX_set_alpn_select_cb(context, choose_protocol, NULL);
-    if (own.files.ca.path) ask_for_certificates(context);
+    if (state.files.ca.path) request_client_certificates(context);
     if (!certificate_allows(SSL_CTX_get0_certificate(context), X509_PURPOSE_SSL_SERVER))
         LOG(WARN, "clients will reject this node's certificate: its key usage does not allow serverAuth",
-            {"file", own.files.cert.path});
-    SSL_CTX_free(own.current.context);
-    own.current = (struct api_tls){context, certificates_end_ms(context)};
-    own.warned_ms = 0;
+            {"file", state.files.cert.path});
+    SSL_CTX_free(state.current.context);
+    state.current = (struct api_tls){context, certificates_end_ms(context)};
+    state.warned_ms = 0;
     return true;
 }
 
@@ -88,46 +89,47 @@ bool api_tls_open(const struct config *config, char *error, size_t error_size)
         snprintf(error, error_size, "TLS takes --tls-cert and --tls-key: give both");
         return false;
     }
-    own.files = (struct certificate_files){{"--tls-cert", cert}, {"--tls-key", key}, {"--tls-client-ca", ca}};
-    own.watch = (struct file_watch){.paths = {cert, key, ca}};
-    own.requires_certificate = strcmp(config->tls_client_auth, "required") == 0;
+    state.files =
+        (struct certificate_files){{"--tls-cert", cert}, {"--tls-key", key}, {"--tls-client-ca", ca}};
+    state.watch = (struct file_watch){.paths = {cert, key, ca}};
+    state.requires_certificate = strcmp(config->tls_client_auth, "required") == 0;
     return read_files(error, error_size);
 }
 
 void api_tls_close(void)
 {
-    SSL_CTX_free(own.current.context);
-    own.current = (struct api_tls){0};
+    SSL_CTX_free(state.current.context);
+    state.current = (struct api_tls){0};
 }
 
 struct api_tls api_tls_current(void)
 {
-    return own.current;
+    return state.current;
 }
 
 bool api_tls_reload(struct api *api)
 {
     char error[1024];
-    if (!own.current.context) return true;
+    if (!state.current.context) return true;
     if (!read_files(error, sizeof error)) {
         LOG(ERROR, "the new certificate for clients cannot be used: the one before stays", {"why", error});
         return false;
     }
-    api_secure(api, own.current);
+    api_secure(api, state.current);
     return true;
 }
 
 /* Logs failed TLS handshakes, and clients that use TLS on a plaintext port or plaintext on a TLS port.
  * Logs at most once a minute. */
-static void tell_of_trouble(struct api *api, uint64_t now_ms)
+static void log_tls_errors(struct api *api, uint64_t now_ms)
 {
-    enum { PAUSE_MS = 60 * 1000 };
-    static struct api_tls_trouble told;
-    static uint64_t told_ms;
+    enum { LOG_INTERVAL_MS = 60 * 1000 };
+    static struct api_tls_trouble logged;
+    static uint64_t logged_ms;
     struct api_tls_trouble now = api_tls_trouble(api);
-    uint64_t failed = now.failed - told.failed, tls = now.wrong_tls - told.wrong_tls,
-             plain = now.wrong_plain - told.wrong_plain;
-    if (!(failed || tls || plain) || (told_ms && now_ms < told_ms + PAUSE_MS)) return;
+    uint64_t failed = now.failed - logged.failed, tls = now.wrong_tls - logged.wrong_tls,
+             plain = now.wrong_plain - logged.wrong_plain;
+    if (!(failed || tls || plain) || (logged_ms && now_ms < logged_ms + LOG_INTERVAL_MS)) return;
     if (failed)
         LOG(WARN, "clients failed to connect by TLS", {"times", log_number(failed)}, {"last", now.why});
     if (tls)
@@ -136,22 +138,22 @@ static void tell_of_trouble(struct api *api, uint64_t now_ms)
     if (plain)
         LOG(WARN, "clients speak plain HTTP to an address with TLS: they must ask https://",
             {"times", log_number(plain)});
-    told = now;
-    told_ms = now_ms;
+    logged = now;
+    logged_ms = now_ms;
 }
 
 bool api_tls_tick(struct api *api)
 {
     uint64_t now_ms = boottime_ms();
-    tell_of_trouble(api, now_ms);
-    if (!own.current.context) return false;
-    bool reloaded = file_watch_poll(&own.watch) && api_tls_reload(api);
+    log_tls_errors(api, now_ms);
+    if (!state.current.context) return false;
+    bool reloaded = file_watch_poll(&state.watch) && api_tls_reload(api);
     if (reloaded)
         LOG(INFO, "the certificate for clients has changed: it was read again",
-            {"file", own.files.cert.path});
-    if (!own.warned_ms || now_ms >= own.warned_ms + DAY_MS) {
-        own.warned_ms = now_ms;
-        certificates_warn("clients", own.files.cert.path, own.current.ends_ms);
+            {"file", state.files.cert.path});
+    if (!state.warned_ms || now_ms >= state.warned_ms + DAY_MS) {
+        state.warned_ms = now_ms;
+        certificates_warn("clients", state.files.cert.path, state.current.ends_ms);
     }
     return reloaded;
 }

@@ -258,7 +258,7 @@ bool certificates_trust_ca_of(SSL_CTX *context, SSL_CTX *other)
 
 /* --- expiry --- */
 
-static uint64_t ends_ms(const X509 *certificate)
+static uint64_t expiry_ms(const X509 *certificate)
 {
     struct tm end;
     if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1) return UINT64_MAX;
@@ -269,21 +269,21 @@ static uint64_t ends_ms(const X509 *certificate)
 uint64_t certificates_end_ms(SSL_CTX *context)
 {
     X509 *own = SSL_CTX_get0_certificate(context);
-    STACK_OF(X509) *between = NULL;
+    STACK_OF(X509) *intermediates = NULL;
     X509_STORE_CTX *search = X509_STORE_CTX_new();
-    uint64_t least_ms = ends_ms(own);
-    SSL_CTX_get0_chain_certs(context, &between);
-    if (search && X509_STORE_CTX_init(search, SSL_CTX_get_cert_store(context), own, between) == 1) {
+    uint64_t earliest_ms = expiry_ms(own);
+    SSL_CTX_get0_chain_certs(context, &intermediates);
+    if (search && X509_STORE_CTX_init(search, SSL_CTX_get_cert_store(context), own, intermediates) == 1) {
         X509_verify_cert(search); /* This call only builds the chain of issuers, so its result is ignored. */
         STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(search);
         for (int i = 0; i < sk_X509_num(chain); i++) {
-            uint64_t end_ms = ends_ms(sk_X509_value(chain, i));
-            if (end_ms < least_ms) least_ms = end_ms;
+            uint64_t end_ms = expiry_ms(sk_X509_value(chain, i));
+            if (end_ms < earliest_ms) earliest_ms = end_ms;
         }
     }
     X509_STORE_CTX_free(search);
     ERR_clear_error();
-    return least_ms;
+    return earliest_ms;
 }
 
 void certificates_warn(const char *peer, const char *file, uint64_t end_ms)

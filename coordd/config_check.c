@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-bool check_ports(const char *addresses, uint64_t least, char *why, size_t why_size)
+bool check_ports(const char *addresses, uint64_t min_port, char *why, size_t why_size)
 {
     for (size_t size; *addresses; addresses += size + (addresses[size] == ',')) {
         size = strcspn(addresses, ",");
@@ -14,9 +14,9 @@ bool check_ports(const char *addresses, uint64_t least, char *why, size_t why_si
         size_t digits = colon ? strspn(colon + 1, "0123456789") : 0;
         if (!digits || colon + 1 + digits != addresses + size) continue;
         unsigned long long port = digits > 9 ? UINT64_MAX : strtoull(colon + 1, NULL, 10);
-        if (port >= least && port <= 65535) continue;
+        if (port >= min_port && port <= 65535) continue;
         snprintf(why, why_size, "the port in '%.*s' must be from %llu to 65535", (int)size, addresses,
-                 (unsigned long long)least);
+                 (unsigned long long)min_port);
         return false;
     }
     return true;
@@ -25,10 +25,10 @@ bool check_ports(const char *addresses, uint64_t least, char *why, size_t why_si
 /* --- hosts --- */
 
 /* Extracts the host from a URL or from HOST:PORT, and removes trailing dots. */
-static struct slice host_in(struct slice text)
+static struct slice extract_host(struct slice text)
 {
     for (size_t i = 0; i + 3 <= text.size; i++)
-        if (memcmp(text.data + i, "://", 3) == 0) return host_in(slice_skip(text, i + 3));
+        if (memcmp(text.data + i, "://", 3) == 0) return extract_host(slice_skip(text, i + 3));
     size_t size = 0, colons = 0;
     bool brackets = text.size && text.data[0] == '[';
     while (size < text.size && text.data[size] != '/') colons += text.data[size++] == ':';
@@ -43,7 +43,7 @@ static struct slice host_in(struct slice text)
     return text;
 }
 
-static bool is_address_6(struct slice text)
+static bool is_ipv6_address(struct slice text)
 {
     char copy[INET6_ADDRSTRLEN];
     struct in6_addr address;
@@ -56,7 +56,7 @@ static bool is_address_6(struct slice text)
 static bool is_host(struct slice text)
 {
     if (text.size > 2 && text.data[0] == '[' && text.data[text.size - 1] == ']')
-        return is_address_6(slice_of(text.data + 1, text.size - 2));
+        return is_ipv6_address(slice_of(text.data + 1, text.size - 2));
     for (size_t i = 0; i < text.size; i++) {
         uint8_t byte = text.data[i];
         bool letter = (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z');
@@ -66,29 +66,30 @@ static bool is_host(struct slice text)
     return text.size > 0 && text.size <= 255;
 }
 
-static void say_odd(struct slice host, struct slice meant, struct buffer *odd)
+static void describe_bad_host(struct slice host, struct slice normalized, struct buffer *warning)
 {
-    buffer_printf(odd, "%s'%.*s' ", odd->size ? ", " : "", SLICE_ARGS(host));
-    if (is_host(meant))
-        buffer_printf(odd, "(taken as %.*s)", SLICE_ARGS(meant));
-    else if (is_address_6(meant))
-        buffer_printf(odd, "(taken as [%.*s])", SLICE_ARGS(meant));
+    buffer_printf(warning, "%s'%.*s' ", warning->size ? ", " : "", SLICE_ARGS(host));
+    if (is_host(normalized))
+        buffer_printf(warning, "(taken as %.*s)", SLICE_ARGS(normalized));
+    else if (is_ipv6_address(normalized))
+        buffer_printf(warning, "(taken as [%.*s])", SLICE_ARGS(normalized));
     else
-        buffer_add_text(odd, "(write each name in full, such as coord.example, xn--... for other letters, or "
-                             "* alone for any)");
+        buffer_add_text(warning,
+                        "(write each name in full, such as coord.example, xn--... for other letters, or "
+                        "* alone for any)");
 }
 
-void check_hosts(const char *hosts, struct buffer *meant, struct buffer *odd)
+void check_hosts(const char *hosts, struct buffer *normalized, struct buffer *warning)
 {
-    static const char between[] = ", \t\r\n;\"'";
-    while (*(hosts += strspn(hosts, between))) {
-        struct slice host = slice_of(hosts, strcspn(hosts, between)), name = host_in(host);
+    static const char separators[] = ", \t\r\n;\"'";
+    while (*(hosts += strspn(hosts, separators))) {
+        struct slice host = slice_of(hosts, strcspn(hosts, separators)), name = extract_host(host);
         bool any = slice_is(host, "*");
         if (any || is_host(name))
-            buffer_printf(meant, ",%.*s", SLICE_ARGS(name));
-        else if (is_address_6(name))
-            buffer_printf(meant, ",[%.*s]", SLICE_ARGS(name));
-        if (!any && (!is_host(host) || name.size != host.size)) say_odd(host, name, odd);
+            buffer_printf(normalized, ",%.*s", SLICE_ARGS(name));
+        else if (is_ipv6_address(name))
+            buffer_printf(normalized, ",[%.*s]", SLICE_ARGS(name));
+        if (!any && (!is_host(host) || name.size != host.size)) describe_bad_host(host, name, warning);
         hosts += host.size;
     }
 }
@@ -115,7 +116,7 @@ bool check_service(const char *variable, size_t name_size)
             strncmp(port + 6 + digits, "_SCTP", 5) == 0);
 }
 
-static char plain(char letter)
+static char fold_character(char letter)
 {
     return letter == '_' ? '-' : letter >= 'A' && letter <= 'Z' ? (char)(letter | 0x20) : letter;
 }
@@ -123,18 +124,18 @@ static char plain(char letter)
 /* Computes the Levenshtein distance, keeping one row of the matrix at a time. */
 size_t check_distance(const char *a, const char *b)
 {
-    enum { MOST = 64 };
-    size_t row[MOST], a_size = strlen(a), b_size = strlen(b);
-    if (a_size >= MOST || b_size >= MOST) return MOST;
+    enum { MAX_LENGTH = 64 };
+    size_t row[MAX_LENGTH], a_size = strlen(a), b_size = strlen(b);
+    if (a_size >= MAX_LENGTH || b_size >= MAX_LENGTH) return MAX_LENGTH;
     for (size_t k = 0; k <= b_size; k++) row[k] = k;
     for (size_t i = 1; i <= a_size; i++) {
-        size_t corner = row[0];
+        size_t diagonal = row[0];
         row[0] = i;
         for (size_t k = 1; k <= b_size; k++) {
-            size_t changed = corner + (plain(a[i - 1]) != plain(b[k - 1]));
-            corner = row[k];
-            size_t shorter = (row[k] < row[k - 1] ? row[k] : row[k - 1]) + 1;
-            row[k] = changed < shorter ? changed : shorter;
+            size_t substitution = diagonal + (fold_character(a[i - 1]) != fold_character(b[k - 1]));
+            diagonal = row[k];
+            size_t insert_or_delete = (row[k] < row[k - 1] ? row[k] : row[k - 1]) + 1;
+            row[k] = substitution < insert_or_delete ? substitution : insert_or_delete;
         }
     }
     return row[b_size];
@@ -142,14 +143,14 @@ size_t check_distance(const char *a, const char *b)
 
 bool check_open(const char *listens)
 {
-    static const char *const here[] = {"unix:", "127.", "localhost:", "[::1]:"};
+    static const char *const local_prefixes[] = {"unix:", "127.", "localhost:", "[::1]:"};
     bool open = false;
     for (const char *at = listens; at && *at && !open; at = strchr(at, ',') ? strchr(at, ',') + 1 : NULL) {
         at += strspn(at, " ");
         at += strncmp(at, "http://", 7) == 0 ? 7 : strncmp(at, "https://", 8) == 0 ? 8 : 0;
         open = true;
-        for (size_t i = 0; i < sizeof here / sizeof *here; i++)
-            open &= strncmp(at, here[i], strlen(here[i])) != 0;
+        for (size_t i = 0; i < sizeof local_prefixes / sizeof *local_prefixes; i++)
+            open &= strncmp(at, local_prefixes[i], strlen(local_prefixes[i])) != 0;
     }
     return open;
 }

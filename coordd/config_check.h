@@ -7,7 +7,7 @@
 /* Checks that every numeric port in `addresses` is between `min_port` and 65535. `addresses` is HOST:PORT
  * or a list of the form NAME=HOST:PORT,... On failure, returns false with a phrase in `why` that says what
  * to write. Other mistakes are detected when the addresses are used. */
-bool check_ports(const char *addresses, uint64_t least, char *why, size_t why_size);
+bool check_ports(const char *addresses, uint64_t min_port, char *why, size_t why_size);
 
 /* Returns true if any of the comma-separated listen addresses may be reachable from another machine. */
 bool check_open(const char *listens);
@@ -15,7 +15,7 @@ bool check_open(const char *listens);
 /* Normalizes a comma-separated list of allowed Host header values, or "*". `normalized` receives the hosts
  * without scheme, port, path and quotes, each preceded by a comma. `warning` receives a description of the
  * entries that had to be corrected or can never match a Host header. */
-void check_hosts(const char *hosts, struct buffer *meant, struct buffer *odd);
+void check_hosts(const char *hosts, struct buffer *normalized, struct buffer *warning);
 
 /* Returns true if `variable` (NAME=VALUE) is one that Kubernetes or Docker injects into a container for a
  * service called coordd or coordd-SOMETHING. Examples are COORDD_SERVICE_HOST, COORDD_SERVICE_PORT_HTTP,

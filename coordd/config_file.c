@@ -9,7 +9,7 @@
 
 enum { LINE_MAX_BYTES = 1022, FILE_MAX_BYTES = 1024 * 1024 };
 
-struct reading {
+struct parser {
     const char *path;
     struct arena *arena;
     unsigned number; /* the current line number */
@@ -17,15 +17,15 @@ struct reading {
     size_t error_size;
 };
 
-static bool refuse(struct reading *reading, const char *format, ...) __attribute__((format(printf, 2, 3)));
-static bool refuse(struct reading *reading, const char *format, ...)
+static bool parse_error(struct parser *parser, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static bool parse_error(struct parser *parser, const char *format, ...)
 {
     char why[400];
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(why, sizeof why, format, arguments);
     va_end(arguments);
-    snprintf(reading->error, reading->error_size, "%s:%u: %s", reading->path, reading->number, why);
+    snprintf(parser->error, parser->error_size, "%s:%u: %s", parser->path, parser->number, why);
     return false;
 }
 
@@ -41,67 +41,69 @@ static struct slice trim(struct slice text)
     return text;
 }
 
-static const char *keep(struct reading *reading, struct slice text)
+static const char *copy_string(struct parser *parser, struct slice text)
 {
-    return (const char *)arena_printf(reading->arena, "%.*s", SLICE_ARGS(text)).data;
+    return (const char *)arena_printf(parser->arena, "%.*s", SLICE_ARGS(text)).data;
 }
 
 /* Removes the typographic quotes and invisible spaces that word processors put around a value. */
-static struct slice trim_odd(struct slice value)
+static struct slice trim_typographic(struct slice value)
 {
-    static const char *const odd[] = {"\u201c", "\u201d", "\u201e", "\u2018", "\u2019",
-                                      "\u00ab", "\u00bb", "\u00a0", "\u200b"};
-    for (size_t i = 0; i < sizeof odd / sizeof *odd; i++) {
-        struct slice bytes = slice_text(odd[i]);
+    static const char *const marks[] = {"\u201c", "\u201d", "\u201e", "\u2018", "\u2019",
+                                        "\u00ab", "\u00bb", "\u00a0", "\u200b"};
+    for (size_t i = 0; i < sizeof marks / sizeof *marks; i++) {
+        struct slice bytes = slice_text(marks[i]);
         size_t size = value.size;
         if (slice_starts_with(value, bytes)) value = slice_skip(value, bytes.size);
         if (value.size >= bytes.size && slice_equal(slice_skip(value, value.size - bytes.size), bytes))
             value.size -= bytes.size;
-        if (value.size != size) return trim_odd(trim(value));
+        if (value.size != size) return trim_typographic(trim(value));
     }
     return value;
 }
 
 /* Sets `value` to the text between the quotes. Returns false unless `text` is one quoted string,
  * optionally followed by a comment. */
-static bool take_quoted(struct slice text, struct slice *value)
+static bool parse_quoted(struct slice text, struct slice *value)
 {
     const uint8_t *end = text.size > 1 ? memchr(text.data + 1, text.data[0], text.size - 1) : NULL;
     if (!end || (text.data[0] != '"' && text.data[0] != '\'')) return false;
     *value = slice_of(text.data + 1, (size_t)(end - text.data) - 1);
-    struct slice rest = slice_skip(text, value->size + 2), behind = trim(rest);
-    return !behind.size || (behind.data[0] == '#' && is_blank(rest.data[0]));
+    struct slice rest = slice_skip(text, value->size + 2), tail = trim(rest);
+    return !tail.size || (tail.data[0] == '#' && is_blank(rest.data[0]));
 }
 
 /* Returns the value without its quotes or trailing comment. `text` is already trimmed, and `after_blank`
  * is true if a blank preceded it, in which case a leading '#' starts a comment. */
-static struct slice take_value(struct slice text, bool spaced)
+static struct slice parse_value(struct slice text, bool after_blank)
 {
     struct slice value;
-    if (take_quoted(text, &value)) return value;
+    if (parse_quoted(text, &value)) return value;
     size_t size = 0;
-    while (size < text.size && !(text.data[size] == '#' && (size ? is_blank(text.data[size - 1]) : spaced)))
+    while (size < text.size &&
+           !(text.data[size] == '#' && (size ? is_blank(text.data[size - 1]) : after_blank)))
         size++;
-    return trim_odd(trim(slice_of(text.data, size)));
+    return trim_typographic(trim(slice_of(text.data, size)));
 }
 
-static bool take_line(struct reading *reading, struct slice line, const struct config_line ***end)
+static bool parse_line(struct parser *parser, struct slice line, const struct config_line ***end)
 {
-    if (line.size > LINE_MAX_BYTES) return refuse(reading, "the line is longer than 1,000 bytes");
-    if (memchr(line.data, 0, line.size)) return refuse(reading, "it has a byte 0: save the file as UTF-8");
+    if (line.size > LINE_MAX_BYTES) return parse_error(parser, "the line is longer than 1,000 bytes");
+    if (memchr(line.data, 0, line.size))
+        return parse_error(parser, "it has a byte 0: save the file as UTF-8");
     line = trim(line);
     if (!line.size || line.data[0] == '#') return true;
     const uint8_t *equals = memchr(line.data, '=', line.size);
-    if (!equals) return refuse(reading, "not a `key = value` line: '%.*s'", SLICE_ARGS(line));
+    if (!equals) return parse_error(parser, "not a `key = value` line: '%.*s'", SLICE_ARGS(line));
     size_t size = (size_t)(equals - line.data);
-    struct slice behind = slice_skip(line, size + 1), whole = trim(behind);
-    struct config_line *taken = arena_alloc(reading->arena, sizeof *taken);
-    *taken = (struct config_line){.number = reading->number,
-                                  .key = keep(reading, trim(slice_of(line.data, size))),
-                                  .value = keep(reading, take_value(whole, whole.data > behind.data)),
-                                  .whole = keep(reading, whole)};
-    **end = taken;
-    *end = &taken->next;
+    struct slice tail = slice_skip(line, size + 1), whole = trim(tail);
+    struct config_line *parsed = arena_alloc(parser->arena, sizeof *parsed);
+    *parsed = (struct config_line){.number = parser->number,
+                                   .key = copy_string(parser, trim(slice_of(line.data, size))),
+                                   .value = copy_string(parser, parse_value(whole, whole.data > tail.data)),
+                                   .whole = copy_string(parser, whole)};
+    **end = parsed;
+    *end = &parsed->next;
     return true;
 }
 
@@ -115,11 +117,10 @@ static struct slice next_line(struct slice *text, uint8_t end)
     return line;
 }
 
-static bool take_lines(struct reading *reading, struct slice text, const struct config_line **lines)
+static bool parse_lines(struct parser *parser, struct slice text, const struct config_line **lines)
 {
     if (slice_starts_with(text, SLICE("\xff\xfe")) || slice_starts_with(text, SLICE("\xfe\xff"))) {
-        snprintf(reading->error, reading->error_size, "--config %s is UTF-16: save it as UTF-8",
-                 reading->path);
+        snprintf(parser->error, parser->error_size, "--config %s is UTF-16: save it as UTF-8", parser->path);
         return false;
     }
     text = utf8_skip_bom(text);
@@ -128,8 +129,8 @@ static bool take_lines(struct reading *reading, struct slice text, const struct 
     *lines = NULL;
     /* Lines end with LF or CRLF. A lone CR ends a line only in a file that has no LF. */
     uint8_t end = text.size && memchr(text.data, '\n', text.size) ? '\n' : '\r';
-    for (reading->number = 1; text.size; reading->number++)
-        if (!take_line(reading, next_line(&text, end), &lines)) return false;
+    for (parser->number = 1; text.size; parser->number++)
+        if (!parse_line(parser, next_line(&text, end), &lines)) return false;
     return true;
 }
 
@@ -151,11 +152,11 @@ static bool load(const char *path, struct buffer *text)
 bool config_file_read(const char *path, struct arena *arena, const struct config_line **lines, char *error,
                       size_t error_size)
 {
-    struct reading reading = {.path = path, .arena = arena, .error = error, .error_size = error_size};
+    struct parser parser = {.path = path, .arena = arena, .error = error, .error_size = error_size};
     struct buffer text = {0};
     bool good = load(path, &text);
     if (good)
-        good = take_lines(&reading, buffer_slice(&text), lines);
+        good = parse_lines(&parser, buffer_slice(&text), lines);
     else
         snprintf(error, error_size, "cannot read --config %s: %s", path, strerror(errno));
     buffer_free(&text);

@@ -10,7 +10,7 @@
 
 /* --- memory --- */
 
-static void lower(uint64_t *limit, uint64_t to)
+static void lower_limit(uint64_t *limit, uint64_t to)
 {
     if (to < *limit) *limit = to;
 }
@@ -22,16 +22,16 @@ static void read_limit(const char *path, uint64_t *limit)
     FILE *file = fopen(path, "re");
     if (!file) return;
     if (fgets(text, sizeof text, file) && *text >= '0' && *text <= '9')
-        lower(limit, strtoull(text, NULL, 10));
+        lower_limit(limit, strtoull(text, NULL, 10));
     fclose(file);
 }
 
 /* A cgroup's limit also applies to its descendants, so this reads `group` and all of its ancestors. */
-static void look_at_groups(const char *top, char *group, const char *name, uint64_t *limit)
+static void read_cgroup_limits(const char *root, char *group, const char *name, uint64_t *limit)
 {
     char path[1200];
     for (;;) {
-        snprintf(path, sizeof path, "%s%s/%s", top, group, name);
+        snprintf(path, sizeof path, "%s%s/%s", root, group, name);
         read_limit(path, limit);
         char *slash = strrchr(group, '/');
         if (!slash) return;
@@ -40,16 +40,16 @@ static void look_at_groups(const char *top, char *group, const char *name, uint6
 }
 
 /* Handles one line of /proc/self/cgroup, "NUMBER:CONTROLLERS:/GROUP". CONTROLLERS is empty in cgroup v2. */
-static void look_at_line(char *line, uint64_t *limit)
+static void read_cgroup_line(char *line, uint64_t *limit)
 {
     line[strcspn(line, "\n")] = 0;
     char *controllers = strchr(line, ':'), *group = controllers ? strchr(controllers + 1, ':') : NULL;
     if (!group) return;
     *group++ = 0;
     if (!controllers[1])
-        look_at_groups("/sys/fs/cgroup", group, "memory.max", limit);
+        read_cgroup_limits("/sys/fs/cgroup", group, "memory.max", limit);
     else if (strcmp(controllers + 1, "memory") == 0)
-        look_at_groups("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes", limit);
+        read_cgroup_limits("/sys/fs/cgroup/memory", group, "memory.limit_in_bytes", limit);
 }
 
 /* Returns the smallest of physical memory, RLIMIT_DATA and the cgroup limits of the container or service. */
@@ -57,19 +57,19 @@ static uint64_t memory_limit(void)
 {
     uint64_t limit = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     struct rlimit data;
-    if (getrlimit(RLIMIT_DATA, &data) == 0) lower(&limit, data.rlim_cur);
+    if (getrlimit(RLIMIT_DATA, &data) == 0) lower_limit(&limit, data.rlim_cur);
     char line[1024];
     FILE *file = fopen("/proc/self/cgroup", "re");
-    while (file && fgets(line, sizeof line, file)) look_at_line(line, &limit);
+    while (file && fgets(line, sizeof line, file)) read_cgroup_line(line, &limit);
     if (file) fclose(file);
     return limit;
 }
 
 size_t limits_bytes(void)
 {
-    enum { LEAST = 32 * 1024 * 1024, MOST = 1024 * 1024 * 1024 };
+    enum { MIN_BYTES = 32 * 1024 * 1024, MAX_BYTES = 1024 * 1024 * 1024 };
     uint64_t share = memory_limit() / 8;
-    return share < LEAST ? LEAST : share > MOST ? MOST : (size_t)share;
+    return share < MIN_BYTES ? MIN_BYTES : share > MAX_BYTES ? MAX_BYTES : (size_t)share;
 }
 
 /* --- clients --- */
@@ -93,20 +93,20 @@ void limits_check(const struct api *api, uint64_t connections_max)
 
 void limits_tick(struct api *api)
 {
-    enum { PAUSE_MS = 60 * 1000 };
-    static uint64_t told[METRICS_REFUSALS], told_ms;
+    enum { LOG_INTERVAL_MS = 60 * 1000 };
+    static uint64_t logged[METRICS_REFUSALS], logged_ms;
     uint64_t refused[METRICS_REFUSALS] = {0}, all = 0, now_ms = boottime_ms();
     struct log_pair pairs[METRICS_REFUSALS + 1]; /* log_pairs skips the first pair */
     char text[CAPACITY_ADDRESS_TEXT];
     api_tick(api);
     for (enum metrics_refusal i = REFUSED_NOT + 1; i < METRICS_REFUSALS; i++) {
         refused[i] = api_refused(api, i);
-        all += refused[i] - told[i];
-        pairs[i] = (struct log_pair){metrics_limit(i), log_number(refused[i] - told[i])};
+        all += refused[i] - logged[i];
+        pairs[i] = (struct log_pair){metrics_limit(i), log_number(refused[i] - logged[i])};
     }
-    if (!all || (told_ms && now_ms < told_ms + PAUSE_MS)) return;
+    if (!all || (logged_ms && now_ms < logged_ms + LOG_INTERVAL_MS)) return;
     pairs[METRICS_REFUSALS] = (struct log_pair){"client", api_worst_client(api, text)};
     log_pairs(LOG_WARN, "requests were refused: a limit is reached", pairs, METRICS_REFUSALS + 1);
-    memcpy(told, refused, sizeof told);
-    told_ms = now_ms;
+    memcpy(logged, refused, sizeof logged);
+    logged_ms = now_ms;
 }

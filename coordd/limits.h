@@ -16,7 +16,7 @@ struct quota_limits limits_of_clients(const struct config *config);
 void limits_check(const struct api *api, uint64_t connections_max);
 
 /* Call this about once a second. It returns unused memory to the system. At most once a minute, it logs
- * how many requests each limit has rejected, and names the client that is most affected. */
+ * how many requests each limit has rejected, and names the address that was rejected most often. */
 void limits_tick(struct api *api);
 
 #endif

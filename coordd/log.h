@@ -14,7 +14,7 @@ struct log_pair {
 
 /* Sets the minimum level ("debug", "info", "warn" or "error") and the format ("text" or "json"). Any
  * thread may call this at any time. It also sends fatal errors (base/check.h) to the log. */
-void log_configure(const char *least, const char *format);
+void log_configure(const char *min_level, const char *format);
 void log_pairs(enum log_level level, const char *fact, const struct log_pair *pairs, unsigned count);
 
 /* Example: LOG(INFO, "ready", {"listen", address}, {"term", log_number(term)}). Every value is a string

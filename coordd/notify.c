@@ -10,7 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-static bool tell(const char *path, const char *state)
+static bool send_state(const char *path, const char *state)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     size_t size = strlen(path);
@@ -34,6 +34,6 @@ static bool tell(const char *path, const char *state)
 void notify(const char *state)
 {
     const char *path = getenv("NOTIFY_SOCKET");
-    if (path && *path && !tell(path, state))
+    if (path && *path && !send_state(path, state))
         LOG(WARN, "NOTIFY_SOCKET: could not be told", {"state", state}, {"why", strerror(errno)});
 }

@@ -6,7 +6,7 @@
 #include "coordd/log.h"
 #include "coordd/peers/peers.h"
 
-static const char *keys_of(const struct config *config)
+static const char *describe_peer_credentials(const struct config *config)
 {
     if (config->peer_cert) return config->cluster_secret_file ? "secret, certificates" : "certificates";
     return config->cluster_secret_file ? "secret" : "none";
@@ -31,32 +31,32 @@ static const char *reload_admin(const struct config *config, struct api *api)
 void reload(const struct config *config, struct node *node, struct api *api)
 {
     char error[1024] = "";
-    struct config now;
-    struct buffer differ = {0};
-    if (!config_read(&now, config->argc, config->argv, error, sizeof error)) {
+    struct config latest;
+    struct buffer changed = {0};
+    if (!config_read(&latest, config->argc, config->argv, error, sizeof error)) {
         LOG(ERROR, "SIGHUP: the settings are refused, nothing was taken", {"why", error});
     } else {
-        config_differences(config, &now, &differ);
-        buffer_add_byte(&differ, 0);
-        const char *restart = differ.size > 1 ? (const char *)differ.data : "none";
-        struct quota_limits client = limits_of_clients(&now);
-        log_configure(now.log_level, now.log_format);
+        config_differences(config, &latest, &changed);
+        buffer_add_byte(&changed, 0);
+        const char *restart = changed.size > 1 ? (const char *)changed.data : "none";
+        struct quota_limits client = limits_of_clients(&latest);
+        log_configure(latest.log_level, latest.log_format);
         api_limit(api, &client);
         const char *admin = reload_admin(config, api);
         const char *tls = !config->tls_cert ? "none" : api_tls_reload(api) ? "certificates" : "as before";
         bool peer_keys = peers_reload(node_peers(node), error, sizeof error);
         peers_check_client_cas(node_peers(node), api_tls_current().context);
         if (peer_keys)
-            LOG(INFO, "SIGHUP: read again", {"log_level", now.log_level}, {"log_format", now.log_format},
-                {"peer_keys", keys_of(config)}, {"tls", tls}, {"admin_tokens", admin},
-                {"need_a_restart", restart});
+            LOG(INFO, "SIGHUP: read again", {"log_level", latest.log_level},
+                {"log_format", latest.log_format}, {"peer_keys", describe_peer_credentials(config)},
+                {"tls", tls}, {"admin_tokens", admin}, {"need_a_restart", restart});
         else
             LOG(ERROR, "SIGHUP: read again, but the peer port keeps its keys", {"why", error},
-                {"log_level", now.log_level}, {"log_format", now.log_format}, {"tls", tls},
+                {"log_level", latest.log_level}, {"log_format", latest.log_format}, {"tls", tls},
                 {"admin_tokens", admin}, {"need_a_restart", restart});
     }
-    buffer_free(&differ);
-    config_free(&now);
+    buffer_free(&changed);
+    config_free(&latest);
 }
 
 void reload_changed_certificates(struct node *node, struct api *api)

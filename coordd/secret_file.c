@@ -32,7 +32,7 @@ static bool load(const char *option, const char *path, uint8_t bytes[FILE_MAX_BY
 
 /* Converts UTF-16 with a byte-order mark to ASCII, in place, if every character is ASCII. Any other
  * content is returned unchanged. */
-static struct slice without_utf16(uint8_t *bytes, size_t size)
+static struct slice decode_utf16(uint8_t *bytes, size_t size)
 {
     struct slice text = slice_of(bytes, size);
     bool little = slice_starts_with(text, SLICE("\xff\xfe"));
@@ -43,22 +43,22 @@ static struct slice without_utf16(uint8_t *bytes, size_t size)
     return slice_of(bytes, size / 2 - 1);
 }
 
-static bool is_around(uint8_t byte)
+static bool is_padding(uint8_t byte)
 {
     return !byte || isspace(byte); /* A machine crash can leave zero bytes in a file. */
 }
 
 /* Returns the content of a file without its byte-order mark and the padding around it. */
-static struct slice meant(uint8_t *bytes, size_t size)
+static struct slice normalize(uint8_t *bytes, size_t size)
 {
-    struct slice text = without_utf16(bytes, size);
+    struct slice text = decode_utf16(bytes, size);
     text = utf8_skip_bom(text);
-    while (text.size && is_around(text.data[0])) text = slice_skip(text, 1);
-    while (text.size && is_around(text.data[text.size - 1])) text.size--;
+    while (text.size && is_padding(text.data[0])) text = slice_skip(text, 1);
+    while (text.size && is_padding(text.data[text.size - 1])) text.size--;
     return text;
 }
 
-static void keep(struct secret *secret, struct slice text)
+static void set_secret(struct secret *secret, struct slice text)
 {
     *secret = (struct secret){.size = text.size};
     if (text.size) memcpy(secret->bytes, text.data, text.size);
@@ -66,21 +66,21 @@ static void keep(struct secret *secret, struct slice text)
 
 /* The first release (cluster feature level 1) removes only one trailing LF. Every later version accepts
  * that form of the secret too. */
-bool secret_file_read(const char *option, const char *path, struct secret *secret, struct secret *former,
+bool secret_file_read(const char *option, const char *path, struct secret *secret, struct secret *legacy,
                       char *error, size_t error_size)
 {
     uint8_t bytes[FILE_MAX_BYTES];
     size_t size;
-    *secret = *former = (struct secret){0};
+    *secret = *legacy = (struct secret){0};
     if (!load(option, path, bytes, &size, error, error_size)) return false;
-    size_t whole = size - (size && bytes[size - 1] == '\n');
-    if (whole <= SECRET_MAX + 1) keep(former, slice_of(bytes, whole));
-    struct slice text = meant(bytes, size);
+    size_t legacy_size = size - (size && bytes[size - 1] == '\n');
+    if (legacy_size <= SECRET_MAX + 1) set_secret(legacy, slice_of(bytes, legacy_size));
+    struct slice text = normalize(bytes, size);
     /* The minimum applies to the untrimmed size, so that a file that was long enough before still is. */
-    bool good = text.size && text.size <= SECRET_MAX && whole >= SECRET_MIN;
-    if (good) keep(secret, text);
-    if (!good || (former->size == secret->size && !memcmp(former->bytes, secret->bytes, secret->size)))
-        OPENSSL_cleanse(former, sizeof *former);
+    bool good = text.size && text.size <= SECRET_MAX && legacy_size >= SECRET_MIN;
+    if (good) set_secret(secret, text);
+    if (!good || (legacy->size == secret->size && !memcmp(legacy->bytes, secret->bytes, secret->size)))
+        OPENSSL_cleanse(legacy, sizeof *legacy);
     OPENSSL_cleanse(bytes, sizeof bytes);
     if (!good)
         snprintf(error, error_size,
@@ -90,7 +90,7 @@ bool secret_file_read(const char *option, const char *path, struct secret *secre
 }
 
 /* Returns why `text` is not a valid bearer token, or NULL if it is valid. */
-static const char *objection(struct slice text)
+static const char *token_error(struct slice text)
 {
     size_t size = text.size;
     if (!size) return "is empty";
@@ -112,12 +112,12 @@ bool secret_file_read_token(const char *option, const char *path, struct secret 
     size_t size;
     *token = (struct secret){0};
     if (!load(option, path, bytes, &size, error, error_size)) return false;
-    struct slice text = meant(bytes, size);
-    const char *why = objection(text);
+    struct slice text = normalize(bytes, size);
+    const char *why = token_error(text);
     if (why)
         snprintf(error, error_size, "%s %s %s: it must hold a token and nothing else", option, path, why);
     else
-        keep(token, text);
+        set_secret(token, text);
     OPENSSL_cleanse(bytes, sizeof bytes);
     return !why;
 }
@@ -128,7 +128,8 @@ bool secret_file_is_absent(const char *path)
     if (stat(path, &status)) return errno == ENOENT;
     uint8_t bytes[FILE_MAX_BYTES];
     size_t size;
-    bool empty = S_ISREG(status.st_mode) && load("", path, bytes, &size, NULL, 0) && !meant(bytes, size).size;
+    bool empty =
+        S_ISREG(status.st_mode) && load("", path, bytes, &size, NULL, 0) && !normalize(bytes, size).size;
     OPENSSL_cleanse(bytes, sizeof bytes);
     return empty;
 }

@@ -22,7 +22,7 @@ struct secret {
 /* Reads a secret, which can be any bytes of a sufficient length. `legacy` receives the secret as the first
  * release reads the same file, so that old and new nodes can authenticate each other. Its size is 0 if the
  * two forms are equal. */
-bool secret_file_read(const char *option, const char *path, struct secret *secret, struct secret *former,
+bool secret_file_read(const char *option, const char *path, struct secret *secret, struct secret *legacy,
                       char *error, size_t error_size);
 
 /* Reads a bearer token (RFC 6750) of up to BEARER_TOKEN_MAX bytes. The result is null-terminated. */

@@ -35,7 +35,7 @@ struct zones {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct zones *current; /* protected by `lock` */
 
-static const char *top(void)
+static const char *tzdata_directory(void)
 {
     const char *given = getenv("TZDIR");
     return given && *given ? given : "/usr/share/zoneinfo";
@@ -58,7 +58,7 @@ static struct slice read_file(const char *path, uint8_t *bytes)
 static void add_file(struct zones *zones, const char *name, uint8_t *bytes)
 {
     char path[PATH_SIZE];
-    snprintf(path, sizeof path, "%s/%s", top(), name);
+    snprintf(path, sizeof path, "%s/%s", tzdata_directory(), name);
     struct slice file = read_file(path, bytes), stored;
     if (zones->count < NAMES_MAX && tzif_read(file, slice_text(name), zones->from_s, &zones->arena, &stored))
         zones->texts[zones->count++] = stored;
@@ -66,7 +66,7 @@ static void add_file(struct zones *zones, const char *name, uint8_t *bytes)
 
 /* Skips hidden files, duplicate copies of the database (one has leap seconds), and names whose meaning
  * differs between machines. */
-static bool is_left_out(const char *name)
+static bool is_excluded(const char *name)
 {
     static const char *const names[] = {"posix", "right", "posixrules", "localtime", "Factory"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
@@ -74,18 +74,19 @@ static bool is_left_out(const char *name)
     return *name == '.';
 }
 
-static void add_directory(struct zones *zones, const char *within, int depth, uint8_t *bytes)
+static void add_directory(struct zones *zones, const char *subdirectory, int depth, uint8_t *bytes)
 {
     char path[PATH_SIZE], name[ZONE_TEXT_MAX + 1];
-    snprintf(path, sizeof path, "%s/%s", top(), within);
+    snprintf(path, sizeof path, "%s/%s", tzdata_directory(), subdirectory);
     DIR *directory = opendir(path);
     for (struct dirent *entry; directory && (entry = readdir(directory));) {
-        struct stat facts;
-        if (is_left_out(entry->d_name) || strpbrk(entry->d_name, " ")) continue;
-        int size = snprintf(name, sizeof name, "%s%s%s", within, *within ? "/" : "", entry->d_name);
-        if ((size_t)size >= sizeof name || fstatat(dirfd(directory), entry->d_name, &facts, 0)) continue;
-        if (S_ISDIR(facts.st_mode) && depth < DEPTH_MAX) add_directory(zones, name, depth + 1, bytes);
-        if (S_ISREG(facts.st_mode)) add_file(zones, name, bytes);
+        struct stat status;
+        if (is_excluded(entry->d_name) || strpbrk(entry->d_name, " ")) continue;
+        int size =
+            snprintf(name, sizeof name, "%s%s%s", subdirectory, *subdirectory ? "/" : "", entry->d_name);
+        if ((size_t)size >= sizeof name || fstatat(dirfd(directory), entry->d_name, &status, 0)) continue;
+        if (S_ISDIR(status.st_mode) && depth < DEPTH_MAX) add_directory(zones, name, depth + 1, bytes);
+        if (S_ISREG(status.st_mode)) add_file(zones, name, bytes);
     }
     if (directory) closedir(directory);
 }
@@ -95,7 +96,7 @@ static void add_directory(struct zones *zones, const char *within, int depth, ui
 static struct slice read_version(struct arena *arena)
 {
     char path[PATH_SIZE], text[32] = "", line[64] = "";
-    snprintf(path, sizeof path, "%s/tzdata.zi", top());
+    snprintf(path, sizeof path, "%s/tzdata.zi", tzdata_directory());
     FILE *file = fopen(path, "re");
     if (file && fgets(line, sizeof line, file) && sscanf(line, "# version %31s", text) != 1) *text = 0;
     if (*text < '0' || *text > '9') *text = 0;
@@ -103,17 +104,17 @@ static struct slice read_version(struct arena *arena)
     return arena_copy(arena, slice_text(text));
 }
 
-static struct stamp stamp_of(void)
+static struct stamp read_stamp(void)
 {
     char path[PATH_SIZE];
     struct stat directory = {0}, version = {0};
-    snprintf(path, sizeof path, "%s/tzdata.zi", top());
-    if (stat(top(), &directory)) directory = (struct stat){0};
+    snprintf(path, sizeof path, "%s/tzdata.zi", tzdata_directory());
+    if (stat(tzdata_directory(), &directory)) directory = (struct stat){0};
     if (stat(path, &version)) version = (struct stat){0};
     return (struct stamp){directory.st_mtim, version.st_ctim};
 }
 
-static int compare(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
     struct slice one = zone_shown(*(const struct slice *)a), other = zone_shown(*(const struct slice *)b);
     for (size_t i = 0; i < one.size && i < other.size; i++) {
@@ -123,7 +124,7 @@ static int compare(const void *a, const void *b)
     return (one.size > other.size) - (one.size < other.size);
 }
 
-static void let_go(struct zones *zones)
+static void free_zones(struct zones *zones)
 {
     if (!zones) return;
     arena_free(&zones->arena);
@@ -133,24 +134,24 @@ static void let_go(struct zones *zones)
 /* Loads all zones. Returns NULL if tzdata is missing or has fewer zones than a day has hours. */
 static struct zones *load(void)
 {
-    enum { LEAST = 24 };
+    enum { MIN_ZONES = 24 };
     struct zones *zones = memory_new(sizeof *zones);
     uint8_t *bytes = memory_new(FILE_MAX);
-    *zones = (struct zones){.stamp = stamp_of(), .from_s = (int64_t)(wallclock_ms() / 1000)};
+    *zones = (struct zones){.stamp = read_stamp(), .from_s = (int64_t)(wallclock_ms() / 1000)};
     zones->texts = arena_alloc(&zones->arena, NAMES_MAX * sizeof *zones->texts);
     zones->version = read_version(&zones->arena);
     add_directory(zones, "", 1, bytes);
     free(bytes);
-    qsort(zones->texts, zones->count, sizeof *zones->texts, compare);
-    if (zones->count >= LEAST) return zones;
-    let_go(zones);
+    qsort(zones->texts, zones->count, sizeof *zones->texts, compare_names);
+    if (zones->count >= MIN_ZONES) return zones;
+    free_zones(zones);
     return NULL;
 }
 
 /* --- lookup --- */
 
 /* The built-in table takes precedence if the machine has no tzdata, or if its tzdata is an older version. */
-static bool is_old(const struct zones *zones)
+static bool prefers_built_in(const struct zones *zones)
 {
     return !zones ||
            (zones->version.size && slice_compare(zones->version, slice_text(zone_table_version)) < 0);
@@ -160,7 +161,7 @@ static struct slice version(struct arena *arena)
 {
     pthread_mutex_lock(&lock);
     struct slice found =
-        is_old(current) ? slice_text(zone_table_version) : arena_copy(arena, current->version);
+        prefers_built_in(current) ? slice_text(zone_table_version) : arena_copy(arena, current->version);
     pthread_mutex_unlock(&lock);
     return found;
 }
@@ -169,8 +170,8 @@ static enum zone_known find(struct slice name, struct arena *arena, struct slice
 {
     const struct slice *found = NULL;
     pthread_mutex_lock(&lock);
-    bool known = is_old(current) && zone_built_in.find(name, arena, stored) == ZONE_KNOWN;
-    if (!known && current) found = bsearch(&name, current->texts, current->count, sizeof name, compare);
+    bool known = prefers_built_in(current) && zone_built_in.find(name, arena, stored) == ZONE_KNOWN;
+    if (!known && current) found = bsearch(&name, current->texts, current->count, sizeof name, compare_names);
     if (found) *stored = arena_copy(arena, *found);
     pthread_mutex_unlock(&lock);
     return known || found ? ZONE_KNOWN : ZONE_UNKNOWN;
@@ -184,8 +185,8 @@ void zones_open(void)
     current = load();
     zone_source = &machine;
     if (current) return;
-    LOG(WARN, "no tzdata on this machine: time zones are those of this build", {"looked_in", top()},
-        {"version", zone_table_version});
+    LOG(WARN, "no tzdata on this machine: time zones are those of this build",
+        {"looked_in", tzdata_directory()}, {"version", zone_table_version});
 }
 
 /* A loaded zone has only the transitions after its load time. It must be reloaded if the clock has moved
@@ -199,13 +200,13 @@ static bool is_out_of_date(const struct zones *zones)
 
 void zones_tick(void)
 {
-    enum { LOOK_MS = 5000 };
-    static uint64_t looked_ms;
+    enum { POLL_MS = 5000 };
+    static uint64_t polled_ms;
     static struct stamp seen;
     uint64_t now_ms = boottime_ms();
-    if (now_ms < looked_ms + LOOK_MS) return;
-    looked_ms = now_ms;
-    struct stamp stamp = stamp_of();
+    if (now_ms < polled_ms + POLL_MS) return;
+    polled_ms = now_ms;
+    struct stamp stamp = read_stamp();
     /* An unchanged stamp means that the package is not being unpacked right now. */
     bool settled = memcmp(&stamp, &seen, sizeof stamp) == 0;
     seen = stamp;
@@ -216,7 +217,7 @@ void zones_tick(void)
     pthread_mutex_lock(&lock);
     current = newer;
     pthread_mutex_unlock(&lock);
-    let_go(older);
+    free_zones(older);
     if (!updated) return;
     LOG(INFO, "tzdata was updated: schedules follow within a minute",
         {"version", (const char *)arena_printf(&newer->arena, "%.*s%c", SLICE_ARGS(newer->version), 0).data});
@@ -224,7 +225,7 @@ void zones_tick(void)
 
 void zones_close(void)
 {
-    let_go(current);
+    free_zones(current);
     current = NULL;
     zone_source = &zone_built_in;
 }

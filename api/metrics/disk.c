@@ -16,17 +16,17 @@ void disk_time_add(struct disk_times *times, uint64_t took_us)
 
 static void histogram(struct buffer *out, const char *name, const char *help, const struct disk_times *times)
 {
-    uint64_t below = 0;
+    uint64_t cumulative = 0;
     figure_head(out, name, "histogram", help);
     for (size_t i = 0; i < DISK_BUCKETS - 1; i++) {
-        below += times->by_duration[i];
+        cumulative += times->by_duration[i];
         buffer_printf(out, "coordd_%s_bucket{le=\"%g\"} %llu\n", name, (double)bounds_us[i] / 1e6,
-                      (unsigned long long)below);
+                      (unsigned long long)cumulative);
     }
-    below += times->by_duration[DISK_BUCKETS - 1];
+    cumulative += times->by_duration[DISK_BUCKETS - 1];
     buffer_printf(out, "coordd_%s_bucket{le=\"+Inf\"} %llu\ncoordd_%s_sum %.6f\ncoordd_%s_count %llu\n", name,
-                  (unsigned long long)below, name, (double)times->sum_us / 1e6, name,
-                  (unsigned long long)below);
+                  (unsigned long long)cumulative, name, (double)times->sum_us / 1e6, name,
+                  (unsigned long long)cumulative);
 }
 
 static void gauge(struct buffer *out, const char *name, const char *help, uint64_t value)

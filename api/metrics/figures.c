@@ -9,7 +9,7 @@ static const struct figures_kind *const kinds[] = {
     &group_figures,
     &schedule_figures,
 };
-enum { KINDS = sizeof kinds / sizeof kinds[0], LOOK_MS = 1000 };
+enum { KINDS = sizeof kinds / sizeof kinds[0], REFRESH_MS = 1000 };
 
 struct figures {
     struct figures_kept kept[KINDS];
@@ -51,7 +51,7 @@ void figures_count(struct figures *figures, const struct event *events)
 void figures_look(struct figures *figures, struct rows *rows, uint64_t now_ms)
 {
     if (now_ms < figures->next_look_ms) return;
-    figures->next_look_ms = now_ms + LOOK_MS;
+    figures->next_look_ms = now_ms + REFRESH_MS;
     for (size_t i = 0; i < KINDS; i++)
         if (kinds[i]->look) kinds[i]->look(&figures->kept[i], rows);
 }
@@ -88,9 +88,10 @@ struct text {
     struct buffer *out;
 };
 
-static void begin(const struct text *text, const struct figure *figure, const char *part, const void *from)
+static void begin_sample(const struct text *text, const struct figure *figure, const char *suffix,
+                         const void *from)
 {
-    buffer_printf(text->out, "coordd_%s%s", figure->name, part);
+    buffer_printf(text->out, "coordd_%s%s", figure->name, suffix);
     if (text->label) busiest_label(from, text->label, text->out);
 }
 
@@ -102,21 +103,21 @@ static void add_seconds(struct buffer *out, uint64_t ms)
 static void add_histogram(const struct text *text, const struct figure *figure, const void *from)
 {
     const struct figure_times *times = (const void *)((const char *)from + figure->offset);
-    uint64_t below = 0;
+    uint64_t cumulative = 0;
     for (size_t b = 0; b < FIGURE_BUCKETS; b++) {
-        below += times->by_duration[b];
-        begin(text, figure, "_bucket", from);
+        cumulative += times->by_duration[b];
+        begin_sample(text, figure, "_bucket", from);
         if (b < FIGURE_BUCKETS - 1)
             buffer_printf(text->out, ",le=\"%g\"", (double)bounds_ms[b] / 1000);
         else
             buffer_add_text(text->out, ",le=\"+Inf\"");
-        buffer_printf(text->out, "} %llu\n", (unsigned long long)below);
+        buffer_printf(text->out, "} %llu\n", (unsigned long long)cumulative);
     }
-    begin(text, figure, "_sum", from);
+    begin_sample(text, figure, "_sum", from);
     buffer_add_byte(text->out, '}');
     add_seconds(text->out, times->sum_ms);
-    begin(text, figure, "_count", from);
-    buffer_printf(text->out, "} %llu\n", (unsigned long long)below);
+    begin_sample(text, figure, "_count", from);
+    buffer_printf(text->out, "} %llu\n", (unsigned long long)cumulative);
 }
 
 static void add_line(const struct text *text, const struct figure *figure, const void *from, size_t i)
@@ -125,7 +126,7 @@ static void add_line(const struct text *text, const struct figure *figure, const
     uint64_t value;
     memcpy(&value, (const char *)base + figure->offset + i * sizeof value, sizeof value);
     if (figure->sparse ? !value : text->label && !((const struct busiest_name *)from)->exists) return;
-    begin(text, figure, "", from);
+    begin_sample(text, figure, "", from);
     if (figure->count)
         buffer_printf(text->out, "%c%s=\"%s\"", text->label ? ',' : '{', figure->label,
                       figure->events ? figure->events[i].name : figure->values[i]);

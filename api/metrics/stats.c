@@ -6,7 +6,7 @@
 
 #include <pthread.h>
 
-enum { KEPT_MAX = 61 };
+enum { SNAPSHOTS_MAX = 61 };
 static const struct window {
     const char *name;
     /* The snapshot interval and the window length. A window must not need more than SNAPSHOTS_MAX
@@ -16,15 +16,15 @@ static const struct window {
 
 /* A nonzero counter in a snapshot. */
 struct item {
-    uint16_t row, what; /* the operation and its counter; see counter_sum */
-    uint32_t value;     /* modulo 2^32, which is enough because only differences are used */
+    uint16_t row, column; /* the operation and its counter; see counter_sum */
+    uint32_t value;       /* modulo 2^32, which is enough because only differences are used */
 };
 struct snapshot {
     uint64_t at_ms;
     struct buffer items;
 };
 struct ring {
-    struct snapshot snapshots[KEPT_MAX];
+    struct snapshot snapshots[SNAPSHOTS_MAX];
     size_t taken; /* the total number of snapshots taken; the first has the zeros at startup */
 };
 
@@ -40,24 +40,24 @@ struct stats {
 /* Returns the sum of one counter over all API threads. A row has METRICS_SLOTS columns for the latency
  * slots, followed by one column for each outcome. Snapshots add a last column (stats->width) with the
  * longest duration since the previous snapshot. */
-static uint32_t value_of(const struct stats *stats, size_t row, size_t what)
+static uint32_t counter_sum(const struct stats *stats, size_t row, size_t column)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < stats->count; i++) {
         const struct operation_metrics *operation = &stats->all[i]->operations[row];
-        const metric *counter =
-            what < METRICS_SLOTS ? &operation->by_slot[what] : &operation->by_outcome[what - METRICS_SLOTS];
+        const metric *counter = column < METRICS_SLOTS ? &operation->by_slot[column]
+                                                       : &operation->by_outcome[column - METRICS_SLOTS];
         sum += atomic_load_explicit(counter, memory_order_relaxed);
     }
     return (uint32_t)sum;
 }
 
-static uint32_t longest_us(const struct stats *stats, size_t row, size_t window, bool take)
+static uint32_t longest_us(const struct stats *stats, size_t row, size_t window, bool reset)
 {
     uint64_t longest = 0;
     for (size_t i = 0; i < stats->count; i++) {
-        metric *most = &stats->all[i]->operations[row].most_us[window];
-        uint64_t us = take ? atomic_exchange(most, 0) : atomic_load(most);
+        metric *gauge = &stats->all[i]->operations[row].most_us[window];
+        uint64_t us = reset ? atomic_exchange(gauge, 0) : atomic_load(gauge);
         if (us > longest) longest = us;
     }
     return longest < UINT32_MAX ? (uint32_t)longest : UINT32_MAX;
@@ -65,24 +65,25 @@ static uint32_t longest_us(const struct stats *stats, size_t row, size_t window,
 
 /* --- snapshots --- */
 
-static struct snapshot *newest(struct stats *stats, size_t window, size_t back)
+static struct snapshot *recent_snapshot(struct stats *stats, size_t window, size_t back)
 {
-    size_t kept = (size_t)(windows[window].length_ms / windows[window].every_ms) + 1;
+    size_t capacity = (size_t)(windows[window].length_ms / windows[window].every_ms) + 1;
     struct ring *ring = &stats->rings[window];
-    return back < kept && back < ring->taken ? &ring->snapshots[(ring->taken - 1 - back) % kept] : NULL;
+    return back < capacity && back < ring->taken ? &ring->snapshots[(ring->taken - 1 - back) % capacity]
+                                                 : NULL;
 }
 
-static void take(struct stats *stats, size_t window, uint64_t now_ms)
+static void take_snapshot(struct stats *stats, size_t window, uint64_t now_ms)
 {
     stats->rings[window].taken++;
-    struct snapshot *snapshot = newest(stats, window, 0);
+    struct snapshot *snapshot = recent_snapshot(stats, window, 0);
     snapshot->at_ms = now_ms;
     snapshot->items.size = 0;
     for (size_t row = 0; row < stats->rows; row++)
-        for (size_t what = 0; what <= stats->width; what++) {
-            uint32_t value =
-                what < stats->width ? value_of(stats, row, what) : longest_us(stats, row, window, true);
-            struct item item = {(uint16_t)row, (uint16_t)what, value};
+        for (size_t column = 0; column <= stats->width; column++) {
+            uint32_t value = column < stats->width ? counter_sum(stats, row, column)
+                                                   : longest_us(stats, row, window, true);
+            struct item item = {(uint16_t)row, (uint16_t)column, value};
             if (value) buffer_add(&snapshot->items, &item, sizeof item);
         }
 }
@@ -94,8 +95,9 @@ void stats_tick(struct stats *stats, uint64_t now_ms)
         return;
     uint64_t due_ms = UINT64_MAX;
     for (size_t w = 0; w < METRICS_WINDOWS; w++) {
-        if (now_ms >= newest(stats, w, 0)->at_ms + windows[w].every_ms) take(stats, w, now_ms);
-        uint64_t next_ms = newest(stats, w, 0)->at_ms + windows[w].every_ms;
+        if (now_ms >= recent_snapshot(stats, w, 0)->at_ms + windows[w].every_ms)
+            take_snapshot(stats, w, now_ms);
+        uint64_t next_ms = recent_snapshot(stats, w, 0)->at_ms + windows[w].every_ms;
         if (next_ms < due_ms) due_ms = next_ms;
     }
     atomic_store_explicit(&stats->due_ms, due_ms, memory_order_relaxed);
@@ -112,14 +114,14 @@ struct stats *stats_new(struct metrics *const *all, size_t count, const struct r
                             .width = METRICS_SLOTS + problem_outcome_count(),
                             .routes = routes};
     pthread_mutex_init(&stats->mutex, NULL);
-    for (size_t w = 0; w < METRICS_WINDOWS; w++) take(stats, w, now_ms);
+    for (size_t w = 0; w < METRICS_WINDOWS; w++) take_snapshot(stats, w, now_ms);
     return stats;
 }
 
 void stats_free(struct stats *stats)
 {
     for (size_t w = 0; w < METRICS_WINDOWS; w++)
-        for (size_t i = 0; i < KEPT_MAX; i++) buffer_free(&stats->rings[w].snapshots[i].items);
+        for (size_t i = 0; i < SNAPSHOTS_MAX; i++) buffer_free(&stats->rings[w].snapshots[i].items);
     pthread_mutex_destroy(&stats->mutex);
     free(stats);
 }
@@ -134,24 +136,24 @@ static const struct item *item_at(const struct snapshot *snapshot, size_t i)
 
 /* Fills `values` with the changes since the newest snapshot that is at least one window length old, or
  * since the oldest snapshot if there is none. Returns the time since that snapshot. */
-static uint64_t look(struct stats *stats, size_t w, uint64_t now_ms, uint32_t *values)
+static uint64_t compute_window(struct stats *stats, size_t w, uint64_t now_ms, uint32_t *values)
 {
-    size_t each = stats->width + 1, back = 0;
-    const struct snapshot *from = newest(stats, w, 0);
+    size_t stride = stats->width + 1, back = 0;
+    const struct snapshot *from = recent_snapshot(stats, w, 0);
     const struct item *item;
     for (size_t row = 0; row < stats->rows; row++) {
-        for (size_t what = 0; what < stats->width; what++)
-            values[row * each + what] = value_of(stats, row, what);
-        values[row * each + stats->width] = longest_us(stats, row, w, false);
+        for (size_t column = 0; column < stats->width; column++)
+            values[row * stride + column] = counter_sum(stats, row, column);
+        values[row * stride + stats->width] = longest_us(stats, row, w, false);
     }
-    for (; newest(stats, w, back + 1) && now_ms < from->at_ms + windows[w].length_ms;
-         from = newest(stats, w, ++back))
+    for (; recent_snapshot(stats, w, back + 1) && now_ms < from->at_ms + windows[w].length_ms;
+         from = recent_snapshot(stats, w, ++back))
         for (size_t i = 0; (item = item_at(from, i)); i++) {
-            uint32_t *most = &values[item->row * each + stats->width];
-            if (item->what == stats->width && item->value > *most) *most = item->value;
+            uint32_t *longest = &values[item->row * stride + stats->width];
+            if (item->column == stats->width && item->value > *longest) *longest = item->value;
         }
     for (size_t i = 0; (item = item_at(from, i)); i++)
-        if (item->what < stats->width) values[item->row * each + item->what] -= item->value;
+        if (item->column < stats->width) values[item->row * stride + item->column] -= item->value;
     return now_ms - from->at_ms;
 }
 
@@ -202,14 +204,14 @@ static void add_operation(const struct stats *stats, size_t row, const uint32_t 
 void stats_json(struct stats *stats, const char *node, uint64_t now_ms, struct buffer *out)
 {
     struct json json = {out, false};
-    size_t each = stats->width + 1;
-    uint32_t *values = memory_new(stats->rows * each * sizeof *values);
+    size_t stride = stats->width + 1;
+    uint32_t *values = memory_new(stats->rows * stride * sizeof *values);
     json_open(&json, '{');
     json_key(&json, "node");
     json_text(&json, slice_text(node));
     for (size_t w = 0; w < METRICS_WINDOWS; w++) {
         pthread_mutex_lock(&stats->mutex);
-        uint64_t passed_ms = look(stats, w, now_ms, values);
+        uint64_t passed_ms = compute_window(stats, w, now_ms, values);
         pthread_mutex_unlock(&stats->mutex);
         json_key(&json, windows[w].name);
         json_open(&json, '{');
@@ -217,7 +219,7 @@ void stats_json(struct stats *stats, const char *node, uint64_t now_ms, struct b
         json_key(&json, "operations");
         json_open(&json, '[');
         for (size_t row = 0; row < stats->rows; row++)
-            add_operation(stats, row, values + row * each, passed_ms, &json);
+            add_operation(stats, row, values + row * stride, passed_ms, &json);
         json_close(&json, ']');
         json_close(&json, '}');
     }

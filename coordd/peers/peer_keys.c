@@ -160,7 +160,7 @@ void peers_check_client_cas(struct peers *peers, SSL_CTX *clients)
 
 /* --- the node thread --- */
 
-static bool take_newer(struct peers *peers)
+static bool adopt_reloaded(struct peers *peers)
 {
     struct peer_keys *keys = &peers->keys;
     struct peer_secrets *secrets = atomic_exchange(&keys->newer_secrets, NULL);
@@ -198,7 +198,7 @@ static void close_outdated_links(struct peers *peers, bool reloaded)
 void peers_keys_tick(struct peers *peers, uint64_t now_ms)
 {
     struct peer_keys *keys = &peers->keys;
-    close_outdated_links(peers, take_newer(peers));
+    close_outdated_links(peers, adopt_reloaded(peers));
     if (!keys->tls.server || (keys->warned_ms && now_ms < keys->warned_ms + DAY_MS)) return;
     keys->warned_ms = now_ms;
     certificates_warn("the other nodes", peers->settings.cert_file, keys->tls.ends_ms);
