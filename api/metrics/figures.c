@@ -13,7 +13,7 @@ enum { KINDS = sizeof kinds / sizeof kinds[0], REFRESH_MS = 1000 };
 
 struct figures {
     struct figures_kept kept[KINDS];
-    uint64_t next_look_ms; /* used only by the node thread */
+    uint64_t next_refresh_ms; /* used only by the node thread */
 };
 
 struct figures *figures_new(void)
@@ -50,8 +50,8 @@ void figures_count(struct figures *figures, const struct event *events)
 
 void figures_look(struct figures *figures, struct rows *rows, uint64_t now_ms)
 {
-    if (now_ms < figures->next_look_ms) return;
-    figures->next_look_ms = now_ms + REFRESH_MS;
+    if (now_ms < figures->next_refresh_ms) return;
+    figures->next_refresh_ms = now_ms + REFRESH_MS;
     for (size_t i = 0; i < KINDS; i++)
         if (kinds[i]->look) kinds[i]->look(&figures->kept[i], rows);
 }
