@@ -1,5 +1,5 @@
 /* The protocol state machine of one peer connection, without the socket. The caller passes in received bytes
- * in pieces of any size, and sends the bytes that collect in `out`. A session uses no clock and no randomness,
+ * in pieces of any size, and sends the bytes that collect in `out`. A session uses no clock or randomness,
  * so a test can run two sessions against each other byte by byte.
  *
  *   dialling side       accepting side
