@@ -1,4 +1,7 @@
-/* Invariant: `piece` holds the beginning of what is awaited, `wanted` bytes: the head, a size, or a chunk. */
+/* An incremental parser for backups.
+ *
+ * Invariant: `piece` holds the bytes received so far of the next element (the header, a chunk size or a
+ * chunk), whose full size is `wanted`. */
 #include "storage/backup.h"
 
 #include "base/crc32c.h"
@@ -16,10 +19,10 @@ struct backup_reader {
     void *context;
     enum awaited awaited;
     size_t wanted;
-    struct buffer piece, last; /* last: key of the newest row */
+    struct buffer piece, last; /* `last` is the key of the last row read */
     struct backup_head head;
     struct snapshot_place place;
-    uint64_t at, number, rows, digest; /* bytes read; chunks, rows, and their digest */
+    uint64_t at, number, rows, digest; /* bytes, chunks and rows read so far, and the rows' digest */
     bool failed;
     char fault[256];
 };
@@ -123,7 +126,7 @@ static bool take_chunk(struct backup_reader *reader)
     return !reader->take || reader->take(reader->context, number, buffer_slice(&reader->piece));
 }
 
-/* All that was awaited is there. */
+/* Processes the element in `piece`, which is now complete. */
 static bool take_piece(struct backup_reader *reader)
 {
     struct slice size = buffer_slice(&reader->piece);

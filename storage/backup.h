@@ -1,12 +1,17 @@
-/* The format of a backup: what GET /v1/snapshot answers with, `coordd backup` writes and `coordd restore`
- * takes. The snapshots in snap/ are such files, too.
+/* The backup format. GET /v1/snapshot returns it, `coordd backup` writes it and `coordd restore` reads it.
+ * The snapshot files in snap/ use it too.
  *
- * Head, numbers little-endian
- *   0 "coordbak"   8 format u32   12 crc u32 (CRC-32C of the head without these four bytes)
- *  16 cluster u64   24 level u64: of the cluster (coord/level.h)   32 version[32]: of coordd, for people
- * then the chunks of snapshot_chunk.h, each behind its size (u32). The first says which entry is the last one
- * whose effects are there, and its time; the last counts the rows and ends the file. So whatever is cut off,
- * changed, or added behind it is found. */
+ * A backup begins with this header, in which numbers are little-endian:
+ *    0  "coordbak"
+ *    8  u32 format
+ *   12  u32 CRC-32C of the header without this field
+ *   16  u64 cluster ID
+ *   24  u64 cluster feature level (coord/level.h)
+ *   32  char[32] version of coordd, for display
+ *
+ * The chunks of snapshot_chunk.h follow, each preceded by its size as a u32. The first chunk identifies
+ * the last applied entry and its time. The last chunk holds the row count and ends the file. A reader
+ * therefore detects truncation, modification and trailing data. */
 #ifndef COORDD_STORAGE_BACKUP_H
 #define COORDD_STORAGE_BACKUP_H
 
@@ -18,22 +23,25 @@ struct backup_head {
     uint64_t cluster, level;
     char version[32];
 };
-void backup_head_encode(const struct backup_head *head, struct buffer *out); /* BACKUP_HEAD_SIZE bytes */
+/* Appends BACKUP_HEAD_SIZE bytes to `out`. */
+void backup_head_encode(const struct backup_head *head, struct buffer *out);
 
-/* Checks a backup as its bytes come, in pieces of any size. */
+/* Validates a backup as it arrives, in pieces of any size. */
 struct backup_reader;
-/* `take` is called with each chunk, once it was checked; false: go no further. NULL: nobody wants them. */
+/* `take` is called with each chunk after it has been validated, and returns false to stop. It may be NULL. */
 struct backup_reader *backup_reader_new(bool (*take)(void *context, uint64_t number, struct slice chunk),
                                         void *context);
 void backup_reader_free(struct backup_reader *reader);
-/* The next bytes. False: something is wrong with them, or `take` said so. */
+/* Feeds the next bytes. Returns false if they are invalid or if `take` stopped the reader. */
 bool backup_read(struct backup_reader *reader, struct slice bytes);
-/* No more will come: was it a whole backup? */
+/* Signals the end of the input. Returns true if the backup was complete and valid. */
 bool backup_read_all(struct backup_reader *reader);
-/* What is wrong, as the rest of a sentence about the file; "" when `take` said so. */
+/* Describes the error as the rest of a sentence whose subject is the file, such as "is empty". Returns ""
+ * if `take` stopped the reader. */
 const char *backup_fault(const struct backup_reader *reader);
 
-const struct backup_head *backup_head(const struct backup_reader *reader); /* once there were chunks */
+/* The header and the position are available once the first chunk has been read. */
+const struct backup_head *backup_head(const struct backup_reader *reader);
 const struct snapshot_place *backup_place(const struct backup_reader *reader);
 uint64_t backup_rows(const struct backup_reader *reader);
 

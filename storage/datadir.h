@@ -1,15 +1,15 @@
-/* The data directory of one node: taking it for this process alone, making what is in it at the first start,
- * and opening the log and the state together, checked against each other.
+/* A node's data directory. This module locks it for one process, initializes it at the first start, and
+ * opens the log and the state after checking that they match. The directory contains:
  *
- *   LOCK         flock, with the process id for people
- *   node-id      of a directory that has no log yet: the random number that this node will have for ever
- *   first-start  there only while a first start is under way; what lies beside it then is made again
- *   restoring    there only while a backup is being restored: nothing starts with what lies beside it
- *   runs         runs.h
- *   ballast      space kept for a full disk (ballast.h)
- *   log/         raftlog.h
- *   state-N/     state.h; the log says which N
- *   snap/        snapshot.h; emptied at every start */
+ *   LOCK         locked with flock; holds the process ID for operators
+ *   node-id      the node's permanent random ID, as long as there is no log to hold it
+ *   first-start  exists only during initialization; if it is found, the log and the state are recreated
+ *   restoring    exists only while a backup is being restored; if it is found, the node refuses to start
+ *   runs         the node's incarnations (incarnation_file.h)
+ *   ballast      space reserved for recovering from a full disk (ballast.h)
+ *   log/         the Raft log (raftlog.h)
+ *   state-N/     the applied state (state.h); the log records which N is current
+ *   snap/        outgoing snapshots (snapshot.h); emptied at every start */
 #ifndef COORDD_STORAGE_DATADIR_H
 #define COORDD_STORAGE_DATADIR_H
 
@@ -18,51 +18,53 @@
 
 struct datadir;
 
-/* Takes the directory; makes it (mode 0700, never its parents) when it is not there. NULL with one line for
- * the operator (what is wrong, what to do) in error when it is in use, on a network file system, or not
- * coordd's. */
+/* Locks the directory, and creates it (mode 0700, without its parents) if it does not exist. Returns NULL
+ * if it is in use, is on a network file system, or does not belong to coordd. `error` then holds one line
+ * that gives the operator the problem and the remedy. */
 struct datadir *datadir_take(const char *path, char *error, size_t error_size);
-/* The same for a backup to be restored into: the directory must be empty, or what is left of a restore that
- * did not end. Until datadir_restored nobody else can start with what is made in it. */
+/* Like datadir_take, for a directory into which a backup will be restored. It must be empty or hold the
+ * remains of an interrupted restore. No node can start from it until datadir_restored has been called. */
 struct datadir *datadir_take_to_restore(const char *path, char *error, size_t error_size);
 bool datadir_restored(struct datadir *directory, char *error, size_t error_size);
-void datadir_not_restored(struct datadir *directory); /* it is empty again; nothing in it is open */
+/* Empties the directory after a failed restore. The log and the state must be closed. */
+void datadir_not_restored(struct datadir *directory);
 /* Deletes the log and the state, which must be closed. The directory is fresh afterwards and keeps its node
  * id. A crash leaves it unchanged or fresh. */
 bool datadir_discard(struct datadir *directory, char *error, size_t error_size);
-/* The file system, when it passes flushes on to one that is not seen from here; else "". */
+/* Returns the name of the file system if it is a pass-through one (FILE_SYSTEM_PASSED_ON), otherwise "". */
 const char *datadir_passed_on_by(const struct datadir *directory);
-/* It has never held a log: this node belongs to no cluster yet. */
+/* Returns true if the directory has no completely created log, so the node belongs to no cluster yet. */
 bool datadir_fresh(const struct datadir *directory);
-/* This node's id: of the log, or of a fresh directory a random one that is durable when this returns. 0 with
- * why in error: it cannot be read or written. */
+/* Returns this node's ID, which comes from the log. A fresh directory gets a random ID that is durable
+ * when this function returns. Returns 0 and sets `error` if the ID cannot be read or written. */
 uint64_t datadir_node(struct datadir *directory, char *error, size_t error_size);
 
-/* The beginning of a fresh directory's log. */
+/* The cluster with which the log of a fresh directory starts. */
 struct datadir_bootstrap {
     uint64_t cluster;
-    struct raft_config config; /* the founding members; none: the node waits to be added */
+    struct raft_config config; /* the initial members; empty if the node waits to be added */
 };
 struct datadir_settings {
-    const char *name;                          /* NULL: the stored one; "n1" when it is fresh */
-    uint64_t segment_bytes;                    /* of a log made now; 0: RAFTLOG_SEGMENT_BYTES */
-    const struct datadir_bootstrap *bootstrap; /* of a fresh directory; NULL: a cluster of one, with a random
-                                                id. Not looked at when it is not fresh */
+    const char *name;       /* NULL selects the stored name, or "n1" in a fresh directory */
+    uint64_t segment_bytes; /* for a new log; 0 selects RAFTLOG_SEGMENT_BYTES */
+    /* Used only for a fresh directory. NULL creates a single-node cluster with a random ID. */
+    const struct datadir_bootstrap *bootstrap;
 };
 
 struct datadir_contents {
-    bool fresh; /* made by this call */
+    bool fresh; /* the log and the state were created by this call */
     struct raftlog *log;
     struct raftlog_found found;
     struct state *state;
 };
 
-/* Opens what is in the directory, makes it all when it is fresh. The entries of contents->found are allocated
- * in the arena. False with one line for the operator in error when it is of another node or version, or
- * damaged; nothing is open then, and the directory is still taken. */
+/* Opens the log and the state, and creates them first if the directory is fresh. The entries of
+ * contents->found are allocated in the arena. Returns false, with a message for the operator in `error`,
+ * if the data is damaged or belongs to a different node or version. Nothing is open then, but the
+ * directory stays locked. */
 bool datadir_open(struct datadir *directory, const struct datadir_settings *settings, struct arena *arena,
                   struct datadir_contents *contents, char *error, size_t error_size);
-/* Gives the directory free. The caller has closed the log and the state before. */
+/* Unlocks and frees the directory. The caller must have closed the log and the state. */
 void datadir_close(struct datadir *directory);
 
 #endif

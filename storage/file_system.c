@@ -15,8 +15,9 @@
 #define FUSE 0x65735546ul
 #define BTRFS 0x9123683Eul
 
-/* What is behind FUSE only the table of mounts says: MOUNT PARENT MAJOR:MINOR ... - TYPE SOURCE OPTIONS.
- * False: it does not. */
+/* Looks up the type of the mount that holds `path`, and returns false if it is not found. statfs reports
+ * the same type for all FUSE file systems, so only /proc/self/mountinfo distinguishes them. Its lines have
+ * the form "MOUNT PARENT MAJOR:MINOR ... - TYPE SOURCE OPTIONS". */
 static bool mounted_as(const char *path, char name[FILE_SYSTEM_NAME_SIZE])
 {
     char line[4096], device[32];

@@ -12,7 +12,8 @@
 struct flusher {
     pthread_t thread;
     bool has_thread;
-    sem_t wanted, ended; /* a flush, or the end when `file` is negative; its result */
+    /* `wanted` requests a flush, or the thread's exit if `file` is negative. `ended` signals the result. */
+    sem_t wanted, ended;
     atomic_bool done;
     int file, error;
     uint64_t took_us;
@@ -23,7 +24,7 @@ struct flusher {
 static void wait_for(sem_t *semaphore)
 {
     while (sem_wait(semaphore)) {
-    } /* a signal */
+    } /* Retry if a signal interrupted the wait. */
 }
 
 static uint64_t now_us(void)

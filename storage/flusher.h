@@ -1,5 +1,5 @@
-/* Flushes a file in a thread, beside whoever has written to it: one flush at a time. The simulator has its
- * own definition. */
+/* Flushes a file in a background thread, one flush at a time, so that the writer can continue with other
+ * work. The simulator has its own implementation. */
 #ifndef COORDD_STORAGE_FLUSHER_H
 #define COORDD_STORAGE_FLUSHER_H
 
@@ -8,15 +8,16 @@
 
 struct flusher;
 
-/* Its thread begins with the first flush. */
+/* Creates a flusher. Its thread starts with the first flush. */
 struct flusher *flusher_new(void);
-void flusher_free(struct flusher *flusher); /* NULL: nothing. None is under way */
+/* No flush may be in progress. Accepts NULL. */
+void flusher_free(struct flusher *flusher);
 
-/* `ended` is called in the thread when that is over; nobody writes to the file before flusher_end. False:
- * there is no thread to be had. */
+/* Starts a flush. The background thread calls `ended` when the flush has finished. The file must not be
+ * written until flusher_end has returned. Returns false if the thread cannot be created. */
 bool flusher_begin(struct flusher *flusher, int file, void (*ended)(void *context), void *context);
 bool flusher_is_done(const struct flusher *flusher);
-/* Waits for it. What disk_sync returned, and how long that took. */
+/* Waits for the flush. Returns the result of disk_sync and stores its duration in *took_us. */
 int flusher_end(struct flusher *flusher, uint64_t *took_us);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <time.h>
 
-/* The rows as the new cluster has them from entry mark->applied on. */
+/* Converts the rows for the new cluster, as if by a log entry at index mark->applied. */
 static void adopt(struct next_state *next, const struct state_mark *mark, uint64_t gap)
 {
     struct arena arena = {0};
@@ -71,8 +71,8 @@ bool force_new_cluster(struct next_state *next, struct datadir_contents *content
     return !full;
 }
 
-/* There is no marker file, so this also recognizes what older versions restored. A recovered member differs
- * from a restored one in that it keeps its peer address. */
+/* There is no marker file, so this also recognizes directories that older versions restored. A recovered
+ * member differs from a restored one in that it keeps its peer address. */
 bool is_unused_restore(const struct datadir_contents *contents, struct restore_origin *origin)
 {
     const struct raftlog_found *found = &contents->found;

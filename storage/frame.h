@@ -1,24 +1,45 @@
-/* The bytes of the Raft log: a segment's header and its frames. Pure: bytes in, numbers out.
+/* Encodes and decodes the on-disk format of the Raft log, without any I/O.
  *
- * A segment is SEGMENT_HEADER_SIZE bytes of header, then frames side by side, then zeroes. Numbers are
- * little-endian.
+ * A segment consists of a header of SEGMENT_HEADER_SIZE bytes, consecutive frames, and then zeros. Numbers
+ * are little-endian. The base of a segment is the entry just before its first entry.
  *
- * Header
- *   0 "coordlog"   8 format u32   12 crc u32 (CRC-32C of the block without these four bytes)
- *  16 number u64: of the segment, from 1   24 segment_bytes u64
- *  32 cluster u64   40 node u64   48 name[64]   112 state_dir[32]
- * 144 frame_number u64: of the first frame here   152 frame_crc u32: of the frame before it, 0 at the start
- * 156 base_chain u32   160 base_index u64   168 base_term u64: the entry that the first one here follows
- * 176 hard: term, vote, commit u64
- * 200 anew u32: 1 when the log begins anew here, whatever earlier segments hold
- * 204 config in force at base: size u32, then its bytes (raft_config_encode; size 0: no members), zeroes
- * Frame (head)
- *   0 size u32: of all of it, a multiple of 8   4 crc u32: CRC-32C of the rest, begun with frame_seed
- *   8 number u64: one more than the frame before   16 before u32: crc of the frame before
- *  20 entry_count u32   24 hard: term, vote, commit u64   48 entries side by side
- * Entry
- *   0 index u64   8 term u64   16 chain u32   20 kind u32   24 size u32   28 zero u32
- *  32 payload, zeroes up to a multiple of 8 */
+ * Segment header:
+ *     0  "coordlog"
+ *     8  u32 format
+ *    12  u32 CRC-32C of the header block without this field
+ *    16  u64 segment number, starting at 1
+ *    24  u64 segment_bytes
+ *    32  u64 cluster ID
+ *    40  u64 node ID
+ *    48  char[64] node name
+ *   112  char[32] state_dir
+ *   144  u64 number of the first frame in this segment
+ *   152  u32 CRC of the frame before it, or 0 in a new log
+ *   156  u32 base_chain
+ *   160  u64 base_index
+ *   168  u64 base_term
+ *   176  u64 term, u64 vote, u64 commit: the hard state
+ *   200  u32 anew: 1 if the log restarts here and all earlier segments are obsolete
+ *   204  u32 size of the configuration in effect at the base, or 0 if it has no members
+ *   208  that configuration (raft_config_encode), then zeros
+ *
+ * Frame:
+ *     0  u32 size of the whole frame, a multiple of 8
+ *     4  u32 CRC-32C of the frame without this field, seeded with frame_seed
+ *     8  u64 frame number, one more than that of the previous frame
+ *    16  u32 before: CRC of the previous frame
+ *    20  u32 entry_count
+ *    24  u64 term, u64 vote, u64 commit: the hard state
+ *    48  the entries
+ *
+ * Entry:
+ *     0  u64 index
+ *     8  u64 term
+ *    16  u32 chain checksum
+ *    20  u32 kind
+ *    24  u32 payload size
+ *    28  u32 zero
+ *    32  the payload, padded with zeros to a multiple of 8 */
 #ifndef COORDD_STORAGE_FRAME_H
 #define COORDD_STORAGE_FRAME_H
 
@@ -39,37 +60,38 @@ struct segment_header {
     struct raft_config config;
 };
 
-void segment_header_encode(const struct segment_header *header,
-                           struct buffer *out); /* SEGMENT_HEADER_SIZE bytes */
+/* Appends SEGMENT_HEADER_SIZE bytes to `out`. */
+void segment_header_encode(const struct segment_header *header, struct buffer *out);
 
 enum header_fault {
     HEADER_GOOD,
-    HEADER_FOREIGN /* not a log */,
-    HEADER_FORMAT /* of another version */,
+    HEADER_FOREIGN /* the file is not a log segment */,
+    HEADER_FORMAT /* the format number is not supported */,
     HEADER_DAMAGED
 };
-/* `block` is SEGMENT_HEADER_SIZE bytes. */
+/* `block` must have SEGMENT_HEADER_SIZE bytes. */
 enum header_fault segment_header_decode(struct slice block, struct segment_header *header);
 
-/* What a frame's CRC begins with: frames of another log do not pass. */
+/* Returns the seed for frame CRCs. It depends on the cluster and node IDs, so frames of a different log
+ * fail the check. */
 uint32_t frame_seed(const struct raftlog_identity *identity);
 
 struct frame {
     uint32_t size, crc, before, entry_count;
     uint64_t number;
     struct raft_hard hard;
-    struct slice entries; /* encoded, within the bytes decoded */
+    struct slice entries; /* still encoded; points into the decoded bytes */
 };
 
-/* Bytes that an entry takes in a frame. */
+/* Returns the number of bytes that an entry occupies in a frame. */
 uint64_t frame_entry_size(size_t payload_size);
-/* Adds the frame to `out` and returns its crc. frame->size, crc and entries are not looked at. */
+/* Appends the frame to `out` and returns its CRC. Ignores frame->size, frame->crc and frame->entries. */
 uint32_t frame_encode(const struct frame *frame, const struct raft_entry *entries, uint32_t seed,
                       struct buffer *out);
-/* The frame that begins `bytes`; false when there is no good one. */
+/* Decodes the frame at the start of `bytes`. Returns false if there is no valid frame. */
 bool frame_decode(struct slice bytes, uint32_t seed, struct frame *frame);
-/* Takes the next entry off `entries`, its payload within the bytes decoded; false when it is not well-formed
- * or there is none. */
+/* Consumes the next entry from `entries`. Its payload points into the same bytes. Returns false if the
+ * entry is malformed or none is left. */
 bool frame_take_entry(struct slice *entries, struct raft_entry *entry);
 
 #endif

@@ -30,7 +30,7 @@ bool incarnations_contain(const struct incarnations *runs, struct incarnation ru
     return true;
 }
 
-/* --- the bytes --- */
+/* --- encoding --- */
 
 static void encode(const struct incarnations *runs, struct buffer *out)
 {
@@ -62,7 +62,7 @@ static bool decode(const uint8_t bytes[COPY_SIZE], struct incarnations *runs)
 
 /* --- the file --- */
 
-/* With all the room it will ever need: later it can be written on a full disk, too. */
+/* Creates the file at its final size, so that it can later be written even when the disk is full. */
 static int make(const char *directory, const char *path)
 {
     int file = disk_open(path, true);
@@ -97,7 +97,7 @@ bool incarnation_file_open(struct incarnation_file *file, const char *directory,
         struct incarnations found;
         failed = disk_read(file->file, copy * BLOCK, bytes, sizeof bytes);
         if (failed == -ENODATA)
-            failed = 0; /* a crash came before it had its size */
+            failed = 0; /* The node crashed before the file was allocated. */
         else if (!failed && decode(bytes, &found) && found.edition > runs->edition)
             *runs = found;
     }

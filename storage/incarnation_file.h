@@ -1,15 +1,18 @@
-/* The runs of a node, and the newest ones of others that it has met; coordd/node/cluster/incarnation.c has what they are
- * for.
+/* Persists this node's incarnations and the newest incarnation that it has seen of each peer.
+ * coordd/node/cluster/incarnation.c explains how they are used.
  *
- * A run has a number, one higher than that of the run before, and a random id. They lie in the file `runs` of
- * the data directory, twice, a block each, written in turn: a write that a crash tears leaves the other copy.
- * Numbers are little-endian, what is unused is zero:
+ * An incarnation is one start of a node. It has a sequence number and a random ID. The file `runs` in the
+ * data directory holds two copies of the data in separate blocks. They are written alternately, so a torn
+ * write leaves the other copy intact. Numbers are little-endian, and unused slots are zero:
  *
- *   0 edition u64: the higher one counts   8 own runs, the newest first: number u64, id u64
- *   520 others: node u64, number u64, id u64   904 CRC-32C u32 of all before
+ *     0  u64 edition; the copy with the higher one is current
+ *     8  this node's incarnations, newest first: u64 number, u64 ID
+ *   520  the peers: u64 node ID, u64 number, u64 ID
+ *   904  u32 CRC-32C of all preceding bytes
  *
- * Version 0.1.0 does not look at the file. Without it, or when both copies are damaged, the node has no runs:
- * to others it looks like data of the time before. */
+ * The release that supports only cluster feature level 1 ignores the file. If the file is missing or both
+ * copies are damaged, the node has no incarnations, and to its peers it looks as if it were running on
+ * older data. */
 #ifndef COORDD_STORAGE_INCARNATION_FILE_H
 #define COORDD_STORAGE_INCARNATION_FILE_H
 
@@ -19,35 +22,36 @@
 enum { INCARNATIONS_KEPT = 32, INCARNATION_PEERS_MAX = 16 };
 
 struct incarnation {
-    uint64_t number, id; /* id 0: none */
+    uint64_t number, id; /* an ID of 0 means no incarnation */
 };
 
 struct incarnations {
     uint64_t edition;
-    struct incarnation own[INCARNATIONS_KEPT]; /* the newest first */
+    struct incarnation own[INCARNATIONS_KEPT]; /* newest first */
     struct {
-        uint64_t node; /* 0: nobody */
+        uint64_t node; /* 0 if the slot is unused */
         struct incarnation newest;
     } met[INCARNATION_PEERS_MAX];
 };
 
-/* Adds a run of this node; the oldest one is forgotten when there are many. */
+/* Adds an incarnation of this node, and evicts the oldest one if INCARNATIONS_KEPT are stored. */
 void incarnations_add(struct incarnations *runs, uint64_t id);
-/* It is one of this node's, or older than all that are kept. */
+/* Returns true if the incarnation is one of this node's, is older than all that are stored, or has the ID
+ * 0. */
 bool incarnations_contain(const struct incarnations *runs, struct incarnation run);
 
-/* An open file of runs. */
 struct incarnation_file {
     char directory[512];
-    bool is_open; /* else the disk was full when it was to be made */
+    bool is_open; /* false if the disk was too full to create the file */
     int file;
 };
 
-/* Reads what the directory has; makes room for it when it has none yet and there is room. False with one line
- * for the operator in error: the disk fails. */
+/* Reads the file, or creates it if it is missing and the disk has space. A full disk is not an error.
+ * Returns false, with a message for the operator in `error`, on any other disk error. */
 bool incarnation_file_open(struct incarnation_file *file, const char *directory, struct incarnations *runs,
                            char *error, unsigned long error_size);
-/* Durable when this returns true. False: the disk is full, and what was there is there. */
+/* The data is durable if this returns true. Returns false if the disk is full; the previous data then
+ * remains. */
 bool incarnation_file_save(struct incarnation_file *file, struct incarnations *runs);
 void incarnation_file_close(struct incarnation_file *file);
 

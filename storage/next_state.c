@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* All there may be of it, also when a full disk ended it while it was being made. */
+/* Removes the new state, including the temporary directory that remains if state_create failed. */
 static void remove_new(const struct next_state *next)
 {
     char making[PATH_SIZE];

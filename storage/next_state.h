@@ -1,8 +1,8 @@
-/* A new state beside the one in use, that is to take its place: one received from another node, that of a
- * new cluster, or a copy in a smaller file.
+/* A new state that is built next to the current one and then replaces it. It holds a snapshot from another
+ * node, the state of a new cluster, or a compacted copy.
  *
- * One record in the log makes it the node's: a crash leaves the old state or the new one. Until then a start
- * removes it. */
+ * Writing one segment header in the log makes the switch, so a crash leaves either the old state or the
+ * new one. If the node restarts before the switch, it removes the new state. */
 #ifndef COORDD_STORAGE_NEXT_STATE_H
 #define COORDD_STORAGE_NEXT_STATE_H
 
@@ -11,10 +11,10 @@
 struct next_state {
     struct datadir *directory;
     char name[RAFTLOG_STATE_DIR_MAX + 1], path[PATH_SIZE];
-    struct state *state; /* NULL: there is none, or it is the node's by now */
+    struct state *state; /* NULL if there is none, or after the switch */
 };
 
-/* Makes an empty one, of that cluster. False with why in error. */
+/* Creates an empty state for the given cluster. Returns false and sets `error` on failure. */
 bool next_state_begin(struct next_state *next, struct datadir *directory, uint64_t cluster, char *error,
                       size_t error_size);
 /* Commits the rows that were added. False if there is no space for more, on the disk or in the memory map. */
@@ -22,13 +22,14 @@ bool next_state_commit(struct next_state *next);
 /* Whether enough rows were added for a commit. The map grows only at commits, so one transaction must stay
  * small compared with the map. */
 bool next_state_commit_is_due(const struct next_state *next);
-/* What was committed, and its name, are on the device when it returns. */
+/* Makes the committed rows and the state's directory entry durable. */
 void next_state_sync(struct next_state *next);
-/* The log begins anew with it, as `beginning` says but for the name of the state; the one in use is closed
- * and removed. Durable on return 0: contents->state is the new one then. -ENOSPC: nothing has changed. */
+/* Restarts the log as `beginning` specifies, but with `next` as its state directory. Then closes and
+ * removes the old state. If it returns 0, the switch is durable and contents->state is the new state. If
+ * it returns -ENOSPC, nothing has changed. */
 int next_state_switch(struct next_state *next, struct datadir_contents *contents,
                       struct raftlog_beginning beginning);
-/* Removes what is there of it, unless it is the node's. */
+/* Closes and removes the new state, unless the node has switched to it. */
 void next_state_drop(struct next_state *next);
 
 #endif

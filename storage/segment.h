@@ -1,4 +1,5 @@
-/* The files of the Raft log: DIR/0000000001.log and so on, and DIR/spare, the next one, allocated ahead. */
+/* The files of the Raft log: the segments DIR/0000000001.log and so on, and DIR/spare, which is
+ * preallocated to become the next segment. */
 #ifndef COORDD_STORAGE_SEGMENT_H
 #define COORDD_STORAGE_SEGMENT_H
 
@@ -7,14 +8,17 @@
 enum { SEGMENT_PATH_MAX = 1024 };
 
 void segment_path(const char *dir, uint64_t number, char path[SEGMENT_PATH_MAX]);
-uint64_t segment_number(const char *name); /* 0: not the name of a segment */
+/* Parses a file name. Returns 0 if it is not the name of a segment. */
+uint64_t segment_number(const char *name);
 
-/* Opens the spare, made now if it is not there with that size: all zeroes behind its first
- * SEGMENT_HEADER_SIZE bytes. Returns the descriptor or a negative errno. */
+/* Opens the spare, and creates it first unless it exists with the given size. It holds only zeros after
+ * its first SEGMENT_HEADER_SIZE bytes. Returns the descriptor or a negative errno. */
 int segment_spare(const char *dir, uint64_t segment_bytes);
-/* Makes the spare the segment of header->number. Durable on return 0; -ENOSPC: it still is the spare. */
+/* Turns the spare into segment header->number. The segment is durable if it returns 0. After -ENOSPC, the
+ * file is still the spare. */
 int segment_begin(const char *dir, int spare, const struct segment_header *header);
-/* Durable on return 0: so no segment is gone while one before it has come back. */
+/* Removes a segment durably. If removals were not flushed one by one, a crash could bring back an earlier
+ * segment but not a later one, which would leave a gap. */
 int segment_remove(const char *dir, uint64_t number);
 
 #endif

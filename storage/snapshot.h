@@ -1,76 +1,85 @@
-/* Logical snapshots of the state: what a node gets that is too far behind for the log.
+/* Logical snapshots of the state, for nodes that are too far behind to catch up from the log.
  *
- * A snapshot is a header and chunks: the position in the log that it stands for, the cluster's members there,
- * and every row in order of keys, with a count and the digest at the end. Each chunk carries a CRC-32C and is
- * checked before any row of it is used. It is written bit by bit from a read transaction, into a file that
- * needs no flush: it can be made again at any time, and a start removes what is left over. It is never read
- * back into this node.
+ * A snapshot consists of a header and chunks. They hold the log position, the cluster's members at that
+ * position, all rows in key order, and finally the row count and the digest. Each chunk has a CRC-32C,
+ * which is verified before any of its rows is used.
  *
- * The receiver builds a new state directory from the chunks as they come, and switches to it by one record in
- * the log (next_state.h); a crash leaves the old state or the new one. */
+ * The sender writes the snapshot incrementally from a read transaction into a file. The file is never
+ * flushed, because it can be recreated at any time and is removed at startup. The sender never restores
+ * its own state from it.
+ *
+ * The receiver builds a new state directory as the chunks arrive, and then switches to it atomically
+ * (next_state.h). */
 #ifndef COORDD_STORAGE_SNAPSHOT_H
 #define COORDD_STORAGE_SNAPSHOT_H
 
 #include "raft/raft.h"
 #include "storage/datadir.h"
 
-enum { SNAPSHOT_CHUNK_MAX = 512 * 1024 }; /* bytes of one chunk, unless a single row is larger (2 MiB) */
+enum { SNAPSHOT_CHUNK_MAX = 512 * 1024 }; /* bytes per chunk, unless one row is larger (up to 2 MiB) */
 
-/* The last entry whose effects are in it. */
+/* The position of a snapshot: the last entry whose effects it includes. */
 struct snapshot_place {
     uint64_t index, term, time_ms, digest;
     uint32_t chain;
-    struct raft_config config; /* in force at index */
+    struct raft_config config; /* the configuration in effect at `index` */
 };
 
 /* --- the sender --- */
 
 struct snapshot;
-/* Begins one of the last committed state: state_committed(state) says where it stands; the caller gives term,
- * chain and configuration there. NULL when the disk has no room for it (what went wrong is in error). */
+/* Starts a snapshot of the last committed state. `place` must describe that position (state_committed),
+ * including its term, chain checksum and configuration. Returns NULL and sets `error` if the file cannot
+ * be created or written, for example on a full disk. */
 struct snapshot *snapshot_begin(struct datadir *directory, struct state *state,
                                 const struct snapshot_place *place, char *error, size_t error_size);
-/* Writes about `bytes` more. False when it was the last: it is complete then, and holds no transaction. A
- * full disk makes snapshot_failed true. */
+/* Writes about `bytes` more bytes. Returns false when the snapshot has finished and released its read
+ * transaction. It is then either complete or, after a write error such as a full disk, failed. */
 bool snapshot_step(struct snapshot *snapshot, size_t bytes);
-/* Instead of steps: a thread of its own (worker.h) writes all of it. False: the system gives none. */
+/* Writes the whole snapshot in a worker thread (worker.h), as an alternative to snapshot_step. Returns
+ * false if no thread can be created. */
 bool snapshot_write(struct snapshot *snapshot);
-void snapshot_stop(struct snapshot *snapshot); /* the thread ends soon; it has failed then */
+/* Asks the worker thread to stop soon. An unfinished snapshot then counts as failed. */
+void snapshot_stop(struct snapshot *snapshot);
 bool snapshot_complete(const struct snapshot *snapshot);
 bool snapshot_failed(const struct snapshot *snapshot);
 const struct snapshot_place *snapshot_place(const struct snapshot *snapshot);
-uint64_t snapshot_chunks(const struct snapshot *snapshot); /* how many, once complete */
-/* Reads chunk `number` (from 0) of a complete one into the arena. False when the file cannot be read: drop
- * the snapshot and make another. */
+/* Returns the number of chunks of a complete snapshot. */
+uint64_t snapshot_chunks(const struct snapshot *snapshot);
+/* Reads chunk `number` (starting at 0) of a complete snapshot into the arena. Returns false if the chunk
+ * is unreadable or damaged; the caller should then discard the snapshot and create a new one. */
 bool snapshot_chunk(struct snapshot *snapshot, uint64_t number, struct arena *arena, struct slice *chunk);
-void snapshot_end(struct snapshot *snapshot); /* removes the file; waits for the thread, for one step */
-/* Ends a complete one, too, but gives its file away, a backup (backup.h): a descriptor, open for reading, of
- * a file that has no name any more. */
+/* Frees the snapshot and removes its file. Waits for the worker thread to finish its current step. */
+void snapshot_end(struct snapshot *snapshot);
+/* Frees a complete snapshot like snapshot_end, but passes its file, which is a valid backup (backup.h), to
+ * the caller. Returns a readable descriptor of the file, which is already unlinked. */
 int snapshot_give(struct snapshot *snapshot, uint64_t *size);
 
 /* --- the receiver --- */
 
 struct snapshot_intake;
-/* Begins to receive: an empty new state beside the one in use. NULL with why in error. */
+/* Starts receiving a snapshot into a new, empty state. Returns NULL and sets `error` on failure. */
 struct snapshot_intake *snapshot_intake_begin(struct datadir *directory, char *error, size_t error_size);
 enum intake_result {
-    INTAKE_MORE,    /* taken; the next chunk please */
-    INTAKE_WHOLE,   /* taken, and it was the last: everything agrees, the new state is durable */
-    INTAKE_BAD,     /* not the next chunk of this snapshot, damaged, or not what it says: begin anew */
+    INTAKE_MORE,    /* the chunk was accepted, and more must follow */
+    INTAKE_WHOLE,   /* the last chunk was accepted; the new state is verified and durable */
+    INTAKE_BAD,     /* the chunk is out of order, damaged or inconsistent; start over */
     INTAKE_NO_ROOM, /* the disk is full */
 };
 enum intake_result snapshot_intake_chunk(struct snapshot_intake *intake, uint64_t number, struct slice chunk);
-/* Known from the first chunk on. */
+/* Returns the snapshot's position, which is known after the first chunk. */
 const struct snapshot_place *snapshot_intake_place(const struct snapshot_intake *intake);
-/* Gives it up, whatever was received is removed. */
+/* Aborts the transfer and removes everything that was received. */
 void snapshot_intake_end(struct snapshot_intake *intake);
-/* After INTAKE_WHOLE: the state received, for who has other plans with it than snapshot_switch. */
+/* After INTAKE_WHOLE, returns the received state, for callers that do not use snapshot_switch. */
 struct next_state *snapshot_intake_state(struct snapshot_intake *intake);
 
-/* After INTAKE_WHOLE: the log begins anew behind the snapshot, with `hard` (its commit raised to the
- * snapshot's index), and the received state takes the place of the one in use, which is closed and removed.
- * One record in the log decides: durable on return 0. -ENOSPC: nothing has changed, try again. Ends the
- * intake when it returns 0; contents->state is the new one then. */
+/* Installs the snapshot after INTAKE_WHOLE. The log restarts after the snapshot with the hard state
+ * `hard`, whose commit index must equal the snapshot's index. The received state replaces the old one,
+ * which is closed and removed.
+ *
+ * If it returns 0, the switch is durable, the intake is freed, and contents->state is the new state. If it
+ * returns -ENOSPC, nothing has changed and the call can be retried. */
 int snapshot_switch(struct snapshot_intake *intake, struct datadir_contents *contents,
                     const struct raft_hard *hard);
 

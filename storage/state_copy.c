@@ -1,5 +1,7 @@
-/* Invariants: 1. The copy is named in the log only when everything in it, and its own name, is on the device;
- * until then a start removes it. 2. The read transaction ends before the state that it reads is closed. */
+/* Invariants:
+ * 1. The log refers to the copy only after its contents and its directory entry are durable. Until then, a
+ *    restart removes the copy.
+ * 2. The read transaction ends before the state that it reads is closed. */
 #include "storage/state_copy.h"
 
 #include "base/check.h"
@@ -15,16 +17,16 @@
 
 enum {
     WORTH_BYTES = 64 * 1024 * 1024,
-    SPARE_BYTES = 1024 * 1024, /* that the copy may take beyond the rows */
-    PAGES_AT_ONCE = 512        /* between two flushes */
+    SPARE_BYTES = 1024 * 1024, /* allowance for the copy's overhead */
+    PAGES_AT_ONCE = 512        /* pages written per commit */
 };
 
 struct state_copy {
     struct datadir *directory;
     struct state_mark mark;
-    struct state_view *view; /* the thread's */
-    struct next_state next;  /* the thread's until it is done */
-    struct state *old;       /* what it replaced, until that is closed */
+    struct state_view *view; /* owned by the worker thread */
+    struct next_state next;  /* owned by the worker thread until it has finished */
+    struct state *old;       /* the replaced state, until it is closed */
     char old_path[PATH_SIZE];
     struct worker *worker;
     atomic_bool given_up;
@@ -39,7 +41,7 @@ bool state_copy_is_worth_it(const struct datadir *directory, const struct state 
     return disk_free_bytes(directory->path) >= (int64_t)(used + used / 8 + SPARE_BYTES);
 }
 
-/* --- the thread --- */
+/* --- the worker thread --- */
 
 static bool fill(struct state_copy *copy)
 {
@@ -69,7 +71,7 @@ static void make(void *context)
     if (!good) next_state_drop(&copy->next);
 }
 
-/* It may be large: taking it out of memory and off the disk takes long. */
+/* This runs in the worker thread because unmapping and deleting a large file is slow. */
 static void remove_old(void *context)
 {
     struct state_copy *copy = context;

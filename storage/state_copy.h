@@ -1,7 +1,7 @@
-/* LMDB's file never shrinks. A copy of the rows, without the pages that hold nothing, is made beside the
- * state in use by a thread, from a read transaction; the caller applies to it what came since; then it takes
- * over by one segment header in the log. A crash leaves the old state or the copy, and the log that goes with
- * both. */
+/* Compaction of the state. LMDB's file never shrinks, so a worker thread copies the rows from a read
+ * transaction into a new file without free pages. The caller then applies the entries that were committed
+ * in the meantime to the copy, and switches to it by writing one segment header in the log. A crash leaves
+ * either the old state or the copy, and the log is valid for both. */
 #ifndef COORDD_STORAGE_STATE_COPY_H
 #define COORDD_STORAGE_STATE_COPY_H
 
@@ -9,28 +9,32 @@
 
 struct state_copy;
 
-/* It would give back so much of the disk, and there is room for it. */
+/* Returns true if compaction would free enough space and the disk can hold the copy. */
 bool state_copy_is_worth_it(const struct datadir *directory, const struct state *state);
-/* Of the last committed state. NULL: the system gives no thread. */
+/* Starts copying the last committed state. Returns NULL if no thread can be created. */
 struct state_copy *state_copy_begin(struct datadir *directory, struct state *state);
 
 enum copy_stage {
     COPY_UNDER_WAY,
-    COPY_READY,  /* state_copy_state is as the state was when it began */
-    COPY_FAILED, /* for want of room, or given up */
-    COPY_OVER    /* it has taken over, and what it replaced is gone */
+    COPY_READY,  /* state_copy_state holds the state as of state_copy_begin */
+    COPY_FAILED, /* there was not enough space, or the copy was canceled */
+    COPY_OVER    /* the copy is in use, and the old state has been removed */
 };
 enum copy_stage state_copy_stage(const struct state_copy *copy);
-struct state *state_copy_state(struct state_copy *copy); /* COPY_READY */
-/* The log must keep what follows this entry. UINT64_MAX: it need not any more. */
+/* Returns the copy. Requires COPY_READY. */
+struct state *state_copy_state(struct state_copy *copy);
+/* Returns the index after which the log must keep all entries for the copy, or UINT64_MAX after the
+ * switch. */
 uint64_t state_copy_from(const struct state_copy *copy);
 
-/* COPY_READY, and all has been applied to it that the state in use has: takes its place. Durable on return 0;
- * -ENOSPC: nothing has changed, try again. contents->state is the copy then. */
+/* Replaces the current state with the copy. Requires COPY_READY, and that both have applied the same
+ * entries. If it returns 0, the switch is durable and contents->state is the copy. If it returns -ENOSPC,
+ * nothing has changed and the call can be retried. */
 int state_copy_switch(struct state_copy *copy, struct datadir_contents *contents);
 
-/* It is not wanted any more: the thread ends soon, with COPY_FAILED. */
+/* Cancels the copy. A thread that is still copying stops soon, with COPY_FAILED. */
 void state_copy_give_up(struct state_copy *copy);
-void state_copy_end(struct state_copy *copy); /* waits for the thread */
+/* Waits for the thread, removes whichever state is not in use, and frees `copy`. */
+void state_copy_end(struct state_copy *copy);
 
 #endif

@@ -1,4 +1,4 @@
-/* What state.c (the environment, the mark, commits) and state_rows.c (what lies beneath the rows) share. */
+/* The LMDB handles and helpers that the state modules share. */
 #ifndef COORDD_STORAGE_STATE_INTERNAL_H
 #define COORDD_STORAGE_STATE_INTERNAL_H
 
@@ -15,25 +15,29 @@ enum { TOUCHED_PAGES = 1 << 16 };
 struct stored {
     MDB_env *env;
     MDB_dbi dbi, about;
-    atomic_uint views;                    /* open read transactions, which point into the map */
-    MDB_txn *txn;                         /* NULL between a commit and the next use */
-    MDB_cursor *cursor;                   /* on dbi, as long as txn is open */
-    struct slice key, value;              /* of the row on which it stands; no key: it is not known */
-    struct key sought;                    /* with which it was found; without `key`: it was deleted since */
-    pthread_t owner;                      /* of txn */
-    size_t pages;                         /* bits of `touched`, and large values */
-    uint64_t touched[TOUCHED_PAGES / 64]; /* pages written to since the last commit, by their addresses */
+    atomic_uint views;       /* number of open read transactions; they point into the map */
+    MDB_txn *txn;            /* NULL between a commit and the next use */
+    MDB_cursor *cursor;      /* cursor on `dbi`, open as long as `txn` is */
+    struct slice key, value; /* the row at the cursor; `key` is empty if that is unknown */
+    /* The argument of the seek that positioned the cursor. If it is set and `key` is empty, the row that
+     * was found has been deleted since. */
+    struct key sought;
+    pthread_t owner; /* the thread that began `txn` */
+    size_t pages;    /* bits set in `touched`, plus the pages of large values */
+    /* bitmap of the pages changed since the last commit, by hashed address */
+    uint64_t touched[TOUCHED_PAGES / 64];
 };
 
-/* The open write transaction; begins one when there is none. */
+/* Returns the open write transaction, and begins one if there is none. */
 MDB_txn *stored_transaction(struct stored *stored);
-/* The value within what is stored under the key; a wrong checksum ends the process. */
+/* Verifies the checksum of a stored row and returns the value without it. A wrong checksum terminates the
+ * process. */
 struct slice stored_checked(struct slice key, const MDB_val *found);
-/* Ends the process when LMDB reports an error. */
+/* Terminates the process if `error` is an LMDB error. */
 void state_must(int error, const char *what);
 struct stored *state_stored(struct state *state);
 
-/* Nothing is known of where the cursor stands. */
+/* Invalidates the cached cursor position. */
 static inline void stored_forget_place(struct stored *stored)
 {
     stored->key = (struct slice){0};

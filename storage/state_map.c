@@ -13,7 +13,8 @@
 #define MAP_BYTES ((size_t)64 << 30)
 #endif
 
-/* A file that has filled its map gets space for deletes even if the map cannot be doubled. */
+/* The map is at least an eighth larger than the file, so that a file that has filled its map has space for
+ * deletes even if the map cannot be doubled. */
 size_t state_map_initial(size_t wanted, uint64_t file_bytes)
 {
     enum { UNIT = 1024 * 1024 };

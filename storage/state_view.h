@@ -1,7 +1,6 @@
-/* The rows as of the last commit, in order of keys, while the state goes on changing: an LMDB read
- * transaction. It keeps pages from being used again, so it must not live longer than it takes to copy the
- * rows to a file.
- */
+/* An LMDB read transaction that iterates in key order over the rows as of the last commit, while the state
+ * continues to change. An open view prevents LMDB from reusing pages, so keep it open only for as long as
+ * it takes to copy the rows to a file. */
 #ifndef COORDD_STORAGE_STATE_VIEW_H
 #define COORDD_STORAGE_STATE_VIEW_H
 
@@ -10,7 +9,7 @@
 struct state_view;
 
 struct state_view *state_view_open(struct state *state);
-/* The next row; false after the last one. Slices are valid until the next call. */
+/* Returns the next row, or false after the last one. The slices are valid until the next call. */
 bool state_view_next(struct state_view *view, struct slice *key, struct slice *value);
 void state_view_close(struct state_view *view);
 

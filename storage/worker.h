@@ -1,5 +1,5 @@
-/* Work that would hold the node's thread up, done by a thread of its own. The simulator has a definition
- * without threads. */
+/* Runs a function in a dedicated thread, for work that would block the node's event loop. The simulator
+ * has an implementation without threads. */
 #ifndef COORDD_STORAGE_WORKER_H
 #define COORDD_STORAGE_WORKER_H
 
@@ -8,13 +8,15 @@
 
 struct worker;
 
-/* NULL: the system gives no thread. */
+/* Starts the work. Returns NULL if no thread can be created. */
 struct worker *worker_begin(void (*work)(void *context), void *context);
 bool worker_done(const struct worker *worker);
-void worker_end(struct worker *worker); /* waits until it is done */
+/* Waits for the work to finish and frees the worker. */
+void worker_end(struct worker *worker);
 
-/* Called by the work itself, now and then: sleeps as long as it has worked since the last time, so that the
- * disk is the others' for half of the time; until it is given up, since somebody may wait for its end. */
+/* Throttles the worker; the work function calls it periodically. It sleeps for as long as the thread has
+ * worked since the previous call, which leaves the disk to others half of the time. It returns early once
+ * *canceled is set, because another thread may be waiting for the worker. */
 void worker_rest(const atomic_bool *given_up);
 
 #endif

@@ -1,5 +1,5 @@
-/* The bytes of a Raft message between nodes. Pure: bytes in, message out. Frames, checksums and
- * authentication are the link's (coordd/peers/peers.h). */
+/* Encodes and decodes Raft messages, without any I/O. Framing, checksums and authentication belong to the
+ * peer connection (coordd/peers/peers.h). */
 #ifndef COORDD_RAFT_MESSAGE_H
 #define COORDD_RAFT_MESSAGE_H
 
@@ -8,8 +8,8 @@
 #include "raft/raft.h"
 
 void raft_message_encode(const struct raft_message *message, struct buffer *out);
-/* Strict: false for whatever encode does not make. Payloads point into `from`, the array of entries lies in
- * the arena. */
+/* Returns false for any input that raft_message_encode cannot produce. Payloads point into `from`, and the
+ * array of entries is allocated in the arena. */
 bool raft_message_decode(struct slice from, struct arena *arena, struct raft_message *message);
 
 #endif

@@ -1,7 +1,11 @@
-/* What a leader (or candidate) knows of one other voter.
+/* What a leader or a candidate knows about one other member.
  *
- * PROBE: where the logs agree is not known yet; one append at a time. REPLICATE: appends are pipelined, up to
- * inflight_max unanswered. Invariant: match < next. match never falls within a term. */
+ * In PEER_PROBE, the leader is still searching for the point where the two logs agree and sends one append
+ * at a time. In PEER_REPLICATE, it pipelines up to inflight_max unacknowledged appends.
+ *
+ * Invariants:
+ * 1. match < next.
+ * 2. match never decreases within a term. */
 #ifndef COORDD_RAFT_PROGRESS_H
 #define COORDD_RAFT_PROGRESS_H
 
@@ -16,23 +20,24 @@ enum peer_state { PEER_PROBE, PEER_REPLICATE };
 struct peer {
     uint64_t id;
     bool votes;
-    uint64_t leaves_at_ms; /* 0: a member; else a former one that is told so until then */
-    /* candidate */
+    uint64_t leaves_at_ms; /* 0 for a member; a removed member still receives the log until this time */
+    /* Used by a candidate. */
     bool granted;
-    /* leader */
+    /* Used by a leader. */
     enum peer_state state;
     uint64_t match, next;
-    bool probing;         /* PROBE: an append is under way */
-    bool active;          /* answered since the last look at the quorum */
-    bool supplied;        /* entries from the disk are on their way to it in this turn */
-    uint64_t heard_ms;    /* its last answer in this term, 0: none */
-    uint64_t commit_told; /* the commit index in the last append to it */
+    bool probing;         /* in PEER_PROBE: an append is in flight */
+    bool active;          /* has responded since the last quorum check */
+    bool supplied;        /* raft_supply has queued entries for this peer since the last output */
+    uint64_t heard_ms;    /* time of its last response in this term, or 0 */
+    uint64_t commit_told; /* commit index in the last append sent to it */
     uint64_t round;
-    uint64_t inflight[PEER_INFLIGHT_MAX]; /* last index of each unanswered append, rising; a ring */
+    uint64_t inflight[PEER_INFLIGHT_MAX]; /* ring buffer: last index of each unacknowledged append */
     size_t inflight_first, inflight_count;
 };
 
-void peer_begin(struct peer *peer, uint64_t next); /* a new leader's view */
+/* Resets the progress to what a new leader assumes about the peer. */
+void peer_begin(struct peer *peer, uint64_t next);
 void peer_sent(struct peer *peer, uint64_t last);
 void peer_matched(struct peer *peer, uint64_t index);
 void peer_probe(struct peer *peer, uint64_t next);

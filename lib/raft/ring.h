@@ -1,5 +1,6 @@
-/* Items of one size, side by side in memory: pushed at the end, dropped at either end, in amortized constant
- * time. A ring needs its item_size set and the rest zero. Pushing and dropping may move the items. */
+/* A contiguous array of equally sized items. Items are pushed at the end and dropped from either end, in
+ * amortized constant time. To initialize a ring, set item_size and zero the rest. Pushing and dropping may
+ * move the items. */
 #ifndef COORDD_RAFT_RING_H
 #define COORDD_RAFT_RING_H
 
@@ -12,9 +13,11 @@ struct ring {
 };
 
 void *ring_at(const struct ring *ring, size_t place);
-void *ring_push(struct ring *ring); /* returns where the new last item goes */
+/* Adds an item at the end and returns its address, for the caller to fill in. */
+void *ring_push(struct ring *ring);
 void ring_drop_first(struct ring *ring, size_t count);
 void ring_drop_last(struct ring *ring, size_t count);
-void ring_free(struct ring *ring); /* empty and usable again */
+/* Frees the items. The ring is then empty and can be reused. */
+void ring_free(struct ring *ring);
 
 #endif
