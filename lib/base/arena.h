@@ -1,6 +1,8 @@
-/* Memory of one lifetime (a turn, a request), given back all at once.
+/* An arena allocator, for memory that is freed all at once, such as at the end of a request or of an
+ * event-loop iteration.
  *
- * An arena of zeroes is ready for use. Blocks are aligned to 16 bytes and stay put until the reset. */
+ * A zero-initialized arena is ready for use. Allocations are aligned to 16 bytes and do not move until the
+ * arena is reset. */
 #ifndef COORDD_BASE_ARENA_H
 #define COORDD_BASE_ARENA_H
 
@@ -9,17 +11,20 @@
 struct arena_chunk;
 
 struct arena {
-    struct arena_chunk *chunk; /* newest first */
-    size_t used;               /* bytes given out of the newest chunk */
+    struct arena_chunk *chunk; /* the chunks, newest first */
+    size_t used;               /* bytes allocated from the newest chunk */
 };
 
-void *arena_alloc(struct arena *arena, size_t size); /* zeroed */
+/* Returns zeroed memory. */
+void *arena_alloc(struct arena *arena, size_t size);
 struct slice arena_copy(struct arena *arena, struct slice bytes);
 struct slice arena_printf(struct arena *arena, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Empties the arena, keeping its newest chunk when that is at most 64 KiB: the next life needs no malloc. */
+/* Empties the arena. It keeps the newest chunk if that is at most 64 KiB, so that the next use needs no
+ * malloc. */
 void arena_reset(struct arena *arena);
 void arena_free(struct arena *arena);
-size_t arena_size(const struct arena *arena); /* what it has taken from the system, in bytes */
+/* Returns the number of bytes that the arena has obtained from malloc. */
+size_t arena_size(const struct arena *arena);
 
 #endif

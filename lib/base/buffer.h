@@ -1,4 +1,5 @@
-/* A byte buffer that grows at its end. A buffer of zeroes is empty and ready; buffer_free gives it back. */
+/* A growable byte buffer. A zero-initialized buffer is empty and ready for use. buffer_free releases its
+ * memory. */
 #ifndef COORDD_BASE_BUFFER_H
 #define COORDD_BASE_BUFFER_H
 
@@ -7,16 +8,17 @@
 struct buffer {
     uint8_t *data;
     size_t size, capacity;
-    const uint8_t *lent; /* BUFFER_ON: what it began with */
+    const uint8_t *lent; /* the caller's array from BUFFER_ON, which is never freed */
 };
 
-/* An empty one that begins with an array of the caller's: most never need other memory. */
+/* An empty buffer that uses the caller's array until it outgrows it. This avoids malloc for short
+ * contents. */
 #define BUFFER_ON(array) ((struct buffer){.data = (array), .capacity = sizeof(array), .lent = (array)})
 
 void buffer_grow(struct buffer *buffer, size_t size);
 
-/* Makes room for `size` more bytes and returns where they go; the caller adds what it wrote to buffer->size.
- */
+/* Ensures capacity for `size` more bytes and returns their address. The caller then adds the number of
+ * bytes that it wrote to buffer->size. */
 static inline uint8_t *buffer_reserve(struct buffer *buffer, size_t size)
 {
     if (buffer->capacity - buffer->size < size) buffer_grow(buffer, size);
@@ -43,7 +45,8 @@ static inline void buffer_add_byte(struct buffer *buffer, uint8_t byte)
     buffer->size++;
 }
 
-/* An unsigned integer in base 128, low group first, top bit set on all but the last: 1 to 10 bytes. */
+/* Appends an unsigned LEB128 integer of 1 to 10 bytes: 7 bits per byte, least significant first, with the
+ * top bit set in all bytes but the last. */
 static inline void buffer_add_varint(struct buffer *buffer, uint64_t value)
 {
     uint8_t *at = buffer_reserve(buffer, 10), *start = at;
@@ -52,10 +55,11 @@ static inline void buffer_add_varint(struct buffer *buffer, uint64_t value)
     buffer->size += (size_t)(at - start);
 }
 
-/* A signed-free decimal number. */
+/* Appends the number in decimal digits. */
 void buffer_add_decimal(struct buffer *buffer, uint64_t value);
 
-/* Fixed sizes. Little-endian is the byte order of files and frames, big-endian that of keys (it sorts). */
+/* These append fixed-size integers. Files and network frames use little-endian. Keys use big-endian, so
+ * that they sort numerically. */
 void buffer_add_u32le(struct buffer *buffer, uint32_t value);
 void buffer_add_u64le(struct buffer *buffer, uint64_t value);
 void buffer_add_u64be(struct buffer *buffer, uint64_t value);
@@ -65,13 +69,13 @@ static inline struct slice buffer_slice(const struct buffer *buffer)
     return slice_of(buffer->data, buffer->size);
 }
 
-/* Reading back. Each takes its bytes off the front of *from; false, and nothing taken, when they are not
- * there or (varint) not in their shortest form. */
+/* Each take_* function consumes a value from the front of *from. It returns false and consumes nothing if
+ * there are too few bytes, or if a varint is not in its shortest form. */
 bool take_long_varint(struct slice *from, uint64_t *value);
 static inline bool take_varint(struct slice *from, uint64_t *value)
 {
     if (!from->size || from->data[0] >= 128) return take_long_varint(from, value);
-    *value = from->data[0]; /* most are short */
+    *value = from->data[0]; /* Most varints have one byte. */
     *from = slice_skip(*from, 1);
     return true;
 }

@@ -1,14 +1,16 @@
-/* Assertions that stay on in production. A failed one means that a promise can no longer be kept: the process
- * says where and aborts; the cluster is the handler. */
+/* Assertions that stay enabled in production. A failed assertion means that the node can no longer keep
+ * its guarantees, so the process reports the location and aborts. The rest of the cluster continues
+ * without it. */
 #ifndef COORDD_BASE_CHECK_H
 #define COORDD_BASE_CHECK_H
 
 _Noreturn void check_failed(const char *file, int line, const char *condition);
 
-/* Ends the process with one line on standard error. For what no caller can mend: damaged rows, no memory. */
+/* Prints one line to standard error and aborts. Use it for errors that no caller can recover from, such as
+ * corrupted rows or running out of memory. */
 _Noreturn void fatal(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
-/* From now on that line goes there instead: the program's log. */
+/* Makes fatal pass its message to this function, normally the program's logger, instead of printing it. */
 void fatal_tell(void (*tell)(const char *reason));
 
 #define CHECK(condition)                                                                                     \

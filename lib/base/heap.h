@@ -1,5 +1,5 @@
-/* A binary min-heap of timers that lie inside the caller's structures. A heap of zeroes is empty and ready;
- * heap_free gives its array back, never the timers. */
+/* An intrusive binary min-heap of timers, which the caller embeds in its own structs. A zero-initialized
+ * heap is empty and ready for use. heap_free releases the heap's array but not the timers. */
 #ifndef COORDD_BASE_HEAP_H
 #define COORDD_BASE_HEAP_H
 
@@ -9,7 +9,7 @@
 
 struct timer {
     uint64_t at_ms;
-    size_t place; /* 1-based position in the heap; 0: not in it */
+    size_t place; /* 1-based position in the heap; 0 if the timer is not in it */
 };
 
 struct heap {
@@ -17,10 +17,12 @@ struct heap {
     size_t count, capacity;
 };
 
-/* Puts the timer in, or moves it when it is in already. */
+/* Inserts the timer, or reschedules it if it is already in the heap. */
 void heap_set(struct heap *heap, struct timer *timer, uint64_t at_ms);
-void heap_remove(struct heap *heap, struct timer *timer); /* nothing when it is not in */
-struct timer *heap_first(const struct heap *heap);        /* NULL when empty */
+/* Does nothing if the timer is not in the heap. */
+void heap_remove(struct heap *heap, struct timer *timer);
+/* Returns the earliest timer, or NULL if the heap is empty. */
+struct timer *heap_first(const struct heap *heap);
 void heap_free(struct heap *heap);
 
 #define CONTAINER_OF(pointer, type, member) ((type *)(void *)((char *)(pointer)-offsetof(type, member)))

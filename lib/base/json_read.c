@@ -12,8 +12,8 @@ struct name {
 struct reader {
     const uint8_t *at, *end;
     unsigned depth;
-    const char *what;    /* of the fault, at `at` */
-    struct buffer names; /* struct name: of all objects that are open */
+    const char *what;    /* the error that was found at `at` */
+    struct buffer names; /* a stack of struct name: the field names of all open objects */
     struct arena *arena;
 };
 
@@ -23,9 +23,9 @@ static bool fail(struct reader *reader, const char *what)
     return false;
 }
 
-/* --- what is wrong --- */
+/* --- error messages --- */
 
-/* What people and programs write instead of JSON, by how it begins. */
+/* Explains a syntax error by recognizing common mistakes at the current position. */
 static const char *cause(const struct reader *reader)
 {
     static const struct {
@@ -61,7 +61,7 @@ static const char *cause(const struct reader *reader)
                : "is no JSON";
 }
 
-/* --- checking --- */
+/* --- validation --- */
 
 static void skip_blanks(struct reader *reader)
 {
@@ -97,7 +97,7 @@ static bool check_number(struct reader *reader)
     return take_digits(reader) || fail(reader, "has a number without digits behind its e");
 }
 
-/* The unit of UTF-16 that four digits name; -1: there are none. */
+/* Parses four hexadecimal digits as a UTF-16 code unit. Returns -1 if they are missing or invalid. */
 static int32_t unit_at(const uint8_t *at, const uint8_t *end)
 {
     int32_t unit = 0;
@@ -114,7 +114,7 @@ static bool is_half(int32_t unit, int32_t first)
     return unit >= first && unit < first + 0x400;
 }
 
-/* Behind the backslash. */
+/* The reader is positioned just after the backslash. */
 static bool check_escape(struct reader *reader)
 {
     const uint8_t *at = reader->at, *end = reader->end;
@@ -134,7 +134,7 @@ static bool check_escape(struct reader *reader)
 static bool check_string(struct reader *reader)
 {
     const uint8_t *begin = ++reader->at;
-    uint8_t bits = 0; /* of all bytes: without the highest it is ASCII */
+    uint8_t bits = 0; /* the OR of all bytes; below 0x80 if the string is ASCII */
     while (reader->at < reader->end && *reader->at != '"') {
         bits |= *reader->at;
         if (*reader->at < 0x20)
@@ -161,7 +161,8 @@ static int compare_names(const void *left, const void *right)
     return order ? order : (a->at > b->at) - (a->at < b->at);
 }
 
-/* Few names are compared with each other: that is less than to sort them. */
+/* Returns false if the names are known to be distinct. It compares only a few names, for which pairwise
+ * comparison is faster than sorting. */
 static bool may_repeat(const struct name *names, size_t count)
 {
     enum { FEW = 8 };
@@ -203,7 +204,7 @@ static bool check_member(struct reader *reader)
     return check_value(reader);
 }
 
-/* An object or an array. */
+/* Validates an object or an array. `end` is its closing bracket. */
 static bool check_nest(struct reader *reader, char end)
 {
     size_t before = reader->names.size;
@@ -261,7 +262,7 @@ bool json_check(struct slice text, struct arena *arena, struct json_fault *fault
     return done;
 }
 
-/* --- walking --- */
+/* --- traversal of validated text --- */
 
 static bool is_blank(uint8_t byte)
 {
@@ -280,19 +281,19 @@ struct slice json_inside(struct slice value)
     return json_trim(slice_of(value.data + 1, value.size - 2));
 }
 
-/* Behind the string that begins there. */
+/* Returns the position just after the string that starts at `at`. */
 static const uint8_t *string_end(const uint8_t *at)
 {
     for (at++; *at != '"'; at++) at += *at == '\\';
     return at + 1;
 }
 
-/* Behind the object or array: where as many brackets were closed as opened. */
+/* Returns the position just after the object or array that starts at `at`. */
 static const uint8_t *nest_end(const uint8_t *at)
 {
     size_t depth = 0;
     do {
-        uint8_t byte = *at | 0x20; /* [ as {, ] as } */
+        uint8_t byte = *at | 0x20; /* This maps [ to { and ] to }. */
         depth += (size_t)(byte == '{') - (byte == '}');
         at = *at == '"' ? string_end(at) : at + 1;
     } while (depth);
@@ -325,10 +326,10 @@ bool json_next(struct slice *inside, struct slice *name, struct slice *value)
     if (!inside->size) return false;
     if (name) {
         *name = take_value(inside);
-        *inside = json_trim(slice_skip(*inside, 1)); /* the colon */
+        *inside = json_trim(slice_skip(*inside, 1)); /* Skip the colon. */
     }
     *value = take_value(inside);
-    if (inside->size) *inside = json_trim(slice_skip(*inside, 1)); /* the comma */
+    if (inside->size) *inside = json_trim(slice_skip(*inside, 1)); /* Skip the comma. */
     return true;
 }
 

@@ -1,6 +1,6 @@
-/* Reading JSON text (RFC 8259) where it lies: a text is checked once, as a whole, and then walked as slices
- * of it. So a value that is only passed on stays as it was written: no number is rounded, no escape undone.
- */
+/* A zero-copy JSON (RFC 8259) reader. json_check validates the whole text once, and the other functions
+ * then traverse it as slices. A value that is only passed through therefore stays exactly as it was
+ * written: no number is rounded and no escape is decoded. */
 #ifndef COORDD_BASE_JSON_READ_H
 #define COORDD_BASE_JSON_READ_H
 
@@ -9,32 +9,35 @@
 
 enum { JSON_DEPTH_MAX = 32 };
 
-/* What is wrong, and the byte where. */
+/* A syntax error and its byte offset. */
 struct json_fault {
     size_t at;
-    const char *what; /* completes "the body ..." */
+    const char *what; /* completes the sentence "the body ..." */
 };
 
-/* One value with white space around it, UTF-8, no name twice in an object, no half of a surrogate pair. The
- * arena takes names that have escapes. */
+/* Returns true if the text is exactly one JSON value in UTF-8, with optional white space around it.
+ * Duplicate names in an object and unpaired surrogates are errors. Names that contain escapes are decoded
+ * into the arena. */
 bool json_check(struct slice text, struct arena *arena, struct json_fault *fault);
 
-/* Of a text that was checked: its value without the white space around it. */
+/* Removes the white space around a value. This function and the following ones, up to json_pass, require
+ * text that has passed json_check. */
 struct slice json_trim(struct slice text);
-/* What stands between the brackets of an object or array. */
+/* Returns the text between the brackets of an object or array. */
 struct slice json_inside(struct slice value);
-/* The next member or item of it; `name`, still with its quotes and escapes, is NULL for arrays. False: that
- * was all. */
+/* Consumes the next field or array item from the result of json_inside, and returns false at the end.
+ * *name keeps its quotes and escapes. Pass NULL as `name` for an array. */
 bool json_next(struct slice *inside, struct slice *name, struct slice *value);
-/* The member of that name; empty: there is none. */
+/* Returns the value of the field with that name, or an empty slice if there is none. */
 struct slice json_member(struct slice object, const char *wanted, struct arena *arena);
-/* What a string says. It may hold U+0000. */
+/* Decodes a JSON string. The result may contain U+0000. */
 struct slice json_unquote(struct slice string, struct arena *arena);
-/* How it is passed on. JSON_ONE_LINE is without the white space between its parts, JSON_SHORTEST also without
- * escapes that are not needed. Numbers stay as they are in all. */
+/* How json_pass copies a value. JSON_ONE_LINE removes the white space between tokens, and JSON_SHORTEST
+ * also removes unnecessary escapes. Numbers are never changed. */
 enum json_form { JSON_AS_IT_IS, JSON_ONE_LINE, JSON_SHORTEST };
 void json_pass(struct slice value, enum json_form form, struct arena *arena, struct buffer *out);
-/* Its shortest form, written to `out`: two texts that say the same have the same. What is no JSON stays. */
+/* Writes the JSON_SHORTEST form of the text to `out` and returns it. Texts that differ only in white space
+ * and escapes have the same form. Text that is not valid JSON is returned unchanged. */
 struct slice json_shortest(struct slice text, struct buffer *out);
 
 #endif

@@ -1,8 +1,8 @@
 /* Parsers for JSON Web Tokens (RFC 7519) and key sets (RFC 7517), and patterns that match claims.
  *
- * Nothing here verifies a signature or knows the time. A function that returns `const char *` returns NULL on
- * success, and otherwise a constant message that never quotes its input. Results point into the input or the
- * arena. */
+ * Nothing here verifies a signature or knows the time. A function that returns `const char *` returns NULL
+ * on success, and otherwise a constant message that never quotes its input. Results point into the input
+ * or the arena. */
 #ifndef COORDD_BASE_JWT_H
 #define COORDD_BASE_JWT_H
 
@@ -43,7 +43,7 @@ struct jwks {
 };
 
 /* Parses {"keys":[...]}, the array alone, or a JSON string that contains either. Issuers also publish keys
- * for other purposes, so a key that is not usable is marked as ignored and is no error. */
+ * for other purposes, so an unusable key is marked as ignored and is not an error. */
 const char *jwks_parse(struct slice text, struct arena *arena, struct jwks *jwks);
 
 /* A pattern is a JSON object shaped like the claims that it matches. All of its fields must match. A string

@@ -80,7 +80,7 @@ static bool is_for_verifying(struct slice object, struct arena *arena)
            (!operations.size || jwt_pattern_matches(SLICE("{\"key_ops\":\"verify\"}"), object, arena));
 }
 
-/* Returns why the key must be ignored. */
+/* Returns why the key must be ignored, or NULL if it is usable. */
 static const char *parse_key(struct slice object, struct arena *arena, struct jwk *key)
 {
     const char *error = "the key type (kty) must be RSA, EC or OKP";
@@ -109,7 +109,7 @@ static const char *add_key(struct slice object, struct arena *arena, struct jwks
     return NULL;
 }
 
-/* Returns the array of keys, or nothing. */
+/* Returns the array of keys, or an empty slice if there is none. */
 static struct slice find_array(struct slice text, struct arena *arena)
 {
     struct json_fault fault;

@@ -1,6 +1,8 @@
-/* A hash map from non-zero 64-bit numbers to pointers. A map of zeroes is empty and ready; map_free gives its
- * table back, never what the pointers point to. Iteration order is that of the table: never let it reach a
- * result, a log entry or a row. */
+/* A hash map from nonzero 64-bit integers to non-NULL pointers. A zero-initialized map is empty and ready
+ * for use. map_free releases the table but not the values.
+ *
+ * The order of the slots depends on the map's history. It must never affect a result, a log entry or a
+ * row. */
 #ifndef COORDD_BASE_MAP_H
 #define COORDD_BASE_MAP_H
 
@@ -8,7 +10,7 @@
 #include <stdint.h>
 
 struct map_slot {
-    uint64_t key; /* 0: free */
+    uint64_t key; /* 0 if the slot is free */
     void *value;
 };
 
@@ -17,9 +19,11 @@ struct map {
     size_t count, capacity; /* capacity is 0 or a power of two */
 };
 
-void *map_get(const struct map *map, uint64_t key); /* NULL when absent */
+/* Returns NULL if the key is absent. */
+void *map_get(const struct map *map, uint64_t key);
 void map_put(struct map *map, uint64_t key, void *value);
-void *map_remove(struct map *map, uint64_t key); /* what was there, or NULL */
+/* Returns the removed value, or NULL if the key was absent. */
+void *map_remove(struct map *map, uint64_t key);
 void map_free(struct map *map);
 
 #endif

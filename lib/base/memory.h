@@ -1,11 +1,13 @@
-/* Process memory. Running out of it is fatal: no caller has a plan without memory. Free with free(). */
+/* Heap allocation that terminates the process when memory runs out, because no caller could recover from
+ * that. Release the memory with free(). */
 #ifndef COORDD_BASE_MEMORY_H
 #define COORDD_BASE_MEMORY_H
 
 #include <stddef.h>
 #include <stdlib.h>
 
-void *memory_new(size_t size); /* zeroed */
+/* Returns zeroed memory. */
+void *memory_new(size_t size);
 void *memory_resize(void *old, size_t size);
 
 #endif

@@ -1,4 +1,4 @@
-/* A borrowed run of bytes: a pointer and a size. Whoever made the bytes frees them; a slice never does. */
+/* A borrowed range of bytes: a pointer and a size. A slice never owns its bytes. */
 #ifndef COORDD_BASE_SLICE_H
 #define COORDD_BASE_SLICE_H
 
@@ -8,14 +8,14 @@
 #include <string.h>
 
 struct slice {
-    const uint8_t *data; /* NULL only when size is 0 */
+    const uint8_t *data; /* may be NULL only if size is 0 */
     size_t size;
 };
 
 /* The slice of a string literal, without its NUL. */
 #define SLICE(literal) ((struct slice){(const uint8_t *)("" literal), sizeof(literal) - 1})
 
-/* For printf's %.*s. */
+/* Expands to the two arguments of printf's %.*s. */
 #define SLICE_ARGS(s) (int)(s).size, (const char *)((s).size ? (const void *)(s).data : (const void *)"")
 
 static inline struct slice slice_of(const void *data, size_t size)
@@ -38,7 +38,8 @@ static inline bool slice_is(struct slice a, const char *text)
     return slice_equal(a, slice_text(text));
 }
 
-/* Bytewise, shorter first when one is the other's prefix: the order of keys in the rows. */
+/* Compares bytewise, and sorts a prefix before the longer slice. This is the order of keys in the state
+ * store. */
 static inline int slice_compare(struct slice a, struct slice b)
 {
     size_t shorter = a.size < b.size ? a.size : b.size;
@@ -56,7 +57,8 @@ static inline struct slice slice_skip(struct slice a, size_t count)
     return slice_of(a.data + count, a.size - count);
 }
 
-/* What stands before the first such byte; what is behind it stays in *text. */
+/* Returns the bytes before the first `end`, and leaves those after it in *text. If there is no `end`, it
+ * consumes and returns the whole text. */
 static inline struct slice slice_take_until(struct slice *text, char end)
 {
     if (!text->size) return *text;
@@ -66,7 +68,7 @@ static inline struct slice slice_take_until(struct slice *text, char end)
     return taken;
 }
 
-/* Of a hexadecimal digit; -1: it is none. */
+/* Returns the value of a hexadecimal digit, or -1 for any other byte. */
 static inline int hex_value(uint8_t digit)
 {
     if (digit >= '0' && digit <= '9') return digit - '0';

@@ -1,6 +1,7 @@
-/* A critical-bit tree. The bits of a key are those of its bytes, the highest first, each with a bit before it
- * that says that there is a byte: so a key comes before those that it begins. Invariant: from a node down,
- * places rise. */
+/* A crit-bit tree. Each byte of a key is treated as a 9-bit symbol, most significant bit first. The extra
+ * top bit means "this byte exists", which sorts a key before all longer keys that start with it.
+ *
+ * Invariant: bit positions increase along every path from the root. */
 #include "base/sorted.h"
 
 #include "base/check.h"
@@ -15,7 +16,7 @@ static unsigned turn(const struct sorted_node *node, struct slice key)
     return (symbol(key, node->at) & node->mask) != 0;
 }
 
-/* An item that shares as much with the key as any. */
+/* Returns an item whose key has the longest common prefix with `key`, or NULL if the map is empty. */
 static struct sorted_item *nearest(const struct sorted *map, struct slice key)
 {
     struct sorted_node *node = map->root;
@@ -23,7 +24,8 @@ static struct sorted_item *nearest(const struct sorted *map, struct slice key)
     return (struct sorted_item *)node;
 }
 
-/* False: they are equal. Else in `place` the first bit in which they are not. */
+/* Returns false if the keys are equal. Otherwise stores the position of their first differing bit in
+ * *position. */
 static bool differ(struct slice one, struct slice other, struct sorted_node *place)
 {
     size_t shorter = one.size < other.size ? one.size : other.size, at = 0;
@@ -68,8 +70,9 @@ void sorted_add(struct sorted *map, struct sorted_item *item)
     *link = split;
 }
 
-/* The node above the item goes with it. It may lie in another item, and this one's in the tree: then that
- * moves there. */
+/* Removing an item also removes its parent node. That parent may be embedded in another item, while this
+ * item's own internal node is still in use higher up. In that case, the own node moves into the parent's
+ * memory. */
 void sorted_remove(struct sorted *map, struct sorted_item *item)
 {
     struct sorted_node **link = &map->root, **above = NULL, **own = NULL;
@@ -92,14 +95,14 @@ void sorted_remove(struct sorted *map, struct sorted_item *item)
     *own = free;
 }
 
-/* The outermost item below the node on that side: 0 the first, 1 the last. */
+/* Returns the first (side 0) or last (side 1) item of a subtree. */
 static struct sorted_item *outermost(struct sorted_node *node, unsigned side)
 {
     while (node && node->mask) node = node->child[side];
     return (struct sorted_item *)node;
 }
 
-/* The next item on that side of the key: 0 before it, 1 behind it, or the key's own. */
+/* Returns the last item before the key (side 0), or the first item at or after it (side 1). */
 static struct sorted_item *neighbour(const struct sorted *map, struct slice key, unsigned side)
 {
     struct sorted_item *near = nearest(map, key);
@@ -112,7 +115,8 @@ static struct sorted_item *neighbour(const struct sorted *map, struct slice key,
         if (taken != side) beside = node->child[side];
         node = node->child[taken];
     }
-    /* All that is below the node differs from the key in the same bit. */
+    /* All keys in the subtree of `node` differ from the key in the same bit, so they are all on one side
+     * of it. */
     return outermost(!same && turn(&place, key) != side ? node : beside, !side);
 }
 

@@ -1,21 +1,21 @@
-/* A sorted map of items by keys of bytes (slice_compare), for those that come and go by the thousand: a tree
- * of the bits in which keys differ. A map of zeroes is empty. It allocates nothing: an item stays where it is
- * until it was removed. */
+/* An intrusive sorted map with byte-string keys in the order of slice_compare. It is a crit-bit tree,
+ * which suits frequent inserts and removals. A zero-initialized map is empty. The map allocates nothing,
+ * so an item must stay at its address until it has been removed. */
 #ifndef COORDD_BASE_SORTED_H
 #define COORDD_BASE_SORTED_H
 
 #include "base/slice.h"
 
-/* Below it keys differ for the first time in that bit of the byte `at`; of an item the mask is 0. */
+/* The keys in the two subtrees first differ in bit `mask` of byte `at`. In a leaf, `mask` is 0. */
 struct sorted_node {
     uint32_t at, mask;
     struct sorted_node *child[2];
 };
 
-/* First in the struct of whoever uses it; zeroed but for the key. */
+/* Embed this as the first member of your struct. Zero it and set `key` before sorted_add. */
 struct sorted_item {
     struct sorted_node node;
-    struct sorted_node split; /* of the tree, somewhere above it; of one item: none */
+    struct sorted_node split; /* memory for one internal node above this item; unused in one of the items */
     struct slice key;
 };
 
@@ -24,12 +24,15 @@ struct sorted {
 };
 
 struct sorted_item *sorted_get(const struct sorted *map, struct slice key);
-void sorted_add(struct sorted *map, struct sorted_item *item); /* its key is not there */
+/* The item's key must not be in the map yet. */
+void sorted_add(struct sorted *map, struct sorted_item *item);
 void sorted_remove(struct sorted *map, struct sorted_item *item);
-/* The first item whose key is >= from; the last one whose key is < before. NULL: there is none. */
+/* sorted_seek returns the first item whose key is >= `from`, and sorted_seek_back the last item whose key
+ * is < `before`. Both return NULL if there is none. */
 struct sorted_item *sorted_seek(const struct sorted *map, struct slice from);
 struct sorted_item *sorted_seek_back(const struct sorted *map, struct slice before);
-/* Takes the first one out; NULL: there is none. It stays where it is until all are taken out. */
+/* Removes and returns the first item, or NULL if the map is empty. The tree may still use the item's
+ * internal node, so its memory must stay valid until the map is empty. */
 struct sorted_item *sorted_take_first(struct sorted *map);
 
 #endif

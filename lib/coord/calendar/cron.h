@@ -1,18 +1,20 @@
-/* Cron patterns: "MINUTE HOUR DAY MONTH WEEKDAY", with a field of seconds before it when there are six;
- * @hourly
- * @daily (@midnight) @weekly @monthly @yearly (@annually). A field is a list of items between commas: "*", a
- * number or a name ("jan", "Monday"), a range (22-2 and fri-mon go on behind the highest), each with a step
- * "/N" if wanted (with a lone number: from it to the highest). Weekdays are 0 to 7, 0 and 7 Sunday. Of a
- * month there are also the last day L, L-2 two before it, mon#1 the first Monday, friL the last Friday. For a
- * day or a weekday "?" is "*".
+/* Cron patterns. A pattern is "MINUTE HOUR DAY MONTH WEEKDAY", optionally preceded by a field for seconds,
+ * or one of @hourly, @daily (@midnight), @weekly, @monthly and @yearly (@annually).
  *
- * A day matches when the day of the month and the weekday do; when both are restricted (begin with no "*"),
- * when either does.
+ * A field is a comma-separated list. Its items can be:
+ * - "*", a number, a name ("jan", "Monday"), or a range, which may wrap around ("22-2", "fri-mon").
+ * - One of those with a step "/N". A single value with a step runs up to the field's maximum.
+ * - In DAY: "L" for the last day of the month, or "L-2" for two days before it.
+ * - In WEEKDAY: "mon#1" for the first Monday of the month, or "friL" for the last Friday.
  *
- * A pattern whose hours are all of them follows real time: it fires whenever the clock of the zone shows a
- * time that matches, so an hour that is lived through twice has twice the firings and one that is jumped over
- * has none. Any other names times of the day, each fired once a day: of a time that comes twice the first
- * counts, and one that is jumped over fires at the end of the jump. */
+ * Weekdays are 0 to 7, where both 0 and 7 are Sunday. In DAY and WEEKDAY, "?" means "*". A date must match
+ * both DAY and WEEKDAY, unless both are restricted (start with neither "*" nor "?"); then either one
+ * suffices.
+ *
+ * When the UTC offset changes, a pattern that matches all hours follows elapsed time. It fires whenever
+ * the local clock matches, so it fires in both passes through a repeated hour and not at all in a skipped
+ * hour. Any other pattern fires once per day for each of its times: a repeated time fires at its first
+ * occurrence, and a skipped time fires at the end of the gap. */
 #ifndef COORDD_COORD_CALENDAR_CRON_H
 #define COORDD_COORD_CALENDAR_CRON_H
 
@@ -21,25 +23,27 @@
 enum { CRON_TEXT_MAX = 255 };
 
 struct cron {
-    uint64_t seconds, minutes, hours, days, months, weekdays; /* bit n: n matches */
-    bool any_day, any_weekday;                                /* not restricted */
-    uint32_t from_last; /* bit n: the day so many before the last of the month */
-    uint8_t nth[7];     /* of each weekday; bit n: the nth of the month, bit 0: the last */
-    bool newer;         /* it has something that cron_level is about */
+    uint64_t seconds, minutes, hours, days, months, weekdays; /* bit n is set if the value n matches */
+    bool any_day, any_weekday;                                /* the field is not restricted */
+    uint32_t from_last; /* bit n: the day n days before the last day of the month */
+    uint8_t nth[7];     /* per weekday; bit n: its nth occurrence in the month, bit 0: its last */
+    bool newer;         /* the pattern uses syntax that requires a higher level (cron_level) */
 };
 
-/* False: `why` says what is wrong with it, a static text. */
+/* On failure, returns false and sets *why to a static message. */
 bool cron_parse(struct slice text, struct cron *cron, const char **why);
-bool cron_is_hourly(const struct cron *cron); /* its hours are all of them */
-/* The level that the cluster must have for it (level.h): lower ones know no ? L # names in full, and no
- * ranges that go on behind the highest. 0: any. */
+/* Returns true if the pattern matches all 24 hours. */
+bool cron_is_hourly(const struct cron *cron);
+/* Returns the cluster feature level (level.h) that the pattern requires, or 0 if any level supports it.
+ * Lower levels lack "?", "L", "#", full names, and ranges that wrap around. */
 uint64_t cron_level(struct slice text);
-/* The first firing after that instant, both in seconds since 1970. INT64_MAX: none (only when the pattern was
- * never parsed). */
+/* Returns the first firing time after `after_s`; both are Unix times in seconds. Returns INT64_MAX if
+ * there is none, which cannot happen for a pattern that cron_parse accepted. */
 int64_t cron_next(const struct cron *cron, struct zone *zone, int64_t after_s);
 
-/* The zone's rules have turned out to be others, and that was the next firing: from when on firings are still
- * to come, so that each time of the day is met once. */
+/* Handles a change of the time zone's rules from `before` to `after`. `next_s` is the next firing under
+ * the old rules. Returns the time from which firings are still due under the new rules, so that no local
+ * time fires twice or is skipped. */
 int64_t cron_resume(const struct cron *cron, struct zone *before, struct zone *after, int64_t next_s);
 
 #endif

@@ -4,12 +4,13 @@
 
 enum { HEADER = 44, TYPE = 6 };
 
-/* How many there are of what, in the order of the header. */
+/* The counts in a TZif header, in file order. */
 struct counts {
     size_t isut, isstd, leap, times, types, chars;
 };
 
-/* The block of 64 bits: times, the place of the type of each, types; and the rule behind them. */
+/* The 64-bit data block (transition times, the type index of each transition, and the local time types),
+ * and the POSIX rule in the footer. */
 struct tzif {
     const uint8_t *times, *places, *types;
     size_t count, type_count;
@@ -64,13 +65,14 @@ static int64_t time_at(const struct tzif *tzif, size_t i)
     return number_at(tzif->times + 8 * i, 8);
 }
 
-/* From that change on. */
+/* Returns the UTC offset that applies from transition i on. */
 static int64_t offset_at(const struct tzif *tzif, size_t i)
 {
     return number_at(tzif->types + (size_t)TYPE * (tzif->count ? tzif->places[i] : 0), 4);
 }
 
-/* Has the rule the same offset from that change, or that time, to the next one? */
+/* Returns true if the rule gives the same offset as the file from transition i (or from_s, if that is
+ * later) until the file's offset next changes. */
 static bool follows(const struct tzif *tzif, size_t i, int64_t from_s, struct zone *rule)
 {
     size_t next = i + 1;
@@ -80,7 +82,8 @@ static bool follows(const struct tzif *tzif, size_t i, int64_t from_s, struct zo
            (next == tzif->count || zone_next_change(rule, at_s) >= time_at(tzif, next));
 }
 
-/* Behind the rule, those from `first` until it holds, or nobody can tell them apart. */
+/* Appends the offset at transition `first`, and then the transitions up to `last`, where the rule takes
+ * over. It stops early after ZONE_LISTED_MAX transitions, or at one that is too close to the previous one. */
 static void list(const struct tzif *tzif, size_t first, size_t last, struct buffer *out)
 {
     buffer_printf(out, " %lld", (long long)offset_at(tzif, first));

@@ -1,11 +1,11 @@
-/* Files of compiled time zones (RFC 8536), as tzdata has them. */
+/* Reads TZif files (RFC 8536), the compiled time zones of tzdata. */
 #ifndef COORDD_COORD_CALENDAR_TZIF_H
 #define COORDD_COORD_CALENDAR_TZIF_H
 
 #include "coord/calendar/zone.h"
 
-/* What is to be stored of a zone (zone.h) whose times from then on matter; false: the file is none, or has
- * changes that zone.h cannot tell. */
+/* Converts a TZif file to the stored form of a zone (zone.h), valid from the time from_s on. Returns false
+ * if the file is invalid or has transitions that the stored form cannot express. */
 bool tzif_read(struct slice file, struct slice name, int64_t from_s, struct arena *arena,
                struct slice *stored);
 

@@ -1,12 +1,12 @@
-/* What users write of a zone, and the names that are built in. */
+/* Parses the time zones that users enter, and looks up names in the built-in table. */
 #include "coord/codec/time_text.h"
 #include "coord/calendar/zone.h"
 
 #include <stdio.h>
 
-/* --- the table that is built in --- */
+/* --- the built-in table --- */
 
-/* Where the name stands between the blanks of `names`, whatever case it is in; NULL: it does not. */
+/* Searches the space-separated `names` for `name`, ignoring case. Returns the match or NULL. */
 static const char *name_in(const char *names, struct slice name)
 {
     for (const char *at = names + 1; *at;) {
@@ -40,7 +40,8 @@ static struct slice version(struct arena *arena)
 const struct zone_source zone_built_in = {find, version};
 const struct zone_source *zone_source = &zone_built_in;
 
-/* Released versions without lists refused places whose clocks follow no yearly rule. */
+/* Levels without transition lists reject zones that follow no yearly rule. A zone with a list therefore
+ * needs the higher level only if the built-in table has no rule for it. */
 uint64_t zone_level(struct slice stored)
 {
     if (zone_stored_at(stored, 0).size == stored.size) return 0;
@@ -49,7 +50,7 @@ uint64_t zone_level(struct slice stored)
     return ZONE_LISTED_LEVEL;
 }
 
-/* --- what users write --- */
+/* --- user input --- */
 
 static bool take_two(struct slice *text, unsigned most, unsigned *number)
 {
@@ -61,14 +62,14 @@ static bool take_two(struct slice *text, unsigned most, unsigned *number)
     return size && *number <= most;
 }
 
-/* Does it begin so, with something behind it? */
+/* Returns true if the text starts with "UTC" or "GMT" and has more after it. */
 static bool is_utc(struct slice text)
 {
     struct slice three = slice_of(text.data, text.size < 3 ? text.size : 3);
     return text.size > 3 && (text_is(three, "utc") || text_is(three, "gmt"));
 }
 
-/* "UTC+5:30 <+0530>-5:30" */
+/* Builds the stored form of a fixed offset, such as "UTC+5:30 <+0530>-5:30". */
 static void put_offset(int32_t ahead_s, struct arena *arena, struct slice *stored)
 {
     char sign = ahead_s < 0 ? '-' : '+', west = ahead_s < 0 ? '+' : '-', digits[20], colons[20];
@@ -81,8 +82,9 @@ static void put_offset(int32_t ahead_s, struct arena *arena, struct slice *store
     *stored = arena_printf(arena, "UTC%c%s <%c%s>%c%s", sign, colons, sign, digits, west, colons);
 }
 
-/* "UTC+1", "GMT-03:30", "+0530": how far that clock is ahead, as people mean it. In POSIX rules it is the
- * other way round, which nobody means who writes UTC. A query makes a blank of a plus. */
+/* Parses an offset such as "UTC+1", "GMT-03:30" or "+0530". A plus means east of UTC, as users expect,
+ * although POSIX rules use the opposite sign. A space counts as a plus, because URL query decoding turns a
+ * plus into a space. */
 static bool offset_from_text(struct slice text, struct arena *arena, struct slice *stored)
 {
     unsigned hours, minutes = 0;
@@ -91,7 +93,8 @@ static bool offset_from_text(struct slice text, struct arena *arena, struct slic
     bool blank = text.size && text.data[0] == ' ';
     text = text_trim(text);
     bool given = text.size && (text.data[0] == '+' || text.data[0] == '-');
-    bool bare = !named && text.size == 5 && text.data[2] == ':'; /* whose blank was trimmed */
+    /* "+05:30" whose plus became a space and was trimmed */
+    bool bare = !named && text.size == 5 && text.data[2] == ':';
     if (!blank && !given && !bare) return false;
     bool behind = given && text.data[0] == '-';
     if (given) text = text_trim(slice_skip(text, 1));
@@ -103,7 +106,7 @@ static bool offset_from_text(struct slice text, struct arena *arena, struct slic
     return true;
 }
 
-/* "UTC+05:30:00": a rule, but ahead all the same. */
+/* Handles input such as "UTC+05:30:00", which parses as a POSIX rule but is still meant as east of UTC. */
 static bool offset_from_rule(struct slice text, const struct zone *zone, struct arena *arena,
                              struct slice *stored)
 {
@@ -112,12 +115,13 @@ static bool offset_from_rule(struct slice text, const struct zone *zone, struct 
     return true;
 }
 
-/* Old names such as US/Pacific are in a package of their own, which a machine may lack: those are built in.
- */
+/* Falls back to the built-in table, because legacy names such as US/Pacific are in a separate tzdata
+ * package that a machine may lack. */
 enum zone_known zone_from_text(struct slice text, struct arena *arena, struct slice *stored)
 {
     struct zone zone;
-    uint8_t *bytes = arena_alloc(arena, text.size + 1); /* "America/New York", and "Etc/GMT+1" of a query */
+    /* Repair spaces, as in "America/New York", or in "Etc/GMT+1" after URL query decoding. */
+    uint8_t *bytes = arena_alloc(arena, text.size + 1);
     for (size_t i = 0; i < text.size; i++) {
         bool number = i + 1 < text.size && text.data[i + 1] >= '0' && text.data[i + 1] <= '9';
         bytes[i] = text.data[i] != ' ' ? text.data[i] : number ? '+' : '_';

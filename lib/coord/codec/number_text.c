@@ -4,7 +4,7 @@
 
 enum { DIGITS_MAX = 32 };
 
-/* Its digits without the point, which would stand before the digit number `point`. */
+/* A number's digits without the decimal point, which belongs before digits[point]. */
 struct decimal {
     uint8_t digits[DIGITS_MAX + 1];
     size_t count;

@@ -1,13 +1,14 @@
-/* Numbers as programs write them. */
+/* Parses numbers in the forms that programming languages print. */
 #ifndef COORDD_COORD_CODEC_NUMBER_TEXT_H
 #define COORDD_COORD_CODEC_NUMBER_TEXT_H
 
 #include "base/arena.h"
 
-/* The same number without an exponent, and without zeros at the end of its fraction: "3e4" and "30000.0",
- * which languages with one kind of number write, become "30000". Whatever else it is stays as it is. */
+/* Rewrites a number without an exponent and without trailing zeros in its fraction. Languages that have
+ * only floating-point numbers write "3e4" or "30000.0", and both become "30000". Any other text is
+ * returned unchanged. */
 struct slice number_plain(struct slice text, struct arena *arena);
-/* A whole number below 2^53, in any of those forms. */
+/* Parses a non-negative integer below 2^53 in any of the forms that number_plain accepts. */
 bool number_from_text(struct slice text, uint64_t *number);
 
 #endif

@@ -1,15 +1,20 @@
-/* Records: C structs described by tables, and the one codec that walks those tables. Arguments, results and
- * rows are all records.
+/* A record is a C struct that is described by a table of fields. The arguments and results of operations
+ * and the rows of the state store are all records.
  *
- * From one table come the binary form (log and rows), JSON out, the setting of a field from text (query
- * parameters, scripts, configuration), the OpenAPI schema and the random generators of the tests.
+ * One table drives the binary encoding (for the log and the rows), the JSON output, the parsing of input
+ * (query parameters, scripts, configuration), the OpenAPI schema and the random generators of the tests.
  *
- * Binary form: for each field that is not zero or empty, in the order of their numbers,
- *     varint(number << 1 | sized)  then  varint(value)                 numbers, booleans, choices, leases,
- * times or    varint(size) + size bytes     text, JSON, bytes, records, lists A list of records or texts is
- * varint(size) + bytes for each item; a list of leases is varints. Absent fields decode as zero, so a table
- * may grow; a number is never reused. Decoding is strict: unknown or out-of-order numbers, overlong varints,
- * bad sizes fail. */
+ * The binary encoding resembles Protocol Buffers. Every field that is not zero or empty is written in the
+ * order of the field numbers, as varint(number << 1 | sized) followed by:
+ * - varint(value) for numbers, booleans, choices, leases and times, where `sized` is 0.
+ * - varint(size) and that many bytes for strings, JSON, bytes, records and lists, where `sized` is 1.
+ *
+ * In a list of records or strings, each item is varint(size) and its bytes. A list of leases is a sequence
+ * of varints.
+ *
+ * Absent fields decode as zero, so fields can be added to a table. A field number must never be reused.
+ * Decoding is strict: it fails on unknown or out-of-order field numbers, overlong varints and invalid
+ * sizes. */
 #ifndef COORDD_COORD_CODEC_RECORD_H
 #define COORDD_COORD_CODEC_RECORD_H
 
@@ -17,42 +22,44 @@
 #include "base/json.h"
 
 enum field_type {
-    /* uint64_t in the struct: */
-    FIELD_UINT,      /* JSON: an integer below 2^53 */
-    FIELD_DURATION,  /* ms; in: as people write it (time_text.h); out: an integer (name it ..._ms) */
-    FIELD_TIME,      /* ms since 1970; in: as people write it; out: RFC 3339, 0: null */
-    FIELD_LEASE,     /* a lease's id; "L" and lower-case hex; 0: null */
-    FIELD_REMAINING, /* results only: a lease's id, replaced by the ms it has left when the answer leaves
-                        (record_copy); RECORD_UNKNOWN: null, in stale answers of a node that does not lead */
-    FIELD_CHOICE, /* 1-based position in `choices`; 0: none, null. With `false_or_true`: a boolean that need
-                     not be given */
-    /* bool: */
+    /* Types whose struct member is a uint64_t. */
+    FIELD_UINT,     /* an integer below 2^53 */
+    FIELD_DURATION, /* milliseconds; parsed by time_text.h, output as an integer (name it ..._ms) */
+    FIELD_TIME,     /* Unix time in ms; parsed by time_text.h, output as RFC 3339, or null for 0 */
+    FIELD_LEASE,    /* a lease ID, written as "L" and lowercase hex, or null for 0 */
+    /* Only in results: a lease ID that record_copy replaces with the lease's remaining milliseconds when
+     * the response is sent. RECORD_UNKNOWN is output as null; it occurs in stale reads on a node that is
+     * not the leader. */
+    FIELD_REMAINING,
+    /* A 1-based position in `choices`, or 0 (null) for none. With `false_or_true`, it is an optional
+     * boolean. */
+    FIELD_CHOICE,
+    /* The type whose struct member is a bool. */
     FIELD_BOOL,
-    /* struct slice: */
-    FIELD_TEXT,  /* UTF-8 without control characters */
-    FIELD_NAME,  /* the same, at least 1 byte: what stands in a path */
-    FIELD_CRON,  /* a cron pattern (cron.h) */
-    FIELD_ZONE,  /* a time zone, as zone.h stores it; empty: UTC; out: the name, or the rule */
-    FIELD_JSON,  /* the text of one JSON value, on one line; from a query parameter: that text as a JSON
-                  * string; empty: null
-                  */
-    FIELD_BYTES, /* any bytes. JSON: a string when they are UTF-8 without U+0000, else {"base64":"..."}; both
-                    are taken */
-    /* struct list: */
-    FIELD_TEXTS,      /* items: struct slice */
-    FIELD_LEASES,     /* items: uint64_t */
-    FIELD_LIST,       /* items: structs of `record` */
-    FIELD_OPERATIONS, /* items: struct operation_item (operation.h); JSON:
-                         {"op":"lock.release","name":"x",...} */
-    FIELD_RESULTS,    /* results only; items: struct operation_result (operation.h) */
-    /* const void *: */
-    FIELD_RECORD, /* a struct of `record`, or NULL */
+    /* Types whose struct member is a struct slice. */
+    FIELD_TEXT, /* UTF-8 without control characters */
+    FIELD_NAME, /* like FIELD_TEXT but not empty; used for names in URL paths */
+    FIELD_CRON, /* a cron pattern (cron.h) */
+    FIELD_ZONE, /* a time zone in stored form (zone.h); empty for UTC; output as its name or rule */
+    /* One JSON value on a single line, or null if empty. A query parameter is converted to a JSON string. */
+    FIELD_JSON,
+    /* Arbitrary bytes. They are output as a string if they are UTF-8 without U+0000, and otherwise as
+     * {"base64":"..."}. Input may use either form. */
+    FIELD_BYTES,
+    /* Types whose struct member is a struct list. */
+    FIELD_TEXTS,      /* of struct slice */
+    FIELD_LEASES,     /* of uint64_t */
+    FIELD_LIST,       /* of the struct that `record` describes */
+    FIELD_OPERATIONS, /* of struct operation_item (operation.h); in JSON {"op":"lock.release",...} */
+    FIELD_RESULTS,    /* of struct operation_result (operation.h); only in results */
+    /* The type whose struct member is a const void *. */
+    FIELD_RECORD, /* points to the struct that `record` describes, or is NULL */
 };
 
 extern const char *const false_or_true[];
 #define RECORD_UNKNOWN UINT64_MAX
-#define FIELD_TIME_MAX 253402300799999ull /* the end of the year 9999: RFC 3339 has no later one */
-/* Behind the name of a field, when it was given something else. */
+#define FIELD_TIME_MAX 253402300799999ull /* the end of the year 9999, the limit of RFC 3339 */
+/* Error messages for an invalid value. Each one follows the name of the field. */
 #define FIELD_UINT_WANTED "must be an integer from 0 to 2^53 - 1"
 #define FIELD_SIGNED_WANTED "must be an integer from -(2^53 - 1) to 2^53 - 1"
 #define FIELD_SIGNED_MAX (((int64_t)1 << 53) - 1)
@@ -65,20 +72,26 @@ extern const char *const false_or_true[];
     "Unix time"
 
 enum field_flag {
-    FIELD_REQUIRED = 1,   /* must be given */
-    FIELD_NULL = 2,       /* out: null instead of 0 or "" */
-    FIELD_HIDDEN = 4,     /* in rows only: never in JSON, never settable */
-    FIELD_LINES = 8,      /* TEXT: may have several lines, and tabs */
-    FIELD_CHANGES = 32,   /* UINT, HIDDEN: see FIELD_GIVEN */
-    FIELD_WALL_TIME = 16, /* TIME: a time of day; else one of entries, shown as the time of day (daytime.h) */
-    FIELD_EACH = 64, /* LIST, LEASES: an item that cannot be read does not refuse the others. The struct of a
-                        LIST begins with a struct slice: what is wrong with it; such a lease is 0 */
-    FIELD_SECRET = 128, /* BYTES of arguments, HIDDEN: the digest of what the node makes for the request. TEXT
-                           of its result: that, which is nowhere else */
-    FIELD_AGREES = 256, /* of a record's fields with it, those given are all 0 or false, or none of them is;
-                           unless a CHOICE with it is given, which says what counts */
-    FIELD_EITHER = 1024, /* NAME: one of the fields with it must be given, and no other */
-    FIELD_SIGNED = 512   /* UINT: an int64_t in the struct, FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
+    FIELD_REQUIRED = 1, /* the request must include the field */
+    FIELD_NULL = 2,     /* output null instead of 0 or "" */
+    FIELD_HIDDEN = 4,   /* internal: never output as JSON and never set by clients */
+    FIELD_LINES = 8,    /* TEXT: line breaks and tabs are allowed */
+    FIELD_CHANGES = 32, /* hidden UINT: the bit mask of a partial update; see FIELD_GIVEN */
+    /* TIME: the value is wall-clock time. Without this flag it is entry time, which is converted to
+     * wall-clock time for output (coord/wall_time.h). */
+    FIELD_WALL_TIME = 16,
+    /* LIST, LEASES: an invalid item does not fail the whole request. The struct of a LIST item must begin
+     * with a struct slice, which receives the item's error. An invalid lease becomes 0. */
+    FIELD_EACH = 64,
+    /* On a hidden BYTES argument: the digest of a secret that the node generates for the request. On a
+     * TEXT field of the result: the secret itself, which is not stored anywhere. */
+    FIELD_SECRET = 128,
+    /* Of a record's fields with this flag, those in the request must be all zero (or false) or all
+     * nonzero. The check is skipped if the request has a CHOICE with this flag, which then selects the
+     * field that applies. */
+    FIELD_AGREES = 256,
+    FIELD_EITHER = 1024, /* NAME: exactly one of the fields with this flag must be set */
+    FIELD_SIGNED = 512   /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
 };
 
 struct list {
@@ -94,22 +107,24 @@ struct field {
     uint8_t number;
     uint8_t type;
     uint16_t flags;
-    uint8_t level; /* which the cluster must have for it (level.h); 0: always there */
+    uint8_t level; /* cluster feature level that the field requires (level.h), or 0 */
     uint16_t offset;
     const char *name;
-    uint64_t min,
-        max; /* numbers: the value; text, JSON: bytes; lists: items. max 0: no limit but the type's own */
-    uint64_t max_first;         /* numbers, texts: what max is below the level that raised it; 0: the same */
-    uint8_t max_level;          /* that level */
-    uint64_t initial;           /* numbers and choices: the value when not given */
+    /* Bounds on a number's value, a string's bytes or a list's items. If `max` is 0, the type's default
+     * limit applies. */
+    uint64_t min, max;
+    uint64_t max_first;         /* numbers, strings: the maximum below max_level; 0 if it was never raised */
+    uint8_t max_level;          /* the level that raised the maximum */
+    uint64_t initial;           /* numbers, choices: the default value */
     const char *const *choices; /* NULL-terminated */
     const struct record *record;
-    const struct primitive *const *among; /* OPERATIONS, RESULTS: of these primitives */
-    const char *shown;                    /* a setting: how GET calls it; NULL: the same */
-    const char *about;                    /* one phrase for the OpenAPI document */
+    const struct primitive *const *among; /* OPERATIONS, RESULTS: the primitives that are allowed */
+    const char *shown; /* for a setting: its name in GET responses; NULL if that is `name` */
+    const char *about; /* description for the OpenAPI specification */
 };
 
-/* FIELD(7, UINT, row, total_ms, "total", .max = 9): the name, and what else there is to say of it. */
+/* Declares a field, as in FIELD(7, UINT, row, total_ms, "total", .max = 9). The variable arguments are the
+ * field's name and any further initializers of struct field. */
 #define FIELD(place, kind, structure, member, ...)                                                           \
     {                                                                                                        \
         .number = (place), .type = FIELD_##kind, .offset = offsetof(struct structure, member),               \
@@ -117,9 +132,9 @@ struct field {
     }
 
 struct record {
-    const char *name; /* schema name in the OpenAPI document */
+    const char *name; /* schema name in the OpenAPI specification */
     size_t size;
-    const struct field *fields; /* numbers rise */
+    const struct field *fields; /* in increasing order of their numbers */
     size_t field_count;         /* at most 64 */
 };
 
@@ -129,16 +144,19 @@ struct record {
         (name), sizeof(struct structure), FIELDS(fields)                                                     \
     }
 
-/* Settings: one table for what sets all of them anew (RECORD_ALL), and for changes to what there is. Of
- * changes the last field says which others were given, a bit for each by its number; null is given too, and
- * means the initial value; and only the first one, a name, is required. */
+/* One table of settings can serve both a full replacement and a partial update. It ends with FIELD_GIVEN.
+ * RECORD_ALL omits that field and describes the replacement, and RECORD describes the update.
+ *
+ * In an update, FIELD_GIVEN has one bit, indexed by field number, for each field in the request. A null
+ * counts as present and resets the field to its default. Only the first field, which is a name, is
+ * required. */
 #define FIELD_GIVEN(place, structure)                                                                        \
     FIELD(place, UINT, structure, given, "given", .flags = FIELD_HIDDEN | FIELD_CHANGES, .level = 3)
 #define RECORD_ALL(name, structure, fields)                                                                  \
     {                                                                                                        \
         (name), sizeof(struct structure), (fields), sizeof(fields) / sizeof *(fields)-1                      \
     }
-/* That field; NULL: these are no changes. */
+/* Returns the FIELD_GIVEN field, or NULL if the record is not a partial update. */
 static inline const struct field *record_changes(const struct record *record)
 {
     const struct field *last = record->field_count ? &record->fields[record->field_count - 1] : NULL;
@@ -148,42 +166,52 @@ static inline bool record_requires(const struct record *record, const struct fie
 {
     return (field->flags & FIELD_REQUIRED) && (field == record->fields || !record_changes(record));
 }
-/* What was not given becomes what it is in `from`, a struct of the same kind. */
+/* Completes a partial update: copies the fields that the request omitted from `from`, a struct of the same
+ * type. */
 void record_complete(const struct record *changes, void *data, const void *from);
 
 void record_encode(const struct record *record, const void *data, struct buffer *out);
-/* Without the fields that came with a later level, and as that level has them: JSON is kept as it was written
- * since level 3; before, it had its shortest form. RECORD_ALIKE is for comparing what was asked at different
- * levels: JSON has that form, and fields that came since say nothing by their initial value. */
+/* record_encode_at encodes a record as the given cluster feature level requires. It omits the fields of
+ * later levels. JSON values are kept as written from level 3 on, and are reduced to their shortest form
+ * below it.
+ *
+ * The pseudo-level RECORD_ALIKE gives a canonical encoding for comparing requests that were made at
+ * different levels. It uses the shortest form of JSON, and omits secrets and any field of level 3 or later
+ * that has its default value. */
 #define RECORD_ALIKE (UINT64_MAX - 1)
 void record_encode_at(const struct record *record, const void *data, uint64_t level, struct buffer *out);
-/* The same behind its size, a varint. */
+/* Like record_encode_at, but prefixes the encoding with its size as a varint. */
 void record_encode_sized(const struct record *record, const void *data, uint64_t level, struct buffer *out);
-/* The level that what is set in it needs; 0: any. */
+/* Returns the cluster feature level that the record's values require, or 0 if any level supports them. */
 uint64_t record_level(const struct record *record, const void *data);
-size_t record_item_size(const struct field *field); /* of a list */
-/* `data` is zeroed first; slices point into `from`, lists go into the arena. */
+/* Returns the size in memory of one item of a list field. */
+size_t record_item_size(const struct field *field);
+/* Zeroes `data` and decodes into it. Slices point into `from`; lists and nested records are allocated in
+ * the arena. */
 bool record_decode(const struct record *record, void *data, struct slice from, struct arena *arena);
-/* Some numbers of an encoded record, by the numbers of their fields, which rise; 0: it has none. Nothing else
- * of it is looked at. False: it cannot be read. */
+/* Extracts some numeric fields from an encoded record without decoding or validating the rest. `fields`
+ * lists their field numbers in increasing order. An absent field yields 0. Returns false if the encoding
+ * is malformed. */
 bool record_numbers(struct slice from, const uint8_t *fields, uint64_t *numbers, size_t count);
-/* Members only, without the braces: the caller may add its own. */
+/* Writes the fields without the enclosing braces, so that the caller can add more. */
 void record_json_members(const struct record *record, const void *data, struct json *json);
 void record_json(const struct record *record, const void *data, struct json *json);
 
-/* A deep copy in the arena. `remaining` gives the ms left of a lease for FIELD_REMAINING (NULL: the field
- * becomes 0). */
+/* record_copy makes a deep copy in the arena. For each FIELD_REMAINING, it calls `remaining` to get the
+ * lease's remaining milliseconds. If `remaining` is NULL, those fields become 0. */
 typedef uint64_t record_remaining(void *context, uint64_t lease);
 void *record_copy(const struct record *record, const void *data, struct arena *arena,
                   record_remaining *remaining, void *context);
 
-const struct field *record_field(const struct record *record,
-                                 struct slice name); /* NULL: no such; hidden ones are not found */
-/* Numeric value of the field of that name, 0 when there is none: how headers find "token" in any result. */
+/* Finds a field by name. Returns NULL if there is none or if it is hidden. */
+const struct field *record_field(const struct record *record, struct slice name);
+/* Returns the value of the numeric field with that name, or 0 if there is none. This lets a caller find a
+ * field such as "token" in any result. */
 uint64_t record_number(const struct record *record, const void *data, const char *name);
 
-/* Setting arguments. `given` has a bit per field position; a field set twice is refused. On false,
- * `complaint` is a sentence that names the field and what is allowed, in the arena. */
+/* Fills a record from input and validates each value. `given` has one bit per position in the field table,
+ * and setting a field twice is an error. When a setting_* function fails, `complaint` holds a sentence,
+ * allocated in the arena, that names the field and what is allowed. */
 struct setting {
     const struct record *record;
     void *data;
@@ -191,30 +219,33 @@ struct setting {
     uint64_t given;
     struct slice complaint;
 };
-bool setting_text(struct setting *setting, const struct field *field,
-                  struct slice text); /* any type but lists of records and records */
-bool setting_uint(struct setting *setting, const struct field *field,
-                  uint64_t value); /* UINT, DURATION, TIME */
+/* Parses a value from text. Works for every input type except records and lists of records or operations. */
+bool setting_text(struct setting *setting, const struct field *field, struct slice text);
+/* Sets a UINT, DURATION or TIME field. */
+bool setting_uint(struct setting *setting, const struct field *field, uint64_t value);
 bool setting_bool(struct setting *setting, const struct field *field, bool value);
 bool setting_bytes(struct setting *setting, const struct field *field, struct slice bytes);
-bool setting_null(struct setting *setting,
-                  const struct field *field); /* not given, unless these are changes */
+/* Handles null. In a partial update, it resets the field to its default; otherwise the field counts as
+ * omitted. */
+bool setting_null(struct setting *setting, const struct field *field);
 bool setting_json(struct setting *setting, const struct field *field, struct slice compact_json);
-/* TEXTS and LEASES: one call an item; LIST: each gives a zeroed struct to fill through a setting of its own,
- * NULL when there are too many. */
+/* setting_item appends one item to a TEXTS or LEASES field. setting_record appends an item to a LIST or
+ * creates a RECORD. It returns the zeroed struct, to be filled with a nested struct setting, or NULL on an
+ * error such as too many items. */
 bool setting_item(struct setting *setting, const struct field *field, struct slice text);
 void *setting_record(struct setting *setting, const struct field *field);
-/* OPERATIONS: adds one by its name; gives its zeroed arguments to fill through a setting of their own. NULL:
- * there is no such, it may not stand there, or there are too many. */
+/* Appends the named operation to an OPERATIONS field. Returns its zeroed arguments, to be filled with a
+ * nested struct setting. Returns NULL if the operation is unknown or not allowed there, or if the list is
+ * full. */
 void *setting_operation(struct setting *setting, const struct field *field, struct slice name,
                         const struct operation **operation);
-/* Fills in the initial values and refuses when a required field is missing. Call once, last (for every nested
- * setting too). */
+/* Fills in the defaults, and fails if a required field is missing or if fields contradict each other. Call
+ * it exactly once at the end, also for every nested struct setting. */
 bool setting_done(struct setting *setting);
-/* The first field that must be given, and was not. */
+/* Returns the first required field that is missing, or NULL. */
 const struct field *setting_missing(struct setting *setting);
 
-/* "L" and hex -> id; 0 when it is not one. */
+/* Parses a lease ID ("L" and lowercase hex). Returns 0 if the text is invalid. */
 uint64_t lease_from_text(struct slice text);
 
 #endif

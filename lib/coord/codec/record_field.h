@@ -1,4 +1,4 @@
-/* What a field holds, for the codec (record.c, record_json.c). */
+/* Accessors for the struct member that a field describes, shared by record.c and record_json.c. */
 #ifndef COORDD_COORD_CODEC_RECORD_FIELD_H
 #define COORDD_COORD_CODEC_RECORD_FIELD_H
 

@@ -1,4 +1,4 @@
-/* Records as JSON for clients. */
+/* Writes records as JSON for clients. */
 #include "coord/codec/record_field.h"
 
 #include "base/base64.h"

@@ -1,4 +1,4 @@
-/* A look at an encoded record: thousands are read for a few of their numbers. */
+/* A fast path for scans that read only a few numbers from each of thousands of encoded records. */
 #include "coord/codec/record.h"
 
 #include "base/buffer.h"

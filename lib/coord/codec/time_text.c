@@ -6,11 +6,11 @@ static const uint64_t most = ((uint64_t)1 << 53) - 1;
 
 /* --- characters --- */
 
-/* The size of the white space that the text begins with; 0: none. */
+/* Returns the size in bytes of the white-space character at the start of the text, or 0 if there is none. */
 static size_t blank_size(struct slice text)
 {
-    static const char *const wide[] = {"\xc2\xa0", "\xe2\x80\x89",
-                                       "\xe2\x80\xaf"}; /* not to be broken; thin */
+    /* These are the no-break space, the thin space and the narrow no-break space. */
+    static const char *const wide[] = {"\xc2\xa0", "\xe2\x80\x89", "\xe2\x80\xaf"};
     uint8_t first = text.size ? text.data[0] : 0;
     if (first < 0x80) return first == ' ' || (first >= '\t' && first <= '\r');
     for (size_t i = 0; i < sizeof wide / sizeof *wide; i++)
@@ -29,7 +29,7 @@ struct slice text_trim(struct slice text)
 {
     skip_blanks(&text);
     while (text.size) {
-        size_t size = 1; /* of the last character, if it can be a blank */
+        size_t size = 1; /* bytes of the last character; white space has at most 3 */
         while (size < 3 && size < text.size && (text.data[text.size - size] & 0xc0) == 0x80) size++;
         if (blank_size(slice_skip(text, text.size - size)) != size) break;
         text.size -= size;
@@ -75,7 +75,7 @@ static bool take(struct slice *text, const char *any)
     return true;
 }
 
-/* A number of at most so many digits. */
+/* Consumes a number. Fails if it has no digits or more than `digits`. */
 static bool take_digits(struct slice *text, size_t digits, uint64_t *number)
 {
     size_t size = 0;
@@ -87,7 +87,7 @@ static bool take_digits(struct slice *text, size_t digits, uint64_t *number)
     return size > 0;
 }
 
-/* Behind a point or a comma: billionths, rounded up. */
+/* Consumes an optional fraction after a decimal point or comma, in billionths and rounded up. */
 static bool take_fraction(struct slice *text, uint64_t *billionths)
 {
     uint64_t scale = 100000000;
@@ -107,7 +107,7 @@ static bool take_fraction(struct slice *text, uint64_t *billionths)
 /* --- durations --- */
 
 struct unit {
-    const char *names; /* between blanks, with one before the first and after the last */
+    const char *names; /* separated by spaces, with a leading and a trailing space */
     uint64_t ns;
 };
 enum { SECOND_MS = 1000, MINUTE_MS = 60 * SECOND_MS, HOUR_MS = 60 * MINUTE_MS, DAY_MS = 24 * HOUR_MS };
@@ -123,7 +123,7 @@ static const struct unit units[] = {
 };
 enum { UNITS = sizeof units / sizeof *units };
 
-/* What has been read: in whole milliseconds, and what is left of one. */
+/* The sum of the parts parsed so far: milliseconds plus a remainder in nanoseconds. */
 struct span {
     uint64_t ms, ns;
 };
@@ -150,7 +150,7 @@ static bool finish(const struct span *span, uint64_t *ms)
     return *ms <= most;
 }
 
-/* The place of the unit whose name the text begins with, which is taken off; UNITS: there is none. */
+/* Consumes the name of a unit and returns its index in `units`, or UNITS if it is unknown. */
 static size_t take_unit(struct slice *text)
 {
     char name[16] = " ";
@@ -158,7 +158,7 @@ static size_t take_unit(struct slice *text)
     while (size < text->size && size < 13 && text->data[size] && !is_digit(slice_skip(*text, size)) &&
            !blank_size(slice_skip(*text, size)) && text->data[size] != ',')
         size++;
-    if (!size || (size == 1 && text->data[0] == 'M')) return UNITS; /* minutes, or months? */
+    if (!size || (size == 1 && text->data[0] == 'M')) return UNITS; /* "M" could mean minutes or months. */
     for (size_t i = 0; i < size; i++) name[i + 1] = (char)text_lower(text->data[i]);
     name[size + 1] = ' ';
     while (unit < UNITS && !strstr(units[unit].names, name)) unit++;
@@ -166,7 +166,7 @@ static size_t take_unit(struct slice *text)
     return unit;
 }
 
-/* Of H:MM:SS, what is behind the hours. */
+/* Consumes the ":MM:SS" of "H:MM:SS". */
 static bool take_clock(struct slice *text, uint64_t hours, struct span *span)
 {
     uint64_t minutes, seconds, billionths;
@@ -175,7 +175,7 @@ static bool take_clock(struct slice *text, uint64_t hours, struct span *span)
            add(span, hours, 0, units[2].ns) && add(span, minutes * 60 + seconds, billionths, units[4].ns);
 }
 
-/* "1,500 ms": one and a half, or thousands? */
+/* Detects a comma that could be a thousands separator: "1,500 ms" might mean 1.5 ms or 1500 ms. */
 static bool is_thousands(struct slice text)
 {
     size_t digits = 0;
@@ -184,7 +184,8 @@ static bool is_thousands(struct slice text)
     return digits == 3;
 }
 
-/* Parts from the largest unit to the smallest; only the last has a fraction. */
+/* Parses parts such as "1h 30m". Units must go from largest to smallest, and only the last part may have a
+ * fraction. */
 static bool parts(struct slice text, struct span *span)
 {
     uint64_t count, billionths = 0;
@@ -204,10 +205,10 @@ static bool parts(struct slice text, struct span *span)
     return true;
 }
 
-/* ISO 8601, behind the P. */
+/* Parses an ISO 8601 duration after its "P". */
 static bool designators(struct slice text, struct span *span)
 {
-    static const char days[] = "WD", times[] = "..HMS"; /* as units has them */
+    static const char days[] = "WD", times[] = "..HMS"; /* A letter's position is its index in `units`. */
     uint64_t count, billionths = 0;
     bool time = false, any = false;
     for (size_t least = 0; text.size; any = true) {
@@ -248,7 +249,7 @@ uint64_t time_from_number(uint64_t number)
     return number >= FIRST && number < 100ull * FIRST ? number * 1000 : number;
 }
 
-/* Two digits, behind the sign where there is one: 2026-12-24 or 20261224. */
+/* Consumes two digits, preceded by `separator` unless that is NULL. This covers 2026-12-24 and 20261224. */
 static bool take_two(struct slice *text, const char *sign, uint64_t least, uint64_t highest, uint64_t *number)
 {
     if (sign && !take(text, sign)) return false;
@@ -282,7 +283,7 @@ static bool take_time_of_day(struct slice *text, uint64_t *seconds, uint64_t *bi
     return true;
 }
 
-/* What is behind the time of day: how far that clock is ahead of UTC. */
+/* Parses the UTC offset that follows the time of day. A positive result is east of UTC. */
 static bool offset_of(struct slice text, int64_t *seconds)
 {
     uint64_t hours, minutes = 0;
@@ -303,7 +304,7 @@ static bool number_of(struct slice text, uint64_t *ms)
     uint64_t number, billionths;
     if (!take_digits(&text, 16, &number) || !take_fraction(&text, &billionths) || text.size) return false;
     *ms = time_from_number(number);
-    if (billionths && *ms == number) return false; /* milliseconds are whole */
+    if (billionths && *ms == number) return false; /* Only seconds may have a fraction. */
     *ms += (billionths + 999999) / 1000000;
     return true;
 }

@@ -1,30 +1,35 @@
-/* Durations and times as people and programs write them. What is finer than a millisecond is rounded up, so
- * that nothing ends or begins early. White space of any kind may stand around and between the parts. */
+/* Parses durations and timestamps in the forms that people and programs commonly write. Fractions of a
+ * millisecond are rounded up, so that nothing ends or starts early. White space is allowed around and
+ * between the parts. */
 #ifndef COORDD_COORD_CODEC_TIME_TEXT_H
 #define COORDD_COORD_CODEC_TIME_TEXT_H
 
 #include "base/arena.h"
 
-/* "30s" "1500ms" "1m30s" "1.5 h" "2 days", of Go ("1h0m0s"), of ISO 8601 ("PT1M30S", "P7D"), of Python
- * ("1 day, 0:01:30"); a number alone is milliseconds. Months and years have no fixed length. What has two
- * meanings is refused: "1M", "1,500 ms". */
+/* Parses a duration such as "30s", "1500ms", "1m30s", "1.5 h" or "2 days", including the forms of Go
+ * ("1h0m0s"), ISO 8601 ("PT1M30S", "P7D") and Python ("1 day, 0:01:30"). A bare number is in milliseconds.
+ * Months and years are rejected because their length varies, and so is ambiguous input such as "1M" or
+ * "1,500 ms". */
 bool duration_from_text(struct slice text, uint64_t *ms);
-/* What a number alone stands for, which may have been meant as seconds; 0: it is no number alone. */
+/* Returns the value of a duration without a unit, or 0 for any other text. Callers use it to detect a
+ * number that may have been meant as seconds. */
 uint64_t duration_bare_ms(struct slice text);
 
-/* ISO 8601 with Z or an offset ("2026-12-24T08:00:00+01:00", "20261224T070000Z"; a blank may stand for the T,
- * and for the + that a query turns into one), or a number: see time_from_number. */
+/* Parses ISO 8601 with Z or an offset ("2026-12-24T08:00:00+01:00", "20261224T070000Z"), or a Unix time
+ * (see time_from_number). A space may replace the T. It may also replace the plus, which URL query
+ * decoding turns into a space. */
 bool time_from_text(struct slice text, uint64_t *ms);
-/* Milliseconds since 1970, or seconds: a number that means 2001 to 5138 in seconds, and as milliseconds a day
- * of 1970 to 1973. */
+/* Converts a Unix time in seconds or milliseconds to milliseconds. A number from 10^9 to below 10^11 is
+ * taken as seconds (the years 2001 to 5138), because as milliseconds it would fall between 1970 and 1973. */
 uint64_t time_from_number(uint64_t number);
 
-/* Without the white space around it. */
+/* Removes leading and trailing white space. */
 struct slice text_trim(struct slice text);
-/* The same, and one blank wherever there is white space within. */
+/* Like text_trim, but also replaces each inner run of white space with one space. */
 struct slice text_blanks(struct slice text, struct arena *arena);
-uint8_t text_lower(uint8_t letter); /* of ASCII */
-/* Is it that word, which is in lower case, in whatever case? */
+/* Converts an ASCII letter to lowercase. */
+uint8_t text_lower(uint8_t letter);
+/* Compares the text with `word`, ignoring ASCII case. `word` must be lowercase. */
 bool text_is(struct slice text, const char *word);
 
 #endif

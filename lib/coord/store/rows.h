@@ -1,9 +1,10 @@
-/* The rows of the state machine: a sorted map from keys to values, both bytes. What was put lately is held in
- * memory (rows_held.c), all else is stored (stored.h). No call fails: a storage error ends the process and is
- * never turned into a result.
+/* The state store: a sorted map from byte-string keys to byte-string values. Its entries are called rows.
+ * Recent writes are kept in a write buffer (write_buffer.c), and everything else is in the backing store
+ * (stored.h). No call can fail: a storage error terminates the process and never becomes the result of an
+ * operation.
  *
- * Keys are 1 to 511 bytes, the first of which names the kind of row (lib/coord/store/key.h); values are at most 2
- * MiB. Slices handed out stay valid until the next put or delete on the same rows. */
+ * Keys have 1 to 511 bytes, and the first byte is the kind of the row (key.h). Values have at most 2 MiB.
+ * Returned slices stay valid until the next put or delete on the same store. */
 #ifndef COORDD_COORD_STORE_ROWS_H
 #define COORDD_COORD_STORE_ROWS_H
 
@@ -13,30 +14,31 @@ struct key;
 struct rows;
 
 bool rows_get(struct rows *rows, struct slice key, struct slice *value);
-/* Key and value are copied. True when there was no row with that key. */
+/* Copies the key and the value. Returns true if the key is new. */
 bool rows_put(struct rows *rows, struct slice key, struct slice value);
-bool rows_delete(struct rows *rows, struct slice key); /* false when it was not there */
+/* Returns false if the row did not exist. */
+bool rows_delete(struct rows *rows, struct slice key);
 
-/* Of the rows of from's kind, the first whose key is >= from, in bytewise order; false when there is none. */
+/* Finds the first row of the same kind as `from` whose key is >= `from`. Returns false if there is none. */
 bool rows_seek(struct rows *rows, struct slice from, struct slice *key, struct slice *value);
-/* Of the rows of before's kind, the last whose key is < before; false when there is none. */
+/* Finds the last row of the same kind as `before` whose key is < `before`. Returns false if there is none. */
 bool rows_seek_back(struct rows *rows, struct slice before, struct slice *key, struct slice *value);
 
-/* One after the other, the rows whose keys have their first `head` bytes in common with from: rows_seek, and
- * from then lies behind the row found. */
+/* Iterates over the rows whose keys share the first `head` bytes with *from. Each call finds the next such
+ * row at or after *from, and advances *from past it. */
 bool rows_next(struct rows *rows, struct key *from, size_t head, struct slice *key, struct slice *value);
 
-/* A number that is a row of its own, 8 bytes big-endian; 0: there is no row. */
+/* These read and write a row whose value is one number (8 bytes, big-endian). Zero is stored as no row. */
 uint64_t rows_number(struct rows *rows, struct slice key);
 void rows_set_number(struct rows *rows, struct slice key, uint64_t number);
 
-/* Between rows_savepoint and rows_savepoint_end every put and delete can be taken back: with keep false they
- * all are. One at a time. */
+/* rows_savepoint_end with keep set to false rolls back every put and delete since rows_savepoint.
+ * Savepoints cannot be nested. */
 void rows_savepoint(struct rows *rows);
 void rows_savepoint_end(struct rows *rows, bool keep);
 
-/* A digest of the multiset of rows: the sum modulo 2^64 of row_hash over all of them, kept up to date by put
- * and delete. Equal on all replicas that applied the same entries. */
+/* Returns the sum of row_hash over all rows, modulo 2^64, which puts and deletes maintain incrementally.
+ * It is equal on all replicas that have applied the same entries. */
 uint64_t rows_digest(const struct rows *rows);
 uint64_t row_hash(struct slice key, struct slice value);
 

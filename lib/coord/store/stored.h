@@ -1,9 +1,9 @@
-/* What lies beneath the rows (rows.h): a sorted map, too, to which they are written some time after they were
- * put, so that what is soon gone again never comes here. storage/state_rows.c keeps it in LMDB, tests/support
- * in memory; the linker chooses. No call fails: a storage error ends the process and is never turned into a
- * result.
+/* The backing store of the rows (rows.h), which is also a sorted map. Rows reach it through a write
+ * buffer, so short-lived rows are never written to it. The implementation is selected at link time:
+ * storage/state_rows.c uses LMDB, and tests/support uses memory. No call can fail: a storage error
+ * terminates the process and never becomes the result of an operation.
  *
- * Slices handed out stay valid until the next put, append or delete. */
+ * Returned slices stay valid until the next put, append or delete. */
 #ifndef COORDD_COORD_STORE_STORED_H
 #define COORDD_COORD_STORE_STORED_H
 
@@ -13,27 +13,32 @@ struct stored;
 
 bool stored_get(struct stored *stored, struct slice key, struct slice *value);
 void stored_put(struct stored *stored, struct slice key, struct slice value);
-void stored_append(struct stored *stored, struct slice key,
-                   struct slice value);                      /* behind all that there is */
-void stored_delete(struct stored *stored, struct slice key); /* it is there */
+/* The key must be greater than all existing keys. */
+void stored_append(struct stored *stored, struct slice key, struct slice value);
+/* The row must exist. */
+void stored_delete(struct stored *stored, struct slice key);
 bool stored_seek(struct stored *stored, struct slice from, struct slice *key, struct slice *value);
 bool stored_seek_back(struct stored *stored, struct slice before, struct slice *key, struct slice *value);
 
-/* The rows of whoever keeps them; `digest`: of what is stored. They hold back some `held_max` bytes at most
- * of what was put; with 0 each put is stored at once. */
+/* The functions below are for the owner of the backing store.
+ *
+ * Creates the rows on top of `stored`, whose current digest is `digest`. The write buffer is flushed when
+ * it exceeds `buffer_max` bytes. With 0, every put is written through immediately. */
 struct rows *rows_new(struct stored *stored, uint64_t digest, size_t held_max);
-void rows_free(struct rows *rows); /* what they hold back is lost */
+/* Frees the rows and discards buffered writes. */
+void rows_free(struct rows *rows);
 struct stored *rows_stored(const struct rows *rows);
-/* All that was put is stored when it returns. */
+/* Flushes the whole write buffer to the backing store. */
 void rows_store(struct rows *rows);
-/* So many rows of it, the first ones. */
+/* Flushes the first `max` buffered rows in key order. */
 void rows_store_some(struct rows *rows, size_t max);
-/* What was stored is another by now: nothing is held back, nor remembered of it. */
+/* Discards the write buffer and all caches after the backing store has changed, for example by a rollback. */
 void rows_anew(struct rows *rows, uint64_t digest);
-/* A row behind all that there are, none of which is held back. */
+/* Adds a row whose key is greater than all existing keys. The write buffer must be empty. */
 void rows_append(struct rows *rows, struct slice key, struct slice value);
-/* Puts and deletes so far that changed something, a large value counting as one for each 4 KiB. */
+/* Returns the number of puts and deletes so far that changed a row, plus one for each 4 KiB of a value. */
 size_t rows_changes(const struct rows *rows);
-size_t rows_held(const struct rows *rows); /* bytes */
+/* Returns the size of the write buffer in bytes. */
+size_t rows_held(const struct rows *rows);
 
 #endif

@@ -1,5 +1,5 @@
-/* What rows_savepoint needs to take puts and deletes back: for each, the key and what was there before. The
- * rows (rows_held.c) have one and note their changes. */
+/* The undo log behind rows_savepoint. For each put and delete, write_buffer.c records the key and its
+ * previous value here. */
 #ifndef COORDD_COORD_STORE_UNDO_H
 #define COORDD_COORD_STORE_UNDO_H
 
@@ -8,13 +8,13 @@
 
 struct undo {
     bool on;
-    struct buffer notes; /* oldest first: key, value, whether it was there, sizes */
+    struct buffer notes; /* oldest first; each has the key, the old value, their sizes and an exists flag */
 };
 
-/* Before a put or delete: `value` is the row's present one, NULL when it has none. */
+/* Call this before a put or delete. `value` is the row's current value, or NULL if the row does not exist. */
 void undo_note(struct undo *undo, struct slice key, const struct slice *value);
 void undo_start(struct undo *undo);
-/* Ends it; with keep false puts everything back, newest change first, through rows_put and rows_delete. */
+/* Stops recording. If `keep` is false, reverts all changes, newest first, with rows_put and rows_delete. */
 void undo_finish(struct undo *undo, struct rows *rows, bool keep);
 void undo_free(struct undo *undo);
 

@@ -1,9 +1,13 @@
-/* The rows: what was put lately is held back in memory, and stored in one sorted pass when there is enough of
- * it. A lock that is held for some milliseconds, with its lease and its timers, never gets there. Each kind
- * of rows is held apart: most have few, which are found in a step or two, however many events there are.
+/* Implements the rows with a write buffer. Recent puts stay in memory and are flushed to the backing store
+ * in one sorted pass when enough have accumulated. A lock that is held for a few milliseconds, with its
+ * lease and timers, therefore usually never reaches the backing store.
  *
- * Invariants: 1. What is held back is newer than what is stored under the same key. 2. What was deleted is
- * stored nowhere: a row that is stored is deleted there at once. */
+ * Each kind of row has its own tree. Most kinds have few buffered rows, so a lookup takes only a step or
+ * two, no matter how many events are buffered.
+ *
+ * Invariants:
+ * 1. A buffered row is newer than a stored row with the same key.
+ * 2. There are no tombstones: a delete removes the row from the backing store immediately. */
 #include "coord/store/stored.h"
 
 #include "base/check.h"
@@ -16,24 +20,25 @@ enum { PAGE_BYTES = 4096, HEAD_SIZE = 22, ALONE_SIZE = 22, ROOM_STEP = 16 };
 
 struct held {
     struct sorted_item item;
-    struct held *next; /* spare one */
+    struct held *next; /* next item in the free list */
     uint8_t *value;
-    uint32_t size, room; /* of the value */
+    uint32_t size, room; /* size and capacity of `value` */
     uint16_t key_room;
-    bool is_stored; /* an older one is */
+    bool is_stored; /* the backing store has an older version of this row */
     uint8_t key[];
 };
 
-/* No stored row of a kind has a key behind it. Most that is new has one: leases, events, all that is
- * numbered. It is forgotten when it is deleted, or some are stored. */
+/* Caches a prefix of the greatest stored key of a kind, so that lookups of greater keys can skip the
+ * backing store. Most new rows have such keys, because leases, events and many other rows are numbered
+ * sequentially. The cache is invalidated when that row is deleted or when rows of the kind are flushed. */
 struct last {
     bool known;
-    uint8_t size; /* 0: there is no such row */
+    uint8_t size; /* 0 if no row of this kind is stored */
     uint8_t head[HEAD_SIZE];
 };
 
-/* The row whose key is the kind alone: the cluster's level, how many locks there are. Many entries ask for
- * it, and few change it. A large one is never known. */
+/* Caches the row whose key is only the kind byte, such as the cluster feature level or the number of
+ * locks. Many log entries read these rows and few change them. Large values are not cached. */
 struct alone {
     bool known, present;
     uint8_t size;
@@ -42,19 +47,19 @@ struct alone {
 
 struct kind {
     struct sorted held;
-    struct held *spare; /* of rows that were deleted, for those to come: most are of one size */
+    struct held *spare; /* deleted rows, for reuse; most rows of a kind have the same size */
     struct last last;
     struct alone alone;
 };
 
 struct rows {
     struct stored *stored;
-    struct arena arena; /* of what is held back */
+    struct arena arena; /* holds the buffered rows */
     size_t held_bytes, held_max;
     uint64_t digest;
     size_t changes;
     struct undo undo;
-    struct kind kinds[256]; /* by the first byte of the key */
+    struct kind kinds[256]; /* indexed by the first byte of the key */
 };
 
 struct rows *rows_new(struct stored *stored, uint64_t digest, size_t held_max)
@@ -93,7 +98,7 @@ size_t rows_held(const struct rows *rows)
     return rows->held_bytes;
 }
 
-/* --- what is stored --- */
+/* --- the backing store --- */
 
 static struct slice head_of(struct slice key)
 {
@@ -117,7 +122,7 @@ static void learn_last(struct rows *rows, uint8_t kind)
     memcpy(last->head, key.data, last->size);
 }
 
-/* Nothing is stored from the key to the end of its kind. */
+/* Returns true if the cache proves that no stored row of this kind has this key or a greater one. */
 static bool is_behind_all(struct rows *rows, struct slice key)
 {
     const struct last *last = &kind_of(rows, key)->last;
@@ -125,7 +130,7 @@ static bool is_behind_all(struct rows *rows, struct slice key)
     return last->known && (!last->size || slice_compare(head_of(key), slice_of(last->head, last->size)) > 0);
 }
 
-/* It is about to be deleted. */
+/* Invalidates the cached greatest key if `key`, which is about to be deleted, may be that key. */
 static void forget_last(struct rows *rows, struct slice key)
 {
     struct last *last = &kind_of(rows, key)->last;
@@ -137,7 +142,7 @@ static bool get_stored(struct rows *rows, struct slice key, struct slice *value)
     return !is_behind_all(rows, key) && stored_get(rows->stored, key, value);
 }
 
-/* --- what is held back --- */
+/* --- the write buffer --- */
 
 static struct held *held_at(struct rows *rows, struct slice key)
 {
@@ -154,7 +159,7 @@ static size_t with_room(size_t size)
     return (size + ROOM_STEP - 1) / ROOM_STEP * ROOM_STEP;
 }
 
-/* The value may be what the row had so far, or a part of it. */
+/* `value` may overlap the row's current value. */
 static void hold(struct rows *rows, struct held *held, struct slice value)
 {
     if (value.size > held->room) {
@@ -299,7 +304,8 @@ bool rows_delete(struct rows *rows, struct slice key)
     if (held) let_go(kind_of(rows, key), held);
     if (!held || held->is_stored) {
         forget_last(rows, key);
-        stored_delete(rows->stored, key); /* the last to need the key, which may lie in the row */
+        /* This must be the last use of `key`, which may point into the deleted row. */
+        stored_delete(rows->stored, key);
     }
     return true;
 }
