@@ -18,13 +18,13 @@
 /* Looks up the type of the mount that holds `path`, and returns false if it is not found. statfs reports
  * the same type for all FUSE file systems, so only /proc/self/mountinfo distinguishes them. Its lines have
  * the form "MOUNT PARENT MAJOR:MINOR ... - TYPE SOURCE OPTIONS". */
-static bool mounted_as(const char *path, char name[FILE_SYSTEM_NAME_SIZE])
+static bool find_mount_type(const char *path, char name[FILE_SYSTEM_NAME_SIZE])
 {
     char line[4096], device[32];
-    struct stat facts = {0};
+    struct stat info = {0};
     bool found = false;
-    FILE *mounts = stat(path, &facts) ? NULL : fopen("/proc/self/mountinfo", "re");
-    snprintf(device, sizeof device, " %u:%u ", major(facts.st_dev), minor(facts.st_dev));
+    FILE *mounts = stat(path, &info) ? NULL : fopen("/proc/self/mountinfo", "re");
+    snprintf(device, sizeof device, " %u:%u ", major(info.st_dev), minor(info.st_dev));
     while (mounts && !found && fgets(line, sizeof line, mounts)) {
         const char *type = strstr(line, " - ");
         found = type && strstr(line, device) && sscanf(type, " - %63s", name) == 1;
@@ -33,12 +33,12 @@ static bool mounted_as(const char *path, char name[FILE_SYSTEM_NAME_SIZE])
     return found;
 }
 
-static enum file_system behind_fuse(const char *path, char name[FILE_SYSTEM_NAME_SIZE])
+static enum file_system classify_fuse(const char *path, char name[FILE_SYSTEM_NAME_SIZE])
 {
-    static const char *const passed_on[] = {"virtiofs", "fuse.fuse-overlayfs", "fuseblk"};
-    if (mounted_as(path, name))
-        for (size_t i = 0; i < sizeof passed_on / sizeof *passed_on; i++)
-            if (strcmp(name, passed_on[i]) == 0) return FILE_SYSTEM_PASSED_ON;
+    static const char *const pass_through[] = {"virtiofs", "fuse.fuse-overlayfs", "fuseblk"};
+    if (find_mount_type(path, name))
+        for (size_t i = 0; i < sizeof pass_through / sizeof *pass_through; i++)
+            if (strcmp(name, pass_through[i]) == 0) return FILE_SYSTEM_PASSED_ON;
     return FILE_SYSTEM_REMOTE;
 }
 
@@ -50,23 +50,23 @@ int file_system_of(const char *path, char name[FILE_SYSTEM_NAME_SIZE])
     } remote[] = {{0x6969, "NFS"},    {0x517B, "SMB"},     {0xFF534D42, "CIFS"},  {0xFE534D42, "SMB2"},
                   {0x01021997, "9P"}, {0x5346414F, "AFS"}, {0x73757245, "Coda"},  {0x00C36400, "Ceph"},
                   {FUSE, "FUSE"},     {0x564C, "NCP"},     {0x0BD00BD0, "Lustre"}};
-    struct statfs facts;
-    if (statfs(path, &facts)) return -errno;
+    struct statfs info;
+    if (statfs(path, &info)) return -errno;
     for (size_t i = 0; i < sizeof remote / sizeof *remote; i++) {
-        if ((unsigned long)facts.f_type != remote[i].type) continue;
+        if ((unsigned long)info.f_type != remote[i].type) continue;
         snprintf(name, FILE_SYSTEM_NAME_SIZE, "%s", remote[i].name);
-        return remote[i].type == FUSE ? (int)behind_fuse(path, name) : (int)FILE_SYSTEM_REMOTE;
+        return remote[i].type == FUSE ? (int)classify_fuse(path, name) : (int)FILE_SYSTEM_REMOTE;
     }
     return FILE_SYSTEM_LOCAL;
 }
 
 void file_system_write_in_place(const char *path)
 {
-    struct statfs facts;
+    struct statfs info;
     int flags = 0;
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory < 0) return;
-    if (fstatfs(directory, &facts) == 0 && (unsigned long)facts.f_type == BTRFS &&
+    if (fstatfs(directory, &info) == 0 && (unsigned long)info.f_type == BTRFS &&
         ioctl(directory, FS_IOC_GETFLAGS, &flags) == 0) {
         flags |= (int)FS_NOCOW_FL;
         (void)!ioctl(directory, FS_IOC_SETFLAGS, &flags);

@@ -12,12 +12,12 @@
 struct flusher {
     pthread_t thread;
     bool has_thread;
-    /* `wanted` requests a flush, or the thread's exit if `file` is negative. `ended` signals the result. */
-    sem_t wanted, ended;
+    /* `requested` starts a flush, or stops the thread if `file` is negative. `ended` signals the result. */
+    sem_t requested, ended;
     atomic_bool done;
     int file, error;
     uint64_t took_us;
-    void (*tell)(void *context);
+    void (*callback)(void *context);
     void *context;
 };
 
@@ -38,23 +38,23 @@ static void *run(void *argument)
 {
     struct flusher *flusher = argument;
     for (;;) {
-        wait_for(&flusher->wanted);
+        wait_for(&flusher->requested);
         if (flusher->file < 0) return NULL;
-        void (*tell)(void *) = flusher->tell;
+        void (*callback)(void *) = flusher->callback;
         void *context = flusher->context;
         uint64_t began_us = now_us();
         flusher->error = disk_sync(flusher->file);
         flusher->took_us = now_us() - began_us;
         atomic_store(&flusher->done, true);
         CHECK(sem_post(&flusher->ended) == 0);
-        tell(context);
+        callback(context);
     }
 }
 
 struct flusher *flusher_new(void)
 {
     struct flusher *flusher = memory_new(sizeof *flusher);
-    CHECK(sem_init(&flusher->wanted, 0, 0) == 0 && sem_init(&flusher->ended, 0, 0) == 0);
+    CHECK(sem_init(&flusher->requested, 0, 0) == 0 && sem_init(&flusher->ended, 0, 0) == 0);
     return flusher;
 }
 
@@ -63,9 +63,9 @@ void flusher_free(struct flusher *flusher)
     if (!flusher) return;
     if (flusher->has_thread) {
         flusher->file = -1;
-        CHECK(sem_post(&flusher->wanted) == 0 && pthread_join(flusher->thread, NULL) == 0);
+        CHECK(sem_post(&flusher->requested) == 0 && pthread_join(flusher->thread, NULL) == 0);
     }
-    sem_destroy(&flusher->wanted);
+    sem_destroy(&flusher->requested);
     sem_destroy(&flusher->ended);
     free(flusher);
 }
@@ -75,10 +75,10 @@ bool flusher_begin(struct flusher *flusher, int file, void (*ended)(void *contex
     if (!flusher->has_thread) flusher->has_thread = pthread_create(&flusher->thread, NULL, run, flusher) == 0;
     if (!flusher->has_thread) return false;
     flusher->file = file;
-    flusher->tell = ended;
+    flusher->callback = ended;
     flusher->context = context;
     atomic_store(&flusher->done, false);
-    CHECK(sem_post(&flusher->wanted) == 0);
+    CHECK(sem_post(&flusher->requested) == 0);
     return true;
 }
 

@@ -8,7 +8,7 @@
 #include <time.h>
 
 /* Converts the rows for the new cluster, as if by a log entry at index mark->applied. */
-static void adopt(struct next_state *next, const struct state_mark *mark, uint64_t gap)
+static void convert_rows(struct next_state *next, const struct state_mark *mark, uint64_t gap)
 {
     struct arena arena = {0};
     struct apply apply;
@@ -25,7 +25,7 @@ static uint64_t first_index(uint64_t applied, uint64_t now_ms)
     return index > applied ? index : applied + NEW_CLUSTER_GAP;
 }
 
-static void write_time(uint64_t time_ms, char text[40])
+static void format_time(uint64_t time_ms, char text[40])
 {
     time_t seconds = (time_t)(time_ms / 1000);
     struct tm parts;
@@ -33,13 +33,13 @@ static void write_time(uint64_t time_ms, char text[40])
     strftime(text, 40, "%Y-%m-%dT%H:%M:%SZ", &parts);
 }
 
-static bool trusts_clock(const struct state_mark *mark, uint64_t index, uint64_t now_ms, char *error,
-                         size_t error_size)
+static bool check_clock(const struct state_mark *mark, uint64_t index, uint64_t now_ms, char *error,
+                        size_t error_size)
 {
     char now[40], newest[40];
     if (index <= NEW_CLUSTER_INDEX_MAX && mark->time_ms <= now_ms + NEW_CLUSTER_BEHIND_MS) return true;
-    write_time(now_ms, now);
-    write_time(mark->time_ms, newest);
+    format_time(now_ms, now);
+    format_time(mark->time_ms, newest);
     snprintf(error, error_size,
              "the clock of this machine says %s, and the newest entry here is of %s: set the clock, then try "
              "again; tokens that nobody has yet come from the time",
@@ -53,8 +53,8 @@ bool force_new_cluster(struct next_state *next, struct datadir_contents *content
     struct state_mark mark = state_mark(next->state);
     uint64_t before = mark.applied;
     mark.applied = first_index(before, now_ms);
-    if (!trusts_clock(&mark, mark.applied, now_ms, error, error_size)) return false;
-    adopt(next, &mark, mark.applied - before);
+    if (!check_clock(&mark, mark.applied, now_ms, error, error_size)) return false;
+    convert_rows(next, &mark, mark.applied - before);
     int full = state_commit(next->state);
     if (!full) next_state_sync(next);
     uint64_t term = contents->found.hard.term > mark.term ? contents->found.hard.term : mark.term;

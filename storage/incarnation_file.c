@@ -15,55 +15,58 @@ enum {
     PATH_SIZE = 1024
 };
 
-void incarnations_add(struct incarnations *runs, uint64_t id)
+void incarnations_add(struct incarnations *incarnations, uint64_t id)
 {
-    uint64_t number = runs->own[0].number + 1;
-    memmove(runs->own + 1, runs->own, sizeof runs->own - sizeof *runs->own);
-    runs->own[0] = (struct incarnation){number, id};
+    uint64_t number = incarnations->own[0].number + 1;
+    memmove(incarnations->own + 1, incarnations->own, sizeof incarnations->own - sizeof *incarnations->own);
+    incarnations->own[0] = (struct incarnation){number, id};
 }
 
-bool incarnations_contain(const struct incarnations *runs, struct incarnation run)
+bool incarnations_contain(const struct incarnations *incarnations, struct incarnation incarnation)
 {
-    if (!run.id) return true;
+    if (!incarnation.id) return true;
     for (size_t i = 0; i < INCARNATIONS_KEPT; i++)
-        if (runs->own[i].number <= run.number) return runs->own[i].id == run.id;
+        if (incarnations->own[i].number <= incarnation.number)
+            return incarnations->own[i].id == incarnation.id;
     return true;
 }
 
 /* --- encoding --- */
 
-static void encode(const struct incarnations *runs, struct buffer *out)
+static void encode(const struct incarnations *incarnations, struct buffer *out)
 {
-    buffer_add_u64le(out, runs->edition);
+    buffer_add_u64le(out, incarnations->edition);
     for (size_t i = 0; i < INCARNATIONS_KEPT; i++) {
-        buffer_add_u64le(out, runs->own[i].number);
-        buffer_add_u64le(out, runs->own[i].id);
+        buffer_add_u64le(out, incarnations->own[i].number);
+        buffer_add_u64le(out, incarnations->own[i].id);
     }
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
-        buffer_add_u64le(out, runs->met[i].node);
-        buffer_add_u64le(out, runs->met[i].newest.number);
-        buffer_add_u64le(out, runs->met[i].newest.id);
+        buffer_add_u64le(out, incarnations->met[i].node);
+        buffer_add_u64le(out, incarnations->met[i].newest.number);
+        buffer_add_u64le(out, incarnations->met[i].newest.id);
     }
     buffer_add_u32le(out, crc32c(0, out->data, CRC_AT));
 }
 
-static bool decode(const uint8_t bytes[COPY_SIZE], struct incarnations *runs)
+static bool decode(const uint8_t bytes[COPY_SIZE], struct incarnations *incarnations)
 {
     struct slice rest = slice_of(bytes, COPY_SIZE);
     uint32_t crc = 0;
-    bool good = take_u64le(&rest, &runs->edition);
+    bool good = take_u64le(&rest, &incarnations->edition);
     for (size_t i = 0; i < INCARNATIONS_KEPT; i++)
-        good = good && take_u64le(&rest, &runs->own[i].number) && take_u64le(&rest, &runs->own[i].id);
+        good = good && take_u64le(&rest, &incarnations->own[i].number) &&
+               take_u64le(&rest, &incarnations->own[i].id);
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++)
-        good = good && take_u64le(&rest, &runs->met[i].node) &&
-               take_u64le(&rest, &runs->met[i].newest.number) && take_u64le(&rest, &runs->met[i].newest.id);
-    return good && take_u32le(&rest, &crc) && runs->edition && crc == crc32c(0, bytes, CRC_AT);
+        good = good && take_u64le(&rest, &incarnations->met[i].node) &&
+               take_u64le(&rest, &incarnations->met[i].newest.number) &&
+               take_u64le(&rest, &incarnations->met[i].newest.id);
+    return good && take_u32le(&rest, &crc) && incarnations->edition && crc == crc32c(0, bytes, CRC_AT);
 }
 
 /* --- the file --- */
 
 /* Creates the file at its final size, so that it can later be written even when the disk is full. */
-static int make(const char *directory, const char *path)
+static int create_file(const char *directory, const char *path)
 {
     int file = disk_open(path, true);
     int error = file < 0 ? file : disk_allocate(file, (uint64_t)2 * BLOCK);
@@ -80,16 +83,16 @@ static int open_file(struct incarnation_file *file)
     char path[PATH_SIZE];
     snprintf(path, sizeof path, "%s/runs", file->directory);
     int opened = disk_open(path, false);
-    if (opened == -ENOENT) opened = make(file->directory, path);
+    if (opened == -ENOENT) opened = create_file(file->directory, path);
     file->is_open = opened >= 0;
     file->file = opened;
     return opened < 0 ? opened : 0;
 }
 
-bool incarnation_file_open(struct incarnation_file *file, const char *directory, struct incarnations *runs,
-                           char *error, unsigned long error_size)
+bool incarnation_file_open(struct incarnation_file *file, const char *directory,
+                           struct incarnations *incarnations, char *error, unsigned long error_size)
 {
-    *runs = (struct incarnations){0};
+    *incarnations = (struct incarnations){0};
     snprintf(file->directory, sizeof file->directory, "%s", directory);
     int failed = open_file(file);
     for (uint64_t copy = 0; !failed && copy < 2; copy++) {
@@ -98,8 +101,8 @@ bool incarnation_file_open(struct incarnation_file *file, const char *directory,
         failed = disk_read(file->file, copy * BLOCK, bytes, sizeof bytes);
         if (failed == -ENODATA)
             failed = 0; /* The node crashed before the file was allocated. */
-        else if (!failed && decode(bytes, &found) && found.edition > runs->edition)
-            *runs = found;
+        else if (!failed && decode(bytes, &found) && found.edition > incarnations->edition)
+            *incarnations = found;
     }
     if (!failed || failed == -ENOSPC) return true;
     snprintf(error, error_size, "%s/runs cannot be read: %s; check the disk and who may use it", directory,
@@ -107,13 +110,13 @@ bool incarnation_file_open(struct incarnation_file *file, const char *directory,
     return false;
 }
 
-bool incarnation_file_save(struct incarnation_file *file, struct incarnations *runs)
+bool incarnation_file_save(struct incarnation_file *file, struct incarnations *incarnations)
 {
     struct buffer bytes = {0};
     int error = file->is_open ? 0 : open_file(file);
-    runs->edition++;
-    encode(runs, &bytes);
-    if (!error) error = disk_write(file->file, runs->edition % 2 * BLOCK, buffer_slice(&bytes));
+    incarnations->edition++;
+    encode(incarnations, &bytes);
+    if (!error) error = disk_write(file->file, incarnations->edition % 2 * BLOCK, buffer_slice(&bytes));
     if (!error) error = disk_sync(file->file);
     buffer_free(&bytes);
     if (error && error != -ENOSPC) fatal("%s/runs cannot be written: %s", file->directory, strerror(-error));

@@ -35,10 +35,10 @@ struct incarnations {
 };
 
 /* Adds an incarnation of this node, and evicts the oldest one if INCARNATIONS_KEPT are stored. */
-void incarnations_add(struct incarnations *runs, uint64_t id);
+void incarnations_add(struct incarnations *incarnations, uint64_t id);
 /* Returns true if the incarnation is one of this node's, is older than all that are stored, or has the ID
  * 0. */
-bool incarnations_contain(const struct incarnations *runs, struct incarnation run);
+bool incarnations_contain(const struct incarnations *incarnations, struct incarnation incarnation);
 
 struct incarnation_file {
     char directory[512];
@@ -48,11 +48,11 @@ struct incarnation_file {
 
 /* Reads the file, or creates it if it is missing and the disk has space. A full disk is not an error.
  * Returns false, with a message for the operator in `error`, on any other disk error. */
-bool incarnation_file_open(struct incarnation_file *file, const char *directory, struct incarnations *runs,
-                           char *error, unsigned long error_size);
+bool incarnation_file_open(struct incarnation_file *file, const char *directory,
+                           struct incarnations *incarnations, char *error, unsigned long error_size);
 /* The data is durable if this returns true. Returns false if the disk is full; the previous data then
  * remains. */
-bool incarnation_file_save(struct incarnation_file *file, struct incarnations *runs);
+bool incarnation_file_save(struct incarnation_file *file, struct incarnations *incarnations);
 void incarnation_file_close(struct incarnation_file *file);
 
 #endif

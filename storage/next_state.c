@@ -11,9 +11,9 @@
 /* Removes the new state, including the temporary directory that remains if state_create failed. */
 static void remove_new(const struct next_state *next)
 {
-    char making[PATH_SIZE];
-    snprintf(making, sizeof making, "%.*s.new", PATH_SIZE - 8, next->path);
-    datadir_remove(making);
+    char temporary[PATH_SIZE];
+    snprintf(temporary, sizeof temporary, "%.*s.new", PATH_SIZE - 8, next->path);
+    datadir_remove(temporary);
     datadir_remove(next->path);
 }
 

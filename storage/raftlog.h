@@ -80,7 +80,7 @@ int raftlog_append(struct raftlog *log, const struct raftlog_write *write);
 
 /* Like raftlog_append, but a background thread does the last flush and then calls `ended`. The write is
  * durable once raftlog_flushed has returned, and nothing else may be written until then. If no thread can
- * be created, the function flushes synchronously and returns 0 with *in_background set to false. */
+ * be created, the function flushes synchronously and returns 0 with *beside set to false. */
 int raftlog_append_beside(struct raftlog *log, const struct raftlog_write *write, bool *beside,
                           void (*ended)(void *context), void *context);
 bool raftlog_flush_is_over(const struct raftlog *log);

@@ -16,9 +16,9 @@
 #include <stdio.h>
 
 enum {
-    WORTH_BYTES = 64 * 1024 * 1024,
-    SPARE_BYTES = 1024 * 1024, /* allowance for the copy's overhead */
-    PAGES_AT_ONCE = 512        /* pages written per commit */
+    FREE_BYTES_MIN = 64 * 1024 * 1024,
+    OVERHEAD_BYTES = 1024 * 1024, /* allowance for the copy's overhead */
+    PAGES_PER_COMMIT = 512        /* pages written per commit */
 };
 
 struct state_copy {
@@ -29,7 +29,7 @@ struct state_copy {
     struct state *old;       /* the replaced state, until it is closed */
     char old_path[PATH_SIZE];
     struct worker *worker;
-    atomic_bool given_up;
+    atomic_bool canceled;
     bool switched;
 };
 
@@ -37,21 +37,21 @@ bool state_copy_is_worth_it(const struct datadir *directory, const struct state 
 {
     struct state_space space = state_space(state);
     uint64_t used = space.file_bytes - space.free_bytes;
-    if (space.free_bytes < WORTH_BYTES || space.free_bytes <= used) return false;
-    return disk_free_bytes(directory->path) >= (int64_t)(used + used / 8 + SPARE_BYTES);
+    if (space.free_bytes < FREE_BYTES_MIN || space.free_bytes <= used) return false;
+    return disk_free_bytes(directory->path) >= (int64_t)(used + used / 8 + OVERHEAD_BYTES);
 }
 
 /* --- the worker thread --- */
 
-static bool fill(struct state_copy *copy)
+static bool copy_rows(struct state_copy *copy)
 {
     struct slice key, value;
     while (state_view_next(copy->view, &key, &value)) {
-        if (atomic_load_explicit(&copy->given_up, memory_order_relaxed)) return false;
+        if (atomic_load_explicit(&copy->canceled, memory_order_relaxed)) return false;
         state_append(copy->next.state, key, value);
-        if (state_pages(copy->next.state) < PAGES_AT_ONCE) continue;
+        if (state_pages(copy->next.state) < PAGES_PER_COMMIT) continue;
         if (!next_state_commit(&copy->next)) return false;
-        worker_rest(&copy->given_up);
+        worker_rest(&copy->canceled);
     }
     CHECK(rows_digest(state_rows(copy->next.state)) == copy->mark.digest);
     state_adopt_mark(copy->next.state, &copy->mark);
@@ -60,15 +60,14 @@ static bool fill(struct state_copy *copy)
     return true;
 }
 
-static void make(void *context)
+static void build_copy(void *context)
 {
     struct state_copy *copy = context;
     char error[256];
-    bool good =
-        next_state_begin(&copy->next, copy->directory, copy->directory->cluster, error, sizeof error) &&
-        fill(copy);
+    bool ok = next_state_begin(&copy->next, copy->directory, copy->directory->cluster, error, sizeof error) &&
+              copy_rows(copy);
     state_view_close(copy->view);
-    if (!good) next_state_drop(&copy->next);
+    if (!ok) next_state_drop(&copy->next);
 }
 
 /* This runs in the worker thread because unmapping and deleting a large file is slow. */
@@ -89,7 +88,7 @@ struct state_copy *state_copy_begin(struct datadir *directory, struct state *sta
     copy->directory = directory;
     copy->mark = state_committed(state);
     copy->view = state_view_open(state);
-    copy->worker = worker_begin(make, copy);
+    copy->worker = worker_begin(build_copy, copy);
     if (copy->worker) return copy;
     state_view_close(copy->view);
     free(copy);
@@ -134,7 +133,7 @@ int state_copy_switch(struct state_copy *copy, struct datadir_contents *contents
 
 void state_copy_give_up(struct state_copy *copy)
 {
-    atomic_store(&copy->given_up, true);
+    atomic_store(&copy->canceled, true);
 }
 
 void state_copy_end(struct state_copy *copy)

@@ -18,9 +18,9 @@
 size_t state_map_initial(size_t wanted, uint64_t file_bytes)
 {
     enum { UNIT = 1024 * 1024 };
-    size_t least = (size_t)(file_bytes + file_bytes / 8 + UNIT - 1) / UNIT * UNIT;
+    size_t minimum = (size_t)(file_bytes + file_bytes / 8 + UNIT - 1) / UNIT * UNIT;
     if (!wanted) wanted = MAP_BYTES;
-    return wanted > least ? wanted : least;
+    return wanted > minimum ? wanted : minimum;
 }
 
 /* LMDB removes the old map before it creates the new one, and is unusable if that fails. Testing while the

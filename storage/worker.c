@@ -14,7 +14,7 @@ struct worker {
     atomic_bool done;
 };
 
-static _Thread_local int64_t rested_ns;
+static _Thread_local int64_t resumed_ns;
 
 static int64_t now_ns(void)
 {
@@ -26,7 +26,7 @@ static int64_t now_ns(void)
 static void *run(void *argument)
 {
     struct worker *worker = argument;
-    rested_ns = now_ns();
+    resumed_ns = now_ns();
     worker->work(worker->context);
     atomic_store(&worker->done, true);
     return NULL;
@@ -53,13 +53,13 @@ void worker_end(struct worker *worker)
     free(worker);
 }
 
-void worker_rest(const atomic_bool *given_up)
+void worker_rest(const atomic_bool *canceled)
 {
-    enum { LOOK_NS = 10000000 };
-    int64_t now = now_ns(), until = now + now - rested_ns;
-    for (; now < until && !atomic_load(given_up); now = now_ns()) {
+    enum { POLL_NS = 10000000 };
+    int64_t now = now_ns(), until = now + now - resumed_ns;
+    for (; now < until && !atomic_load(canceled); now = now_ns()) {
         int64_t left = until - now;
-        nanosleep(&(struct timespec){.tv_nsec = left < LOOK_NS ? left : LOOK_NS}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = left < POLL_NS ? left : POLL_NS}, NULL);
     }
-    rested_ns = now;
+    resumed_ns = now;
 }

@@ -26,7 +26,7 @@ static bool fail(struct reader *reader, const char *what)
 /* --- error messages --- */
 
 /* Explains a syntax error by recognizing common mistakes at the current position. */
-static const char *cause(const struct reader *reader)
+static const char *diagnose(const struct reader *reader)
 {
     static const struct {
         const char *begin, *what;
@@ -63,7 +63,7 @@ static const char *cause(const struct reader *reader)
 
 /* --- validation --- */
 
-static void skip_blanks(struct reader *reader)
+static void skip_space(struct reader *reader)
 {
     while (reader->at < reader->end &&
            (*reader->at == ' ' || *reader->at == '\n' || *reader->at == '\t' || *reader->at == '\r'))
@@ -98,7 +98,7 @@ static bool check_number(struct reader *reader)
 }
 
 /* Parses four hexadecimal digits as a UTF-16 code unit. Returns -1 if they are missing or invalid. */
-static int32_t unit_at(const uint8_t *at, const uint8_t *end)
+static int32_t parse_code_unit(const uint8_t *at, const uint8_t *end)
 {
     int32_t unit = 0;
     for (int i = 0; i < 4; i++) {
@@ -109,7 +109,7 @@ static int32_t unit_at(const uint8_t *at, const uint8_t *end)
     return unit;
 }
 
-static bool is_half(int32_t unit, int32_t first)
+static bool is_surrogate(int32_t unit, int32_t first)
 {
     return unit >= first && unit < first + 0x400;
 }
@@ -122,10 +122,10 @@ static bool check_escape(struct reader *reader)
         reader->at++;
         return true;
     }
-    int32_t unit = at < end && *at == 'u' ? unit_at(at + 1, end) : -1;
+    int32_t unit = at < end && *at == 'u' ? parse_code_unit(at + 1, end) : -1;
     if (unit < 0) return fail(reader, "has a backslash that escapes nothing: write two for one");
-    bool pair = is_half(unit, 0xd800) && end - at >= 7 && at[5] == '\\' && at[6] == 'u' &&
-                is_half(unit_at(at + 7, end), 0xdc00);
+    bool pair = is_surrogate(unit, 0xd800) && end - at >= 7 && at[5] == '\\' && at[6] == 'u' &&
+                is_surrogate(parse_code_unit(at + 7, end), 0xdc00);
     if (!pair && unit >= 0xd800 && unit < 0xe000) return fail(reader, "has half a surrogate pair");
     reader->at += pair ? 11 : 5;
     return true;
@@ -154,9 +154,9 @@ static bool check_string(struct reader *reader)
     return true;
 }
 
-static int compare_names(const void *left, const void *right)
+static int compare_names(const void *left, const void *valid)
 {
-    const struct name *a = left, *b = right;
+    const struct name *a = left, *b = valid;
     int order = slice_compare(a->text, b->text);
     return order ? order : (a->at > b->at) - (a->at < b->at);
 }
@@ -172,7 +172,7 @@ static bool may_repeat(const struct name *names, size_t count)
     return count > FEW;
 }
 
-static bool names_differ(struct reader *reader, size_t before)
+static bool check_unique_names(struct reader *reader, size_t before)
 {
     if (reader->names.size == before) return true;
     struct name *names = (struct name *)(void *)(reader->names.data + before);
@@ -193,11 +193,11 @@ static bool check_value(struct reader *reader);
 static bool check_member(struct reader *reader)
 {
     struct name name = {.at = reader->at};
-    if (reader->at == reader->end || *reader->at != '"') return fail(reader, cause(reader));
+    if (reader->at == reader->end || *reader->at != '"') return fail(reader, diagnose(reader));
     if (!check_string(reader)) return false;
     name.text = json_unquote(slice_of(name.at, (size_t)(reader->at - name.at)), reader->arena);
     buffer_add(&reader->names, &name, sizeof name);
-    skip_blanks(reader);
+    skip_space(reader);
     if (!take(reader, ':'))
         return fail(reader,
                     reader->at == reader->end ? "ends too early" : "has a name without a colon behind it");
@@ -205,28 +205,28 @@ static bool check_member(struct reader *reader)
 }
 
 /* Validates an object or an array. `end` is its closing bracket. */
-static bool check_nest(struct reader *reader, char end)
+static bool check_container(struct reader *reader, char end)
 {
     size_t before = reader->names.size;
     if (reader->depth == JSON_DEPTH_MAX) return fail(reader, "is nested deeper than 32 levels");
     reader->depth++;
     reader->at++;
-    skip_blanks(reader);
+    skip_space(reader);
     bool more = !take(reader, end);
     while (more) {
-        skip_blanks(reader);
+        skip_space(reader);
         if (!(end == '}' ? check_member(reader) : check_value(reader))) return false;
-        skip_blanks(reader);
+        skip_space(reader);
         more = take(reader, ',');
         if (!more && !take(reader, end))
             return fail(reader, reader->at == reader->end ? "ends too early"
                                                           : "has two values without a comma between");
     }
     reader->depth--;
-    return end == ']' || names_differ(reader, before);
+    return end == ']' || check_unique_names(reader, before);
 }
 
-static bool check_word(struct reader *reader)
+static bool check_literal(struct reader *reader)
 {
     static const char *const words[] = {"true", "false", "null"};
     struct slice rest = slice_of(reader->at, (size_t)(reader->end - reader->at));
@@ -235,44 +235,44 @@ static bool check_word(struct reader *reader)
         reader->at += strlen(words[i]);
         return true;
     }
-    return fail(reader, cause(reader));
+    return fail(reader, diagnose(reader));
 }
 
 static bool check_value(struct reader *reader)
 {
-    skip_blanks(reader);
+    skip_space(reader);
     if (reader->at == reader->end) return fail(reader, "ends too early");
     uint8_t byte = *reader->at;
-    if (byte == '{') return check_nest(reader, '}');
-    if (byte == '[') return check_nest(reader, ']');
+    if (byte == '{') return check_container(reader, '}');
+    if (byte == '[') return check_container(reader, ']');
     if (byte == '"') return check_string(reader);
     bool digit = byte >= '0' && byte <= '9';
     bool minus = byte == '-' && reader->at + 1 < reader->end && reader->at[1] != 'I';
-    return digit || minus ? check_number(reader) : check_word(reader);
+    return digit || minus ? check_number(reader) : check_literal(reader);
 }
 
 bool json_check(struct slice text, struct arena *arena, struct json_fault *fault)
 {
     struct reader reader = {.at = text.data, .end = text.data + text.size, .arena = arena};
-    bool done = check_value(&reader);
-    if (done) skip_blanks(&reader);
-    if (done && reader.at < reader.end) done = fail(&reader, "has more behind its value");
-    if (!done) *fault = (struct json_fault){(size_t)(reader.at - text.data), reader.what};
+    bool ok = check_value(&reader);
+    if (ok) skip_space(&reader);
+    if (ok && reader.at < reader.end) ok = fail(&reader, "has more behind its value");
+    if (!ok) *fault = (struct json_fault){(size_t)(reader.at - text.data), reader.what};
     buffer_free(&reader.names);
-    return done;
+    return ok;
 }
 
 /* --- traversal of validated text --- */
 
-static bool is_blank(uint8_t byte)
+static bool is_space(uint8_t byte)
 {
     return byte == ' ' || byte == '\n' || byte == '\t' || byte == '\r';
 }
 
 struct slice json_trim(struct slice text)
 {
-    while (text.size && is_blank(text.data[0])) text = slice_skip(text, 1);
-    while (text.size && is_blank(text.data[text.size - 1])) text.size--;
+    while (text.size && is_space(text.data[0])) text = slice_skip(text, 1);
+    while (text.size && is_space(text.data[text.size - 1])) text.size--;
     return text;
 }
 
@@ -289,7 +289,7 @@ static const uint8_t *string_end(const uint8_t *at)
 }
 
 /* Returns the position just after the object or array that starts at `at`. */
-static const uint8_t *nest_end(const uint8_t *at)
+static const uint8_t *container_end(const uint8_t *at)
 {
     size_t depth = 0;
     do {
@@ -309,8 +309,8 @@ static size_t value_size(struct slice text)
 {
     size_t size = 0;
     if (text.data[0] == '"') return string_size(text);
-    if (text.data[0] == '{' || text.data[0] == '[') return (size_t)(nest_end(text.data) - text.data);
-    while (size < text.size && text.data[size] != ',' && !is_blank(text.data[size])) size++;
+    if (text.data[0] == '{' || text.data[0] == '[') return (size_t)(container_end(text.data) - text.data);
+    while (size < text.size && text.data[size] != ',' && !is_space(text.data[size])) size++;
     return size;
 }
 
@@ -333,12 +333,12 @@ bool json_next(struct slice *inside, struct slice *name, struct slice *value)
     return true;
 }
 
-static size_t add_character(uint8_t *out, uint32_t point)
+static size_t encode_utf8(uint8_t *out, uint32_t code_point)
 {
-    size_t more = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
+    size_t more = code_point < 0x80 ? 0 : code_point < 0x800 ? 1 : code_point < 0x10000 ? 2 : 3;
     static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
-    for (size_t i = more; i; i--, point >>= 6) out[i] = (uint8_t)(0x80 | (point & 0x3f));
-    out[0] = (uint8_t)(leads[more] | point);
+    for (size_t i = more; i; i--, code_point >>= 6) out[i] = (uint8_t)(0x80 | (code_point & 0x3f));
+    out[0] = (uint8_t)(leads[more] | code_point);
     return more + 1;
 }
 
@@ -354,10 +354,12 @@ struct slice json_unquote(struct slice string, struct arena *arena)
         if (*at != '\\') {
             out[size++] = *at++;
         } else if (at[1] == 'u') {
-            uint32_t point = (uint32_t)unit_at(at + 2, end);
-            bool pair = point >= 0xd800 && point < 0xdc00;
-            if (pair) point = 0x10000 + ((point - 0xd800) << 10) + (uint32_t)unit_at(at + 8, end) - 0xdc00;
-            size += add_character(out + size, point);
+            uint32_t code_point = (uint32_t)parse_code_unit(at + 2, end);
+            bool pair = code_point >= 0xd800 && code_point < 0xdc00;
+            if (pair)
+                code_point =
+                    0x10000 + ((code_point - 0xd800) << 10) + (uint32_t)parse_code_unit(at + 8, end) - 0xdc00;
+            size += encode_utf8(out + size, code_point);
             at += pair ? 12 : 6;
         } else {
             const char *letter = strchr(letters, at[1]);
@@ -375,14 +377,14 @@ void json_pass(struct slice value, enum json_form form, struct arena *arena, str
         return;
     }
     while (value.size) {
-        bool string = value.data[0] == '"', blank = is_blank(value.data[0]);
+        bool string = value.data[0] == '"', space = is_space(value.data[0]);
         size_t size = string ? string_size(value) : 1;
-        while (!string && !blank && size < value.size && value.data[size] != '"' &&
-               !is_blank(value.data[size]))
+        while (!string && !space && size < value.size && value.data[size] != '"' &&
+               !is_space(value.data[size]))
             size++;
         if (string && form == JSON_SHORTEST)
             json_text(&(struct json){out, false}, json_unquote(slice_of(value.data, size), arena));
-        else if (!blank)
+        else if (!space)
             buffer_add(out, value.data, size);
         value = slice_skip(value, size);
     }
@@ -392,10 +394,10 @@ struct slice json_shortest(struct slice text, struct buffer *out)
 {
     struct arena arena = {0};
     struct json_fault fault;
-    bool right = json_check(text, &arena, &fault);
-    if (right) json_pass(text, JSON_SHORTEST, &arena, out);
+    bool valid = json_check(text, &arena, &fault);
+    if (valid) json_pass(text, JSON_SHORTEST, &arena, out);
     arena_free(&arena);
-    return right ? buffer_slice(out) : text;
+    return valid ? buffer_slice(out) : text;
 }
 
 struct slice json_member(struct slice object, const char *wanted, struct arena *arena)

@@ -11,7 +11,7 @@ static unsigned symbol(struct slice key, size_t at)
     return at < key.size ? 256u | key.data[at] : 0;
 }
 
-static unsigned turn(const struct sorted_node *node, struct slice key)
+static unsigned direction(const struct sorted_node *node, struct slice key)
 {
     return (symbol(key, node->at) & node->mask) != 0;
 }
@@ -20,13 +20,13 @@ static unsigned turn(const struct sorted_node *node, struct slice key)
 static struct sorted_item *nearest(const struct sorted *map, struct slice key)
 {
     struct sorted_node *node = map->root;
-    while (node && node->mask) node = node->child[turn(node, key)];
+    while (node && node->mask) node = node->child[direction(node, key)];
     return (struct sorted_item *)node;
 }
 
 /* Returns false if the keys are equal. Otherwise stores the position of their first differing bit in
  * *position. */
-static bool differ(struct slice one, struct slice other, struct sorted_node *place)
+static bool differ(struct slice one, struct slice other, struct sorted_node *position)
 {
     size_t shorter = one.size < other.size ? one.size : other.size, at = 0;
     uint64_t a, b;
@@ -38,14 +38,14 @@ static bool differ(struct slice one, struct slice other, struct sorted_node *pla
     while (at < shorter && one.data[at] == other.data[at]) at++;
     unsigned bits = symbol(one, at) ^ symbol(other, at);
     if (!bits) return false;
-    place->at = (uint32_t)at;
-    place->mask = 1u << (31 - __builtin_clz(bits));
+    position->at = (uint32_t)at;
+    position->mask = 1u << (31 - __builtin_clz(bits));
     return true;
 }
 
-static bool comes_before(const struct sorted_node *node, const struct sorted_node *place)
+static bool comes_before(const struct sorted_node *node, const struct sorted_node *position)
 {
-    return node->at < place->at || (node->at == place->at && node->mask > place->mask);
+    return node->at < position->at || (node->at == position->at && node->mask > position->mask);
 }
 
 struct sorted_item *sorted_get(const struct sorted *map, struct slice key)
@@ -63,8 +63,8 @@ void sorted_add(struct sorted *map, struct sorted_item *item)
     }
     struct sorted_node *split = &item->split, **link = &map->root;
     CHECK(differ(near->key, item->key, split));
-    while ((*link)->mask && comes_before(*link, split)) link = &(*link)->child[turn(*link, item->key)];
-    unsigned side = turn(split, item->key);
+    while ((*link)->mask && comes_before(*link, split)) link = &(*link)->child[direction(*link, item->key)];
+    unsigned side = direction(split, item->key);
     split->child[side] = &item->node;
     split->child[!side] = *link;
     *link = split;
@@ -75,24 +75,24 @@ void sorted_add(struct sorted *map, struct sorted_item *item)
  * memory. */
 void sorted_remove(struct sorted *map, struct sorted_item *item)
 {
-    struct sorted_node **link = &map->root, **above = NULL, **own = NULL;
+    struct sorted_node **link = &map->root, **parent_link = NULL, **own_link = NULL;
     unsigned side = 0;
     while ((*link)->mask) {
-        if (*link == &item->split) own = link;
-        above = link;
-        side = turn(*link, item->key);
+        if (*link == &item->split) own_link = link;
+        parent_link = link;
+        side = direction(*link, item->key);
         link = &(*link)->child[side];
     }
     CHECK(*link == &item->node);
-    if (!above) {
+    if (!parent_link) {
         map->root = NULL;
         return;
     }
-    struct sorted_node *free = *above;
-    *above = free->child[!side];
-    if (!own || own == above) return;
-    *free = item->split;
-    *own = free;
+    struct sorted_node *parent = *parent_link;
+    *parent_link = parent->child[!side];
+    if (!own_link || own_link == parent_link) return;
+    *parent = item->split;
+    *own_link = parent;
 }
 
 /* Returns the first (side 0) or last (side 1) item of a subtree. */
@@ -103,43 +103,43 @@ static struct sorted_item *outermost(struct sorted_node *node, unsigned side)
 }
 
 /* Returns the last item before the key (side 0), or the first item at or after it (side 1). */
-static struct sorted_item *neighbour(const struct sorted *map, struct slice key, unsigned side)
+static struct sorted_item *neighbor(const struct sorted *map, struct slice key, unsigned side)
 {
     struct sorted_item *near = nearest(map, key);
-    struct sorted_node place, *node = map->root, *beside = NULL;
+    struct sorted_node position, *node = map->root, *sibling = NULL;
     if (!near) return NULL;
-    bool same = !differ(near->key, key, &place);
+    bool same = !differ(near->key, key, &position);
     if (same && side) return near;
-    while (node->mask && (same || comes_before(node, &place))) {
-        unsigned taken = turn(node, key);
-        if (taken != side) beside = node->child[side];
+    while (node->mask && (same || comes_before(node, &position))) {
+        unsigned taken = direction(node, key);
+        if (taken != side) sibling = node->child[side];
         node = node->child[taken];
     }
     /* All keys in the subtree of `node` differ from the key in the same bit, so they are all on one side
      * of it. */
-    return outermost(!same && turn(&place, key) != side ? node : beside, !side);
+    return outermost(!same && direction(&position, key) != side ? node : sibling, !side);
 }
 
 struct sorted_item *sorted_seek(const struct sorted *map, struct slice from)
 {
-    return neighbour(map, from, 1);
+    return neighbor(map, from, 1);
 }
 
 struct sorted_item *sorted_seek_back(const struct sorted *map, struct slice before)
 {
-    return neighbour(map, before, 0);
+    return neighbor(map, before, 0);
 }
 
 struct sorted_item *sorted_take_first(struct sorted *map)
 {
-    struct sorted_node **link = &map->root, **above = NULL;
+    struct sorted_node **link = &map->root, **parent_link = NULL;
     while (*link && (*link)->mask) {
-        above = link;
+        parent_link = link;
         link = &(*link)->child[0];
     }
     struct sorted_item *first = (struct sorted_item *)*link;
-    if (above)
-        *above = (*above)->child[1];
+    if (parent_link)
+        *parent_link = (*parent_link)->child[1];
     else
         map->root = NULL;
     return first;

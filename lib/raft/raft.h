@@ -85,8 +85,7 @@ size_t raft_config_quorum(const struct raft_config *config);
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
 
 enum raft_message_kind {
-    /* asks whether the peer would vote for the sender in `term`; changes nothing durable */
-    RAFT_PRE_VOTE = 1,
+    RAFT_PRE_VOTE = 1, /* asks whether the peer would vote in `term`; changes nothing durable */
     RAFT_PRE_VOTE_REPLY,
     RAFT_VOTE,
     RAFT_VOTE_REPLY,

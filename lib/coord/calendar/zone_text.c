@@ -7,7 +7,7 @@
 /* --- the built-in table --- */
 
 /* Searches the space-separated `names` for `name`, ignoring case. Returns the match or NULL. */
-static const char *name_in(const char *names, struct slice name)
+static const char *find_name(const char *names, struct slice name)
 {
     for (const char *at = names + 1; *at;) {
         size_t size = strcspn(at, " ");
@@ -23,7 +23,7 @@ static const char *name_in(const char *names, struct slice name)
 static enum zone_known find(struct slice name, struct arena *arena, struct slice *stored)
 {
     for (const struct zone_table_row *row = zone_table; row->rule; row++) {
-        const char *found = name_in(row->names, name);
+        const char *found = find_name(row->names, name);
         if (!found) continue;
         *stored = arena_printf(arena, "%.*s %s", (int)name.size, found, row->rule);
         return *row->rule ? ZONE_KNOWN : ZONE_IRREGULAR;
@@ -46,39 +46,39 @@ uint64_t zone_level(struct slice stored)
 {
     if (zone_stored_at(stored, 0).size == stored.size) return 0;
     for (const struct zone_table_row *row = zone_table; row->rule; row++)
-        if (*row->rule && name_in(row->names, zone_shown(stored))) return 0;
+        if (*row->rule && find_name(row->names, zone_shown(stored))) return 0;
     return ZONE_LISTED_LEVEL;
 }
 
 /* --- user input --- */
 
-static bool take_two(struct slice *text, unsigned most, unsigned *number)
+static bool take_digits(struct slice *text, unsigned max, unsigned *number)
 {
     size_t size = 0;
     for (*number = 0; size < 2 && size < text->size && text->data[size] >= '0' && text->data[size] <= '9';
          size++)
         *number = *number * 10 + (unsigned)(text->data[size] - '0');
     *text = slice_skip(*text, size);
-    return size && *number <= most;
+    return size && *number <= max;
 }
 
 /* Returns true if the text starts with "UTC" or "GMT" and has more after it. */
-static bool is_utc(struct slice text)
+static bool has_utc_prefix(struct slice text)
 {
     struct slice three = slice_of(text.data, text.size < 3 ? text.size : 3);
     return text.size > 3 && (text_is(three, "utc") || text_is(three, "gmt"));
 }
 
 /* Builds the stored form of a fixed offset, such as "UTC+5:30 <+0530>-5:30". */
-static void put_offset(int32_t ahead_s, struct arena *arena, struct slice *stored)
+static void format_offset(int32_t east_s, struct arena *arena, struct slice *stored)
 {
-    char sign = ahead_s < 0 ? '-' : '+', west = ahead_s < 0 ? '+' : '-', digits[20], colons[20];
-    unsigned all_s = (unsigned)(ahead_s < 0 ? -ahead_s : ahead_s), hours = all_s / 3600;
-    unsigned minutes = all_s / 60 % 60, seconds = all_s % 60, left_out = seconds ? 0 : minutes ? 1 : 2;
+    char sign = east_s < 0 ? '-' : '+', west = east_s < 0 ? '+' : '-', digits[20], colons[20];
+    unsigned total_s = (unsigned)(east_s < 0 ? -east_s : east_s), hours = total_s / 3600;
+    unsigned minutes = total_s / 60 % 60, seconds = total_s % 60, omitted = seconds ? 0 : minutes ? 1 : 2;
     int size = snprintf(digits, sizeof digits, "%02u%02u%02u", hours, minutes, seconds);
-    digits[(unsigned)size - 2 * left_out] = 0;
+    digits[(unsigned)size - 2 * omitted] = 0;
     size = snprintf(colons, sizeof colons, "%u:%02u:%02u", hours, minutes, seconds);
-    colons[(unsigned)size - 3 * left_out] = 0;
+    colons[(unsigned)size - 3 * omitted] = 0;
     *stored = arena_printf(arena, "UTC%c%s <%c%s>%c%s", sign, colons, sign, digits, west, colons);
 }
 
@@ -88,21 +88,21 @@ static void put_offset(int32_t ahead_s, struct arena *arena, struct slice *store
 static bool offset_from_text(struct slice text, struct arena *arena, struct slice *stored)
 {
     unsigned hours, minutes = 0;
-    bool named = is_utc(text);
-    if (named) text = slice_skip(text, 3);
-    bool blank = text.size && text.data[0] == ' ';
+    bool has_prefix = has_utc_prefix(text);
+    if (has_prefix) text = slice_skip(text, 3);
+    bool space = text.size && text.data[0] == ' ';
     text = text_trim(text);
-    bool given = text.size && (text.data[0] == '+' || text.data[0] == '-');
+    bool has_sign = text.size && (text.data[0] == '+' || text.data[0] == '-');
     /* "+05:30" whose plus became a space and was trimmed */
-    bool bare = !named && text.size == 5 && text.data[2] == ':';
-    if (!blank && !given && !bare) return false;
-    bool behind = given && text.data[0] == '-';
-    if (given) text = text_trim(slice_skip(text, 1));
-    if (!take_two(&text, named ? 24 : 14, &hours)) return false;
+    bool bare = !has_prefix && text.size == 5 && text.data[2] == ':';
+    if (!space && !has_sign && !bare) return false;
+    bool negative = has_sign && text.data[0] == '-';
+    if (has_sign) text = text_trim(slice_skip(text, 1));
+    if (!take_digits(&text, has_prefix ? 24 : 14, &hours)) return false;
     if (text.size && text.data[0] == ':') text = slice_skip(text, 1);
-    if (text.size && (text.size != 2 || !take_two(&text, 59, &minutes) || text.size)) return false;
-    int32_t ahead_s = (int32_t)(hours * 3600 + minutes * 60);
-    put_offset(behind ? -ahead_s : ahead_s, arena, stored);
+    if (text.size && (text.size != 2 || !take_digits(&text, 59, &minutes) || text.size)) return false;
+    int32_t east_s = (int32_t)(hours * 3600 + minutes * 60);
+    format_offset(negative ? -east_s : east_s, arena, stored);
     return true;
 }
 
@@ -110,8 +110,8 @@ static bool offset_from_text(struct slice text, struct arena *arena, struct slic
 static bool offset_from_rule(struct slice text, const struct zone *zone, struct arena *arena,
                              struct slice *stored)
 {
-    if (!is_utc(text) || (text.data[3] != '+' && text.data[3] != '-') || zone->changes) return false;
-    put_offset(-zone->offset_s, arena, stored);
+    if (!has_utc_prefix(text) || (text.data[3] != '+' && text.data[3] != '-') || zone->changes) return false;
+    format_offset(-zone->offset_s, arena, stored);
     return true;
 }
 

@@ -2,12 +2,12 @@
 
 #include "coord/calendar/zone.h"
 
-static const uint64_t most = ((uint64_t)1 << 53) - 1;
+static const uint64_t duration_max_ms = ((uint64_t)1 << 53) - 1;
 
 /* --- characters --- */
 
 /* Returns the size in bytes of the white-space character at the start of the text, or 0 if there is none. */
-static size_t blank_size(struct slice text)
+static size_t space_size(struct slice text)
 {
     /* These are the no-break space, the thin space and the narrow no-break space. */
     static const char *const wide[] = {"\xc2\xa0", "\xe2\x80\x89", "\xe2\x80\xaf"};
@@ -18,20 +18,20 @@ static size_t blank_size(struct slice text)
     return 0;
 }
 
-static bool skip_blanks(struct slice *text)
+static bool skip_space(struct slice *text)
 {
     size_t size, before = text->size;
-    while ((size = blank_size(*text))) *text = slice_skip(*text, size);
+    while ((size = space_size(*text))) *text = slice_skip(*text, size);
     return text->size < before;
 }
 
 struct slice text_trim(struct slice text)
 {
-    skip_blanks(&text);
+    skip_space(&text);
     while (text.size) {
         size_t size = 1; /* bytes of the last character; white space has at most 3 */
         while (size < 3 && size < text.size && (text.data[text.size - size] & 0xc0) == 0x80) size++;
-        if (blank_size(slice_skip(text, text.size - size)) != size) break;
+        if (space_size(slice_skip(text, text.size - size)) != size) break;
         text.size -= size;
     }
     return text;
@@ -41,13 +41,13 @@ struct slice text_blanks(struct slice text, struct arena *arena)
 {
     text = text_trim(text);
     uint8_t *out = arena_alloc(arena, text.size + 1);
-    struct slice whole = {.data = out};
+    struct slice result = {.data = out};
     while (text.size) {
-        bool blank = skip_blanks(&text);
-        out[whole.size++] = blank ? ' ' : text.data[0];
-        if (!blank) text = slice_skip(text, 1);
+        bool space = skip_space(&text);
+        out[result.size++] = space ? ' ' : text.data[0];
+        if (!space) text = slice_skip(text, 1);
     }
-    return whole;
+    return result;
 }
 
 uint8_t text_lower(uint8_t letter)
@@ -124,30 +124,30 @@ static const struct unit units[] = {
 enum { UNITS = sizeof units / sizeof *units };
 
 /* The sum of the parts parsed so far: milliseconds plus a remainder in nanoseconds. */
-struct span {
+struct duration {
     uint64_t ms, ns;
 };
 
-static bool add(struct span *span, uint64_t count, uint64_t billionths, uint64_t unit_ns)
+static bool add(struct duration *duration, uint64_t count, uint64_t billionths, uint64_t unit_ns)
 {
     uint64_t unit_ms = unit_ns / 1000000;
     if (unit_ms) {
-        if (count > most / unit_ms) return false;
+        if (count > duration_max_ms / unit_ms) return false;
         uint64_t part = billionths * unit_ms; /* in billionths of a millisecond */
-        span->ms += count * unit_ms + part / 1000000000;
-        span->ns += (part % 1000000000 + 999) / 1000;
+        duration->ms += count * unit_ms + part / 1000000000;
+        duration->ns += (part % 1000000000 + 999) / 1000;
     } else {
         uint64_t each_ms = 1000000 / unit_ns;
-        span->ms += count / each_ms;
-        span->ns += count % each_ms * unit_ns + (billionths > 0);
+        duration->ms += count / each_ms;
+        duration->ns += count % each_ms * unit_ns + (billionths > 0);
     }
-    return span->ms <= most;
+    return duration->ms <= duration_max_ms;
 }
 
-static bool finish(const struct span *span, uint64_t *ms)
+static bool finish(const struct duration *duration, uint64_t *ms)
 {
-    *ms = span->ms + (span->ns + 999999) / 1000000;
-    return *ms <= most;
+    *ms = duration->ms + (duration->ns + 999999) / 1000000;
+    return *ms <= duration_max_ms;
 }
 
 /* Consumes the name of a unit and returns its index in `units`, or UNITS if it is unknown. */
@@ -156,7 +156,7 @@ static size_t take_unit(struct slice *text)
     char name[16] = " ";
     size_t size = 0, unit = 0;
     while (size < text->size && size < 13 && text->data[size] && !is_digit(slice_skip(*text, size)) &&
-           !blank_size(slice_skip(*text, size)) && text->data[size] != ',')
+           !space_size(slice_skip(*text, size)) && text->data[size] != ',')
         size++;
     if (!size || (size == 1 && text->data[0] == 'M')) return UNITS; /* "M" could mean minutes or months. */
     for (size_t i = 0; i < size; i++) name[i + 1] = (char)text_lower(text->data[i]);
@@ -167,16 +167,17 @@ static size_t take_unit(struct slice *text)
 }
 
 /* Consumes the ":MM:SS" of "H:MM:SS". */
-static bool take_clock(struct slice *text, uint64_t hours, struct span *span)
+static bool take_clock(struct slice *text, uint64_t hours, struct duration *duration)
 {
     uint64_t minutes, seconds, billionths;
     return take(text, ":") && take_digits(text, 2, &minutes) && minutes < 60 && take(text, ":") &&
            take_digits(text, 2, &seconds) && seconds < 60 && take_fraction(text, &billionths) &&
-           add(span, hours, 0, units[2].ns) && add(span, minutes * 60 + seconds, billionths, units[4].ns);
+           add(duration, hours, 0, units[2].ns) &&
+           add(duration, minutes * 60 + seconds, billionths, units[4].ns);
 }
 
 /* Detects a comma that could be a thousands separator: "1,500 ms" might mean 1.5 ms or 1500 ms. */
-static bool is_thousands(struct slice text)
+static bool is_thousands_separator(struct slice text)
 {
     size_t digits = 0;
     if (!take(&text, ",")) return false;
@@ -186,39 +187,41 @@ static bool is_thousands(struct slice text)
 
 /* Parses parts such as "1h 30m". Units must go from largest to smallest, and only the last part may have a
  * fraction. */
-static bool parts(struct slice text, struct span *span)
+static bool parse_parts(struct slice text, struct duration *duration)
 {
     uint64_t count, billionths = 0;
-    for (size_t least = 0; text.size; least++) {
+    for (size_t first_allowed = 0; text.size; first_allowed++) {
         if (billionths || !take_digits(&text, 16, &count)) return false;
         if (text.size && text.data[0] == ':')
-            return least <= 2 && take_clock(&text, count, span) && !text.size;
-        if (is_thousands(text) || !take_fraction(&text, &billionths)) return false;
-        skip_blanks(&text);
+            return first_allowed <= 2 && take_clock(&text, count, duration) && !text.size;
+        if (is_thousands_separator(text) || !take_fraction(&text, &billionths)) return false;
+        skip_space(&text);
         size_t unit = take_unit(&text);
-        if (unit < least || unit == UNITS || !add(span, count, billionths, units[unit].ns)) return false;
-        least = unit;
+        if (unit < first_allowed || unit == UNITS || !add(duration, count, billionths, units[unit].ns))
+            return false;
+        first_allowed = unit;
         bool more = take(&text, ",");
-        skip_blanks(&text);
+        skip_space(&text);
         if (more && !text.size) return false;
     }
     return true;
 }
 
 /* Parses an ISO 8601 duration after its "P". */
-static bool designators(struct slice text, struct span *span)
+static bool parse_iso_duration(struct slice text, struct duration *duration)
 {
     static const char days[] = "WD", times[] = "..HMS"; /* A letter's position is its index in `units`. */
     uint64_t count, billionths = 0;
     bool time = false, any = false;
-    for (size_t least = 0; text.size; any = true) {
+    for (size_t first_allowed = 0; text.size; any = true) {
         if (!time && take(&text, "Tt")) time = true;
         if (billionths || !take_digits(&text, 16, &count) || !take_fraction(&text, &billionths) || !text.size)
             return false;
         const char *found = strchr(time ? times : days, text.data[0] & ~0x20);
         size_t unit = found && *found ? (size_t)(found - (time ? times : days)) : UNITS;
-        if (unit < least || unit == UNITS || !add(span, count, billionths, units[unit].ns)) return false;
-        least = unit + 1;
+        if (unit < first_allowed || unit == UNITS || !add(duration, count, billionths, units[unit].ns))
+            return false;
+        first_allowed = unit + 1;
         text = slice_skip(text, 1);
     }
     return any;
@@ -234,11 +237,12 @@ uint64_t duration_bare_ms(struct slice text)
 bool duration_from_text(struct slice text, uint64_t *ms)
 {
     struct slice rest = text = text_trim(text);
-    struct span span = {0};
-    if (take_digits(&rest, 16, ms) && !rest.size) return *ms <= most;
+    struct duration duration = {0};
+    if (take_digits(&rest, 16, ms) && !rest.size) return *ms <= duration_max_ms;
     rest = text;
-    return text.size && (take(&rest, "Pp") ? designators(rest, &span) : parts(text, &span)) &&
-           finish(&span, ms);
+    return text.size &&
+           (take(&rest, "Pp") ? parse_iso_duration(rest, &duration) : parse_parts(text, &duration)) &&
+           finish(&duration, ms);
 }
 
 /* --- times --- */
@@ -250,21 +254,24 @@ uint64_t time_from_number(uint64_t number)
 }
 
 /* Consumes two digits, preceded by `separator` unless that is NULL. This covers 2026-12-24 and 20261224. */
-static bool take_two(struct slice *text, const char *sign, uint64_t least, uint64_t highest, uint64_t *number)
+static bool take_two_digits(struct slice *text, const char *separator, uint64_t min, uint64_t max,
+                            uint64_t *number)
 {
-    if (sign && !take(text, sign)) return false;
+    if (separator && !take(text, separator)) return false;
     struct slice two = slice_of(text->data, text->size < 2 ? text->size : 2);
     if (two.size < 2 || !take_digits(&two, 2, number) || two.size) return false;
     *text = slice_skip(*text, 2);
-    return *number >= least && *number <= highest;
+    return *number >= min && *number <= max;
 }
 
 static bool take_date(struct slice *text, int64_t *days)
 {
     uint64_t century, year, month, day;
-    if (!take_two(text, NULL, 0, 99, &century) || !take_two(text, NULL, 0, 99, &year)) return false;
-    const char *sign = text->size && text->data[0] == '-' ? "-" : NULL;
-    if (!take_two(text, sign, 1, 12, &month) || !take_two(text, sign, 1, 31, &day)) return false;
+    if (!take_two_digits(text, NULL, 0, 99, &century) || !take_two_digits(text, NULL, 0, 99, &year))
+        return false;
+    const char *separator = text->size && text->data[0] == '-' ? "-" : NULL;
+    if (!take_two_digits(text, separator, 1, 12, &month) || !take_two_digits(text, separator, 1, 31, &day))
+        return false;
     year += century * 100;
     *days = date_days((int64_t)year, (unsigned)month, (unsigned)day);
     return year >= 1970 && day <= date_month_size((int64_t)year, (unsigned)month);
@@ -274,32 +281,33 @@ static bool take_time_of_day(struct slice *text, uint64_t *seconds, uint64_t *bi
 {
     uint64_t hours, minutes, rest = 0;
     *billionths = 0;
-    if (!take_two(text, NULL, 0, 23, &hours)) return false;
-    const char *sign = text->size && text->data[0] == ':' ? ":" : NULL;
-    if (!take_two(text, sign, 0, 59, &minutes)) return false;
-    bool more = sign ? text->size && text->data[0] == ':' : is_digit(*text);
-    if (more && (!take_two(text, sign, 0, 60, &rest) || !take_fraction(text, billionths))) return false;
+    if (!take_two_digits(text, NULL, 0, 23, &hours)) return false;
+    const char *separator = text->size && text->data[0] == ':' ? ":" : NULL;
+    if (!take_two_digits(text, separator, 0, 59, &minutes)) return false;
+    bool more = separator ? text->size && text->data[0] == ':' : is_digit(*text);
+    if (more && (!take_two_digits(text, separator, 0, 60, &rest) || !take_fraction(text, billionths)))
+        return false;
     *seconds = hours * 3600 + minutes * 60 + rest;
     return true;
 }
 
 /* Parses the UTC offset that follows the time of day. A positive result is east of UTC. */
-static bool offset_of(struct slice text, int64_t *seconds)
+static bool parse_offset(struct slice text, int64_t *seconds)
 {
     uint64_t hours, minutes = 0;
     *seconds = 0;
-    bool blank = skip_blanks(&text);
+    bool space = skip_space(&text);
     if (text_is(text, "z") || text_is(text, "utc") || text_is(text, "gmt")) return true;
     bool minus = text.size && text.data[0] == '-';
-    if (!take(&text, "+-") && !blank) return false;
-    if (!take_two(&text, NULL, 0, 23, &hours)) return false;
+    if (!take(&text, "+-") && !space) return false;
+    if (!take_two_digits(&text, NULL, 0, 23, &hours)) return false;
     take(&text, ":");
-    if (text.size && !take_two(&text, NULL, 0, 59, &minutes)) return false;
+    if (text.size && !take_two_digits(&text, NULL, 0, 59, &minutes)) return false;
     *seconds = (int64_t)(hours * 3600 + minutes * 60) * (minus ? -1 : 1);
     return !text.size;
 }
 
-static bool number_of(struct slice text, uint64_t *ms)
+static bool parse_unix_time(struct slice text, uint64_t *ms)
 {
     uint64_t number, billionths;
     if (!take_digits(&text, 16, &number) || !take_fraction(&text, &billionths) || text.size) return false;
@@ -314,9 +322,9 @@ bool time_from_text(struct slice text, uint64_t *ms)
     int64_t days, offset;
     uint64_t seconds, billionths;
     text = text_trim(text);
-    if (number_of(text, ms)) return true;
-    if (!take_date(&text, &days) || (!take(&text, "Tt") && !skip_blanks(&text)) ||
-        !take_time_of_day(&text, &seconds, &billionths) || !offset_of(text, &offset))
+    if (parse_unix_time(text, ms)) return true;
+    if (!take_date(&text, &days) || (!take(&text, "Tt") && !skip_space(&text)) ||
+        !take_time_of_day(&text, &seconds, &billionths) || !parse_offset(text, &offset))
         return false;
     int64_t at_s = days * 86400 + (int64_t)seconds - offset;
     *ms = (uint64_t)at_s * 1000 + (billionths + 999999) / 1000000;

@@ -24,7 +24,7 @@ bool stored_seek_back(struct stored *stored, struct slice before, struct slice *
  *
  * Creates the rows on top of `stored`, whose current digest is `digest`. The write buffer is flushed when
  * it exceeds `buffer_max` bytes. With 0, every put is written through immediately. */
-struct rows *rows_new(struct stored *stored, uint64_t digest, size_t held_max);
+struct rows *rows_new(struct stored *stored, uint64_t digest, size_t buffer_max);
 /* Frees the rows and discards buffered writes. */
 void rows_free(struct rows *rows);
 struct stored *rows_stored(const struct rows *rows);

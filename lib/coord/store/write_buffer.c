@@ -16,14 +16,14 @@
 #include "coord/store/key.h"
 #include "coord/store/undo.h"
 
-enum { PAGE_BYTES = 4096, HEAD_SIZE = 22, ALONE_SIZE = 22, ROOM_STEP = 16 };
+enum { PAGE_BYTES = 4096, PREFIX_SIZE = 22, SINGLETON_SIZE = 22, CAPACITY_STEP = 16 };
 
-struct held {
+struct buffered {
     struct sorted_item item;
-    struct held *next; /* next item in the free list */
+    struct buffered *next; /* next item in the free list */
     uint8_t *value;
-    uint32_t size, room; /* size and capacity of `value` */
-    uint16_t key_room;
+    uint32_t size, capacity; /* size and capacity of `value` */
+    uint16_t key_capacity;
     bool is_stored; /* the backing store has an older version of this row */
     uint8_t key[];
 };
@@ -31,43 +31,43 @@ struct held {
 /* Caches a prefix of the greatest stored key of a kind, so that lookups of greater keys can skip the
  * backing store. Most new rows have such keys, because leases, events and many other rows are numbered
  * sequentially. The cache is invalidated when that row is deleted or when rows of the kind are flushed. */
-struct last {
+struct last_key {
     bool known;
     uint8_t size; /* 0 if no row of this kind is stored */
-    uint8_t head[HEAD_SIZE];
+    uint8_t prefix[PREFIX_SIZE];
 };
 
 /* Caches the row whose key is only the kind byte, such as the cluster feature level or the number of
  * locks. Many log entries read these rows and few change them. Large values are not cached. */
-struct alone {
+struct singleton {
     bool known, present;
     uint8_t size;
-    uint8_t value[ALONE_SIZE];
+    uint8_t value[SINGLETON_SIZE];
 };
 
 struct kind {
-    struct sorted held;
-    struct held *spare; /* deleted rows, for reuse; most rows of a kind have the same size */
-    struct last last;
-    struct alone alone;
+    struct sorted buffered;
+    struct buffered *free_list; /* deleted rows, for reuse; most rows of a kind have the same size */
+    struct last_key last_key;
+    struct singleton singleton;
 };
 
 struct rows {
     struct stored *stored;
     struct arena arena; /* holds the buffered rows */
-    size_t held_bytes, held_max;
+    size_t buffer_bytes, buffer_max;
     uint64_t digest;
     size_t changes;
     struct undo undo;
     struct kind kinds[256]; /* indexed by the first byte of the key */
 };
 
-struct rows *rows_new(struct stored *stored, uint64_t digest, size_t held_max)
+struct rows *rows_new(struct stored *stored, uint64_t digest, size_t buffer_max)
 {
     struct rows *rows = memory_new(sizeof *rows);
     rows->stored = stored;
     rows->digest = digest;
-    rows->held_max = held_max;
+    rows->buffer_max = buffer_max;
     return rows;
 }
 
@@ -95,14 +95,14 @@ size_t rows_changes(const struct rows *rows)
 
 size_t rows_held(const struct rows *rows)
 {
-    return rows->held_bytes;
+    return rows->buffer_bytes;
 }
 
 /* --- the backing store --- */
 
-static struct slice head_of(struct slice key)
+static struct slice prefix_of(struct slice key)
 {
-    return slice_of(key.data, key.size < HEAD_SIZE ? key.size : HEAD_SIZE);
+    return slice_of(key.data, key.size < PREFIX_SIZE ? key.size : PREFIX_SIZE);
 }
 
 static struct kind *kind_of(struct rows *rows, struct slice key)
@@ -110,95 +110,97 @@ static struct kind *kind_of(struct rows *rows, struct slice key)
     return &rows->kinds[key.data[0]];
 }
 
-static void learn_last(struct rows *rows, uint8_t kind)
+static void load_last_key(struct rows *rows, uint8_t kind)
 {
-    struct last *last = &rows->kinds[kind].last;
+    struct last_key *last_key = &rows->kinds[kind].last_key;
     struct key end = {.size = 1, .bytes = {(uint8_t)(kind + 1)}};
     struct slice key, value;
-    *last = (struct last){.known = kind < 255};
-    if (!last->known || !stored_seek_back(rows->stored, key_slice(&end), &key, &value) || key.data[0] != kind)
+    *last_key = (struct last_key){.known = kind < 255};
+    if (!last_key->known || !stored_seek_back(rows->stored, key_slice(&end), &key, &value) ||
+        key.data[0] != kind)
         return;
-    last->size = (uint8_t)head_of(key).size;
-    memcpy(last->head, key.data, last->size);
+    last_key->size = (uint8_t)prefix_of(key).size;
+    memcpy(last_key->prefix, key.data, last_key->size);
 }
 
 /* Returns true if the cache proves that no stored row of this kind has this key or a greater one. */
-static bool is_behind_all(struct rows *rows, struct slice key)
+static bool is_after_stored(struct rows *rows, struct slice key)
 {
-    const struct last *last = &kind_of(rows, key)->last;
-    if (!last->known) learn_last(rows, key.data[0]);
-    return last->known && (!last->size || slice_compare(head_of(key), slice_of(last->head, last->size)) > 0);
+    const struct last_key *last_key = &kind_of(rows, key)->last_key;
+    if (!last_key->known) load_last_key(rows, key.data[0]);
+    return last_key->known &&
+           (!last_key->size || slice_compare(prefix_of(key), slice_of(last_key->prefix, last_key->size)) > 0);
 }
 
 /* Invalidates the cached greatest key if `key`, which is about to be deleted, may be that key. */
-static void forget_last(struct rows *rows, struct slice key)
+static void invalidate_last_key(struct rows *rows, struct slice key)
 {
-    struct last *last = &kind_of(rows, key)->last;
-    if (slice_equal(head_of(key), slice_of(last->head, last->size))) last->known = false;
+    struct last_key *last_key = &kind_of(rows, key)->last_key;
+    if (slice_equal(prefix_of(key), slice_of(last_key->prefix, last_key->size))) last_key->known = false;
 }
 
 static bool get_stored(struct rows *rows, struct slice key, struct slice *value)
 {
-    return !is_behind_all(rows, key) && stored_get(rows->stored, key, value);
+    return !is_after_stored(rows, key) && stored_get(rows->stored, key, value);
 }
 
 /* --- the write buffer --- */
 
-static struct held *held_at(struct rows *rows, struct slice key)
+static struct buffered *find_buffered(struct rows *rows, struct slice key)
 {
-    return (struct held *)sorted_get(&kind_of(rows, key)->held, key);
+    return (struct buffered *)sorted_get(&kind_of(rows, key)->buffered, key);
 }
 
-static struct slice value_of(const struct held *held)
+static struct slice value_of(const struct buffered *buffered)
 {
-    return slice_of(held->value, held->size);
+    return slice_of(buffered->value, buffered->size);
 }
 
-static size_t with_room(size_t size)
+static size_t round_capacity(size_t size)
 {
-    return (size + ROOM_STEP - 1) / ROOM_STEP * ROOM_STEP;
+    return (size + CAPACITY_STEP - 1) / CAPACITY_STEP * CAPACITY_STEP;
 }
 
 /* `value` may overlap the row's current value. */
-static void hold(struct rows *rows, struct held *held, struct slice value)
+static void set_value(struct rows *rows, struct buffered *buffered, struct slice value)
 {
-    if (value.size > held->room) {
-        held->room = (uint32_t)with_room(value.size);
-        held->value = arena_alloc(&rows->arena, held->room);
-        rows->held_bytes += held->room;
+    if (value.size > buffered->capacity) {
+        buffered->capacity = (uint32_t)round_capacity(value.size);
+        buffered->value = arena_alloc(&rows->arena, buffered->capacity);
+        rows->buffer_bytes += buffered->capacity;
     }
-    if (value.size) memmove(held->value, value.data, value.size);
-    held->size = (uint32_t)value.size;
+    if (value.size) memmove(buffered->value, value.data, value.size);
+    buffered->size = (uint32_t)value.size;
 }
 
-static struct held *hold_new(struct rows *rows, struct slice key, bool is_stored)
+static struct buffered *add_buffered(struct rows *rows, struct slice key, bool is_stored)
 {
     struct kind *kind = kind_of(rows, key);
-    struct held *held = kind->spare;
-    if (held && held->key_room >= key.size) {
-        kind->spare = held->next;
-        held->item = (struct sorted_item){0};
+    struct buffered *buffered = kind->free_list;
+    if (buffered && buffered->key_capacity >= key.size) {
+        kind->free_list = buffered->next;
+        buffered->item = (struct sorted_item){0};
     } else {
-        size_t room = with_room(key.size);
-        held = arena_alloc(&rows->arena, sizeof *held + room);
-        held->key_room = (uint16_t)room;
-        rows->held_bytes += sizeof *held + room;
+        size_t capacity = round_capacity(key.size);
+        buffered = arena_alloc(&rows->arena, sizeof *buffered + capacity);
+        buffered->key_capacity = (uint16_t)capacity;
+        rows->buffer_bytes += sizeof *buffered + capacity;
     }
-    memmove(held->key, key.data, key.size);
-    held->item.key = slice_of(held->key, key.size);
-    held->is_stored = is_stored;
-    sorted_add(&kind->held, &held->item);
-    return held;
+    memmove(buffered->key, key.data, key.size);
+    buffered->item.key = slice_of(buffered->key, key.size);
+    buffered->is_stored = is_stored;
+    sorted_add(&kind->buffered, &buffered->item);
+    return buffered;
 }
 
-static void hold_nothing(struct rows *rows)
+static void clear_buffer(struct rows *rows)
 {
     for (size_t i = 0; i < 256; i++) {
-        rows->kinds[i].held = (struct sorted){0};
-        rows->kinds[i].spare = NULL;
-        rows->kinds[i].last.known = false;
+        rows->kinds[i].buffered = (struct sorted){0};
+        rows->kinds[i].free_list = NULL;
+        rows->kinds[i].last_key.known = false;
     }
-    rows->held_bytes = 0;
+    rows->buffer_bytes = 0;
     arena_reset(&rows->arena);
 }
 
@@ -206,12 +208,13 @@ void rows_store_some(struct rows *rows, size_t max)
 {
     for (size_t i = 0; i < 256; i++) {
         struct kind *kind = &rows->kinds[i];
-        if (kind->held.root) kind->last.known = false;
-        for (struct held *held; max && (held = (struct held *)sorted_take_first(&kind->held)); max--)
-            stored_put(rows->stored, held->item.key, value_of(held));
+        if (kind->buffered.root) kind->last_key.known = false;
+        for (struct buffered *buffered;
+             max && (buffered = (struct buffered *)sorted_take_first(&kind->buffered)); max--)
+            stored_put(rows->stored, buffered->item.key, value_of(buffered));
         if (!max) return;
     }
-    hold_nothing(rows);
+    clear_buffer(rows);
 }
 
 void rows_store(struct rows *rows)
@@ -221,8 +224,8 @@ void rows_store(struct rows *rows)
 
 void rows_anew(struct rows *rows, uint64_t digest)
 {
-    hold_nothing(rows);
-    for (size_t i = 0; i < 256; i++) rows->kinds[i].alone.known = false;
+    clear_buffer(rows);
+    for (size_t i = 0; i < 256; i++) rows->kinds[i].singleton.known = false;
     rows->digest = digest;
 }
 
@@ -230,108 +233,115 @@ void rows_anew(struct rows *rows, uint64_t digest)
 
 static bool get(struct rows *rows, struct slice key, struct slice *value)
 {
-    const struct held *held = held_at(rows, key);
-    if (held) *value = value_of(held);
-    return held || get_stored(rows, key, value);
+    const struct buffered *buffered = find_buffered(rows, key);
+    if (buffered) *value = value_of(buffered);
+    return buffered || get_stored(rows, key, value);
 }
 
-static bool get_alone(struct rows *rows, struct slice key, struct slice *value)
+static bool get_singleton(struct rows *rows, struct slice key, struct slice *value)
 {
-    struct alone *alone = &kind_of(rows, key)->alone;
-    if (!alone->known) {
+    struct singleton *singleton = &kind_of(rows, key)->singleton;
+    if (!singleton->known) {
         bool present = get(rows, key, value);
-        if (present && value->size > ALONE_SIZE) return true;
-        *alone = (struct alone){.known = true, .present = present};
-        if (present && value->size) memcpy(alone->value, value->data, alone->size = (uint8_t)value->size);
+        if (present && value->size > SINGLETON_SIZE) return true;
+        *singleton = (struct singleton){.known = true, .present = present};
+        if (present && value->size)
+            memcpy(singleton->value, value->data, singleton->size = (uint8_t)value->size);
     }
-    *value = slice_of(alone->value, alone->size);
-    return alone->present;
+    *value = slice_of(singleton->value, singleton->size);
+    return singleton->present;
 }
 
 bool rows_get(struct rows *rows, struct slice key, struct slice *value)
 {
-    return key.size == 1 ? get_alone(rows, key, value) : get(rows, key, value);
+    return key.size == 1 ? get_singleton(rows, key, value) : get(rows, key, value);
 }
 
-static void changes(struct rows *rows, struct slice key, size_t value_size)
+static void count_change(struct rows *rows, struct slice key, size_t value_size)
 {
     rows->changes += 1 + value_size / PAGE_BYTES;
-    if (key.size == 1) kind_of(rows, key)->alone.known = false;
+    if (key.size == 1) kind_of(rows, key)->singleton.known = false;
 }
 
 bool rows_put(struct rows *rows, struct slice key, struct slice value)
 {
     struct slice old;
     CHECK(key.size >= 1 && key.size <= KEY_SIZE_MAX);
-    struct held *held = held_at(rows, key);
-    bool present = held || get_stored(rows, key, &old);
-    if (held) old = value_of(held);
+    struct buffered *buffered = find_buffered(rows, key);
+    bool present = buffered || get_stored(rows, key, &old);
+    if (buffered) old = value_of(buffered);
     if (present && slice_equal(old, value)) return false;
     undo_note(&rows->undo, key, present ? &old : NULL);
     if (present) rows->digest -= row_hash(key, old);
     rows->digest += row_hash(key, value);
-    changes(rows, key, value.size);
-    hold(rows, held ? held : hold_new(rows, key, present), value);
-    if (rows->held_bytes > rows->held_max) rows_store(rows);
+    count_change(rows, key, value.size);
+    set_value(rows, buffered ? buffered : add_buffered(rows, key, present), value);
+    if (rows->buffer_bytes > rows->buffer_max) rows_store(rows);
     return !present;
 }
 
 void rows_append(struct rows *rows, struct slice key, struct slice value)
 {
-    CHECK(!rows->held_bytes);
+    CHECK(!rows->buffer_bytes);
     rows->digest += row_hash(key, value);
-    changes(rows, key, value.size);
+    count_change(rows, key, value.size);
     stored_append(rows->stored, key, value);
-    kind_of(rows, key)->last.known = false;
+    kind_of(rows, key)->last_key.known = false;
 }
 
-static void let_go(struct kind *kind, struct held *held)
+static void remove_buffered(struct kind *kind, struct buffered *buffered)
 {
-    sorted_remove(&kind->held, &held->item);
-    held->next = kind->spare;
-    kind->spare = held;
+    sorted_remove(&kind->buffered, &buffered->item);
+    buffered->next = kind->free_list;
+    kind->free_list = buffered;
 }
 
 bool rows_delete(struct rows *rows, struct slice key)
 {
     struct slice old;
-    struct held *held = held_at(rows, key);
-    if (!held && !get_stored(rows, key, &old)) return false;
-    if (held) old = value_of(held);
+    struct buffered *buffered = find_buffered(rows, key);
+    if (!buffered && !get_stored(rows, key, &old)) return false;
+    if (buffered) old = value_of(buffered);
     undo_note(&rows->undo, key, &old);
     rows->digest -= row_hash(key, old);
-    changes(rows, key, 0);
-    if (held) let_go(kind_of(rows, key), held);
-    if (!held || held->is_stored) {
-        forget_last(rows, key);
+    count_change(rows, key, 0);
+    if (buffered) remove_buffered(kind_of(rows, key), buffered);
+    if (!buffered || buffered->is_stored) {
+        invalidate_last_key(rows, key);
         /* This must be the last use of `key`, which may point into the deleted row. */
         stored_delete(rows->stored, key);
     }
     return true;
 }
 
-static bool give(const struct held *held, struct slice *key, struct slice *value)
+static bool return_row(const struct buffered *buffered, struct slice *key, struct slice *value)
 {
-    *key = held->item.key;
-    *value = value_of(held);
+    *key = buffered->item.key;
+    *value = value_of(buffered);
     return true;
 }
 
 bool rows_seek(struct rows *rows, struct slice from, struct slice *key, struct slice *value)
 {
-    const struct held *held = (const struct held *)sorted_seek(&kind_of(rows, from)->held, from);
-    bool found = !is_behind_all(rows, from) && stored_seek(rows->stored, from, key, value) &&
+    const struct buffered *buffered =
+        (const struct buffered *)sorted_seek(&kind_of(rows, from)->buffered, from);
+    bool found = !is_after_stored(rows, from) && stored_seek(rows->stored, from, key, value) &&
                  key->data[0] == from.data[0];
-    return held && (!found || slice_compare(held->item.key, *key) <= 0) ? give(held, key, value) : found;
+    return buffered && (!found || slice_compare(buffered->item.key, *key) <= 0)
+               ? return_row(buffered, key, value)
+               : found;
 }
 
 bool rows_seek_back(struct rows *rows, struct slice before, struct slice *key, struct slice *value)
 {
-    const struct held *held = (const struct held *)sorted_seek_back(&kind_of(rows, before)->held, before);
-    struct slice least = held ? held->item.key : slice_of(before.data, 1);
-    bool found = !is_behind_all(rows, least) && stored_seek_back(rows->stored, before, key, value) &&
+    const struct buffered *buffered =
+        (const struct buffered *)sorted_seek_back(&kind_of(rows, before)->buffered, before);
+    struct slice lower_bound = buffered ? buffered->item.key : slice_of(before.data, 1);
+    bool found = !is_after_stored(rows, lower_bound) && stored_seek_back(rows->stored, before, key, value) &&
                  key->data[0] == before.data[0];
-    return held && (!found || slice_compare(held->item.key, *key) >= 0) ? give(held, key, value) : found;
+    return buffered && (!found || slice_compare(buffered->item.key, *key) >= 0)
+               ? return_row(buffered, key, value)
+               : found;
 }
 
 void rows_savepoint(struct rows *rows)
