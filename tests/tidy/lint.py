@@ -33,7 +33,11 @@ def clang_tidy(top, build):
     built = commands.read_text(encoding="utf-8") if commands.is_file() else ""
     names = [name for name in new_files(top) if name.endswith(".c")]
     tidy = ["clang-tidy", "--quiet", f"--config-file={top}/.clang-tidy", *SHORT]
-    calls = [[*tidy, "-p", str(build), name] if f"/{name}\"" in built else [*tidy, name, "--", *flags] for name in names]
+    calls = []
+    for name in names:
+        # The path analyzer takes four fifths of the time. Tests are spared it, because they run under the sanitizers.
+        call = [*tidy, "--checks=-clang-analyzer-*"] if name.startswith("tests/") else tidy
+        calls.append([*call, "-p", str(build), name] if f"/{name}\"" in built else [*call, name, "--", *flags])
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         return [line for lines in pool.map(lambda call: run(top, call), calls) for line in lines]
 
