@@ -8,7 +8,6 @@
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
-#include "coord/primitive/queue/queue.h"
 #include "coord/primitive/txn.h"
 #include "coord/wait.h"
 
@@ -160,6 +159,12 @@ static bool is_grant(const struct operation_result *answer)
     return answer->operation->undo || made;
 }
 
+static bool is_lost(struct apply *apply, const struct operation_result *granted)
+{
+    const struct primitive *primitive = primitive_of(granted->operation);
+    return primitive->grant_is_lost && primitive->grant_is_lost(apply, granted);
+}
+
 bool grant_has_ended(struct apply *apply, const struct operation_result *granted, bool again)
 {
     const struct record *shape = granted->shape;
@@ -174,7 +179,7 @@ bool grant_has_ended(struct apply *apply, const struct operation_result *granted
     if (!is_grant(granted)) return false;
     uint64_t lease = record_number(shape, granted->data, "lease");
     if (lease && !lease_get(apply, lease, &row)) return true;
-    if (again && queue_claim_is_over(apply, granted)) return true;
+    if (again && is_lost(apply, granted)) return true;
     const struct operation *check = beside(apply, granted->operation, "check");
     if (!check && granted->operation->undo && granted->operation->level >= 3)
         return !is_shown(apply, beside(apply, granted->operation, "get"), shape, granted->data);
@@ -218,6 +223,13 @@ bool offer_take_back(struct apply *apply, uint64_t index)
     return granted != NULL;
 }
 
+static const struct operation_result *without_grant(struct apply *apply,
+                                                    const struct operation_result *granted)
+{
+    const struct primitive *primitive = primitive_of(granted->operation);
+    return primitive->without_grant ? primitive->without_grant(apply, granted) : NULL;
+}
+
 /* One of several locks may have ended alone. A retry that takes the offer was itself checked in this entry,
  * and may carry a newer credential than the request that waited. */
 const struct operation_result *offer_take(struct apply *apply, uint64_t index)
@@ -231,7 +243,7 @@ const struct operation_result *offer_take(struct apply *apply, uint64_t index)
         struct operation_result *failure = arena_alloc(apply->arena, sizeof *failure);
         failure->outcome = refusal ? refusal : OUTCOME_LEASE_OVER;
         undo_grant(apply, answer, index);
-        const struct operation_result *finished = refusal ? queue_finished_only(apply, answer) : NULL;
+        const struct operation_result *finished = refusal ? without_grant(apply, answer) : NULL;
         answer = finished ? finished : failure;
     }
     apply_answer_to(apply, index, answer->outcome, answer->shape, answer->data);

@@ -54,6 +54,7 @@ const char *may_verb(enum may may);
 struct apply;
 struct event;
 struct event_kind;
+struct operation_result;
 struct watch_request;
 
 /* A lease that a renewal is about, and after the confirmed round whether it was extended. */
@@ -175,6 +176,19 @@ struct primitive {
     const struct yield_request *(*yield)(struct apply *apply, struct slice what);
     /* Whether an attachment is a grant, as opposed to a wait. Needed only by primitives with hold streams. */
     bool (*is_grant)(struct slice what);
+    /* Whether a stored response describes a grant that the client has lost although its lease is alive. The
+     * engine asks before it replays the response to an idempotent retry. May be NULL. */
+    bool (*grant_is_lost)(struct apply *apply, const struct operation_result *result);
+    /* Returns a copy of a result that contains only what stays done when its grant is rolled back, or NULL if
+     * nothing does. May be NULL. */
+    const struct operation_result *(*without_grant)(struct apply *apply,
+                                                    const struct operation_result *result);
+    /* Whether `token` is a current fencing token of the object `name`. It must not write. NULL means that
+     * Coord-Fence cannot name the objects of this primitive. */
+    bool (*token_is_current)(struct apply *apply, struct slice name, uint64_t token);
+    /* The prefix that selects this primitive in Coord-Fence, such as "election/". Exactly one primitive with
+     * `token_is_current` has no prefix, and receives the whole name if no other one accepts the token. */
+    const char *fence_prefix;
     /* Kinds of events it tells (event.h); codes are for ever. */
     const struct event_kind *events;
     size_t event_count;

@@ -26,7 +26,6 @@
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/offer.h"
-#include "coord/primitive/lock/lock.h"
 #include "coord/primitive/txn.h"
 
 enum { TIMERS_MAX = 256, TIMER_HEAD = 10 /* kind, time, primitive code */ };

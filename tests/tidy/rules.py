@@ -86,6 +86,18 @@ def permitted_includes(top):
     return found
 
 
+ENGINE_PARTS = r"lease/|issuer/|txn|retry|watch|journal|auth|blocked_request|object|page|waiters|scratch"
+
+
+def engine_names_no_primitive(top):
+    """The engine reaches primitives only through `struct primitive`. ENGINE_PARTS are its files below primitive/."""
+    engine = re.compile(rf"lib/coord/(?!primitives\.c|legacy/|primitive/(?!{ENGINE_PARTS}))")
+    include = re.compile(rf'\s*#\s*include\s*"(coord/(legacy/|primitive/(?!{ENGINE_PARTS}))[^"]*)"')
+    return [f"{name}:{number}: the engine may not include {found[1]}; add a hook to struct primitive"
+            for name in sources(top) if engine.match(name)
+            for number, line in enumerate(lines_of(top, name), 1) if (found := include.match(line))]
+
+
 def short_files(top):
     """A long file is only a warning, so that a file is split by its jobs and not by its line count."""
     return [f"{name}: {count} lines; check whether it does more than one job" for name in written(top)
@@ -134,4 +146,5 @@ def formatted(top):
     return [f"{name}: run clang-format -i on it" for name in bad]
 
 
-RULES = (known_places, permitted_includes, short_files, short_functions, nothing_left_over, readmes, formatted)
+RULES = (known_places, permitted_includes, engine_names_no_primitive, short_files, short_functions, nothing_left_over, readmes,
+         formatted)

@@ -22,8 +22,6 @@
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/offer.h"
-#include "coord/primitive/election/election.h"
-#include "coord/primitive/lock/lock.h"
 #include "coord/primitive/retry_scope.h"
 
 enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100 };
@@ -272,26 +270,41 @@ static struct slice earlier_name(struct apply *apply, struct slice key, const st
     return retry_scope_name(apply->arena, &scope, key);
 }
 
-/* The election whose present term the token is; empty: it is none. */
-static struct slice term_of(struct apply *apply, struct slice name, uint64_t token)
+/* Returns whether the token is current. If a primitive with a fence prefix accepts it, *unprefixed becomes the
+ * name without that prefix; otherwise it becomes empty. */
+static bool find_fence(struct apply *apply, struct slice name, uint64_t token, struct slice *unprefixed)
 {
-    struct slice head = SLICE("election/");
-    if (!rule_holds(apply, RULE_FENCED_BY_TERMS) || !slice_starts_with(name, head)) return (struct slice){0};
-    struct slice election = slice_skip(name, head.size);
-    return election_is_current(apply, election, token) ? election : (struct slice){0};
+    const struct primitive *fallback = NULL;
+    for (const struct primitive *const *each = primitives; *each; each++) {
+        const struct primitive *primitive = *each;
+        if (!primitive->token_is_current) continue;
+        if (!primitive->fence_prefix) {
+            fallback = primitive;
+            continue;
+        }
+        struct slice prefix = slice_text(primitive->fence_prefix);
+        if (!slice_starts_with(name, prefix) || !rule_holds(apply, RULE_FENCED_BY_TERMS)) continue;
+        *unprefixed = slice_skip(name, prefix.size);
+        if (primitive->token_is_current(apply, *unprefixed, token)) return true;
+    }
+    *unprefixed = (struct slice){0};
+    CHECK(fallback);
+    return fallback->token_is_current(apply, name, token);
 }
 
 bool fence_is_current(struct apply *apply, struct slice name, uint64_t token)
 {
-    return term_of(apply, name, token).size || lock_is_current(apply, name, token);
+    struct slice unprefixed;
+    return find_fence(apply, name, token, &unprefixed);
 }
 
 static bool fence_holds(struct apply *apply, const struct guarded_args *args)
 {
+    struct slice unprefixed;
     if (!args->fence_lock.size) return true;
-    if (fence_is_current(apply, args->fence_lock, args->fence_token)) {
+    if (find_fence(apply, args->fence_lock, args->fence_token, &unprefixed)) {
         apply->fence.lock = args->fence_lock;
-        apply->fence.election = term_of(apply, args->fence_lock, args->fence_token);
+        apply->fence.election = unprefixed;
         apply->fence.token = args->fence_token;
         return true;
     }

@@ -38,7 +38,7 @@ static bool leads(struct election *election, struct apply *apply, struct slice n
     return false;
 }
 
-bool election_is_current(struct apply *apply, struct slice name, uint64_t token)
+static bool election_is_current(struct apply *apply, struct slice name, uint64_t token)
 {
     struct election election;
     struct lease_row lease;
@@ -515,6 +515,8 @@ const struct primitive election_primitive = {
     .waiters = election_waiters,
     .yield = election_asked,
     .is_grant = is_grant,
+    .token_is_current = election_is_current,
+    .fence_prefix = "election/",
     .events = election_events,
     .event_count = ELECTION_EVENTS,
     .deferred = election_deferred,

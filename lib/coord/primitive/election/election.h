@@ -105,8 +105,6 @@ void election_refuse(struct election *election, enum outcome outcome, uint64_t p
 void election_senseless(struct apply *apply, const char *why);
 void election_proclaim_value(struct election *election, struct slice value);
 
-/* The token is of the present term: what a fence asks. */
-bool election_is_current(struct apply *apply, struct slice name, uint64_t token);
 /* The identity of who leads. */
 struct slice election_by(const struct election *election);
 

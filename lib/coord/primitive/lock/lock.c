@@ -87,7 +87,7 @@ static void release(struct apply *apply, const void *arguments)
 }
 
 /* While a lease ends, what is attached to it goes one by one. */
-bool lock_is_current(struct apply *apply, struct slice name, uint64_t token)
+static bool lock_is_current(struct apply *apply, struct slice name, uint64_t token)
 {
     struct lock lock;
     struct holder_row holder;
@@ -298,6 +298,7 @@ const struct primitive lock_primitive = {
     .waiters = lock_waiters,
     .yield = lock_asked,
     .is_grant = is_grant,
+    .token_is_current = lock_is_current,
     .events = lock_events,
     .event_count = LOCK_EVENTS,
     .conditions = conditions,

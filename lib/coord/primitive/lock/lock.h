@@ -121,8 +121,6 @@ struct lock {
 };
 
 /* lock.c */
-/* A holder has that token now: what a fence asks. */
-bool lock_is_current(struct apply *apply, struct slice name, uint64_t token);
 void lock_give_back(struct lock *lock, struct holder_row *holder, enum end_reason reason);
 
 /* lock_acquire.c */
