@@ -7,6 +7,7 @@
 #define COORDD_COORD_APPLY_H
 
 #include "coord/operation.h"
+#include "coord/primitive/scratch.h"
 
 struct answer {
     struct answer *next;
@@ -28,7 +29,6 @@ struct lease_change {
 };
 
 struct heartbeats;
-struct group;
 struct identity;
 struct caller;
 struct blocked_request;
@@ -49,14 +49,10 @@ struct apply {
     bool settled;                       /* internal: the own index was answered or waits */
     uint64_t deferred_count;            /* internal: work deferred in this entry */
     uint64_t lease_count;               /* leases begun in this entry */
-    uint64_t space_revision;            /* kv: the dense revision that this entry made; 0: none yet */
-    uint64_t keys_deleted;              /* kv: by prefix, in this entry */
-    uint64_t tasks_shared;              /* queue: with claims that waited, in this entry */
-    uint64_t bytes_shared;              /* and how large they are in the answers */
-    uint64_t lost_lease;                /* queue: the last whose end lost a task in this entry */
-    uint64_t looked_lease;              /* queue: the last that a suspect was on as its attempt ended */
-    struct slice looked_queue;          /* and of which queue; empty: all (queue_suspect_ends) */
-    struct group *group;                /* in hand while leases end together; else NULL */
+    uint64_t budget_spent;              /* the work that transactions have done in this entry (budget.h) */
+    struct kv_scratch kv;
+    struct queue_scratch queue;
+    struct group_scratch group;
     struct on_expire *on_expire;        /* of leases that have expired in this entry: still to be done */
     bool storage_full;                  /* the leader's disk is: schedules pile nothing up */
     bool node_stops;                    /* the wait that this entry cancels ends because its node stops */

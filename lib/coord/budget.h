@@ -22,15 +22,14 @@ enum {
     BUDGET_BYTES = 1024 /* of a value that is read, for one row */
 };
 
-/* The sum lies where level 1 counts the keys that were deleted by prefix. */
 static inline uint64_t budget_spent(const struct apply *apply)
 {
-    return apply->keys_deleted;
+    return apply->budget_spent;
 }
 
 static inline void budget_spend(struct apply *apply, uint64_t rows)
 {
-    if (apply->in_txn && rule_holds(apply, RULE_ENTRY_BUDGET)) apply->keys_deleted += rows;
+    if (apply->in_txn && rule_holds(apply, RULE_ENTRY_BUDGET)) apply->budget_spent += rows;
 }
 
 static inline bool budget_is_over(const struct apply *apply)

@@ -183,17 +183,17 @@ void group_guard_set(struct group *group, const struct group_config *before)
 /* Many of one group end together: it is loaded and saved once for all of them. */
 static struct group *in_hand(struct apply *apply, struct slice name)
 {
-    if (apply->group && slice_equal(apply->group->name, name)) return apply->group;
+    if (apply->group.loaded && slice_equal(apply->group.loaded->name, name)) return apply->group.loaded;
     group_leases_ended(apply);
-    apply->group = arena_alloc(apply->arena, sizeof *apply->group);
-    group_load(apply->group, apply, name);
-    return apply->group;
+    apply->group.loaded = arena_alloc(apply->arena, sizeof *apply->group.loaded);
+    group_load(apply->group.loaded, apply, name);
+    return apply->group.loaded;
 }
 
 void group_leases_ended(struct apply *apply)
 {
-    if (apply->group) group_save(apply->group);
-    apply->group = NULL;
+    if (apply->group.loaded) group_save(apply->group.loaded);
+    apply->group.loaded = NULL;
 }
 
 void group_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)

@@ -271,7 +271,7 @@ static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
 /* In the same entry; at level 1 without those that were deleted one by one. */
 static uint64_t deleted_before(const struct apply *apply)
 {
-    if (!rule_holds(apply, RULE_ENTRY_BUDGET)) return apply->keys_deleted;
+    if (!rule_holds(apply, RULE_ENTRY_BUDGET)) return apply->kv.deleted_by_prefix;
     uint64_t count = 0;
     for (const struct event *event = apply->events; event; event = event->next)
         count += event->primitive == &kv_primitive && event->kind->code == KV_DELETED;
@@ -297,10 +297,8 @@ static void delete_prefix(struct apply *apply, const void *arguments)
                                : SLICE("give a limit, and repeat while there are more"));
         return;
     }
-    if (rule_holds(apply, RULE_ENTRY_BUDGET))
-        budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
-    else
-        apply->keys_deleted += result->deleted;
+    budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
+    apply->kv.deleted_by_prefix += result->deleted;
     kv_delete_all(apply, found, result->deleted);
     result->revision = apply->index;
     apply_answer(apply, OUTCOME_OK, &delete_prefix_result_record, result);

@@ -136,7 +136,7 @@ static uint64_t advance(struct apply *apply, uint64_t made, uint64_t ended)
     space.revision = apply->index;
     space.keys = space.keys + made - ended;
     row_put(apply, key_slice(&key), &space_record, &space);
-    return apply->space_revision = space.space_revision;
+    return space.space_revision;
 }
 
 /* In place of the delete that the entry began with. */

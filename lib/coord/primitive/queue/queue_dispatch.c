@@ -377,14 +377,14 @@ static void give(struct sharing *sharing, struct share *share, struct offer *off
     if (offer->suspect) share->full = share->has_suspect = true;
     share->bytes += offer->bytes;
     if (share->is_new) return;
-    apply->bytes_shared += offer->bytes;
-    apply->tasks_shared++;
+    apply->queue.bytes_shared += offer->bytes;
+    apply->queue.tasks_shared++;
 }
 
 /* An entry may share out many times: a lease ends, with many tasks, and each makes room for another. */
 static bool has_done_enough(const struct apply *apply)
 {
-    return apply->tasks_shared >= TASKS_MAX || apply->bytes_shared >= BYTES_MAX;
+    return apply->queue.tasks_shared >= TASKS_MAX || apply->queue.bytes_shared >= BYTES_MAX;
 }
 
 /* The bound is on what others get by the way: a claim that does not wait gets its lease. */
@@ -494,11 +494,12 @@ static void let_look(struct apply *apply, uint8_t primitive, struct slice what, 
 void queue_suspect_ends(struct queue *queue, const struct task *task)
 {
     struct apply *apply = queue->apply;
-    bool looked = apply->looked_lease == task->lease;
-    if (looked && (!apply->looked_queue.size || slice_equal(apply->looked_queue, queue->name))) return;
+    bool looked = apply->queue.checked_lease == task->lease;
+    if (looked && (!apply->queue.checked_queue.size || slice_equal(apply->queue.checked_queue, queue->name)))
+        return;
     if (!task_is_suspect(queue, task)) return;
-    apply->looked_lease = task->lease;
-    apply->looked_queue = looked ? (struct slice){0} : queue->name;
+    apply->queue.checked_lease = task->lease;
+    apply->queue.checked_queue = looked ? (struct slice){0} : queue->name;
     lease_each_attachment(apply, task->lease, LEASE_HOLDS_MAX, let_look, queue);
 }
 

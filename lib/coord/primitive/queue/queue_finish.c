@@ -204,7 +204,7 @@ static bool is_lost_with_others(const struct queue *queue, const struct task *ta
     uint64_t others = 0;
     if (attempts_max(queue, task) == 1 || !rule_holds(queue->apply, RULE_LOSSES_PROVED) || MUTANT(96))
         return false;
-    if (queue->apply->lost_lease == task->lease) return true; /* others before it */
+    if (queue->apply->queue.lost_lease == task->lease) return true; /* others before it */
     lease_each_attachment(queue->apply, task->lease, QUEUE_LEASE_TASKS_MAX, count_task, &others);
     return others;
 }
@@ -292,7 +292,7 @@ void task_lose(struct queue *queue, struct task *task, enum attempt_end how)
     if (how == ATTEMPT_LOST) {
         uint64_t lost = together ? task->lease | LOST_TOGETHER : task->id;
         note_loss(queue, task, lost);
-        queue->apply->lost_lease = task->lease;
+        queue->apply->queue.lost_lease = task->lease;
         if (!task->cancel_ms && task_is_suspect(queue, task) && !is_to_blame(queue, task, lost)) {
             lose_in_doubt(queue, task);
             return;
