@@ -313,52 +313,55 @@ static void apply_digest(struct apply *apply, const void *args)
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
 }
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_PULSE, OP_WAIT_CANCEL, OP_STATE_DIGEST, OP_DUE, OP_WAIT_TAKE, OP_CLOCK_SET };
+
 static const struct operation operations[] = {
-    {.code = 20,
-     .name = "pulse",
-     .kind = OPERATION_COMMAND,
-     .args = &deferred_record,
-     .apply = apply_deferred,
-     .about = "Does the oldest piece of deferred work."},
-    {.code = 21,
-     .name = "wait.cancel",
-     .kind = OPERATION_COMMAND,
-     .args = &cancel_record,
-     .apply = apply_cancel,
-     .about = "Ends a wait whose deadline passed or whose client went away."},
-    {.code = 22,
-     .name = "state.digest",
-     .kind = OPERATION_COMMAND,
-     .args = &digest_record,
-     .apply = apply_digest,
-     .about = "The leader's digest of the state; a replica whose own differs stops."},
-    {.code = 23,
-     .name = "due",
-     .kind = OPERATION_COMMAND,
-     .args = &timer_record,
-     .apply = apply_timers,
-     .about = "Does the work of timers whose time has come."},
-    {.code = 24,
-     .name = "wait.take",
-     .kind = OPERATION_COMMAND,
-     .level = 2,
-     .args = &take_record,
-     .apply = apply_take,
-     .about = "Takes what was offered to a client that still waits."},
-    {.code = 25,
-     .name = "clock.set",
-     .kind = OPERATION_COMMAND,
-     .level = 3,
-     .args = &clock_set_record,
-     .apply = clock_set,
-     .about = "Sets the time of day; the time of entries goes on evenly."},
+    [OP_PULSE] = {.code = 20,
+                  .name = "pulse",
+                  .kind = OPERATION_COMMAND,
+                  .args = &deferred_record,
+                  .apply = apply_deferred,
+                  .about = "Does the oldest piece of deferred work."},
+    [OP_WAIT_CANCEL] = {.code = 21,
+                        .name = "wait.cancel",
+                        .kind = OPERATION_COMMAND,
+                        .args = &cancel_record,
+                        .apply = apply_cancel,
+                        .about = "Ends a wait whose deadline passed or whose client went away."},
+    [OP_STATE_DIGEST] = {.code = 22,
+                         .name = "state.digest",
+                         .kind = OPERATION_COMMAND,
+                         .args = &digest_record,
+                         .apply = apply_digest,
+                         .about = "The leader's digest of the state; a replica whose own differs stops."},
+    [OP_DUE] = {.code = 23,
+                .name = "due",
+                .kind = OPERATION_COMMAND,
+                .args = &timer_record,
+                .apply = apply_timers,
+                .about = "Does the work of timers whose time has come."},
+    [OP_WAIT_TAKE] = {.code = 24,
+                      .name = "wait.take",
+                      .kind = OPERATION_COMMAND,
+                      .level = 2,
+                      .args = &take_record,
+                      .apply = apply_take,
+                      .about = "Takes what was offered to a client that still waits."},
+    [OP_CLOCK_SET] = {.code = 25,
+                      .name = "clock.set",
+                      .kind = OPERATION_COMMAND,
+                      .level = 3,
+                      .args = &clock_set_record,
+                      .apply = clock_set,
+                      .about = "Sets the time of day; the time of entries goes on evenly."},
 };
-const struct operation *const operation_deferred = &operations[0];
-const struct operation *const operation_wait_cancel = &operations[1];
-const struct operation *const operation_digest = &operations[2];
-const struct operation *const operation_timer = &operations[3];
-const struct operation *const operation_wait_take = &operations[4];
-const struct operation *const operation_clock_set = &operations[5];
+const struct operation *const operation_deferred = &operations[OP_PULSE];
+const struct operation *const operation_wait_cancel = &operations[OP_WAIT_CANCEL];
+const struct operation *const operation_digest = &operations[OP_STATE_DIGEST];
+const struct operation *const operation_timer = &operations[OP_DUE];
+const struct operation *const operation_wait_take = &operations[OP_WAIT_TAKE];
+const struct operation *const operation_clock_set = &operations[OP_CLOCK_SET];
 
 static void check_timers(struct rows *rows, enum key_kind list)
 {

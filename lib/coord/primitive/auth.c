@@ -370,14 +370,17 @@ static void token_list(struct apply *apply, const void *args)
 
 /* --- table --- */
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_BEGIN };
+
 static const struct operation operations[] = {
-    {.code = 400,
-     .name = "auth.begin",
-     .kind = OPERATION_COMMAND,
-     .level = 3,
-     .args = &none_record,
-     .apply = begin,
-     .about = "Turns access control on."},
+    [OP_BEGIN] = {.code = 400,
+                  .name = "auth.begin",
+                  .kind = OPERATION_COMMAND,
+                  .level = 3,
+                  .args = &none_record,
+                  .apply = begin,
+                  .about = "Turns access control on."},
     {.code = 401,
      .name = "auth.end",
      .may = MAY_OPERATE,
@@ -521,7 +524,7 @@ static const struct operation operations[] = {
      .apply = access_admins_report,
      .about = "Records which admin tokens a node accepts."},
 };
-const struct operation *const operation_auth_begin = &operations[0];
+const struct operation *const operation_auth_begin = &operations[OP_BEGIN];
 
 static void check(struct rows *rows, struct arena *arena)
 {

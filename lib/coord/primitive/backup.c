@@ -14,20 +14,23 @@ static const struct field backup_fields[] = {
 };
 static const struct record backup_record = RECORD("backup", backup, backup_fields);
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_GET };
+
 static const struct operation operations[] = {
-    {.code = 67,
-     .name = "backup.get",
-     .may = MAY_OPERATE,
-     .on = "/cluster",
-     .method = "GET",
-     .path = "/v1/snapshot",
-     .kind = OPERATION_QUERY,
-     .flags = OPERATION_RAW,
-     .args = &args_record,
-     .result = &backup_record,
-     .type = "application/octet-stream",
-     .about = "A backup of everything, for coordd restore; coordd backup fetches and checks it."},
+    [OP_GET] = {.code = 67,
+                .name = "backup.get",
+                .may = MAY_OPERATE,
+                .on = "/cluster",
+                .method = "GET",
+                .path = "/v1/snapshot",
+                .kind = OPERATION_QUERY,
+                .flags = OPERATION_RAW,
+                .args = &args_record,
+                .result = &backup_record,
+                .type = "application/octet-stream",
+                .about = "A backup of everything, for coordd restore; coordd backup fetches and checks it."},
 };
-const struct operation *const operation_backup = &operations[0];
+const struct operation *const operation_backup = &operations[OP_GET];
 
 const struct primitive backup_primitive = {.name = "backup", .operations = operations, .operation_count = 1};

@@ -52,6 +52,9 @@ static bool is_idle(const void *barrier)
     return !((const struct barrier *)barrier)->people.count;
 }
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_ENTER, OP_LEAVE };
+
 SIMPLE_KEPT(KEY_BARRIER, KEY_BARRIER_KEPT, BARRIER_KEPT_MAX, is_idle);
 SIMPLE_KIND(barrier, "/barriers/", "barriers", state_record, KEY_BARRIER, .kept = &kept);
 static const struct operation operations[4];
@@ -100,8 +103,8 @@ static void change(struct apply *apply, struct barrier *barrier, const struct pe
 static void save(struct apply *apply, struct barrier *barrier, enum barrier_event event)
 {
     simple_save(apply, &kind, barrier, barrier->token == apply->index ? BARRIER_OPENED : event);
-    blocked_request_retry(apply, &operations[1], barrier->small.name);
-    blocked_request_retry(apply, &operations[0], barrier->small.name);
+    blocked_request_retry(apply, &operations[OP_LEAVE], barrier->small.name);
+    blocked_request_retry(apply, &operations[OP_ENTER], barrier->small.name);
 }
 
 struct barrier_args {
@@ -128,7 +131,7 @@ static void leave(struct apply *apply, const void *arguments)
     bool over = args->token == barrier.ended, broken = !over && (!current || args->token == barrier.broken);
     if (over || broken || (!args->wait_ms && !apply->redo))
         simple_answer(apply, &kind, broken ? OUTCOME_BARRIER_BROKEN : OUTCOME_OK, &barrier);
-    else if (!simple_later(apply, &kind, &operations[1], args, OUTCOME_BARRIER_CLOSED, &barrier))
+    else if (!simple_later(apply, &kind, &operations[OP_LEAVE], args, OUTCOME_BARRIER_CLOSED, &barrier))
         return;
     if (!inside) return;
     simple_detach(apply, &kind, args->name, me->id, me->lease);
@@ -168,9 +171,9 @@ static bool come(struct apply *apply, const struct barrier_args *args)
     change(apply, &barrier, before, &me);
     bool inside =
         find(&barrier, args->id, 0)->inside; /* it may open for others, who waited for this one to leave */
-    if (!inside && !simple_later(apply, &kind, &operations[0], args, OUTCOME_BARRIER_CLOSED, &barrier))
+    if (!inside && !simple_later(apply, &kind, &operations[OP_ENTER], args, OUTCOME_BARRIER_CLOSED, &barrier))
         return false;
-    if (before) blocked_request_replace(apply, &operations[0], args->name, before->request);
+    if (before) blocked_request_replace(apply, &operations[OP_ENTER], args->name, before->request);
     if (before && (!inside || before->lease != args->lease))
         simple_detach(apply, &kind, args->name, before->id, before->lease);
     save(apply, &barrier, BARRIER_CHANGED);
@@ -193,7 +196,7 @@ static void enter(struct apply *apply, const void *arguments)
         simple_save(apply, &kind, &barrier, 0);
         barrier.lease = barrier.expires_in_ms = me->lease;
         simple_answer(apply, &kind, OUTCOME_CREATED, &barrier);
-    } else if (!simple_later(apply, &kind, &operations[0], args, OUTCOME_BARRIER_CLOSED, &barrier)) {
+    } else if (!simple_later(apply, &kind, &operations[OP_ENTER], args, OUTCOME_BARRIER_CLOSED, &barrier)) {
         change(apply, &barrier, me, NULL); /* nobody else can do more by that */
         simple_save(apply, &kind, &barrier, BARRIER_CHANGED);
     }
@@ -232,12 +235,13 @@ static void wait_ended(struct apply *apply, uint64_t request, struct slice name,
 SIMPLE_FUNCTIONS
 
 static const struct operation operations[4] = {
-    SIMPLE_COMMAND(300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
-                   .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &enter_record, .apply = enter,
-                   .about = "Goes on when as many have come as the barrier is for."),
-    SIMPLE_COMMAND(301, "barrier.leave", MAY_USE, "POST", "/barriers/{name}", "/leave", barrier_record,
-                   .flags = OPERATION_WAITS, .args = &leave_record, .apply = leave,
-                   .about = "Goes on when all who have entered have left."),
+    [OP_ENTER] =
+        SIMPLE_COMMAND(300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
+                       .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &enter_record, .apply = enter,
+                       .about = "Goes on when as many have come as the barrier is for."),
+    [OP_LEAVE] = SIMPLE_COMMAND(301, "barrier.leave", MAY_USE, "POST", "/barriers/{name}", "/leave",
+                                barrier_record, .flags = OPERATION_WAITS, .args = &leave_record,
+                                .apply = leave, .about = "Goes on when all who have entered have left."),
     SIMPLE_GET(302, "barrier.get", "/barriers/{name}", barrier_record, .args = &simple_name_record,
                .apply = get, .about = "Who is there, and who is inside."),
     SIMPLE_LIST(303, "barrier.list", "/barriers", list_record, .plain = "barriers: name parties token",

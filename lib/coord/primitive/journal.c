@@ -218,14 +218,17 @@ static void list_watch(struct arena *arena, const void *arguments, struct watch_
 
 /* --- table --- */
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_NOTE };
+
 static const struct operation operations[] = {
-    {.code = 380,
-     .name = "journal.note",
-     .kind = OPERATION_COMMAND,
-     .level = 3,
-     .args = &note_record,
-     .apply = note,
-     .about = "A node tells of itself or of the cluster."},
+    [OP_NOTE] = {.code = 380,
+                 .name = "journal.note",
+                 .kind = OPERATION_COMMAND,
+                 .level = 3,
+                 .args = &note_record,
+                 .apply = note,
+                 .about = "A node tells of itself or of the cluster."},
     {.code = 381,
      .name = "journal.list",
      .may = MAY_READ,
@@ -243,7 +246,7 @@ static const struct operation operations[] = {
      .plain = "events: time\tkind\tpath\toperation\tby\treason\tdetail",
      .about = "What happened to the cluster itself: leaders, members, disks, backups, and what people did."},
 };
-const struct operation *const operation_journal_note = &operations[0];
+const struct operation *const operation_journal_note = &operations[OP_NOTE];
 
 static const struct event_kind events[] = {{.code = 1, .name = "noted", .kept = &journal_entry_record}};
 

@@ -52,6 +52,9 @@ static bool is_open(const void *once)
     return ((const struct once *)once)->state == ONCE_OPEN;
 }
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_BEGIN };
+
 SIMPLE_KEPT(KEY_ONCE, KEY_ONCE_KEPT, ONCE_KEPT_MAX, is_open);
 SIMPLE_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept);
 static const struct operation operations[6];
@@ -104,7 +107,7 @@ static void begin(struct apply *apply, const void *arguments)
     if (once.state >= ONCE_DONE)
         simple_answer(apply, &kind, OUTCOME_ALREADY_DONE, &once);
     else if (once.state == ONCE_RUNNING || once.token == apply->index)
-        simple_later(apply, &kind, &operations[0], args, OUTCOME_ONCE_HELD, &once);
+        simple_later(apply, &kind, &operations[OP_BEGIN], args, OUTCOME_ONCE_HELD, &once);
     else
         grant(apply, &once, args);
 }
@@ -122,7 +125,7 @@ static void end(struct apply *apply, struct once *once, enum once_state state, e
                once->small.name);
     simple_save(apply, &kind, once, event);
     simple_detach(apply, &kind, once->small.name, slice_of(NULL, 0), lease);
-    blocked_request_retry(apply, &operations[0], once->small.name);
+    blocked_request_retry(apply, &operations[OP_BEGIN], once->small.name);
 }
 
 struct end_args {
@@ -198,10 +201,10 @@ static void forget(struct apply *apply, const void *arguments)
 SIMPLE_FUNCTIONS
 
 static const struct operation operations[6] = {
-    SIMPLE_COMMAND(240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
-                   .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &begin_record, .apply = begin,
-                   .undo = "once.fail",
-                   .about = "Begins work, unless it is done already or somebody is at it."),
+    [OP_BEGIN] = SIMPLE_COMMAND(240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
+                                .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &begin_record,
+                                .apply = begin, .undo = "once.fail",
+                                .about = "Begins work, unless it is done already or somebody is at it."),
     SIMPLE_COMMAND(241, "once.complete", MAY_USE, "POST", "/once/{name}", "/complete", once_record,
                    .args = &complete_record, .apply = complete,
                    .about = "The work is done: nobody does it again, or not within its window."),

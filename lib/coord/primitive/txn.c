@@ -159,9 +159,12 @@ const struct operation_result *txn_find_denial(const struct operation_result *re
 
 /* --- is it one at all? --- */
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_TXN, OP_GUARDED };
+
 static bool is_txn(const struct operation_item *item)
 {
-    return item->operation == &txn_primitive.operations[0];
+    return item->operation == &txn_primitive.operations[OP_TXN];
 }
 
 static const char does_not_wait[] = "a transaction does not wait: leave wait out";
@@ -397,7 +400,7 @@ bool txn_accepts(struct apply *apply, struct list together)
     size_t count = 0;
     const char *why = senseless(&args, 1, &count);
     if (why) apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
-    return !why && access_admits(apply, &txn_primitive.operations[0], &args);
+    return !why && access_admits(apply, &txn_primitive.operations[OP_TXN], &args);
 }
 
 static struct slice refusal_text(struct apply *apply, const struct operation_result *result)
@@ -415,7 +418,7 @@ struct slice txn_together(struct apply *apply, const struct caller *by, struct l
 {
     static const struct caller nobody = {.kind = CALLER_NOBODY};
     struct txn_args args = {.then = together};
-    struct operation_item txn = {&txn_primitive.operations[0], &args};
+    struct operation_item txn = {&txn_primitive.operations[OP_TXN], &args};
     struct guarded_args guarded = {.operation = {&txn, 1}, .by = by ? by : &nobody};
     struct operation_result result;
     bool settled = apply->settled, replayed;
@@ -427,26 +430,29 @@ struct slice txn_together(struct apply *apply, const struct caller *by, struct l
 }
 
 static const struct operation operations[] = {
-    {.code = 70,
-     .name = "txn",
-     .may = MAY_PARTS,
-     .method = "POST",
-     .path = "/v1/txn",
-     .kind = OPERATION_COMMAND,
-     .flags = OPERATION_GROWS,
-     .args = &txn_record,
-     .result = &done_record,
-     .refusal = &refused_record,
-     .apply = txn,
-     .about = "Does several operations of any primitives, all or nothing, if the conditions hold."},
-    {.code = 71,
-     .name = "guarded",
-     .kind = OPERATION_COMMAND,
-     .args = &guarded_record,
-     .apply = guarded_apply,
-     .about = "Does an operation once for its Idempotency-Key, and only while its Coord-Fence is current."},
+    [OP_TXN] = {.code = 70,
+                .name = "txn",
+                .may = MAY_PARTS,
+                .method = "POST",
+                .path = "/v1/txn",
+                .kind = OPERATION_COMMAND,
+                .flags = OPERATION_GROWS,
+                .args = &txn_record,
+                .result = &done_record,
+                .refusal = &refused_record,
+                .apply = txn,
+                .about =
+                    "Does several operations of any primitives, all or nothing, if the conditions hold."},
+    [OP_GUARDED] =
+        {.code = 71,
+         .name = "guarded",
+         .kind = OPERATION_COMMAND,
+         .args = &guarded_record,
+         .apply = guarded_apply,
+         .about =
+             "Does an operation once for its Idempotency-Key, and only while its Coord-Fence is current."},
 };
-const struct operation *const operation_guarded = &operations[1];
+const struct operation *const operation_guarded = &operations[OP_GUARDED];
 
 const struct primitive txn_primitive = {
     .name = "txn",

@@ -315,21 +315,24 @@ static void observe(struct arena *arena, const void *arguments, struct watch_req
 
 /* --- table --- */
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_CAMPAIGN };
+
 static const struct operation operations[] = {
-    {.code = 80,
-     .name = "election.campaign",
-     .may = MAY_USE,
-     .on = "/elections/{name}",
-     .method = "POST",
-     .path = "/v1/elections/{name}/campaign",
-     .kind = OPERATION_COMMAND,
-     .flags = OPERATION_GROWS | OPERATION_WAITS,
-     .args = &election_campaign_record,
-     .result = &election_term_record,
-     .refusal = &election_held_record,
-     .apply = election_campaign,
-     .undo = "election.resign",
-     .about = "Stands for election: leads, or waits in the queue of candidates."},
+    [OP_CAMPAIGN] = {.code = 80,
+                     .name = "election.campaign",
+                     .may = MAY_USE,
+                     .on = "/elections/{name}",
+                     .method = "POST",
+                     .path = "/v1/elections/{name}/campaign",
+                     .kind = OPERATION_COMMAND,
+                     .flags = OPERATION_GROWS | OPERATION_WAITS,
+                     .args = &election_campaign_record,
+                     .result = &election_term_record,
+                     .refusal = &election_held_record,
+                     .apply = election_campaign,
+                     .undo = "election.resign",
+                     .about = "Stands for election: leads, or waits in the queue of candidates."},
     {.code = 81,
      .name = "election.resign",
      .may = MAY_USE,
@@ -483,7 +486,7 @@ static const struct operation operations[] = {
      .about = "Asks the leader to resign: it is told when it renews."},
 };
 
-const struct operation *const operation_election_campaign = &operations[0];
+const struct operation *const operation_election_campaign = &operations[OP_CAMPAIGN];
 
 static bool has_leader(struct apply *apply, const struct condition *condition)
 {

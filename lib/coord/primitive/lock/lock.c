@@ -98,36 +98,39 @@ static bool lock_is_current(struct apply *apply, struct slice name, uint64_t tok
 
 /* --- table --- */
 
+/* Positions in the table of operations, up to the last row that other code refers to. */
+enum { OP_ACQUIRE, OP_ACQUIRE_MANY };
+
 static const struct operation operations[] = {
-    {.code = 40,
-     .name = "lock.acquire",
-     .may = MAY_USE,
-     .on = "/locks/{name}",
-     .method = "POST",
-     .path = "/v1/locks/{name}/acquire",
-     .kind = OPERATION_COMMAND,
-     .flags = OPERATION_GROWS | OPERATION_WAITS,
-     .args = &lock_acquire_record,
-     .result = &lock_grant_record,
-     .refusal = &lock_held_record,
-     .apply = lock_acquire,
-     .queues = lock_acquire_queues,
-     .undo = "lock.release",
-     .about = "Takes a lock, or waits for it in its queue."},
-    {.code = 48,
-     .name = "lock.acquire_many",
-     .may = MAY_USE,
-     .on = "/locks/{names}",
-     .method = "POST",
-     .path = "/v1/locks/acquire",
-     .kind = OPERATION_COMMAND,
-     .flags = OPERATION_GROWS | OPERATION_WAITS,
-     .args = &lock_many_record,
-     .result = &lock_many_grant_record,
-     .refusal = &lock_held_record,
-     .apply = lock_acquire_many,
-     .undo = "lock.release_many",
-     .about = "Takes all of several locks or none, or the first that is free."},
+    [OP_ACQUIRE] = {.code = 40,
+                    .name = "lock.acquire",
+                    .may = MAY_USE,
+                    .on = "/locks/{name}",
+                    .method = "POST",
+                    .path = "/v1/locks/{name}/acquire",
+                    .kind = OPERATION_COMMAND,
+                    .flags = OPERATION_GROWS | OPERATION_WAITS,
+                    .args = &lock_acquire_record,
+                    .result = &lock_grant_record,
+                    .refusal = &lock_held_record,
+                    .apply = lock_acquire,
+                    .queues = lock_acquire_queues,
+                    .undo = "lock.release",
+                    .about = "Takes a lock, or waits for it in its queue."},
+    [OP_ACQUIRE_MANY] = {.code = 48,
+                         .name = "lock.acquire_many",
+                         .may = MAY_USE,
+                         .on = "/locks/{names}",
+                         .method = "POST",
+                         .path = "/v1/locks/acquire",
+                         .kind = OPERATION_COMMAND,
+                         .flags = OPERATION_GROWS | OPERATION_WAITS,
+                         .args = &lock_many_record,
+                         .result = &lock_many_grant_record,
+                         .refusal = &lock_held_record,
+                         .apply = lock_acquire_many,
+                         .undo = "lock.release_many",
+                         .about = "Takes all of several locks or none, or the first that is free."},
     {.code = 49,
      .name = "lock.release_many",
      .may = MAY_OWN,
@@ -263,8 +266,8 @@ static const struct operation operations[] = {
      .plain = "locks: name holder.token holder.owner holder.expires_in_ms",
      .about = "Locks by the prefix of their names."},
 };
-const struct operation *const operation_lock_acquire = &operations[0], *const operation_lock_acquire_many =
-                                                                           &operations[1];
+const struct operation *const operation_lock_acquire = &operations[OP_ACQUIRE];
+const struct operation *const operation_lock_acquire_many = &operations[OP_ACQUIRE_MANY];
 
 static bool is_free(struct apply *apply, const struct condition *condition)
 {
