@@ -30,6 +30,7 @@
 #define COORDD_COORD_PRIMITIVE_LOCK_H
 
 #include "coord/primitive/lease/lease.h"
+#include "coord/primitive/lock/lock_attributes.h"
 #include "coord/primitive/object.h"
 #include "coord/primitive/waiters.h"
 #include "coord/grant_delivery.h"
@@ -69,31 +70,32 @@ struct lock_row {
 
 /* What a request asks for; also what a waiter row keeps. */
 struct lock_request {
+    struct lock_attributes attributes;
     uint64_t mode, permits, limit, priority;
     uint64_t lease, ttl_ms; /* lease 0: its own, of that TTL, at the grant */
-    uint64_t delay_ms;
-    struct slice owner, meta;
-    uint64_t since_ms;     /* entry time of its arrival */
-    uint64_t arrived;      /* index of its arrival: its place */
-    uint64_t answer_index; /* the entry whose request is answered; 0: nobody listens */
-    uint64_t origin;       /* session of the node that has the client */
-    uint64_t upgrades;     /* token of the hold that it would replace; 0: none */
-    uint64_t many;         /* of a waiter: for so many locks at once (lock_many.c); 0: for this one */
-    bool any;              /* and one of them is enough */
-    bool on_session;       /* the hold is attached to `origin`, not to a lease of its own */
-    bool reentrant;        /* an upgrade that takes it once more */
-    uint64_t until_ms;     /* the wait expires then, by the time of entries; 0: it began at level 1 */
-    bool left;             /* its client is gone, only its place is remembered: lock_place.c */
-    bool takes_over;       /* from a dead holder of the same owner; of no waiter */
+    uint64_t since_ms;      /* entry time of its arrival */
+    uint64_t arrived;       /* index of its arrival: its place */
+    uint64_t answer_index;  /* the entry whose request is answered; 0: nobody listens */
+    uint64_t origin;        /* session of the node that has the client */
+    uint64_t upgrades;      /* token of the hold that it would replace; 0: none */
+    uint64_t many;          /* of a waiter: for so many locks at once (lock_many.c); 0: for this one */
+    bool any;               /* and one of them is enough */
+    bool on_session;        /* the hold is attached to `origin`, not to a lease of its own */
+    bool reentrant;         /* an upgrade that takes it once more */
+    uint64_t until_ms;      /* the wait expires then, by the time of entries; 0: it began at level 1 */
+    bool left;              /* its client is gone, only its place is remembered: lock_place.c */
+    bool takes_over;        /* from a dead holder of the same owner; of no waiter */
 };
+LOCK_ATTRIBUTES_COME_FIRST(lock_request);
+
 static inline struct waiter lock_waiter(const struct lock_request *request)
 {
     return (struct waiter){request->lease, request->origin, request->answer_index};
 }
 
 struct holder_row {
-    uint64_t token, lease, mode, permits, since_ms, count, delay_ms;
-    struct slice owner, meta;
+    struct lock_attributes attributes;
+    uint64_t token, lease, mode, permits, since_ms, count;
     /* What undelivered answers leave to be taken back: lock_upgrade.c. */
     uint64_t request; /* entry of the request that was granted this token after a wait; 0: at once */
     uint64_t many;    /* granted together with so many others by that request, itself included; 0: alone */
@@ -103,6 +105,7 @@ struct holder_row {
     uint64_t now;       /* of such a row: the hold's present token */
     struct slice by;    /* identity of who holds it by a connection; of others their lease knows it */
 };
+LOCK_ATTRIBUTES_COME_FIRST(holder_row);
 
 struct lock_many {
     struct list names; /* struct slice, as given */

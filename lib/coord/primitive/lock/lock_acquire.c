@@ -10,16 +10,19 @@
 enum { HOLDERS_LOOKED_AT = 1000 };
 
 struct acquire_args {
-    struct slice name, owner, meta;
-    uint64_t ttl_ms, lease, wait_ms, mode, permits, limit, priority, delay_ms;
+    struct lock_attributes attributes;
+    struct slice name;
+    uint64_t ttl_ms, lease, wait_ms, mode, permits, limit, priority;
     uint64_t on_conflict;
     bool reentrant;
     bool on_session; /* lock.take */
 };
+LOCK_ATTRIBUTES_COME_FIRST(acquire_args);
+
 #define LOCK                                                                                                 \
     FIELD(1, NAME, acquire_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the lock")
 #define HOW(delay_about)                                                                                     \
-    FIELD(4, TEXT, acquire_args, owner, "owner", .max = 255, .about = "who you are, for people"),            \
+    LOCK_OWNER_ARGUMENT(4),                                                                                  \
         FIELD(5, DURATION, acquire_args, wait_ms, "wait", .max = 600000,                                     \
               .about = "at most that long in the queue; 0: only try"),                                       \
         FIELD(6, CHOICE, acquire_args, mode, "mode", .choices = lock_mode_choices,                           \
@@ -31,10 +34,9 @@ struct acquire_args {
               .about = "of a semaphore: all its permits"),                                                   \
         FIELD(9, UINT, acquire_args, priority, "priority", .max = LOCK_PRIORITY_MAX,                         \
               .about = "higher waits before lower"),                                                         \
-        FIELD(10, DURATION, acquire_args, delay_ms, "delay", .max = LOCK_DELAY_MAX_MS,                       \
+        FIELD(10, DURATION, lock_attributes, delay_ms, "delay", .max = LOCK_DELAY_MAX_MS,                    \
               .about = delay_about),                                                                         \
-        FIELD(11, JSON, acquire_args, meta, "meta", .max = 4096,                                             \
-              .about = "anything the holder wants to say")
+        LOCK_META_ARGUMENT(11)
 #define ON_CONFLICT                                                                                          \
     FIELD(13, CHOICE, acquire_args, on_conflict, "on_conflict", .level = 3,                                  \
           .choices = object_conflict_choices, .initial = OBJECT_REJECT,                                      \
@@ -51,6 +53,7 @@ static const struct field acquire_fields[] = {
     FIELD(12, BOOL, acquire_args, reentrant, "reentrant",
           .about = "the same lease may take it again; it is free after as many releases"),
     ON_CONFLICT,
+    LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
 const struct record lock_acquire_record = RECORD("lock_acquire", acquire_args, acquire_fields);
 
@@ -99,15 +102,15 @@ struct slice lock_owner(struct apply *apply, struct slice given, uint64_t lease)
 
 static struct lock_request request_of(struct apply *apply, const struct acquire_args *args)
 {
-    return (struct lock_request){.mode = args->mode,
+    struct lock_attributes attributes = args->attributes;
+    attributes.owner = lock_owner(apply, attributes.owner, args->lease);
+    return (struct lock_request){.attributes = attributes,
+                                 .mode = args->mode,
                                  .permits = args->permits ? args->permits : 1,
                                  .limit = args->limit,
                                  .priority = args->priority,
                                  .lease = args->lease,
                                  .ttl_ms = args->ttl_ms ? args->ttl_ms : LEASE_TTL_DEFAULT_MS,
-                                 .delay_ms = args->delay_ms,
-                                 .owner = lock_owner(apply, args->owner, args->lease),
-                                 .meta = args->meta,
                                  .since_ms = apply->time_ms,
                                  .arrived = apply->index,
                                  .answer_index = apply->index,
@@ -220,8 +223,10 @@ static void refuse_second_upgrade(struct lock *lock, const struct lock_request *
                                   const struct lock_request *first)
 {
     struct lock_cycle_step *steps = arena_alloc(lock->apply->arena, 2 * sizeof *steps);
-    steps[0] = (struct lock_cycle_step){request->lease, first->lease, request->owner, lock->name, false};
-    steps[1] = (struct lock_cycle_step){first->lease, request->lease, first->owner, lock->name, false};
+    steps[0] =
+        (struct lock_cycle_step){request->lease, first->lease, request->attributes.owner, lock->name, false};
+    steps[1] =
+        (struct lock_cycle_step){first->lease, request->lease, first->attributes.owner, lock->name, false};
     apply_answer_detail(lock->apply, OUTCOME_DEADLOCK, &lock_held_record,
                         lock_facts_of_cycle(lock, (struct list){steps, 2}),
                         SLICE("another holder waits for its upgrade already; each would wait for the "
@@ -282,11 +287,12 @@ static bool take_over(struct lock *lock, struct lock_request *request, struct lo
 static bool former_hold(struct lock *lock, const struct lock_request *request, struct holder_row *holder)
 {
     uint64_t last = 0;
-    if (!request->takes_over || !request->owner.size) return false;
+    if (!request->takes_over || !request->attributes.owner.size) return false;
     for (int looks = 0; looks < HOLDERS_LOOKED_AT && lock_next_holder(lock, last, holder); looks++) {
-        bool same = slice_equal(holder->owner, request->owner) && holder->lease != request->lease &&
+        bool same = slice_equal(holder->attributes.owner, request->attributes.owner) &&
+                    holder->lease != request->lease &&
                     access_owns(lock->apply, lock_by(lock, holder), holder->token);
-        if (same && !holder->delay_ms) return lock_fits(lock, request, holder);
+        if (same && !holder->attributes.delay_ms) return lock_fits(lock, request, holder);
         last = holder->token;
     }
     return false;
@@ -364,8 +370,9 @@ static void acquire_again(struct lock *lock, struct lock_request *request, const
     bool returns = !holds && former_hold(lock, request, &former);
     if (waits && take_over(lock, request, &waiter, wait || returns)) return;
     if (!waits && wait) come_back(lock, request);
-    if (holds && !args->owner.size && request->owner.size && holder.owner.size)
-        request->owner = holder.owner; /* rather than that of the lease */
+    if (holds && !args->attributes.owner.size && request->attributes.owner.size &&
+        holder.attributes.owner.size)
+        request->attributes.owner = holder.attributes.owner; /* rather than that of the lease */
     if (holds)
         upgrade(lock, request, &holder, wait);
     else if (waits || room)
@@ -392,7 +399,7 @@ void lock_acquire(struct apply *apply, const void *arguments)
     struct lock lock;
     struct lock_request request = request_of(apply, args);
     if (!sensible(apply, args) || (args->lease && !object_lease_usable(apply, args->lease))) return;
-    if (request.takes_over && !request.owner.size) {
+    if (request.takes_over && !request.attributes.owner.size) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
                             SLICE("on_conflict=takeover needs an owner: the one that the dead holder gave"));
         return;
@@ -422,9 +429,8 @@ bool lock_acquire_queues(struct apply *apply, const void *arguments)
 /* --- hold: the connection is the lease --- */
 
 static const struct field hold_fields[] = {
-    LOCK,
-    HOW("when the connection is cut, or its node is lost, nobody gets the lock for that long"),
-    ON_CONFLICT,
+    LOCK, HOW("when the connection is cut, or its node is lost, nobody gets the lock for that long"),
+    ON_CONFLICT, LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
 const struct record lock_hold_record = RECORD("lock_hold", acquire_args, hold_fields);
 

@@ -7,11 +7,13 @@
 #include "coord/offer.h"
 
 struct acquire_args {
+    struct lock_attributes attributes;
     struct list names;
-    struct slice owner, meta;
     uint64_t ttl_ms, lease, wait_ms, mode, priority;
     bool any;
 };
+LOCK_ATTRIBUTES_COME_FIRST(acquire_args);
+
 static const char *const modes[] = {"exclusive", "shared", NULL};
 static const struct field acquire_fields[] = {
     FIELD(1, TEXTS, acquire_args, names, "names", .flags = FIELD_REQUIRED, .max = LOCK_MANY_MAX,
@@ -20,7 +22,7 @@ static const struct field acquire_fields[] = {
           .about = "of the one lease that they get (30s unless given); not with lease"),
     FIELD(3, LEASE, acquire_args, lease, "lease",
           .about = "a lease that lives already, to attach the locks to"),
-    FIELD(4, TEXT, acquire_args, owner, "owner", .max = 255, .about = "who you are, for people"),
+    LOCK_OWNER_ARGUMENT(4),
     FIELD(5, DURATION, acquire_args, wait_ms, "wait", .max = 600000,
           .about = "at most that long in the queues; 0: only try"),
     FIELD(6, CHOICE, acquire_args, mode, "mode", .choices = modes, .initial = LOCK_EXCLUSIVE,
@@ -28,7 +30,8 @@ static const struct field acquire_fields[] = {
     FIELD(7, UINT, acquire_args, priority, "priority", .max = LOCK_PRIORITY_MAX,
           .about = "higher waits before lower"),
     FIELD(8, BOOL, acquire_args, any, "any", .about = "true: only one of them, the first that is free"),
-    FIELD(9, JSON, acquire_args, meta, "meta", .max = 4096, .about = "anything the holder wants to say"),
+    LOCK_META_ARGUMENT(9),
+    LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
 const struct record lock_many_record = RECORD("lock_acquire_many", acquire_args, acquire_fields);
 
@@ -48,18 +51,18 @@ static const char *senseless(const struct acquire_args *args)
 static struct lock_request *request_of(struct apply *apply, const struct acquire_args *args)
 {
     struct lock_request *request = arena_alloc(apply->arena, sizeof *request);
-    *request = (struct lock_request){.mode = args->mode,
+    *request = (struct lock_request){.attributes = args->attributes,
+                                     .mode = args->mode,
                                      .permits = 1,
                                      .priority = args->priority,
                                      .lease = args->lease,
                                      .ttl_ms = args->ttl_ms ? args->ttl_ms : LEASE_TTL_DEFAULT_MS,
-                                     .owner = lock_owner(apply, args->owner, args->lease),
-                                     .meta = args->meta,
                                      .since_ms = apply->time_ms,
                                      .arrived = apply->index,
                                      .answer_index = apply->index,
                                      .origin = apply->origin,
                                      .until_ms = lock_wait_until(apply, args->wait_ms)};
+    request->attributes.owner = lock_owner(apply, args->attributes.owner, args->lease);
     return request;
 }
 

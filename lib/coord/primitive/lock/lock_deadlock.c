@@ -99,11 +99,13 @@ static void look_at_holders(struct search *search, struct lock *lock, const stru
     struct holder_row holder;
     for (uint64_t last = 0; !done(search) && lock_next_holder(lock, last, &holder); last = holder.token)
         if (exclude(waiter, &holder))
-            add(search, (struct member){.lease = holder.lease, .owner = holder.owner, .lock = lock->name});
+            add(search,
+                (struct member){.lease = holder.lease, .owner = holder.attributes.owner, .lock = lock->name});
     if (!passed) return;
     struct holder_row next = {.mode = gets->mode, .permits = gets->permits};
     if (exclude(waiter, &next))
-        add(search, (struct member){.lease = gets->lease, .owner = gets->owner, .lock = lock->name});
+        add(search,
+            (struct member){.lease = gets->lease, .owner = gets->attributes.owner, .lock = lock->name});
 }
 
 /* At level 2: all before that place can hold the lock beside who stands there. */
@@ -166,14 +168,16 @@ static void look_at_queue(struct search *search, struct lock *lock, struct slice
         if (slice_compare(at, place) >= 0) break;
         bool goes = go ? *go++ : !together;
         if (!goes && other.many && go)
-            add(search, (struct member){
-                            .many = other.arrived, .owner = other.owner, .lock = lock->name, .queued = true});
+            add(search, (struct member){.many = other.arrived,
+                                        .owner = other.attributes.owner,
+                                        .lock = lock->name,
+                                        .queued = true});
         else if (!goes)
             look_at_holders(search, lock, &other, passed); /* for whom it waits, this one does */
         else if (other.lease || other.many)
             add(search, (struct member){.lease = other.lease,
                                         .many = other.lease ? 0 : other.arrived,
-                                        .owner = other.owner,
+                                        .owner = other.attributes.owner,
                                         .lock = lock->name,
                                         .queued = true});
         else
@@ -306,8 +310,9 @@ static void look_around(struct search *search)
 bool lock_closes_cycle(struct apply *apply, const struct lock_request *request, const struct lock_hand *hand,
                        struct list *cycle)
 {
-    struct member first = {
-        .lease = request->lease, .many = request->lease ? 0 : request->arrived, .owner = request->owner};
+    struct member first = {.lease = request->lease,
+                           .many = request->lease ? 0 : request->arrived,
+                           .owner = request->attributes.owner};
     struct search search = {
         .apply = apply, .hand = hand, .members = &first, .count = 1, .room = 1, .closes = SIZE_MAX};
     if (request->lease && request->many) search.arrived = request->arrived;

@@ -90,7 +90,7 @@ static void tell(struct lock *lock, unsigned kind, const void *data)
 static struct held_event *held(struct lock *lock, const struct holder_row *holder)
 {
     struct held_event *event = arena_alloc(lock->apply->arena, sizeof *event);
-    *event = (struct held_event){.owner = holder->owner,
+    *event = (struct held_event){.owner = holder->attributes.owner,
                                  .token = holder->token,
                                  .mode = holder->mode,
                                  .permits = holder->permits,
@@ -125,7 +125,7 @@ void lock_tell_ended(struct lock *lock, const struct holder_row *holder, enum en
                      struct slice detail)
 {
     struct ended_event *event = arena_alloc(lock->apply->arena, sizeof *event);
-    *event = (struct ended_event){.owner = holder->owner,
+    *event = (struct ended_event){.owner = holder->attributes.owner,
                                   .detail = detail,
                                   .token = holder->token,
                                   .lease = holder->lease,

@@ -65,7 +65,7 @@ static struct lock_request waiter_of(const struct lock_many *many)
     waiter.many = many->names.count;
     waiter.any = many->any;
     waiter.answer_index = 0;
-    waiter.meta = slice_of(NULL, 0);
+    waiter.attributes.meta = slice_of(NULL, 0);
     return waiter;
 }
 
@@ -177,7 +177,7 @@ void lock_many_answer(struct apply *apply, const struct lock_many *many, uint64_
     if (!request->answer_index) return;
     struct many_grant *grant = arena_alloc(apply->arena, sizeof *grant);
     *grant = (struct many_grant){.locks = {items, count},
-                                 .owner = request->owner,
+                                 .owner = request->attributes.owner,
                                  .token = items[0].token,
                                  .lease = lease,
                                  .mode = request->mode,
@@ -196,7 +196,8 @@ void lock_many_grant(struct apply *apply, struct lock *locks, const struct lock_
     struct lock_granted_item *items = arena_alloc(apply->arena, many->names.count * sizeof *items);
     request.many = chosen.to - chosen.from;
     if (!request.lease)
-        request.lease = lease_start_for(apply, request.answer_index, request.ttl_ms, request.owner);
+        request.lease =
+            lease_start_for(apply, request.answer_index, request.ttl_ms, request.attributes.owner);
     for (size_t i = chosen.from; i < chosen.to; i++) {
         lock_grant(&locks[i], &request);
         items[i - chosen.from] = (struct lock_granted_item){locks[i].name, apply->index};

@@ -25,7 +25,8 @@ static bool waiter_named(struct lock *lock, struct slice owner, struct lock_requ
     struct slice place = {0};
     if (!lock->row.waiters) return false;
     while (lock_next_waiter(lock, &place, waiter))
-        if (slice_equal(waiter->owner, owner) && !waiter->many && !lock_waiter_ended(lock->apply, waiter))
+        if (slice_equal(waiter->attributes.owner, owner) && !waiter->many &&
+            !lock_waiter_ended(lock->apply, waiter))
             return true;
     return false;
 }
@@ -43,12 +44,12 @@ static bool successor(struct lock *lock, struct slice to, const struct holder_ro
         return !request->many && !lock_waiter_ended(lock->apply, request);
     if (!known || id == holder->lease) return waiter_named(lock, to, request);
     *waits = false;
-    *request = (struct lock_request){.mode = holder->mode,
-                                     .permits = holder->permits,
-                                     .limit = lock->row.limit,
-                                     .lease = id,
-                                     .owner = lease.owner,
-                                     .delay_ms = holder->delay_ms};
+    *request =
+        (struct lock_request){.mode = holder->mode,
+                              .permits = holder->permits,
+                              .limit = lock->row.limit,
+                              .lease = id,
+                              .attributes = {.owner = lease.owner, .delay_ms = holder->attributes.delay_ms}};
     return true;
 }
 

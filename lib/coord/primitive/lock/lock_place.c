@@ -25,7 +25,7 @@ bool lock_remember_place(struct lock *lock, const struct lock_request *waiter)
     struct lease_row lease;
     left.left = true;
     left.answer_index = 0;
-    left.owner = left.meta = slice_of(NULL, 0);
+    left.attributes.owner = left.attributes.meta = slice_of(NULL, 0);
     if (!left.until_ms) left.until_ms = left.since_ms + WAIT_MAX_MS;
     bool useless = left.upgrades || left.until_ms <= apply->time_ms; /* an upgrade is first in any case */
     if (useless || !left.lease || !lease_get(apply, left.lease, &lease)) return false;

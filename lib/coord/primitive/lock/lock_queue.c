@@ -58,7 +58,7 @@ void lock_detach_holder(struct lock *lock, const struct holder_row *holder)
 static void answer_grant(struct lock *lock, const struct lock_request *request,
                          const struct holder_row *holder, uint64_t waited_ms)
 {
-    bool outlasts_ttl = request->delay_ms && rule_holds(lock->apply, RULE_OFFER_IF_DELAYED);
+    bool outlasts_ttl = request->attributes.delay_ms && rule_holds(lock->apply, RULE_OFFER_IF_DELAYED);
     uint64_t ttl_ms = request->lease || outlasts_ttl ? 0 : request->ttl_ms;
     if (request->on_session) ttl_ms = LEASE_TTL_DEFAULT_MS;
     if (request->answer_index && !request->many)
@@ -77,9 +77,7 @@ void lock_grant(struct lock *lock, const struct lock_request *request)
                                      .permits = request->permits,
                                      .since_ms = apply->time_ms,
                                      .count = 1,
-                                     .delay_ms = request->delay_ms,
-                                     .owner = request->owner,
-                                     .meta = request->meta};
+                                     .attributes = request->attributes};
     grant_delivery_add(apply, &holder.told, DELIVERY_ACQUIRED);
     if (request->upgrades) {
         CHECK(lock_holder_row(lock, request->upgrades, &old));
@@ -96,7 +94,8 @@ void lock_grant(struct lock *lock, const struct lock_request *request)
         holder.by = wait_by(apply, request->answer_index);
     }
     if (!holder.lease)
-        holder.lease = lease_start_for(apply, request->answer_index, request->ttl_ms, request->owner);
+        holder.lease =
+            lease_start_for(apply, request->answer_index, request->ttl_ms, request->attributes.owner);
     lock->row.token = holder.token;
     lock->row.mode = holder.mode;
     lock->row.limit = request->limit;
@@ -147,7 +146,7 @@ static void remember(struct lock *lock, const struct holder_row *holder, enum en
 {
     lock_remember(lock,
                   &(struct lock_past){holder->token, holder->mode, holder->since_ms, lock->apply->time_ms,
-                                      reason, holder->owner, detail, holder->former});
+                                      reason, holder->attributes.owner, detail, holder->former});
 }
 
 /* It goes on as one that holds nothing. */
@@ -196,7 +195,7 @@ static void begin_delay(struct lock *lock, uint64_t delay_ms)
 uint64_t lock_delay_ms(const struct lock *lock, const struct holder_row *holder, enum end_reason reason)
 {
     bool cut = reason == END_CLIENT_GONE && rule_holds(lock->apply, RULE_LOCK_COUNTS);
-    return reason == END_EXPIRED || cut ? holder->delay_ms : 0;
+    return reason == END_EXPIRED || cut ? holder->attributes.delay_ms : 0;
 }
 
 void lock_end_holder(struct lock *lock, const struct holder_row *holder, enum end_reason reason,

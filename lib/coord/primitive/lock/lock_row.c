@@ -42,9 +42,7 @@ static const struct field holder_fields[] = {
     FIELD(4, UINT, holder_row, permits, "permits"),
     FIELD(5, UINT, holder_row, since_ms, "since_ms"),
     FIELD(6, UINT, holder_row, count, "count"),
-    FIELD(7, UINT, holder_row, delay_ms, "delay_ms"),
-    FIELD(8, TEXT, holder_row, owner, "owner"),
-    FIELD(9, JSON, holder_row, meta, "meta"),
+    LOCK_ORIGINAL_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* 7 to 9 */
     FIELD(10, UINT, holder_row, request, "request", .level = 2),
     FIELD(11, BYTES, holder_row, told.steps, "told", .level = 2),
     FIELD(12, LEASES, holder_row, former, "former", .level = 2),
@@ -54,6 +52,7 @@ static const struct field holder_fields[] = {
     FIELD(16, UINT, holder_row, told.heard, "heard", .level = 2),
     FIELD(17, UINT, holder_row, told.last, "last", .level = 2),
     FIELD(18, TEXT, holder_row, by, "by", .level = 3),
+    LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
 static const struct record holder_record = RECORD("holder_row", holder_row, holder_fields);
 
@@ -64,9 +63,7 @@ static const struct field waiter_fields[] = {
     FIELD(4, UINT, lock_request, priority, "priority"),
     FIELD(5, UINT, lock_request, lease, "lease"),
     FIELD(6, UINT, lock_request, ttl_ms, "ttl_ms"),
-    FIELD(7, UINT, lock_request, delay_ms, "delay_ms"),
-    FIELD(8, TEXT, lock_request, owner, "owner"),
-    FIELD(9, JSON, lock_request, meta, "meta"),
+    LOCK_ORIGINAL_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* 7 to 9 */
     FIELD(10, UINT, lock_request, since_ms, "since_ms"),
     FIELD(11, UINT, lock_request, arrived, "arrived"),
     FIELD(12, UINT, lock_request, answer_index, "answer_index"),
@@ -78,6 +75,7 @@ static const struct field waiter_fields[] = {
     FIELD(18, BOOL, lock_request, reentrant, "reentrant", .level = 2),
     FIELD(19, TIME, lock_request, until_ms, "until_ms", .level = 2),
     FIELD(20, BOOL, lock_request, left, "left", .level = 2),
+    LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
 const struct record lock_waiter_record = RECORD("waiter_row", lock_request, waiter_fields);
 

@@ -63,8 +63,8 @@ void lock_replace(struct lock *lock, const struct lock_request *request, const s
     grant_delivery_add(lock->apply, &holder->told,
                        request->reentrant ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
     holder->count = old->count + request->reentrant;
-    if (!holder->owner.size) holder->owner = old->owner;
-    if (!holder->meta.size) holder->meta = old->meta;
+    if (!holder->attributes.owner.size) holder->attributes.owner = old->attributes.owner;
+    if (!holder->attributes.meta.size) holder->attributes.meta = old->attributes.meta;
 }
 
 void lock_delete_hold(struct lock *lock, const struct holder_row *holder)
@@ -135,7 +135,7 @@ uint64_t lock_take_back(struct lock *lock, uint64_t token, uint64_t request)
         return 0;
     if (!holder.count) {
         holder.count = 1;
-        holder.delay_ms = 0; /* nobody works under it */
+        holder.attributes.delay_ms = 0; /* nobody works under it */
         lock_give_back(lock, &holder, END_CLIENT_GONE);
         return holder.lease;
     }

@@ -31,7 +31,7 @@ static const struct field grant_fields[] = {
     FIELD(2, UINT, hold, row.token, "token",
           .about = "fencing token: larger than that of every earlier grant"),
     FIELD(3, LEASE, hold, row.lease, "lease", .about = "that the hold is attached to"),
-    FIELD(4, TEXT, hold, row.owner, "owner", .about = "as given"),
+    FIELD(4, TEXT, hold, row.attributes.owner, "owner", .about = "as given"),
     FIELD(5, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices, .about = "as given"),
     FIELD(6, UINT, hold, row.permits, "permits", .about = "as given"),
     FIELD(7, UINT, hold, row.count, "count", .about = "how often this lease took it (reentrant)"),
@@ -42,7 +42,7 @@ static const struct field grant_fields[] = {
 const struct record lock_grant_record = RECORD("lock_grant", hold, grant_fields);
 
 static const struct field by_fields[] = {
-    FIELD(1, TEXT, hold, row.owner, "owner", .about = "as it said"),
+    FIELD(1, TEXT, hold, row.attributes.owner, "owner", .about = "as it said"),
     FIELD(2, UINT, hold, row.token, "token", .about = "of its grant"),
     FIELD(3, TIME, hold, row.since_ms, "since", .about = "of its grant"),
     FIELD(4, REMAINING, hold, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
@@ -56,14 +56,14 @@ static const struct field check_fields[] = {
     FIELD(2, UINT, hold, row.token, "token", .about = "as asked"),
     FIELD(3, BOOL, hold, current, "current", .about = "true: a holder has it now"),
     FIELD(4, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices, .about = "in which it is held"),
-    FIELD(5, TEXT, hold, row.owner, "owner", .about = "of the holder"),
+    FIELD(5, TEXT, hold, row.attributes.owner, "owner", .about = "of the holder"),
     FIELD(6, LEASE, hold, row.lease, "lease", .about = "of the holder"),
     FIELD(7, REMAINING, hold, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
 };
 const struct record lock_check_record = RECORD("lock_check", hold, check_fields);
 
 static const struct field holder_fields[] = {
-    FIELD(1, TEXT, hold, row.owner, "owner", .about = "as it said"),
+    FIELD(1, TEXT, hold, row.attributes.owner, "owner", .about = "as it said"),
     FIELD(2, UINT, hold, row.token, "token", .about = "of its grant"),
     FIELD(3, LEASE, hold, row.lease, "lease", .about = "that it is attached to"),
     FIELD(4, TIME, hold, row.since_ms, "since", .about = "of its grant"),
@@ -71,7 +71,7 @@ static const struct field holder_fields[] = {
     FIELD(6, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices, .about = "in which it holds"),
     FIELD(7, UINT, hold, row.permits, "permits", .about = "of the semaphore"),
     FIELD(8, UINT, hold, row.count, "count", .about = "how often taken (reentrant)"),
-    FIELD(9, JSON, hold, row.meta, "meta", .about = "as given"),
+    FIELD(9, JSON, hold, row.attributes.meta, "meta", .about = "as given"),
     FIELD(10, TEXT, hold, by, "by", .flags = FIELD_NULL, .level = 3,
           .about = "its identity; null: access control was off"),
 };
@@ -230,7 +230,7 @@ struct waiter_view {
     uint64_t position, waited_ms, locks;
 };
 static const struct field waiter_fields[] = {
-    FIELD(1, TEXT, waiter_view, row.owner, "owner", .about = "as it said"),
+    FIELD(1, TEXT, waiter_view, row.attributes.owner, "owner", .about = "as it said"),
     FIELD(2, UINT, waiter_view, position, "position", .about = "1 is next"),
     FIELD(3, UINT, waiter_view, waited_ms, "waited_ms", .about = "so far"),
     FIELD(4, CHOICE, waiter_view, row.mode, "mode", .choices = lock_mode_choices,
@@ -238,7 +238,7 @@ static const struct field waiter_fields[] = {
     FIELD(5, UINT, waiter_view, row.permits, "permits", .about = "that it asked for"),
     FIELD(6, UINT, waiter_view, row.priority, "priority", .about = "higher goes first"),
     FIELD(7, LEASE, waiter_view, row.lease, "lease", .about = "that it named"),
-    FIELD(8, JSON, waiter_view, row.meta, "meta", .about = "as given"),
+    FIELD(8, JSON, waiter_view, row.attributes.meta, "meta", .about = "as given"),
     FIELD(9, UINT, waiter_view, locks, "locks", .about = "how many it waits for at once"),
 };
 static const struct record waiter_record = RECORD("lock_waiter", waiter_view, waiter_fields);
@@ -350,7 +350,8 @@ static const struct hold *listed_holder(struct lock *lock, const struct list_arg
     for (size_t i = 0; i < SHOWN_MAX && lock_next_holder(lock, row.token, &row); i++) {
         uint64_t now_ms = lock->apply->time_ms, held_ms = now_ms > row.since_ms ? now_ms - row.since_ms : 0;
         if (args->older_ms && held_ms <= args->older_ms) return NULL;
-        if (!args->owner.size || slice_equal(row.owner, args->owner)) return shown_hold(lock, &row);
+        if (!args->owner.size || slice_equal(row.attributes.owner, args->owner))
+            return shown_hold(lock, &row);
         page->looks++;
     }
     return NULL;
