@@ -377,7 +377,7 @@ static bool reads_own_lease(struct apply *apply, const struct operation *operati
 {
     struct lease_row row;
     if (operation != operation_lease_get || !apply->identity->rules.count ||
-        !rule_holds(apply, RULE_RIGHTS_NARROWED))
+        !rule_holds(apply, RULE_OWN_LEASE_READABLE))
         return false;
     uint64_t lease = ((const struct lease_id_args *)args)->id, created = lease >> LEASE_ENTRY_BITS;
     if (!lease_get(apply, lease, &row)) return created < apply->index;
@@ -515,7 +515,7 @@ struct slice access_rule_complaint(struct apply *apply, const struct access_rule
     static const char *const verbs[] = {"read", "use", "manage", "operate"};
     const struct slice *may = rule->may.items;
     struct slice stem = stem_of(rule->path);
-    bool narrowed = rule_holds(apply, RULE_RIGHTS_NARROWED);
+    bool narrowed = rule_holds(apply, RULE_POLICY_PATHS);
     if (narrowed && stem.size && memchr(stem.data, '*', stem.size))
         return SLICE("* is allowed only at the end of a rule's path, as in /queues/mail-*; "
                      "write one rule for each prefix");

@@ -186,7 +186,8 @@ static void drop_row(struct apply *apply, const struct row *row)
  * were deleted. */
 static bool trim(struct apply *apply, const struct row *newest, uint64_t rows_max)
 {
-    bool budget = rule_holds(apply, RULE_ENTRY_BUDGET), later = budget && newest->index < apply->index;
+    bool budget = rule_holds(apply, RULE_HISTORY_TRIM_DEFERRED),
+         later = budget && newest->index < apply->index;
     uint64_t most = budget ? TRIM_SLICE : TRIM_MOST, first_total = 0;
     struct row row;
     while (rows_max-- && row_from(apply->rows, 0, 0, &row)) {
@@ -201,7 +202,7 @@ static bool trim(struct apply *apply, const struct row *newest, uint64_t rows_ma
 
 static void go_on_later(struct apply *apply)
 {
-    if (rule_holds(apply, RULE_ENTRY_BUDGET)) work_defer(apply, WATCH_CODE, slice_of(NULL, 0));
+    if (rule_holds(apply, RULE_HISTORY_TRIM_DEFERRED)) work_defer(apply, WATCH_CODE, slice_of(NULL, 0));
 }
 
 void events_deferred(struct apply *apply, struct slice what)

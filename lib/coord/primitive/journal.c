@@ -89,7 +89,7 @@ void journal_add(struct apply *apply, const struct journal_entry *entry)
 
 void journal_access_enabled(struct apply *apply)
 {
-    if (!rule_holds(apply, RULE_AUDIT_TRAIL)) return;
+    if (!rule_holds(apply, RULE_AUTH_BEGIN_AUDITED)) return;
     journal_add(apply, &(struct journal_entry){.kind = JOURNAL_ACTION,
                                                .path = SLICE("/auth"),
                                                .operation = SLICE("auth.begin"),

@@ -122,7 +122,7 @@ static bool is_kept(const struct apply *apply, enum outcome outcome)
 static bool has_room(struct apply *apply, struct retry_row *row, size_t size)
 {
     if (size > RETRY_ANSWER_MAX) return false;
-    if (size <= RETRY_SMALL_MAX || !rule_holds(apply, RULE_RETRY_KEYS)) return true;
+    if (size <= RETRY_SMALL_MAX || !rule_holds(apply, RULE_RETRY_SIZE_LIMIT)) return true;
     struct retry_scope scope = scope_of(apply, row);
     scope.large_bytes += size;
     if (scope.large_bytes > RETRY_LARGE_BYTES) return false;
@@ -207,7 +207,7 @@ static uint64_t digest_of(const struct operation_item *item)
 /* Asked for again it is no success when somebody else may have it by now. */
 static void answer_again(struct apply *apply, const struct operation_result *answer)
 {
-    if (rule_holds(apply, RULE_RETRY_KEYS) && grant_has_ended(apply, answer, true))
+    if (rule_holds(apply, RULE_RETRY_GRANT_ENDED) && grant_has_ended(apply, answer, true))
         apply_answer_detail(apply, OUTCOME_LEASE_OVER, NULL, NULL,
                             SLICE("this Idempotency-Key was granted something that is over by now; what else "
                                   "was done stays done: ask anew with another key"));
@@ -367,7 +367,7 @@ static void run_noted(struct apply *apply, const struct operation_item *item)
 static bool only_reads(const struct apply *apply, const struct operation_item *item)
 {
     return apply->restricted && item->operation->may == MAY_PARTS &&
-           rule_holds(apply, RULE_RIGHTS_NARROWED) && !identity_may_write(apply->identity);
+           rule_holds(apply, RULE_READ_ONLY_NOT_STORED) && !identity_may_write(apply->identity);
 }
 
 void guarded_apply(struct apply *apply, const void *arguments)

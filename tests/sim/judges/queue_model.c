@@ -440,7 +440,7 @@ static void judge_cancelled(const struct apply *apply, const struct event *event
 {
     struct slice reason = view_text(event->kind->kept, event->data, "reason");
     bool by_schedule = slice_is(reason, "its schedule fired again");
-    if (by_schedule && !task->scheduled && rule_holds(apply, RULE_CANCELLED_TASKS))
+    if (by_schedule && !task->scheduled && rule_holds(apply, RULE_SCHEDULE_OWN_TASKS))
         sim_fail("a schedule cancels task %llu, which it did not make", (number)task->id);
 }
 

@@ -132,7 +132,7 @@ static void tell_leader(struct election *election, uint64_t priority)
 {
     struct apply *apply = election->apply;
     struct term *term = arena_alloc(apply->arena, sizeof *term);
-    if (!rule_holds(apply, RULE_GRANTS_OFFERED)) return;
+    if (!rule_holds(apply, RULE_REPEATED_CAMPAIGNS)) return;
     *term = *election->row.leader;
     if (!election_knows_told(term)) /* since level 1 */
         term->told = (struct grant_delivery){.before = 1, .heard = term->token, .last = term->token};

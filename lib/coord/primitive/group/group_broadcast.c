@@ -390,7 +390,7 @@ static void acknowledge(struct group *group, struct broadcast *broadcast, struct
 static void note_heard(struct group *group, struct member *member)
 {
     uint64_t number = member->heard;
-    if (!rule_holds(group->apply, RULE_BROADCASTS_END)) return; /* the row has no place for it */
+    if (!rule_holds(group->apply, RULE_BROADCAST_CURSOR)) return; /* the row has no place for it */
     broadcast_asks_next(group, member, &number);
     if (number == member->heard) return;
     member->heard = number;

@@ -171,7 +171,7 @@ void group_guard_set(struct group *group, const struct group_config *before)
 {
     struct group_row *row = &group->row;
     uint64_t now_ms = group->apply->time_ms, ends_ms = row->guarded_ms + group->config.guard_max_ms;
-    if (!row->guarded_ms || !rule_holds(group->apply, RULE_GUARD_ROUNDS)) return;
+    if (!row->guarded_ms || !rule_holds(group->apply, RULE_GUARD_EDITS)) return;
     if (!group->config.guard_percent)
         group_force_guarded(group);
     else if (row->guard_timer_ms == row->guarded_ms + before->guard_max_ms)

@@ -245,7 +245,7 @@ static struct past_view view_of(const struct sums *sums, struct arena *arena)
 static struct past_view view_member(struct group *group, const struct member *member,
                                     const struct member_past *past)
 {
-    struct sums sums = {.below_3 = !rule_holds(group->apply, RULE_LISTS_ANEW)};
+    struct sums sums = {.below_3 = !rule_holds(group->apply, RULE_HISTORY_DAYS_EXACT)};
     uint64_t now_ms = group->apply->time_ms;
     add_member(&sums, member, past, now_ms);
     struct past_view view = view_of(&sums, group->apply->arena);
@@ -311,7 +311,7 @@ void group_history(struct apply *apply, const void *arguments)
     struct group group;
     struct member member;
     struct slice id;
-    struct sums sums = {.below_3 = !rule_holds(apply, RULE_LISTS_ANEW)};
+    struct sums sums = {.below_3 = !rule_holds(apply, RULE_HISTORY_DAYS_EXACT)};
     group_load(&group, apply, args->group);
     if (!group.exists) {
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));

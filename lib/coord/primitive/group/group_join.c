@@ -185,7 +185,7 @@ static bool make_room(struct group *group)
 {
     uint64_t up = group->row.counts[MEMBER_ALIVE] + group->row.counts[MEMBER_SUSPECT];
     uint64_t most = group->config.max_members;
-    if (!rule_holds(group->apply, RULE_GROUP_LEADERS)) return up + remembered(group) < most;
+    if (!rule_holds(group->apply, RULE_GONE_MEMBERS_EVICTED)) return up + remembered(group) < most;
     if (up >= most) return false;
     for (int i = 0; i < 2 && remembered(group) && up + remembered(group) >= most; i++)
         member_forget_oldest(group, group->row.counts[MEMBER_LEFT] ? MEMBER_LEFT : MEMBER_FAILED);

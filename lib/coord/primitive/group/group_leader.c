@@ -86,7 +86,7 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
     struct key order = {.size = 0};
     struct group_row *row = &group->row;
     bool goes_on = rule_holds(group->apply, RULE_LEADERS_FOUND);
-    int looks = rule_holds(group->apply, RULE_GROUP_LEADERS) ? LOOKS_MAX : LOOKS_MAX_OF_LEVEL_1;
+    int looks = rule_holds(group->apply, RULE_LEADER_SEARCH_LIMIT) ? LOOKS_MAX : LOOKS_MAX_OF_LEVEL_1;
     if (row->rescan_ms && row->rescan_ms <= group->apply->time_ms) rewind_search(group);
     if (row->draining == row->counts[MEMBER_ALIVE]) return false;
     if (row->drained) key_number(&order, row->drained);
@@ -107,7 +107,7 @@ static bool find_next(struct group *group, struct slice before, struct member *m
 {
     struct slice heir = group->row.former.size ? group->row.former : before;
     if (!group->config.leader) return false;
-    if (rule_holds(group->apply, RULE_GROUP_LEADERS) && heir.size && member_get(group, heir, member) &&
+    if (rule_holds(group->apply, RULE_LEADER_REJOINS) && heir.size && member_get(group, heir, member) &&
         may_lead(group, member))
         return true;
     return !group->row.former.size && find_oldest(group, member, more);

@@ -95,7 +95,7 @@ static void gather(struct group *group, struct sharing *sharing)
 {
     if (group->row.eligible) gather_members(group, sharing);
     bool nobody = !group->row.eligible || (sharing->denied && !sharing->count);
-    sharing->makeshift = nobody && rule_holds(group->apply, RULE_SHARD_RETURNS);
+    sharing->makeshift = nobody && rule_holds(group->apply, RULE_SHARD_FALLBACK);
     if (sharing->makeshift) gather_members(group, sharing);
 }
 
@@ -206,14 +206,15 @@ static void give_free(struct group *group, struct sharing *sharing, struct shard
 /* One token is one decision: what this very entry gave is asked for, or given back, by the next one. */
 static bool is_fresh(struct group *group, const struct shard *shard)
 {
-    if (!rule_holds(group->apply, RULE_SHARD_RETURNS) || shard->token != group->apply->index) return false;
+    if (!rule_holds(group->apply, RULE_SHARD_ONCE_PER_ENTRY) || shard->token != group->apply->index)
+        return false;
     shards_sooner(group, group->apply->time_ms + NEXT_ENTRY_MS);
     return true;
 }
 
 static struct moves *moves_of(struct group *group, struct sharing *sharing, const struct shard *shard)
 {
-    bool apart = rule_holds(group->apply, RULE_SHARD_RETURNS);
+    bool apart = rule_holds(group->apply, RULE_SHARD_MOVES_SPLIT);
     return &sharing->moves[apart && is_to_go(group, shard->owner)];
 }
 
@@ -222,7 +223,7 @@ static bool counts(struct group *group, struct sharing *sharing, const struct sh
 {
     uint64_t until_ms = shard->since_ms + group->config.ttl_ms;
     if (shard->state != SHARD_REVOKING) return false;
-    if (!rule_holds(group->apply, RULE_SHARD_RETURNS)) return true;
+    if (!rule_holds(group->apply, RULE_SHARD_MOVES_EXPIRE)) return true;
     if (until_ms <= group->apply->time_ms) return false;
     if (!sharing->forgets_ms || until_ms < sharing->forgets_ms) sharing->forgets_ms = until_ms;
     return true;

@@ -402,7 +402,7 @@ static void refuse_ack(struct group *group, const struct shard *shard)
 {
     struct member owner;
     struct slice detail = {0};
-    bool tells = rule_holds(group->apply, RULE_SHARD_RETURNS) && shard->owner.size;
+    bool tells = rule_holds(group->apply, RULE_SHARD_OWNER_REPORTED) && shard->owner.size;
     if (tells)
         detail = arena_printf(group->apply->arena, "the shard is %.*s's, by the token %llu",
                               SLICE_ARGS(shard->owner), (unsigned long long)shard->token);

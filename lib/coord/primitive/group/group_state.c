@@ -105,7 +105,7 @@ void member_begin(struct group *group, struct member *member, enum member_reason
     bool failed = member->state == MEMBER_FAILED;
     member_remember(group, member, MEMBER_ALIVE, reason);
     if (member_is_up(member->state) && !MUTANT(104)) {
-        if (rule_holds(apply, RULE_SHARD_RETURNS))
+        if (rule_holds(apply, RULE_SHARDS_INHERITED))
             group_shards_pass_on(group, member);
         else
             group_shards_let_go(group, member);

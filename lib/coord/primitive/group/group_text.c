@@ -172,7 +172,7 @@ void group_nginx(struct apply *apply, const void *arguments)
     struct member member;
     struct buffer buffer = {0};
     size_t servers = 0;
-    if (!rule_holds(apply, RULE_LISTS_ANEW)) {
+    if (!rule_holds(apply, RULE_GROUP_EXPORTS)) {
         group_nginx_below_3(apply, arguments);
         return;
     }
@@ -229,7 +229,7 @@ void group_http_sd(struct apply *apply, const void *arguments)
     struct buffer buffer = {0};
     struct json json = {&buffer, false};
     size_t listed = 0;
-    if (!rule_holds(apply, RULE_LISTS_ANEW)) {
+    if (!rule_holds(apply, RULE_GROUP_EXPORTS)) {
         group_http_sd_below_3(apply, arguments);
         return;
     }

@@ -271,7 +271,7 @@ static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
 /* In the same entry; at level 1 without those that were deleted one by one. */
 static uint64_t deleted_before(const struct apply *apply)
 {
-    if (!rule_holds(apply, RULE_ENTRY_BUDGET)) return apply->kv.deleted_by_prefix;
+    if (!rule_holds(apply, RULE_ALL_DELETES_COUNT)) return apply->kv.deleted_by_prefix;
     uint64_t count = 0;
     for (const struct event *event = apply->events; event; event = event->next)
         count += event->primitive == &kv_primitive && event->kind->code == KV_DELETED;

@@ -237,7 +237,7 @@ static void count_one(struct apply *apply, uint8_t primitive, struct slice what,
 /* What was attached to a lease at level 1 was not counted: that is done when more is to come. */
 bool lease_has_room(struct apply *apply, uint64_t lease)
 {
-    if (!rule_holds(apply, RULE_ENTRY_BUDGET)) return true;
+    if (!rule_holds(apply, RULE_ATTACHMENT_LIMIT)) return true;
     struct key key = holds_key(lease);
     uint64_t count = rows_number(apply->rows, key_slice(&key));
     if (!count) {

@@ -91,7 +91,7 @@ struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *by
 bool lease_on_expire_accepts(struct apply *apply, struct list operations)
 {
     if (!txn_accepts(apply, operations)) return false;
-    if (!operations.count || !apply->restricted || !rule_holds(apply, RULE_RIGHTS_NARROWED) ||
+    if (!operations.count || !apply->restricted || !rule_holds(apply, RULE_ON_EXPIRE_HAS_COMMAND) ||
         actions_of(apply->arena, operations).count)
         return true;
     apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,

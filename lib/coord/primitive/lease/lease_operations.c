@@ -159,7 +159,7 @@ static void view(struct apply *apply, const struct lease_row *row, struct lease_
                                 .owner = row->owner,
                                 .meta = row->meta,
                                 .by = row->by};
-    if (!apply->in_txn || rule_holds(apply, RULE_RIGHTS_RECHECKED))
+    if (!apply->in_txn || rule_holds(apply, RULE_ON_EXPIRE_SHOWN))
         view->on_expire = lease_on_expire_view(apply, row->id, bytes);
     view->holds.items = arena_alloc(apply->arena, HOLDS_MAX * sizeof(struct hold_item));
     lease_each_attachment(apply, row->id, HOLDS_MAX, add_hold, &view->holds);

@@ -368,7 +368,7 @@ static bool was_granted_as(struct apply *apply, const struct found *found, struc
 {
     struct lock held = {.apply = apply, .name = name, .row = {.holders = 1}};
     struct holder_row holder;
-    if (token <= found->token || !rule_holds(apply, RULE_LOCK_COUNTS)) return token == found->token;
+    if (token <= found->token || !rule_holds(apply, RULE_RELEASE_MANY_UPGRADED)) return token == found->token;
     return lock_holder(&held, found->token, &holder) && holder.token == token;
 }
 
@@ -383,7 +383,7 @@ static void find_hold(struct apply *apply, uint8_t primitive, struct slice what,
     CHECK(object_parse_what(what, &name, &kind, &rest));
     if (kind != 'h' || !take_u64be(&rest, &token) || !was_granted_as(apply, found, name, token)) return;
     if (found->count == found->room) {
-        if (!rule_holds(apply, RULE_LOCK_COUNTS)) return;
+        if (!rule_holds(apply, RULE_RELEASE_MANY_ALL)) return;
         struct slice *more = arena_alloc(apply->arena, 2 * found->room * sizeof *more);
         memcpy(more, found->names, found->count * sizeof *more);
         found->names = more;

@@ -114,7 +114,7 @@ static bool fit_together(struct search *search, struct lock *lock, struct slice 
 {
     struct lock_request other;
     uint64_t permits = waiter->permits;
-    if (!rule_holds(search->apply, RULE_LOCK_COUNTS) || waiter->mode == LOCK_EXCLUSIVE) return false;
+    if (!rule_holds(search->apply, RULE_DEADLOCK_COMPATIBLE) || waiter->mode == LOCK_EXCLUSIVE) return false;
     for (struct slice at = {0}; lock_next_waiter(lock, &at, &other) && slice_compare(at, place) < 0;) {
         permits += other.permits;
         if (other.many || other.mode != waiter->mode || search->pairs++ >= SEARCH_MAX) return false;
@@ -161,7 +161,7 @@ static void look_at_queue(struct search *search, struct lock *lock, struct slice
                           const struct lock_request *waiter, bool passed)
 {
     struct lock_request other;
-    bool pairwise = rule_holds(search->apply, RULE_OWN_LIMITS) && waiter->mode != LOCK_EXCLUSIVE;
+    bool pairwise = rule_holds(search->apply, RULE_DEADLOCK_PAIRWISE) && waiter->mode != LOCK_EXCLUSIVE;
     const bool *go = pairwise ? who_must_go(search, lock, place, waiter) : NULL;
     bool together = !pairwise && fit_together(search, lock, place, waiter);
     for (struct slice at = {0}; !done(search) && lock_next_waiter(lock, &at, &other);) {

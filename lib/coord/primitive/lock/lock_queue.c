@@ -194,7 +194,7 @@ static void begin_delay(struct lock *lock, uint64_t delay_ms)
 /* Whoever ends without giving it back may work on for a while: also a client whose connection was cut. */
 uint64_t lock_delay_ms(const struct lock *lock, const struct holder_row *holder, enum end_reason reason)
 {
-    bool cut = reason == END_CLIENT_GONE && rule_holds(lock->apply, RULE_LOCK_COUNTS);
+    bool cut = reason == END_CLIENT_GONE && rule_holds(lock->apply, RULE_DELAY_ON_DISCONNECT);
     return reason == END_EXPIRED || cut ? holder->attributes.delay_ms : 0;
 }
 

@@ -85,8 +85,8 @@ void dependants_emit(struct queue *queue, const struct task *task)
 enum dep_fail after_failed(const struct apply *apply, const struct task *child, uint64_t state)
 {
     bool for_ever = child->on_dep_fail == DEP_FAIL_HOLD && state != TASK_DEAD;
-    return for_ever && rule_holds(apply, RULE_CANCELLED_TASKS) ? DEP_FAIL_CANCEL
-                                                               : (enum dep_fail)child->on_dep_fail;
+    return for_ever && rule_holds(apply, RULE_HOLD_ONLY_IF_DEAD) ? DEP_FAIL_CANCEL
+                                                                 : (enum dep_fail)child->on_dep_fail;
 }
 
 struct slice after_reason(struct apply *apply, uint64_t parent, uint64_t state)

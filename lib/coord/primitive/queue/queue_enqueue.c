@@ -112,7 +112,7 @@ static bool would_be_late(struct queue *queue, const struct task_spec *spec, con
     return spec->deadline_ms && !starts_ms(queue, spec) && task->state == TASK_SCHEDULED && !task->attempts &&
            task->not_before_ms - (task->by_wall_time ? wall_time_ahead_ms(queue->apply->rows) : 0) >=
                deadline_ms &&
-           rule_holds(queue->apply, RULE_REPLACED_TASKS);
+           rule_holds(queue->apply, RULE_REPLACED_DEADLINE);
 }
 
 static void store_replaced(struct queue *queue, struct task *task)
@@ -149,7 +149,7 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct ta
     body.origin = spec->origin;
     task_put_body(apply, task->id, &body);
     set_limits(queue, spec, task);
-    if (rule_holds(apply, RULE_REPLACED_TASKS)) task->dedup = dedup_of(queue, spec);
+    if (rule_holds(apply, RULE_REPLACED_DEDUP)) task->dedup = dedup_of(queue, spec);
     if (task->state == TASK_READY || task->expires_ms)
         task->expires_ms = task->ttl_ms ? apply->time_ms + task->ttl_ms : 0;
     replace_start(queue, spec, task);
@@ -238,7 +238,7 @@ static bool is_there(struct queue *queue, const struct task_spec *spec, struct l
 {
     struct apply *apply = queue->apply;
     if (dedup_of(queue, spec) == DEDUP_OFF || !task_key_owner(queue, spec->key, owner)) return false;
-    return !task_gives_key_up(apply, owner) && !(rule_holds(apply, RULE_CANCELLED_TASKS) &&
+    return !task_gives_key_up(apply, owner) && !(rule_holds(apply, RULE_KEY_PASSES_TO_CHILD) &&
                                                  stands_before(parents.items, parents.count, owner->id));
 }
 
@@ -275,7 +275,7 @@ enum outcome queue_add(struct queue *queue, const struct task_spec *spec, struct
     *made = (struct enqueued){.queue = queue->name};
     *detail = slice_of(NULL, 0);
     bool letter =
-        spec->is_letter && rule_holds(queue->apply, RULE_CANCELLED_TASKS); /* nobody sends it again */
+        spec->is_letter && rule_holds(queue->apply, RULE_DEAD_LETTERS_IN_DRAIN); /* nobody sends it again */
     if (queue->row.draining && !letter) return OUTCOME_QUEUE_DRAINING;
     if (!read_parents(queue->apply, spec->after, &parents, detail)) return OUTCOME_TASK_NOT_FOUND;
     if (is_there(queue, spec, parents, &owner)) return answer_duplicate(queue, spec, &owner, made, detail);

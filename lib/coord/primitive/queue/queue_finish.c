@@ -393,7 +393,7 @@ void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice what, e
     CHECK(task_get(apply, id, &task) && task.state == TASK_CLAIMED && task.lease == lease);
     queue_load(&queue, apply, task.queue);
     if (MUTANT(81)) return;
-    bool on_purpose = reason != END_EXPIRED && rule_holds(apply, RULE_CLAIMS_ATTENDED);
+    bool on_purpose = reason != END_EXPIRED && rule_holds(apply, RULE_REVOKED_CLAIMS_FREED);
     if (on_purpose && !is_unheard(apply, &task))
         task_leave(&queue, &task);
     else

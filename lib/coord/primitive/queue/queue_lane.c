@@ -118,7 +118,7 @@ static bool rate_lets_pass(const struct lane_hand *lane, uint64_t *at_ms)
 {
     const struct queue_config *config = &lane->queue->config;
     uint64_t now_ms = lane->queue->apply->time_ms, unclaimed = lane->row.unclaimed;
-    if (!unclaimed || !rule_holds(lane->queue->apply, RULE_QUEUE_LIMITS))
+    if (!unclaimed || !rule_holds(lane->queue->apply, RULE_RATE_AT_DISPATCH))
         return rate_allows(lane->rate, config, lane->row.rate_us, now_ms, at_ms);
     uint64_t rate_us = rate_taken(lane->rate, config, lane->row.rate_us, now_ms) +
                        (unclaimed - 1) * interval_us(lane->rate, config);
@@ -146,7 +146,7 @@ static void pass(struct lane_hand *lane)
 {
     lane->row.held++;
     lane->row.unclaimed++;
-    if (!rule_holds(lane->queue->apply, RULE_QUEUE_LIMITS)) charge(lane);
+    if (!rule_holds(lane->queue->apply, RULE_RATE_AT_DISPATCH)) charge(lane);
 }
 
 static void hold(const struct lane_hand *lane, struct task *task)
@@ -332,7 +332,7 @@ void lane_leave(struct queue *queue, struct task *task)
 static void handed_out(struct queue *queue, enum lane_kind kind, struct slice name)
 {
     struct lane_hand lane = take(queue, kind, name);
-    if (rule_holds(queue->apply, RULE_QUEUE_LIMITS)) charge(&lane);
+    if (rule_holds(queue->apply, RULE_RATE_AT_DISPATCH)) charge(&lane);
     advance(&lane);
 }
 

@@ -104,7 +104,7 @@ static void depart(struct queue *queue, struct task *task)
 static uint64_t kept_max(const struct queue *queue, enum task_state state)
 {
     const struct queue_config *config = &queue->config;
-    if (state != TASK_DEAD || !rule_holds(queue->apply, RULE_CANCELLED_TASKS)) return config->retain_max;
+    if (state != TASK_DEAD || !rule_holds(queue->apply, RULE_DEAD_TASKS_KEPT)) return config->retain_max;
     if (!config->max_len) return UINT64_MAX;
     return config->max_len > config->retain_max ? config->max_len : config->retain_max;
 }

@@ -366,7 +366,7 @@ static void fill_by_id(struct page *page, struct queue *queue, const struct list
 /* Older nodes know no such cursor, and keep what a transaction has listed. */
 static bool goes_by_id(const struct queue *queue, const struct list_args *args)
 {
-    if (args->state || !rule_holds(queue->apply, RULE_LISTS_ANEW)) return false;
+    if (args->state || !rule_holds(queue->apply, RULE_TASKS_LISTED_BY_ID)) return false;
     return !args->page.cursor.size || task_id_of(args->page.cursor);
 }
 

@@ -100,7 +100,7 @@ static enum outcome refusal_of(struct apply *apply, const struct queue_waiter *w
 /* What queue.next had finished stays so: it is told of that, and not that nothing was changed. */
 void queue_waiter_end(struct queue *queue, const struct queue_waiter *waiter, enum outcome outcome)
 {
-    bool told = outcome != OUTCOME_LEASE_OVER || rule_holds(queue->apply, RULE_CLAIMS_ATTENDED);
+    bool told = outcome != OUTCOME_LEASE_OVER || rule_holds(queue->apply, RULE_NEXT_REPORTS_FINISHED);
     enum outcome refusal = refusal_of(queue->apply, waiter);
     queue_waiter_dequeue(queue, waiter);
     if (refusal)

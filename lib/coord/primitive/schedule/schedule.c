@@ -102,7 +102,7 @@ static void take_config(struct schedule *schedule, const struct schedule_config 
     uint64_t now_ms = wall_time_ms(schedule->apply), next_ms = before ? schedule_next(schedule, now_ms) : 0;
     uint64_t from_ms = row->timer_ms;
     if (from_ms > now_ms || (before && before->paused)) from_ms = now_ms;
-    if (!rule_holds(schedule->apply, RULE_CANCELLED_TASKS)) from_ms = 0;
+    if (!rule_holds(schedule->apply, RULE_JITTER_EDIT_ON_TIME)) from_ms = 0;
     row->config = config;
     row->set_revision = schedule->apply->index;
     bool known = next_ms || (before && !before->paused);

@@ -17,7 +17,7 @@ static struct slice origin_of(const struct schedule *schedule)
 static bool is_its_own(struct schedule *schedule, uint64_t id)
 {
     struct task_body body;
-    if (!rule_holds(schedule->apply, RULE_CANCELLED_TASKS) || MUTANT(130)) return true;
+    if (!rule_holds(schedule->apply, RULE_SCHEDULE_OWN_TASKS) || MUTANT(130)) return true;
     task_body(schedule->apply, id, &body);
     return slice_equal(body.origin, origin_of(schedule));
 }
@@ -73,7 +73,7 @@ static bool cancel_tasks(struct schedule *schedule)
     for (size_t i = 0; i < tasks.count; i++) {
         struct task task;
         CHECK(task_get(apply, ((const struct schedule_task *)tasks.items)[i].id, &task));
-        if (rule_holds(apply, RULE_CANCELLED_TASKS) && !task.attempts)
+        if (rule_holds(apply, RULE_UNSTARTED_TASKS_KEPT) && !task.attempts)
             waits = true;
         else
             queue_cancel_task(apply, task.id, SLICE("its schedule fired again"));
@@ -233,7 +233,7 @@ static uint64_t skip_missed(struct schedule *schedule, uint64_t nominal_ms, uint
     const struct schedule_config *config = schedule->row.config;
     uint64_t now_ms = wall_time_ms(schedule->apply), keep = 0, horizon_ms = now_ms, first_ms = nominal_ms;
     bool over =
-        config->end_ms && config->end_ms < now_ms && rule_holds(schedule->apply, RULE_SCHEDULED_TIMES);
+        config->end_ms && config->end_ms < now_ms && rule_holds(schedule->apply, RULE_NO_FIRING_AFTER_END);
     if (config->misfire == MISFIRE_SKIP || over)
         horizon_ms = now_ms - grace_ms - 1;
     else

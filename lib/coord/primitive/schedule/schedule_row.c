@@ -143,7 +143,7 @@ uint64_t schedule_timer_ms(struct schedule *schedule, uint64_t nominal_ms)
     if (!jitter_ms) return nominal_ms;
     uint64_t following_ms = schedule_after(schedule, nominal_ms);
     if (following_ms && following_ms - nominal_ms <= jitter_ms) jitter_ms = following_ms - nominal_ms - 1;
-    if (end_ms && end_ms - nominal_ms < jitter_ms && rule_holds(schedule->apply, RULE_CANCELLED_TASKS))
+    if (end_ms && end_ms - nominal_ms < jitter_ms && rule_holds(schedule->apply, RULE_JITTER_BEFORE_END))
         jitter_ms = end_ms - nominal_ms;
     seed.size = 0;
     key_name(&seed, schedule->name);
