@@ -441,9 +441,6 @@ extern const struct record group_text_record;
 void group_nginx(struct apply *apply, const void *args);
 void group_http_sd(struct apply *apply, const void *args);
 void group_answer_text(struct apply *apply, struct buffer *buffer); /* frees it */
-/* group_text_below_3.c */
-void group_nginx_below_3(struct apply *apply, const void *args);
-void group_http_sd_below_3(struct apply *apply, const void *args);
 /* group_pick.c, group_owners.c */
 extern const struct record group_pick_record, group_picked_record, group_owners_args_record,
     group_owners_record;

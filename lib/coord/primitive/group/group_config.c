@@ -1,5 +1,6 @@
 /* Groups as operators see to them: their settings, delete, force. */
 #include "base/check.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -173,22 +174,27 @@ static void delete_members(struct group *group)
     }
 }
 
+/* Rejects the request and returns true if more members are up than one entry may delete. */
+static bool rejects_large_delete(struct group *group, uint64_t up)
+{
+    if (!rule_holds(group->apply, RULE_GONE_MEMBERS)) return group_rejects_large_delete_below_3(group);
+    if (up <= DELETED_MAX) return false;
+    group_refuse(group, NULL, OUTCOME_GROUP_NOT_EMPTY,
+                 SLICE("more than 1,000 members are up: let them leave first"));
+    return true;
+}
+
 void group_delete(struct apply *apply, const void *arguments)
 {
     const struct delete_args *args = arguments;
     struct group group;
     group_load(&group, apply, args->group);
     uint64_t up = group.row.counts[MEMBER_ALIVE] + group.row.counts[MEMBER_SUSPECT];
-    bool later = rule_holds(apply, RULE_GONE_MEMBERS);
     if (!group.exists) {
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
     } else if (!args->force && up) {
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_EMPTY, slice_of(NULL, 0));
-    } else if ((later ? up : group_count(&group.row)) > DELETED_MAX) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_EMPTY,
-                     later ? SLICE("more than 1,000 members are up: let them leave first")
-                           : SLICE("more than 1,000 members: let them leave and be forgotten first"));
-    } else {
+    } else if (!rejects_large_delete(&group, up)) {
         group.config.leader = false;
         group.config.shards = 0;
         group_shards_forget(&group);

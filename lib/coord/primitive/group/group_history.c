@@ -1,6 +1,7 @@
 /* How available members were: from the transitions that every replica has applied. A member is up while it is
  * alive or suspect, down while it is failed; after leaving it is neither. */
 #include "base/check.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 #include "coord/primitive/page.h"
@@ -68,20 +69,6 @@ static void add_days(struct span *span, const struct member_past *past, uint64_t
     }
 }
 
-/* The same below level 3: a history may lie in an answer that is kept for safe retries, as released versions
- * do. */
-static void add_days_below_3(struct span *span, const struct member_past *past, uint64_t since_ms,
-                             uint64_t until_ms)
-{
-    const struct member_day *days = past->days.items;
-    if (past->transitions.count < GROUP_TRANSITIONS_KEPT) return; /* they tell all */
-    for (size_t i = 0; i < past->days.count; i++) {
-        uint64_t begins = days[i].day * DAY_MS, here = overlap(begins, begins + DAY_MS, since_ms, until_ms);
-        span->up_ms += days[i].up_ms * here / DAY_MS;
-        span->down_ms += days[i].down_ms * here / DAY_MS;
-    }
-}
-
 static void add_percent(struct span *span, struct arena *arena)
 {
     uint64_t all = span->up_ms + span->down_ms;
@@ -98,7 +85,7 @@ static struct span span_since(const struct member_past *past, uint64_t since_ms,
     const struct transition *changes = past->changes.items;
     uint64_t begin_ms = past->changes.count ? changes[past->changes.count - 1].at_ms : now_ms;
     if (begin_ms > since_ms && below_3)
-        add_days_below_3(&span, past, since_ms, begin_ms);
+        group_add_days_below_3(past, since_ms, begin_ms, &span.up_ms, &span.down_ms);
     else if (begin_ms > since_ms && begin_ms > past->first_ms)
         add_days(&span, past, since_ms, begin_ms);
     return span;

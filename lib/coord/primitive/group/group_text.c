@@ -3,6 +3,7 @@
  *
  * One address that is none would have the program refuse all of them: such a member is left out, by its name.
  */
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 

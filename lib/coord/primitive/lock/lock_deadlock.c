@@ -16,6 +16,7 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 
 enum { SEARCH_MAX = 1000, DEPENDENTS_MAX = 64 };
@@ -108,20 +109,6 @@ static void look_at_holders(struct search *search, struct lock *lock, const stru
             (struct member){.lease = gets->lease, .owner = gets->attributes.owner, .lock = lock->name});
 }
 
-/* At level 2: all before that place can hold the lock beside who stands there. */
-static bool fit_together(struct search *search, struct lock *lock, struct slice place,
-                         const struct lock_request *waiter)
-{
-    struct lock_request other;
-    uint64_t permits = waiter->permits;
-    if (!rule_holds(search->apply, RULE_DEADLOCK_COMPATIBLE) || waiter->mode == LOCK_EXCLUSIVE) return false;
-    for (struct slice at = {0}; lock_next_waiter(lock, &at, &other) && slice_compare(at, place) < 0;) {
-        permits += other.permits;
-        if (other.many || other.mode != waiter->mode || search->pairs++ >= SEARCH_MAX) return false;
-    }
-    return waiter->mode == LOCK_SHARED || permits <= lock->row.limit;
-}
-
 /* What a request takes of a lock, and what it leaves to others: they fit beside each other when neither takes
  * more than the other leaves. */
 struct share {
@@ -163,7 +150,7 @@ static void look_at_queue(struct search *search, struct lock *lock, struct slice
     struct lock_request other;
     bool pairwise = rule_holds(search->apply, RULE_DEADLOCK_PAIRWISE) && waiter->mode != LOCK_EXCLUSIVE;
     const bool *go = pairwise ? who_must_go(search, lock, place, waiter) : NULL;
-    bool together = !pairwise && fit_together(search, lock, place, waiter);
+    bool together = !pairwise && lock_fit_together_below_3(lock, place, waiter, &search->pairs, SEARCH_MAX);
     for (struct slice at = {0}; !done(search) && lock_next_waiter(lock, &at, &other);) {
         if (slice_compare(at, place) >= 0) break;
         bool goes = go ? *go++ : !together;

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 
@@ -244,11 +245,9 @@ static bool first_waiter(struct lock *lock, struct lock_request *first)
 static bool first_grantable(struct lock *lock, struct lock_request *first)
 {
     struct holder_row replaced;
-    struct lease_row lease;
     if (!first_waiter(lock, first)) return false;
-    uint64_t on = first->on_session ? first->origin : first->lease;
-    bool leaves = !rule_holds(lock->apply, RULE_WAITS_ATTENDED) && on && !lease_get(lock->apply, on, &lease);
-    if (leaves) return false;
+    if (!rule_holds(lock->apply, RULE_WAITS_ATTENDED) && lock_waiter_is_leaving_below_2(lock, first))
+        return false;
     if (first->upgrades) CHECK(lock_holder_row(lock, first->upgrades, &replaced));
     return lock_fits(lock, first, first->upgrades ? &replaced : NULL);
 }

@@ -175,6 +175,11 @@ struct queue_minute {
     uint64_t enqueued, claimed, done, failed, lost, wait_ms, run_ms, wait_max_ms, run_max_ms;
 };
 
+/* The statistics of the last few minutes, as responses show them. wait_ms and run_ms are averages. */
+struct queue_window {
+    uint64_t enqueued, claimed, done, failed, lost, wait_ms, wait_max_ms, run_ms, run_max_ms;
+};
+
 /* A queue in the hands of one entry. No two in hand are the same. */
 struct queue {
     struct apply *apply;

@@ -1,5 +1,6 @@
 /* What is shown of queues and of workers. */
 #include "base/check.h"
+#include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/page.h"
 #include "coord/primitive/queue/queue.h"
@@ -8,24 +9,21 @@ enum { MINUTE_MS = 60000 };
 
 /* --- what happened lately --- */
 
-struct window {
-    uint64_t enqueued, claimed, done, failed, lost, wait_ms, wait_max_ms, run_ms, run_max_ms;
-};
 static const struct field window_fields[] = {
-    FIELD(1, UINT, window, enqueued, "enqueued", .about = "tasks made"),
-    FIELD(2, UINT, window, claimed, "claimed", .about = "tasks handed out"),
-    FIELD(3, UINT, window, done, "done", .about = "tasks done"),
-    FIELD(4, UINT, window, failed, "failed", .about = "claims that failed"),
-    FIELD(5, UINT, window, lost, "lost", .about = "claims that were lost"),
-    FIELD(6, UINT, window, wait_ms, "wait_ms", .about = "from ready to claimed, on average"),
-    FIELD(7, UINT, window, wait_max_ms, "wait_max_ms", .about = "from ready to claimed, at most"),
-    FIELD(8, UINT, window, run_ms, "run_ms", .about = "from claimed to done, on average"),
-    FIELD(9, UINT, window, run_max_ms, "run_max_ms", .about = "from claimed to done, at most"),
+    FIELD(1, UINT, queue_window, enqueued, "enqueued", .about = "tasks made"),
+    FIELD(2, UINT, queue_window, claimed, "claimed", .about = "tasks handed out"),
+    FIELD(3, UINT, queue_window, done, "done", .about = "tasks done"),
+    FIELD(4, UINT, queue_window, failed, "failed", .about = "claims that failed"),
+    FIELD(5, UINT, queue_window, lost, "lost", .about = "claims that were lost"),
+    FIELD(6, UINT, queue_window, wait_ms, "wait_ms", .about = "from ready to claimed, on average"),
+    FIELD(7, UINT, queue_window, wait_max_ms, "wait_max_ms", .about = "from ready to claimed, at most"),
+    FIELD(8, UINT, queue_window, run_ms, "run_ms", .about = "from claimed to done, on average"),
+    FIELD(9, UINT, queue_window, run_max_ms, "run_max_ms", .about = "from claimed to done, at most"),
 };
-static const struct record window_record = RECORD("queue_window", window, window_fields);
+static const struct record window_record = RECORD("queue_window", queue_window, window_fields);
 
 struct rates {
-    const struct window *one, *five, *fifteen;
+    const struct queue_window *one, *five, *fifteen;
 };
 static const struct field rate_fields[] = {
     FIELD(1, RECORD, rates, one, "1m", .record = &window_record, .about = "in the last minute"),
@@ -39,47 +37,44 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-/* `part` thousandths of that minute; the sums are in thousandths. At level 1 each was rounded down at once.
- */
-static void add_minute(struct window *sum, const struct queue_minute *minute, uint64_t part, bool rounds_up)
+/* Adds `part` thousandths of that minute. The sums are kept in thousandths until finish_window. */
+static void add_minute(struct queue_window *sum, const struct queue_minute *minute, uint64_t part)
 {
-    uint64_t unit = rounds_up ? 1 : 1000;
-    sum->enqueued += minute->enqueued * part / unit;
-    sum->claimed += minute->claimed * part / unit;
-    sum->done += minute->done * part / unit;
-    sum->failed += minute->failed * part / unit;
-    sum->lost += minute->lost * part / unit;
-    sum->wait_ms += minute->wait_ms * part / unit;
-    sum->run_ms += minute->run_ms * part / unit;
+    sum->enqueued += minute->enqueued * part;
+    sum->claimed += minute->claimed * part;
+    sum->done += minute->done * part;
+    sum->failed += minute->failed * part;
+    sum->lost += minute->lost * part;
+    sum->wait_ms += minute->wait_ms * part;
+    sum->run_ms += minute->run_ms * part;
     sum->wait_max_ms = larger(sum->wait_max_ms, minute->wait_max_ms);
     sum->run_max_ms = larger(sum->run_max_ms, minute->run_max_ms);
 }
 
-static void finish_window(struct window *sum, bool rounds_up)
+static void finish_window(struct queue_window *sum)
 {
     uint64_t *counts[] = {&sum->enqueued, &sum->claimed, &sum->done, &sum->failed, &sum->lost};
     if (sum->claimed) sum->wait_ms /= sum->claimed;
     if (sum->done) sum->run_ms /= sum->done;
-    for (size_t i = 0; rounds_up && i < sizeof counts / sizeof *counts; i++)
-        *counts[i] = (*counts[i] + 999) / 1000;
+    for (size_t i = 0; i < sizeof counts / sizeof *counts; i++) *counts[i] = (*counts[i] + 999) / 1000;
 }
 
 /* Figures are kept by the minute: of the oldest, the part that still lies in the window is taken to be even,
  * and rounded up, so that what happened within the window is never missing. They are part of the state: the
  * answer to a PUT is kept for its Idempotency-Key. */
-static const struct window *window_of(struct queue *queue, uint64_t minutes)
+static const struct queue_window *window_of(struct queue *queue, uint64_t minutes)
 {
     struct apply *apply = queue->apply;
-    struct window *sum = arena_alloc(apply->arena, sizeof *sum);
+    if (!rule_holds(apply, RULE_QUEUE_RATES)) return queue_window_below_2(queue, minutes);
+    struct queue_window *sum = arena_alloc(apply->arena, sizeof *sum);
     uint64_t now = apply->time_ms / MINUTE_MS + 1, left = MINUTE_MS - apply->time_ms % MINUTE_MS;
-    bool rounds_up = rule_holds(apply, RULE_QUEUE_RATES);
-    uint64_t oldest = (left * 1000 + (rounds_up ? MINUTE_MS - 1 : 0)) / MINUTE_MS;
+    uint64_t oldest = (left * 1000 + MINUTE_MS - 1) / MINUTE_MS;
     for (uint64_t back = 0; back <= minutes && back < now; back++) {
         struct queue_minute minute;
         if (queue_minute_get(apply, queue->name, now - back, &minute))
-            add_minute(sum, &minute, back == minutes ? oldest : 1000, rounds_up);
+            add_minute(sum, &minute, back == minutes ? oldest : 1000);
     }
-    finish_window(sum, rounds_up);
+    finish_window(sum);
     return sum;
 }
 

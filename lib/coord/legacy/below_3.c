@@ -1,6 +1,11 @@
-/* The same below level 3: in a transaction it is kept for safe retries, and must be what released versions
- * keep. */
+/* Behavior of cluster feature levels 1 and 2 that level 3 replaced. See README.md before you change anything. */
+#include "coord/legacy/legacy.h"
+
+#include "coord/level.h"
 #include "coord/primitive/group/group.h"
+#include "coord/primitive/lock/lock.h"
+
+/* --- the nginx and http_sd exports of a group --- */
 
 enum { LISTED_MAX = 1000, SCANNED_MAX = 10000 };
 
@@ -80,4 +85,46 @@ void group_http_sd_below_3(struct apply *apply, const void *arguments)
     json_close(&json, ']');
     buffer_add_byte(&buffer, '\n');
     group_answer_text(apply, &buffer);
+}
+
+/* --- the availability and the deletion of a group --- */
+
+void group_add_days_below_3(const struct member_past *past, uint64_t since_ms, uint64_t until_ms,
+                            uint64_t *up_ms, uint64_t *down_ms)
+{
+    const uint64_t day_ms = 24ull * 3600 * 1000;
+    const struct member_day *days = past->days.items;
+    if (past->transitions.count < GROUP_TRANSITIONS_KEPT)
+        return; /* The transitions cover the whole history. */
+    for (size_t i = 0; i < past->days.count; i++) {
+        uint64_t begins = days[i].day * day_ms, ends = begins + day_ms;
+        uint64_t first = begins > since_ms ? begins : since_ms, last = ends < until_ms ? ends : until_ms;
+        uint64_t overlap_ms = first < last ? last - first : 0;
+        *up_ms += days[i].up_ms * overlap_ms / day_ms;
+        *down_ms += days[i].down_ms * overlap_ms / day_ms;
+    }
+}
+
+bool group_rejects_large_delete_below_3(struct group *group)
+{
+    enum { DELETED_MAX = 1000 };
+    if (group_count(&group->row) <= DELETED_MAX) return false;
+    group_refuse(group, NULL, OUTCOME_GROUP_NOT_EMPTY,
+                 SLICE("more than 1,000 members: let them leave and be forgotten first"));
+    return true;
+}
+
+/* --- deadlock detection --- */
+
+bool lock_fit_together_below_3(struct lock *lock, struct slice place, const struct lock_request *waiter,
+                               size_t *pairs, size_t pairs_max)
+{
+    struct lock_request other;
+    uint64_t permits = waiter->permits;
+    if (!rule_holds(lock->apply, RULE_DEADLOCK_COMPATIBLE) || waiter->mode == LOCK_EXCLUSIVE) return false;
+    for (struct slice at = {0}; lock_next_waiter(lock, &at, &other) && slice_compare(at, place) < 0;) {
+        permits += other.permits;
+        if (other.many || other.mode != waiter->mode || (*pairs)++ >= pairs_max) return false;
+    }
+    return waiter->mode == LOCK_SHARED || permits <= lock->row.limit;
 }
