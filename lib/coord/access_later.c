@@ -72,7 +72,7 @@ static struct key rights_key(uint64_t request)
 {
     struct key key = key_of(KEY_WAIT);
     key_number(&key, request);
-    key_byte(&key, 'r');
+    key_byte(&key, WAIT_ROW_RIGHTS);
     return key;
 }
 

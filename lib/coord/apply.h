@@ -114,8 +114,11 @@ bool row_next(struct apply *apply, struct key *from, size_t head, struct slice *
               const struct record *record, void *data);
 bool row_put(struct apply *apply, struct slice key, const struct record *record, const void *data);
 
-/* Waits: the request of entry `index` waits for (primitive, what), e.g. a place in a lock's queue. */
-void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struct slice what);
+/* A tag is a byte string by which a primitive identifies the subject of a wait, a timer, deferred work or an
+ * attachment to a lease. The engine stores the tag and passes it back to the primitive without interpreting it. */
+
+/* Waits: the request of entry `index` waits for (primitive, tag), e.g. a place in a lock's queue. */
+void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struct slice tag);
 void wait_forget(struct apply *apply, uint64_t index); /* answered, or taken over */
 /* Who asked in the entry of that request, which waits or is this one's; empty: access control was off. */
 struct slice wait_by(struct apply *apply, uint64_t index);
@@ -123,20 +126,20 @@ struct slice wait_by(struct apply *apply, uint64_t index);
  * FENCED, and the next one has its turn. Asked before every grant after a wait. */
 bool wait_is_fenced(struct apply *apply, uint64_t index);
 
-/* Deferred work: the primitive's `deferred` is called with `what` in an entry of its own soon, once, the
+/* Deferred work: the primitive's `deferred` is called with `tag` in an entry of its own soon, once, the
  * oldest first. Used where one entry must not grant twice on the same object, since a token is the index of
  * the entry that granted. */
-void work_defer(struct apply *apply, uint8_t primitive, struct slice what);
+void work_defer(struct apply *apply, uint8_t primitive, struct slice tag);
 
-/* Timers: the primitive's `timer` is called with (at_ms, what) in an entry stamped at_ms or later; in the
- * order of time, and never before. `what` is at most 490 bytes. The same again is the same. */
-void timer_set(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice what);
-void timer_clear(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice what);
+/* Timers: the primitive's `timer` is called with (at_ms, tag) in an entry stamped at_ms or later; in the
+ * order of time, and never before. `tag` is at most 490 bytes. The same again is the same. */
+void timer_set(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice tag);
+void timer_clear(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice tag);
 /* The one timer whose time a row keeps in *slot_ms; 0: none is set, or none wanted. True when it moved. */
-bool timer_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive, struct slice what);
+bool timer_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive, struct slice tag);
 /* The same for a time of day (daytime.h). Below level 3 it is one of entries, and may still stand there
  * later: `timer` may then be called before the time has come. */
 bool timer_move_wall_time(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive,
-                          struct slice what);
+                          struct slice tag);
 
 #endif

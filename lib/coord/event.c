@@ -205,10 +205,10 @@ static void go_on_later(struct apply *apply)
     if (rule_holds(apply, RULE_HISTORY_TRIM_DEFERRED)) work_defer(apply, WATCH_CODE, slice_of(NULL, 0));
 }
 
-void events_deferred(struct apply *apply, struct slice what)
+void events_deferred(struct apply *apply, struct slice tag)
 {
     struct row newest;
-    (void)what;
+    (void)tag;
     if (newest_row(apply->rows, &newest) && trim(apply, &newest, UINT64_MAX)) go_on_later(apply);
 }
 

@@ -49,7 +49,7 @@ void event_add(struct apply *apply, const struct primitive *primitive, uint8_t k
 /* Writes the entry's events into their row, and trims the history. Called once an entry, by coord_apply. */
 void events_keep(struct apply *apply);
 /* Trims on, where one entry had too much to trim. */
-void events_deferred(struct apply *apply, struct slice what);
+void events_deferred(struct apply *apply, struct slice tag);
 
 /* The events of the first entry after `after` that has any, as a chain; NULL: there is none. Complete
  * (event_read), in the arena. */

@@ -30,7 +30,7 @@ static struct key offer_key(uint64_t index)
     return key;
 }
 
-static struct slice what_of(const struct key *key)
+static struct slice tag_of(const struct key *key)
 {
     return slice_skip(key_slice(key), 1);
 }
@@ -55,7 +55,7 @@ void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t 
     struct key key = offer_key(index);
     CHECK(operation->undo);
     row_put(apply, key_slice(&key), &offer_record, &offer);
-    lease_attach(apply, origin, wait_primitive.code, what_of(&key));
+    lease_attach(apply, origin, wait_primitive.code, tag_of(&key));
     wait_register(apply, index, wait_primitive.code, slice_of(NULL, 0));
     apply_offer_to(apply, index, outcome, operation->result, result);
 }
@@ -76,7 +76,7 @@ static struct offer remove_offer(struct apply *apply, uint64_t index)
     key_number(&wait, index);
     rows_delete(apply->rows, key_slice(&key));
     rows_delete(apply->rows, key_slice(&wait));
-    lease_detach(apply, offer.session, wait_primitive.code, what_of(&key));
+    lease_detach(apply, offer.session, wait_primitive.code, tag_of(&key));
     return offer;
 }
 
@@ -250,20 +250,20 @@ const struct operation_result *offer_take(struct apply *apply, uint64_t index)
     return answer;
 }
 
-void offer_wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason)
+void offer_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
 {
-    (void)what;
+    (void)tag;
     if (reason == END_CLIENT_GONE)
         offer_take_back(apply, index);
     else
         wait_register(apply, index, wait_primitive.code, slice_of(NULL, 0));
 }
 
-void offer_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+void offer_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     uint64_t index;
     (void)lease, (void)reason;
-    CHECK(take_u64be(&what, &index));
+    CHECK(take_u64be(&tag, &index));
     apply_answer_to(apply, index, OUTCOME_SESSION_OVER, NULL, NULL);
     offer_take_back(apply, index);
 }

@@ -54,9 +54,9 @@ bool offer_take_back(struct apply *apply, uint64_t index);
 
 /* For wait.c. A client whose wait has expired still waits for its answer, if its node still lives: the offer
  * stands until that takes it. */
-void offer_wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason);
+void offer_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
 /* The session to which it is attached has ended. */
-void offer_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
+void offer_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 void offer_check(struct rows *rows, struct arena *arena);
 
 #endif

@@ -157,25 +157,25 @@ struct primitive {
     uint8_t code; /* in attachments, waits, timers and deferred work; for ever */
     const struct operation *operations;
     size_t operation_count;
-    /* A lease has ended to which this primitive attached `what` (lease_attach). The attachment is gone
+    /* A lease has ended to which this primitive attached `tag` (lease_attach). The attachment is gone
      * already. */
-    void (*lease_ended)(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
+    void (*lease_ended)(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
     /* So much for leases that ended together: what it kept in hand from one to the next goes into the rows.
      * May be NULL. */
     void (*leases_ended)(struct apply *apply);
-    /* The wait registered as (index, what) is over without a grant: END_TIMEOUT or END_CLIENT_GONE. The
-     * registration is gone already. Of a request that waited to be done again (redo.h) `what` is the name of
+    /* The wait registered as (index, tag) is over without a grant: END_TIMEOUT or END_CLIENT_GONE. The
+     * registration is gone already. Of a request that waited to be done again (redo.h) `tag` is the name of
      * its object; and the reason is END_EXPIRED with the lease that it named, END_TIMEOUT if it may come
      * again, since only its node has gone. May be NULL. */
-    void (*wait_ended)(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason);
+    void (*wait_ended)(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
     /* Of what it attached to a lease: its path for people ("/locks/deploy"), and how many wait for it. Either
      * may be NULL. */
-    struct slice (*path)(struct apply *apply, struct slice what);
-    uint64_t (*waiters)(struct apply *apply, struct slice what);
+    struct slice (*path)(struct apply *apply, struct slice tag);
+    uint64_t (*waiters)(struct apply *apply, struct slice tag);
     /* Of what it attached to a lease: a request that its holder give it up, NULL: none. May be NULL. */
-    const struct yield_request *(*yield)(struct apply *apply, struct slice what);
+    const struct yield_request *(*yield)(struct apply *apply, struct slice tag);
     /* Whether an attachment is a grant, as opposed to a wait. Needed only by primitives with hold streams. */
-    bool (*is_grant)(struct slice what);
+    bool (*is_grant)(struct slice tag);
     /* Whether a stored response describes a grant that the client has lost although its lease is alive. The
      * engine asks before it replays the response to an idempotent retry. May be NULL. */
     bool (*grant_is_lost)(struct apply *apply, const struct operation_result *result);
@@ -196,10 +196,10 @@ struct primitive {
     void (*event_read)(struct rows *rows, struct arena *arena, struct event *event);
     /* An event leaves the history: rows kept only for its sake can go. May be NULL. */
     void (*event_gone)(struct apply *apply, const struct event *event);
-    /* What work_defer put off: go on with `what`. */
-    void (*deferred)(struct apply *apply, struct slice what);
+    /* What work_defer put off: go on with `tag`. */
+    void (*deferred)(struct apply *apply, struct slice tag);
     /* The time of a timer has come (timer_set). */
-    void (*timer)(struct apply *apply, uint64_t at_ms, struct slice what);
+    void (*timer)(struct apply *apply, uint64_t at_ms, struct slice tag);
     /* The time of day was set, or began to be one of its own. May be NULL. */
     void (*clock_set)(struct apply *apply);
     /* What one can wait for; the last one has no type. NULL: nothing. */

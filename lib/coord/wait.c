@@ -61,20 +61,20 @@ static const struct primitive *take_work(struct apply *apply, struct slice key, 
 static struct key fence_key(uint64_t index)
 {
     struct key key = wait_key(index);
-    key_byte(&key, 'f');
+    key_byte(&key, WAIT_ROW_FENCE);
     return key;
 }
 
 static struct key caller_key(uint64_t index)
 {
     struct key key = wait_key(index);
-    key_byte(&key, 'b');
+    key_byte(&key, WAIT_ROW_CALLER);
     return key;
 }
 
-void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struct slice what)
+void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struct slice tag)
 {
-    put_work(apply->rows, wait_key(index), primitive, what);
+    put_work(apply->rows, wait_key(index), primitive, tag);
     if (apply->checked && index == apply->index) {
         put_work(apply->rows, caller_key(index), wait_primitive.code, apply->identity->name);
         access_wait_begins(apply);
@@ -118,12 +118,12 @@ void wait_forget(struct apply *apply, uint64_t index)
         rows_delete(apply->rows, key_slice(&key));
 }
 
-void work_defer(struct apply *apply, uint8_t primitive, struct slice what)
+void work_defer(struct apply *apply, uint8_t primitive, struct slice tag)
 {
     struct key key = key_of(KEY_DEFERRED);
     key_number(&key, apply->index);
     key_number(&key, apply->deferred_count++);
-    put_work(apply->rows, key, primitive, what);
+    put_work(apply->rows, key, primitive, tag);
 }
 
 static bool first_deferred(struct rows *rows, struct slice *key, struct slice *value)
@@ -172,33 +172,33 @@ static bool clear_timer(struct apply *apply, enum key_kind list, uint64_t at_ms,
     return rows_delete(apply->rows, key_slice(&key));
 }
 
-void timer_set(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice what)
+void timer_set(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice tag)
 {
-    set_timer(apply, KEY_TIMER, at_ms, primitive, what);
+    set_timer(apply, KEY_TIMER, at_ms, primitive, tag);
 }
 
-void timer_clear(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice what)
+void timer_clear(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice tag)
 {
-    clear_timer(apply, KEY_TIMER, at_ms, primitive, what);
+    clear_timer(apply, KEY_TIMER, at_ms, primitive, tag);
 }
 
-bool timer_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive, struct slice what)
+bool timer_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive, struct slice tag)
 {
     if (*slot_ms == at_ms) return false;
-    if (*slot_ms && !MUTANT(86)) timer_clear(apply, *slot_ms, primitive, what);
-    if (at_ms) timer_set(apply, at_ms, primitive, what);
+    if (*slot_ms && !MUTANT(86)) timer_clear(apply, *slot_ms, primitive, tag);
+    if (at_ms) timer_set(apply, at_ms, primitive, tag);
     *slot_ms = at_ms;
     return true;
 }
 
 bool timer_move_wall_time(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive,
-                          struct slice what)
+                          struct slice tag)
 {
     bool moved = *slot_ms != at_ms;
-    if (!rule_holds(apply, RULE_WALL_TIME)) return timer_move(apply, slot_ms, at_ms, primitive, what);
-    if (*slot_ms && !clear_timer(apply, KEY_DAY_TIMER, *slot_ms, primitive, what))
-        timer_clear(apply, *slot_ms, primitive, what);
-    if (at_ms) set_timer(apply, KEY_DAY_TIMER, at_ms, primitive, what);
+    if (!rule_holds(apply, RULE_WALL_TIME)) return timer_move(apply, slot_ms, at_ms, primitive, tag);
+    if (*slot_ms && !clear_timer(apply, KEY_DAY_TIMER, *slot_ms, primitive, tag))
+        timer_clear(apply, *slot_ms, primitive, tag);
+    if (at_ms) set_timer(apply, KEY_DAY_TIMER, at_ms, primitive, tag);
     *slot_ms = at_ms;
     return moved;
 }

@@ -4,6 +4,9 @@
 
 #include "coord/apply.h"
 
+/* The last byte of the keys of the optional rows that accompany a wait. The letters are stored. */
+enum { WAIT_ROW_CALLER = 'b', WAIT_ROW_FENCE = 'f', WAIT_ROW_RIGHTS = 'r' };
+
 extern const struct primitive wait_primitive;
 
 /* Proposed by the node that has the client: what its request was offered (offer.h) is taken. */

@@ -345,9 +345,9 @@ static void token_delete(struct apply *apply, const void *args)
     apply_answer(apply, there && revoke(apply, name) ? OUTCOME_NOTHING : OUTCOME_TOKEN_NOT_FOUND, NULL, NULL);
 }
 
-static void timer(struct apply *apply, uint64_t at_ms, struct slice what)
+static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
-    if (!secrets_timer(apply, at_ms, what)) CHECK(revoke(apply, what));
+    if (!secrets_timer(apply, at_ms, tag)) CHECK(revoke(apply, tag));
 }
 
 static void token_get(struct apply *apply, const void *args)

@@ -16,24 +16,24 @@ static struct token_secret secret_at(const struct token_row *row, size_t i)
     return row->secrets.count ? secrets[i] : (struct token_secret){.digest = row->digest};
 }
 
-static struct key timer_what(struct slice name)
+static struct key timer_tag(struct slice name)
 {
-    struct key what = {.size = 0};
-    key_name(&what, name);
-    return what;
+    struct key tag = {.size = 0};
+    key_name(&tag, name);
+    return tag;
 }
 
 /* Retires the secrets whose grace period has ended, and sets the timer for the next one. */
 static void retire(struct apply *apply, struct slice name, struct token_row *row)
 {
     struct token_secret *secrets = row->secrets.items;
-    struct key what = timer_what(name);
+    struct key tag = timer_tag(name);
     uint64_t next_ms = 0;
     for (size_t i = 0; i + 1 < row->secrets.count; i++) {
         secrets[i].retired |= secrets[i].until_ms <= apply->time_ms;
         if (!secrets[i].retired && (!next_ms || secrets[i].until_ms < next_ms)) next_ms = secrets[i].until_ms;
     }
-    timer_move(apply, &row->retire_ms, next_ms, AUTH_CODE, key_slice(&what));
+    timer_move(apply, &row->retire_ms, next_ms, AUTH_CODE, key_slice(&tag));
 }
 
 struct slice secrets_rotate(struct apply *apply, struct slice name, struct token_row *row,
@@ -76,10 +76,10 @@ uint64_t secrets_grace_end_ms(const struct token_row *row)
     return previous.retired ? 0 : previous.until_ms;
 }
 
-bool secrets_timer(struct apply *apply, uint64_t at_ms, struct slice what)
+bool secrets_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
-    if (what.data[what.size - 1] != 0) return false;
-    struct slice name = slice_of(what.data, what.size - 1);
+    if (tag.data[tag.size - 1] != 0) return false;
+    struct slice name = slice_of(tag.data, tag.size - 1);
     struct key key = key_with(KEY_TOKEN, name);
     struct token_row row;
     CHECK(row_get(apply, key_slice(&key), &token_row_record, &row) && row.retire_ms == at_ms);
@@ -91,12 +91,12 @@ bool secrets_timer(struct apply *apply, uint64_t at_ms, struct slice what)
 
 void secrets_delete(struct apply *apply, struct slice name, const struct token_row *row)
 {
-    struct key what = timer_what(name);
+    struct key tag = timer_tag(name);
     for (size_t i = 0; i < count_of(row); i++) {
         struct key credential = key_with(KEY_CREDENTIAL, secret_at(row, i).digest);
         CHECK(rows_delete(apply->rows, key_slice(&credential)));
     }
-    if (row->retire_ms) timer_clear(apply, row->retire_ms, AUTH_CODE, key_slice(&what));
+    if (row->retire_ms) timer_clear(apply, row->retire_ms, AUTH_CODE, key_slice(&tag));
 }
 
 size_t secrets_check(struct rows *rows, struct slice name, const struct token_row *row)

@@ -4,7 +4,7 @@
  * is then retired by a timer. Retired secrets keep their KEY_CREDENTIAL rows, because a request that is still
  * in flight may name one. The first secret is kept permanently, because stored callers name it.
  *
- * The `what` of the timer is the token's name and a zero byte. The name alone is the timer of its expiry. */
+ * The `tag` of the timer is the token's name and a zero byte. The name alone is the timer of its expiry. */
 #ifndef COORDD_COORD_PRIMITIVE_AUTH_SECRETS_H
 #define COORDD_COORD_PRIMITIVE_AUTH_SECRETS_H
 
@@ -17,7 +17,7 @@ struct slice secrets_rotate(struct apply *apply, struct slice name, struct token
 /* When the last old secret stops being valid; 0 if none is valid. */
 uint64_t secrets_grace_end_ms(const struct token_row *row);
 /* Ends grace periods. Returns false if the timer is not one of this file. */
-bool secrets_timer(struct apply *apply, uint64_t at_ms, struct slice what);
+bool secrets_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 /* Deletes the credentials and the timer of a token that is being revoked. */
 void secrets_delete(struct apply *apply, struct slice name, const struct token_row *row);
 /* Aborts unless every secret leads to the token, and returns how many there are. */

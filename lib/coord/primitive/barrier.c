@@ -213,12 +213,12 @@ static void lose(struct apply *apply, struct barrier *barrier, const struct pers
     save(apply, barrier, breaks ? BARRIER_BROKE : BARRIER_CHANGED);
 }
 
-static void lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct barrier barrier;
     (void)reason;
-    CHECK(simple_load(apply, &kind, slice_take_until(&what, 0), &barrier));
-    const struct person *dead = find(&barrier, what, 0);
+    CHECK(simple_load(apply, &kind, slice_take_until(&tag, 0), &barrier));
+    const struct person *dead = find(&barrier, tag, 0);
     CHECK(dead && dead->lease == lease);
     lose(apply, &barrier, dead, false);
 }

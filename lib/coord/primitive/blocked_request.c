@@ -33,10 +33,10 @@ static struct key line_of(const struct operation *operation, struct slice name)
     return key;
 }
 
-/* One that waits; `what`, its row's key without the kind, is also how it is attached and waits. */
+/* One that waits; `tag`, its row's key without the kind, is also how it is attached and waits. */
 struct standing {
     struct apply *apply;
-    struct slice what, name;
+    struct slice tag, name;
     uint64_t request;
     struct redo_row row;
     const struct operation_item *item;
@@ -45,13 +45,13 @@ struct standing {
 enum { HEAD = 2, PLACE = 8 /* bytes: the operation's code, the entry index */ };
 
 /* False: it waits no more. */
-static bool load(struct standing *standing, struct apply *apply, struct slice what)
+static bool load(struct standing *standing, struct apply *apply, struct slice tag)
 {
     struct key key = key_of(KEY_BLOCKED_REQUEST);
-    key_bytes(&key, what);
-    *standing = (struct standing){.apply = apply, .what = arena_copy(apply->arena, what)};
-    struct slice place = slice_skip(standing->what, what.size - PLACE);
-    standing->name = slice_of(standing->what.data + HEAD, what.size - HEAD - 1 - PLACE);
+    key_bytes(&key, tag);
+    *standing = (struct standing){.apply = apply, .tag = arena_copy(apply->arena, tag)};
+    struct slice place = slice_skip(standing->tag, tag.size - PLACE);
+    standing->name = slice_of(standing->tag.data + HEAD, tag.size - HEAD - 1 - PLACE);
     CHECK(take_u64be(&place, &standing->request));
     if (!row_get(apply, key_slice(&key), &row_record, &standing->row)) return false;
     standing->item = standing->row.operation.items;
@@ -66,9 +66,9 @@ static struct waiter waiter_of(const struct standing *standing)
 static void leave(const struct standing *standing)
 {
     struct key key = key_of(KEY_BLOCKED_REQUEST);
-    key_bytes(&key, standing->what);
+    key_bytes(&key, standing->tag);
     CHECK(rows_delete(standing->apply->rows, key_slice(&key)));
-    waiter_detach(standing->apply, waiter_of(standing), REDO_CODE, standing->what);
+    waiter_detach(standing->apply, waiter_of(standing), REDO_CODE, standing->tag);
 }
 
 bool blocked_request_wait(struct apply *apply, const struct operation *operation, struct slice name,
@@ -230,22 +230,22 @@ void blocked_request_retry(struct apply *apply, const struct operation *operatio
 
 static void go_on_behind(const struct standing *standing)
 {
-    go_on(standing->apply, slice_of(standing->what.data, standing->what.size - PLACE));
+    go_on(standing->apply, slice_of(standing->tag.data, standing->tag.size - PLACE));
 }
 
-static void lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct standing standing;
     (void)reason;
-    CHECK(load(&standing, apply, what));
+    CHECK(load(&standing, apply, tag));
     end(&standing, standing.row.lease == lease ? OUTCOME_LEASE_OVER : OUTCOME_SESSION_OVER);
     go_on_behind(&standing);
 }
 
-static void wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason)
+static void wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
 {
     struct standing standing;
-    CHECK(load(&standing, apply, what) && standing.request == index);
+    CHECK(load(&standing, apply, tag) && standing.request == index);
     enum outcome ended =
         reason == END_CLIENT_GONE ? OUTCOME_NOTHING : waiter_ended(apply, waiter_of(&standing));
     if (ended)

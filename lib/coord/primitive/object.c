@@ -9,7 +9,7 @@ const char *const object_conflict_choices[] = {"takeover", "reject", NULL};
 
 /* --- what is attached to leases --- */
 
-struct slice object_what(struct apply *apply, struct slice name, char kind, struct slice rest)
+struct slice object_tag(struct apply *apply, struct slice name, char kind, struct slice rest)
 {
     struct key key;
     key.size = 0;
@@ -19,13 +19,13 @@ struct slice object_what(struct apply *apply, struct slice name, char kind, stru
     return arena_copy(apply->arena, key_slice(&key));
 }
 
-bool object_parse_what(struct slice what, struct slice *name, char *kind, struct slice *rest)
+bool object_parse_tag(struct slice tag, struct slice *name, char *kind, struct slice *rest)
 {
-    const uint8_t *zero = what.size ? memchr(what.data, 0, what.size) : NULL;
-    if (!zero || (size_t)(zero - what.data) + 2 > what.size) return false;
-    *name = slice_of(what.data, (size_t)(zero - what.data));
+    const uint8_t *zero = tag.size ? memchr(tag.data, 0, tag.size) : NULL;
+    if (!zero || (size_t)(zero - tag.data) + 2 > tag.size) return false;
+    *name = slice_of(tag.data, (size_t)(zero - tag.data));
     *kind = (char)zero[1];
-    *rest = slice_skip(what, name->size + 2);
+    *rest = slice_skip(tag, name->size + 2);
     return true;
 }
 
@@ -36,7 +36,7 @@ bool object_attached(struct apply *apply, uint64_t lease, uint8_t primitive, str
     struct slice key, value;
     key_number(&from, lease);
     key_byte(&from, primitive);
-    key_bytes(&from, object_what(apply, name, kind, slice_of(NULL, 0)));
+    key_bytes(&from, object_tag(apply, name, kind, slice_of(NULL, 0)));
     if (!rows_seek(apply->rows, key_slice(&from), &key, &value) || !slice_starts_with(key, key_slice(&from)))
         return false;
     *rest = slice_skip(arena_copy(apply->arena, key), from.size);

@@ -1,7 +1,7 @@
 /* What named objects (locks, elections) have in common: the keys by which they are attached to leases and
  * wait, the leases that clients name, and the bound on idle ones.
  *
- * `what`, the key of an attachment or a wait, is: name 0 kind rest, where kind is a letter of the
+ * `tag`, the key of an attachment or a wait, is: name 0 kind rest, where kind is a letter of the
  * primitive's.
  *
  * Rows of the bound, of each kind of object apart:
@@ -13,8 +13,8 @@
 #include "coord/apply.h"
 #include "coord/store/key.h"
 
-struct slice object_what(struct apply *apply, struct slice name, char kind, struct slice rest);
-bool object_parse_what(struct slice what, struct slice *name, char *kind, struct slice *rest);
+struct slice object_tag(struct apply *apply, struct slice name, char kind, struct slice rest);
+bool object_parse_tag(struct slice tag, struct slice *name, char *kind, struct slice *rest);
 /* The rest of the first attachment (lease, primitive, name, kind), in the arena; false: there is none. */
 bool object_attached(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice name, char kind,
                      struct slice *rest);

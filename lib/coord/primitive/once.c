@@ -165,11 +165,11 @@ static void fail(struct apply *apply, const void *args)
     end_work(apply, args, ONCE_OPEN, ONCE_FAILED);
 }
 
-static void lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct once once;
     (void)reason;
-    CHECK(simple_load(apply, &kind, what, &once) && once.lease == lease);
+    CHECK(simple_load(apply, &kind, tag, &once) && once.lease == lease);
     end(apply, &once, once.at_most_once ? ONCE_LOST : ONCE_OPEN, ONCE_ABANDONED);
 }
 
@@ -182,10 +182,10 @@ static void reopen(struct apply *apply, struct once *once)
     simple_save(apply, &kind, once, ONCE_REOPENED);
 }
 
-static void timer(struct apply *apply, uint64_t at_ms, struct slice what)
+static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct once once;
-    CHECK(simple_load(apply, &kind, what, &once) && once.reopens_ms == at_ms && once.state >= ONCE_DONE);
+    CHECK(simple_load(apply, &kind, tag, &once) && once.reopens_ms == at_ms && once.state >= ONCE_DONE);
     reopen(apply, &once);
 }
 

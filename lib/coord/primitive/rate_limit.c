@@ -67,19 +67,19 @@ SIMPLE_KIND(limit, "/limits/", "limits", limit_record, KEY_LIMIT, .kept = &kept,
 
 static void wait_until(struct apply *apply, struct slice name, uint64_t at_ms)
 {
-    struct key what = {.size = 0};
-    key_name(&what, name);
-    key_number(&what, at_ms);
-    key_number(&what, apply->index);
-    key_number(&what, apply->origin);
-    waiter_attach(apply, (struct waiter){0, apply->origin, apply->index}, LIMIT_CODE, key_slice(&what));
-    timer_set(apply, at_ms, LIMIT_CODE, key_slice(&what));
+    struct key tag = {.size = 0};
+    key_name(&tag, name);
+    key_number(&tag, at_ms);
+    key_number(&tag, apply->index);
+    key_number(&tag, apply->origin);
+    waiter_attach(apply, (struct waiter){0, apply->origin, apply->index}, LIMIT_CODE, key_slice(&tag));
+    timer_set(apply, at_ms, LIMIT_CODE, key_slice(&tag));
     apply_waits(apply);
 }
 
-static void end_wait(struct apply *apply, struct slice what, enum outcome outcome)
+static void end_wait(struct apply *apply, struct slice tag, enum outcome outcome)
 {
-    struct slice rest = what, name = slice_take_until(&rest, 0);
+    struct slice rest = tag, name = slice_take_until(&rest, 0);
     struct waiter waiter = {0};
     struct limit limit;
     uint64_t at_ms;
@@ -87,34 +87,34 @@ static void end_wait(struct apply *apply, struct slice what, enum outcome outcom
           take_u64be(&rest, &waiter.session));
     enum outcome refusal = access_wait_refusal(apply, waiter.request);
     if (outcome == OUTCOME_OK && waiter_ended(apply, waiter)) outcome = waiter_ended(apply, waiter);
-    timer_clear(apply, at_ms, LIMIT_CODE, what);
-    waiter_detach(apply, waiter, LIMIT_CODE, what);
+    timer_clear(apply, at_ms, LIMIT_CODE, tag);
+    waiter_detach(apply, waiter, LIMIT_CODE, tag);
     simple_load(apply, &kind, name, &limit);
     if (outcome != OUTCOME_NOTHING)
         apply_answer_to(apply, waiter.request, outcome, &limit_record, simple_copy(apply, &kind, &limit));
     if (refusal) access_wait_conceal(apply, waiter.request, refusal);
 }
 
-static void timer(struct apply *apply, uint64_t at_ms, struct slice what)
+static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     (void)at_ms;
-    end_wait(apply, what, OUTCOME_OK);
+    end_wait(apply, tag, OUTCOME_OK);
 }
 
 /* Who has waited as long as it would is a moment before its time, since its request took one to come here: it
  * waits on. */
-static void wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason)
+static void wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
 {
     if (reason == END_TIMEOUT)
-        wait_register(apply, index, LIMIT_CODE, what);
+        wait_register(apply, index, LIMIT_CODE, tag);
     else
-        end_wait(apply, what, OUTCOME_NOTHING);
+        end_wait(apply, tag, OUTCOME_NOTHING);
 }
 
-static void lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     (void)lease, (void)reason;
-    end_wait(apply, what, OUTCOME_SESSION_OVER);
+    end_wait(apply, tag, OUTCOME_SESSION_OVER);
 }
 
 /* --- take --- */

@@ -41,9 +41,9 @@ const void *simple_copy(struct apply *apply, const struct simple_kind *kind, con
     return arena_copy(apply->arena, slice_of(object, kind->record->size)).data;
 }
 
-struct slice simple_path(struct apply *apply, const struct simple_kind *kind, struct slice what)
+struct slice simple_path(struct apply *apply, const struct simple_kind *kind, struct slice tag)
 {
-    struct slice name = slice_take_until(&what, 0);
+    struct slice name = slice_take_until(&tag, 0);
     return arena_printf(apply->arena, "%s%.*s", kind->parent, SLICE_ARGS(name));
 }
 
@@ -90,15 +90,15 @@ static struct key attached_as(struct slice name, struct slice id)
 void simple_attach(struct apply *apply, const struct simple_kind *kind, struct slice name, struct slice id,
                    uint64_t lease)
 {
-    struct key what = attached_as(name, id);
-    lease_attach(apply, lease, kind->primitive->code, key_slice(&what));
+    struct key tag = attached_as(name, id);
+    lease_attach(apply, lease, kind->primitive->code, key_slice(&tag));
 }
 
 void simple_detach(struct apply *apply, const struct simple_kind *kind, struct slice name, struct slice id,
                    uint64_t lease)
 {
-    struct key what = attached_as(name, id);
-    lease_detach(apply, lease, kind->primitive->code, key_slice(&what));
+    struct key tag = attached_as(name, id);
+    lease_detach(apply, lease, kind->primitive->code, key_slice(&tag));
 }
 
 bool simple_later(struct apply *apply, const struct simple_kind *kind, const struct operation *operation,

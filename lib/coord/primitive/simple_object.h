@@ -88,7 +88,7 @@ extern const struct record simple_name_record, simple_list_record;
 void simple_get(struct apply *apply, const struct simple_kind *kind, const void *args);
 void simple_list(struct apply *apply, const struct simple_kind *kind, const void *args);
 /* Of its name, or of what is attached to a lease. */
-struct slice simple_path(struct apply *apply, const struct simple_kind *kind, struct slice what);
+struct slice simple_path(struct apply *apply, const struct simple_kind *kind, struct slice tag);
 /* Of the first one on: each is right, and attached to its `lease` as its name, if it has one. */
 void simple_check(struct rows *rows, struct arena *arena, const struct simple_kind *kind);
 /* The same as functions of a file whose objects are of `kind`, for its tables. */
@@ -101,9 +101,9 @@ void simple_check(struct rows *rows, struct arena *arena, const struct simple_ki
     {                                                                                                        \
         simple_list(apply, &kind, args);                                                                     \
     }                                                                                                        \
-    static struct slice path(struct apply *apply, struct slice what)                                         \
+    static struct slice path(struct apply *apply, struct slice tag)                                          \
     {                                                                                                        \
-        return simple_path(apply, &kind, what);                                                              \
+        return simple_path(apply, &kind, tag);                                                               \
     }                                                                                                        \
     static void check(struct rows *rows, struct arena *arena)                                                \
     {                                                                                                        \

@@ -13,19 +13,19 @@ static uint64_t session_of(const struct apply *apply, struct waiter waiter)
 }
 
 /* One that began at level 1 may have outlived its session: it leaves when its turn comes. */
-void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice what)
+void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag)
 {
     uint64_t session = session_of(apply, waiter);
-    if (waiter.lease) lease_attach(apply, waiter.lease, primitive, what);
-    if (session && waiter_is_heard(apply, waiter)) lease_attach(apply, session, primitive, what);
-    if (waiter.request) wait_register(apply, waiter.request, primitive, what);
+    if (waiter.lease) lease_attach(apply, waiter.lease, primitive, tag);
+    if (session && waiter_is_heard(apply, waiter)) lease_attach(apply, session, primitive, tag);
+    if (waiter.request) wait_register(apply, waiter.request, primitive, tag);
 }
 
 /* Nothing happens where it is not attached. */
-void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice what)
+void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag)
 {
-    if (waiter.lease) lease_detach(apply, waiter.lease, primitive, what);
-    if (waiter.session) lease_detach(apply, waiter.session, primitive, what);
+    if (waiter.lease) lease_detach(apply, waiter.lease, primitive, tag);
+    if (waiter.session) lease_detach(apply, waiter.session, primitive, tag);
     if (waiter.request) wait_forget(apply, waiter.request);
 }
 

@@ -21,10 +21,10 @@ struct waiter {
     uint64_t request; /* the entry whose request is answered; 0: nobody listens (waiter_stays) */
 };
 
-/* It joins a queue, or leaves it: `what` is the primitive's key of the waiter, on leases and in the wait of
+/* It joins a queue, or leaves it: `tag` is the primitive's key of the waiter, on leases and in the wait of
  * its request. */
-void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice what);
-void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice what);
+void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag);
+void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag);
 
 /* The session of its node lives: without that nobody may begin to wait. */
 bool waiter_is_heard(struct apply *apply, struct waiter waiter);

@@ -73,7 +73,7 @@ static void as_many_as_fit_hang_on_a_lease(void **state)
         char other[16];
         snprintf(other, sizeof other, "other%u", i);
         lease_attach(&apply, lease, ELECTION_CODE,
-                     object_what(&apply, slice_text(other), 'x', slice_of(NULL, 0)));
+                     object_tag(&apply, slice_text(other), 'x', slice_of(NULL, 0)));
     }
     campaign(world, "x", lease, OUTCOME_LEASE_FULL);
     char put[80];

@@ -36,12 +36,12 @@ static void a_running_task_is_asked_to_stop_and_taken_away_after_the_grace(void 
     SAYS("\"cancel_requested\":true,\"cancel_reason\":\"why not\"");
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);
-    const struct yield_request *yield = queue_yield(&apply, task_what(&apply, 1));
+    const struct yield_request *yield = queue_yield(&apply, task_tag(&apply, 1));
     assert_true(yield != NULL);
     assert_text(yield->owner, "cancel");
     assert_text(yield->reason, "why not");
     assert_int_equal(yield->since_ms, world->time_ms);
-    assert_text(queue_what_path(&apply, task_what(&apply, 1)), "/queues/q/tasks/1");
+    assert_text(queue_tag_path(&apply, task_tag(&apply, 1)), "/queues/q/tasks/1");
     pass(world, 9999);
     assert_state(world, 1, TASK_CLAIMED);
     pass(world, 1);

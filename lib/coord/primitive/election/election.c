@@ -504,7 +504,7 @@ static bool is_grant(struct slice what)
 {
     struct slice name, rest;
     char kind;
-    return object_parse_what(what, &name, &kind, &rest) && kind == 't';
+    return object_parse_tag(what, &name, &kind, &rest) && kind == ELECTION_TAG_TERM;
 }
 
 const struct primitive election_primitive = {

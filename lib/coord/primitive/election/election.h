@@ -43,6 +43,14 @@ enum {
     ELECTION_PRIORITY_MAX = 255
 };
 
+/* The kinds of tags (object.h) that elections use in attachments, waits and timers. The letters are stored. */
+enum {
+    ELECTION_TAG_TERM = 't',      /* the current leadership term */
+    ELECTION_TAG_CANDIDATE = 'c', /* a candidate, followed by its place in the queue */
+    ELECTION_TAG_PLACE = 'p',     /* the remembered place of a candidate that has left */
+    ELECTION_TAG_PIN = 'g'        /* keeps a lease alive within one entry, while one wait replaces another */
+};
+
 struct term {
     uint64_t token, lease, since_ms;
     struct slice candidate, value;
@@ -118,7 +126,7 @@ void election_hold(struct arena *arena, const void *args, struct watch_request *
 extern const struct record election_yield_record, election_yielding_record, election_yield_event_record;
 void election_yield(struct apply *apply, const void *args);
 const struct yield_request *election_yield_of(const struct election *election); /* NULL: none */
-const struct yield_request *election_asked(struct apply *apply, struct slice what);
+const struct yield_request *election_asked(struct apply *apply, struct slice tag);
 
 /* election_row.c */
 void election_load(struct election *election, struct apply *apply, struct slice name);
@@ -131,7 +139,7 @@ void election_delete(struct election *election, const struct candidacy *candidac
 struct slice election_place(struct apply *apply, const struct candidacy *candidacy);
 bool election_awaited_by(struct election *election, uint64_t lease, struct candidacy *candidacy);
 struct key election_left_key(struct slice name, uint64_t lease);
-bool election_attached(struct apply *apply, uint64_t lease, struct slice what);
+bool election_attached(struct apply *apply, uint64_t lease, struct slice tag);
 extern const struct record election_candidacy_record;
 void election_check(struct rows *rows, struct arena *arena);
 
@@ -143,9 +151,9 @@ void election_end_term(struct election *election, enum end_reason reason, struct
 void election_enqueue(struct election *election, const struct candidacy *candidacy);
 void election_dequeue(struct election *election, const struct candidacy *candidacy);
 void election_advance(struct election *election); /* nobody leads: the first in the queue does, if it can */
-void election_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
-void election_wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason);
-void election_deferred(struct apply *apply, struct slice what);
+void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
+void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
+void election_deferred(struct apply *apply, struct slice tag);
 
 /* election_place.c */
 /* Of one that leaves the queue because its client or node has gone, while it is attached to its lease. */
@@ -153,7 +161,7 @@ void election_remember_place(struct election *election, const struct candidacy *
 /* Where it stood, for a lease that comes back for the same. */
 void election_come_back(struct election *election, struct candidacy *candidacy);
 void election_forget_place(struct election *election, uint64_t lease); /* if there is one */
-void election_timer(struct apply *apply, uint64_t at_ms, struct slice what);
+void election_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 void election_check_places(struct apply *apply);
 
 /* election_view.c */
@@ -184,8 +192,8 @@ void election_emit(struct election *election, enum election_event event, const s
 void election_get(struct apply *apply, const void *args);
 void election_list(struct apply *apply, const void *args);
 void election_check_token(struct apply *apply, const void *args);
-struct slice election_path(struct apply *apply, struct slice what);
-uint64_t election_waiters(struct apply *apply, struct slice what);
+struct slice election_path(struct apply *apply, struct slice tag);
+uint64_t election_waiters(struct apply *apply, struct slice tag);
 
 extern const struct operation *const operation_election_campaign;
 extern const struct primitive election_primitive;

@@ -178,7 +178,7 @@ static void campaign_again(struct election *election, struct candidacy *candidac
                            const struct candidacy *before, bool wait)
 {
     struct apply *apply = election->apply;
-    struct slice guard = object_what(apply, election->name, 'g', slice_of(NULL, 0));
+    struct slice guard = object_tag(apply, election->name, ELECTION_TAG_PIN, slice_of(NULL, 0));
     if (!wait || apply->in_txn) {
         election_refuse(election, OUTCOME_ELECTION_HELD, position_of(election, before));
         return;

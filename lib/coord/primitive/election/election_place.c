@@ -14,14 +14,14 @@ enum { WAIT_MAX_MS = 600000 /* of a wait that began at level 1, which does not s
 
 static struct slice attached_as(struct election *election)
 {
-    return object_what(election->apply, election->name, 'p', slice_of(NULL, 0));
+    return object_tag(election->apply, election->name, ELECTION_TAG_PLACE, slice_of(NULL, 0));
 }
 
 static struct slice timer_of(struct election *election, uint64_t lease)
 {
     struct key key = {.size = 0};
     key_number(&key, lease);
-    return object_what(election->apply, election->name, 'p', key_slice(&key));
+    return object_tag(election->apply, election->name, ELECTION_TAG_PLACE, key_slice(&key));
 }
 
 static bool remembered_place(struct election *election, uint64_t lease, struct candidacy *left)
@@ -65,14 +65,15 @@ void election_forget_place(struct election *election, uint64_t lease)
     lease_detach(apply, lease, ELECTION_CODE, attached_as(election));
 }
 
-void election_timer(struct apply *apply, uint64_t at_ms, struct slice what)
+void election_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct election election = {.apply = apply}; /* its own row does not change */
     struct slice rest;
     uint64_t lease;
     char kind;
     (void)at_ms;
-    CHECK(object_parse_what(what, &election.name, &kind, &rest) && kind == 'p' && take_u64be(&rest, &lease));
+    CHECK(object_parse_tag(tag, &election.name, &kind, &rest) && kind == ELECTION_TAG_PLACE &&
+          take_u64be(&rest, &lease));
     election_forget_place(&election, lease);
 }
 

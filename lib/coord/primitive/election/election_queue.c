@@ -11,7 +11,7 @@ enum {
 
 static struct slice term_what(struct election *election)
 {
-    return object_what(election->apply, election->name, 't', slice_of(NULL, 0));
+    return object_tag(election->apply, election->name, ELECTION_TAG_TERM, slice_of(NULL, 0));
 }
 
 bool election_has_elected(const struct election *election)
@@ -81,7 +81,7 @@ void election_end_term(struct election *election, enum end_reason reason, struct
 static struct slice candidate_what(struct election *election, const struct candidacy *candidacy)
 {
     struct apply *apply = election->apply;
-    return object_what(apply, election->name, 'c', election_place(apply, candidacy));
+    return object_tag(apply, election->name, ELECTION_TAG_CANDIDATE, election_place(apply, candidacy));
 }
 
 void election_enqueue(struct election *election, const struct candidacy *candidacy)
@@ -148,10 +148,10 @@ void election_advance(struct election *election)
     }
 }
 
-void election_deferred(struct apply *apply, struct slice what)
+void election_deferred(struct apply *apply, struct slice tag)
 {
     struct election election;
-    election_load(&election, apply, what);
+    election_load(&election, apply, tag);
     CHECK(election.row.deferred); /* it keeps the election from being forgotten */
     election.row.deferred = false;
     election.changed = true;
@@ -159,36 +159,36 @@ void election_deferred(struct apply *apply, struct slice what)
     election_save(&election);
 }
 
-void election_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct slice name, place;
     struct election election;
     struct candidacy candidacy;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &place));
+    CHECK(object_parse_tag(tag, &name, &kind, &place));
     election_load(&election, apply, name);
-    if (kind == 'p') {
+    if (kind == ELECTION_TAG_PLACE) {
         election_forget_place(&election, lease);
         return;
     }
-    if (kind == 't') {
+    if (kind == ELECTION_TAG_TERM) {
         CHECK(election.row.leader && election.row.leader->lease == lease);
         election_end_term(&election, reason, slice_of(NULL, 0));
     } else {
-        CHECK(kind == 'c' && election_at(&election, place, &candidacy));
+        CHECK(kind == ELECTION_TAG_CANDIDATE && election_at(&election, place, &candidacy));
         leave(&election, &candidacy, candidacy.lease == lease ? OUTCOME_LEASE_OVER : OUTCOME_SESSION_OVER);
     }
     election_advance(&election);
     election_save(&election);
 }
 
-void election_wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason)
+void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
 {
     struct slice name, place;
     struct election election;
     struct candidacy candidacy;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &place) && kind == 'c');
+    CHECK(object_parse_tag(tag, &name, &kind, &place) && kind == ELECTION_TAG_CANDIDATE);
     election_load(&election, apply, name);
     CHECK(election_at(&election, place, &candidacy) && candidacy.answer_index == index);
     candidacy.answer_index = 0;

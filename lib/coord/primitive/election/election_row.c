@@ -157,8 +157,8 @@ void election_delete(struct election *election, const struct candidacy *candidac
 bool election_awaited_by(struct election *election, uint64_t lease, struct candidacy *candidacy)
 {
     struct slice place;
-    if (!election->row.candidates ||
-        !object_attached(election->apply, lease, ELECTION_CODE, election->name, 'c', &place))
+    if (!election->row.candidates || !object_attached(election->apply, lease, ELECTION_CODE, election->name,
+                                                      ELECTION_TAG_CANDIDATE, &place))
         return false;
     CHECK(election_at(election, place, candidacy));
     return true;
@@ -166,14 +166,14 @@ bool election_awaited_by(struct election *election, uint64_t lease, struct candi
 
 /* --- invariants --- */
 
-bool election_attached(struct apply *apply, uint64_t lease, struct slice what)
+bool election_attached(struct apply *apply, uint64_t lease, struct slice tag)
 {
     struct key key = key_of(KEY_ATTACHMENT);
     struct slice value;
     struct lease_row row;
     key_number(&key, lease);
     key_byte(&key, ELECTION_CODE);
-    key_bytes(&key, what);
+    key_bytes(&key, tag);
     return lease_get(apply, lease, &row) && rows_get(apply->rows, key_slice(&key), &value);
 }
 
@@ -189,7 +189,7 @@ static void check_leader(struct election *election)
     if (!leader) return;
     CHECK(leader->token == election->row.token && leader->candidate.size > 0);
     CHECK(election->row.history.count == 0 || past[0].token < leader->token);
-    struct slice what = object_what(election->apply, election->name, 't', slice_of(NULL, 0));
+    struct slice what = object_tag(election->apply, election->name, ELECTION_TAG_TERM, slice_of(NULL, 0));
     CHECK(election_attached(election->apply, leader->lease, what));
 }
 
@@ -201,8 +201,9 @@ static void check_candidates(struct election *election)
     for (; election_next(election, &place, &candidacy); count++) {
         uint64_t lease = candidacy.lease ? candidacy.lease : candidacy.origin;
         CHECK(slice_equal(place, election_place(election->apply, &candidacy)));
-        CHECK(!lease || election_attached(election->apply, lease,
-                                          object_what(election->apply, election->name, 'c', place)));
+        CHECK(!lease ||
+              election_attached(election->apply, lease,
+                                object_tag(election->apply, election->name, ELECTION_TAG_CANDIDATE, place)));
         if (!candidacy.lease) continue;
         CHECK(election_awaited_by(election, candidacy.lease, &awaited) &&
               awaited.arrived == candidacy.arrived);

@@ -239,22 +239,22 @@ void election_list(struct apply *apply, const void *arguments)
 
 /* --- what leases say of their terms --- */
 
-struct slice election_path(struct apply *apply, struct slice what)
+struct slice election_path(struct apply *apply, struct slice tag)
 {
     struct slice name, rest;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
+    CHECK(object_parse_tag(tag, &name, &kind, &rest));
     return arena_printf(apply->arena, "/elections/%.*s", SLICE_ARGS(name));
 }
 
-uint64_t election_waiters(struct apply *apply, struct slice what)
+uint64_t election_waiters(struct apply *apply, struct slice tag)
 {
     struct slice name, rest;
     struct election election;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
+    CHECK(object_parse_tag(tag, &name, &kind, &rest));
     election_load(&election, apply, name);
-    return kind == 't' ? election.row.candidates : 0;
+    return kind == ELECTION_TAG_TERM ? election.row.candidates : 0;
 }
 
 /* --- events; codes are for ever --- */
@@ -284,7 +284,7 @@ const struct event_kind election_events[ELECTION_EVENTS] = {
 void election_emit(struct election *election, enum election_event event, const struct term_past *past)
 {
     struct apply *apply = election->apply;
-    struct slice what = object_what(apply, election->name, 't', slice_of(NULL, 0));
+    struct slice what = object_tag(apply, election->name, ELECTION_TAG_TERM, slice_of(NULL, 0));
     const void *data = election->row.leader;
     if (past) data = arena_copy(apply->arena, slice_of(past, sizeof *past)).data;
     event_add(apply, &election_primitive, (uint8_t)event, election_path(apply, what), data, 0);

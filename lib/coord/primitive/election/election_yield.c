@@ -11,13 +11,13 @@ const struct yield_request *election_yield_of(const struct election *election)
     return asked;
 }
 
-const struct yield_request *election_asked(struct apply *apply, struct slice what)
+const struct yield_request *election_asked(struct apply *apply, struct slice tag)
 {
     struct slice name, rest;
     struct election election;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
-    if (kind != 't') return NULL;
+    CHECK(object_parse_tag(tag, &name, &kind, &rest));
+    if (kind != ELECTION_TAG_TERM) return NULL;
     election_load(&election, apply, name);
     return election_yield_of(&election);
 }

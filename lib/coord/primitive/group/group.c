@@ -398,11 +398,11 @@ static const struct operation operations[] = {
 };
 const struct operation *const operation_group_observe = &operations[OP_OBSERVE];
 
-void group_timer(struct apply *apply, uint64_t at_ms, struct slice what)
+void group_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct slice name, rest;
     char work;
-    CHECK(object_parse_what(what, &name, &work, &rest));
+    CHECK(object_parse_tag(tag, &name, &work, &rest));
     switch (work) {
     case GROUP_WORK_MEMBER:
         member_timer(apply, name, rest, at_ms);
@@ -449,7 +449,7 @@ const struct primitive group_primitive = {
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = group_lease_ended,
     .leases_ended = group_leases_ended,
-    .path = group_what_path,
+    .path = group_tag_path,
     .events = group_events,
     .event_count = GROUP_EVENTS,
     .timer = group_timer,

@@ -337,9 +337,9 @@ extern const struct record group_observe_record;
 void group_observe(struct apply *apply, const void *args);
 enum { GROUP_ATTACHED_MEMBER = 'm', GROUP_ATTACHED_FORMER = 'l' }; /* on leases */
 bool group_member_of_lease(struct apply *apply, uint64_t lease, struct slice *name, struct slice *id);
-void group_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
+void group_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 void group_leases_ended(struct apply *apply);
-struct slice group_what_path(struct apply *apply, struct slice what);
+struct slice group_tag_path(struct apply *apply, struct slice tag);
 void group_guard_look(struct group *group); /* after any transition: is it over? */
 void group_guard_timer(struct apply *apply, struct slice name);
 void group_guard_set(struct group *group, const struct group_config *before); /* its settings are others */
@@ -364,14 +364,13 @@ enum group_work {
     GROUP_WORK_BROADCAST = 'b' /* group 0 number */
 };
 
-struct slice group_work_what(struct apply *apply, enum group_work work, struct slice group,
-                             struct slice rest);
+struct slice group_work_tag(struct apply *apply, enum group_work work, struct slice group, struct slice rest);
 /* Sets a timer whose time the group's row keeps, in place of the one before; 0: none. */
 void group_set_timer(struct group *group, enum group_work work, uint64_t at_ms);
 void member_set_timer(struct group *group, struct member *member, uint64_t at_ms);
 void member_timer(struct apply *apply, struct slice name, struct slice id,
-                  uint64_t at_ms);                                        /* GROUP_WORK_MEMBER */
-void group_timer(struct apply *apply, uint64_t at_ms, struct slice what); /* hooks, group.c */
+                  uint64_t at_ms);                                       /* GROUP_WORK_MEMBER */
+void group_timer(struct apply *apply, uint64_t at_ms, struct slice tag); /* hooks, group.c */
 
 /* --- the operations: arguments, results and apply functions, for the table in group.c --- */
 
@@ -481,14 +480,14 @@ struct group_totals { /* rows of all groups */
 };
 void group_shards_check(struct group *group, struct group_totals *totals);
 void group_broadcasts_check(struct group *group, struct group_totals *totals);
-bool group_timer_is_set(struct apply *apply, uint64_t at_ms, struct slice what);
+bool group_timer_is_set(struct apply *apply, uint64_t at_ms, struct slice tag);
 void group_check(struct rows *rows, struct arena *arena);
 
 /* --- what follows from transitions --- */
 void group_leader_timer(struct apply *apply, struct slice name); /* GROUP_WORK_LEADER */
 void group_leader_look(struct group *group);                 /* after any transition, when config.leader */
 void group_former_over(struct group *group, uint64_t lease); /* the lease of the one that led last */
-struct slice group_former_what(struct group *group);         /* what is attached to it */
+struct slice group_former_tag(struct group *group);          /* what is attached to it */
 void group_shards_look(struct group *group);                 /* after any transition, when config.shards */
 void group_shards_let_go(struct group *group, const struct member *member);  /* it has failed or left */
 void group_shards_return(struct group *group, const struct member *member);  /* it is back from a failure */

@@ -121,7 +121,7 @@ static struct slice timer_what(struct group *group, uint64_t number)
     struct key rest;
     rest.size = 0;
     key_number(&rest, number);
-    return group_work_what(group->apply, GROUP_WORK_BROADCAST, group->name, key_slice(&rest));
+    return group_work_tag(group->apply, GROUP_WORK_BROADCAST, group->name, key_slice(&rest));
 }
 
 /* --- events --- */

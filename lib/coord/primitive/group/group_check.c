@@ -4,13 +4,13 @@
 
 enum { KIND_AND_NUMBER = 9 /* of the key of a timer or an attachment: then whose it is */ };
 
-bool group_timer_is_set(struct apply *apply, uint64_t at_ms, struct slice what)
+bool group_timer_is_set(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct key key = key_of(KEY_TIMER);
     struct slice value;
     key_number(&key, at_ms);
     key_byte(&key, GROUP_CODE);
-    key_bytes(&key, what);
+    key_bytes(&key, tag);
     return rows_get(apply->rows, key_slice(&key), &value);
 }
 
@@ -33,7 +33,7 @@ static void check_lease(struct group *group, const struct member *member)
     if (!member->lease) return;
     key_number(&key, member->lease);
     key_byte(&key, GROUP_CODE);
-    key_bytes(&key, object_what(group->apply, group->name, GROUP_ATTACHED_MEMBER, member->id));
+    key_bytes(&key, object_tag(group->apply, group->name, GROUP_ATTACHED_MEMBER, member->id));
     CHECK(rows_get(group->apply->rows, key_slice(&key), &value));
     CHECK(lease_get(group->apply, member->lease, &lease) && lease.kind == LEASE_MEMBER &&
           lease.ttl_ms == member->ttl_ms);
@@ -51,7 +51,7 @@ static void check_member(struct group *group, const struct member *member)
     CHECK(!member->ejected_ms || !member->half_open_ms);
     if (member->timer_ms)
         CHECK(group_timer_is_set(group->apply, member->timer_ms,
-                                 group_work_what(group->apply, GROUP_WORK_MEMBER, group->name, member->id)));
+                                 group_work_tag(group->apply, GROUP_WORK_MEMBER, group->name, member->id)));
     check_lease(group, member);
 }
 
@@ -69,7 +69,7 @@ static uint64_t check_timer(struct group *group, uint64_t at_ms, enum group_work
 {
     if (at_ms)
         CHECK(group_timer_is_set(group->apply, at_ms,
-                                 group_work_what(group->apply, work, group->name, slice_of(NULL, 0))));
+                                 group_work_tag(group->apply, work, group->name, slice_of(NULL, 0))));
     return at_ms > 0;
 }
 
@@ -138,7 +138,7 @@ static void check_former(struct group *group, struct group_totals *totals)
     CHECK(member_get(group, row->former, &former) && former.lease);
     key_number(&key, row->former_lease);
     key_byte(&key, GROUP_CODE);
-    key_bytes(&key, group_former_what(group));
+    key_bytes(&key, group_former_tag(group));
     CHECK(rows_get(group->apply->rows, key_slice(&key), &value));
     totals->formers++;
 }

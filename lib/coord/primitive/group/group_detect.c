@@ -21,9 +21,9 @@ enum {
     OBSERVE_MAX = 1024
 };
 
-struct slice group_work_what(struct apply *apply, enum group_work work, struct slice group, struct slice rest)
+struct slice group_work_tag(struct apply *apply, enum group_work work, struct slice group, struct slice rest)
 {
-    return object_what(apply, group, (char)work, rest);
+    return object_tag(apply, group, (char)work, rest);
 }
 
 static uint64_t *timer_slot(struct group *group, enum group_work work)
@@ -37,7 +37,7 @@ static uint64_t *timer_slot(struct group *group, enum group_work work)
 
 void group_set_timer(struct group *group, enum group_work work, uint64_t at_ms)
 {
-    struct slice what = group_work_what(group->apply, work, group->name, slice_of(NULL, 0));
+    struct slice what = group_work_tag(group->apply, work, group->name, slice_of(NULL, 0));
     if (timer_move(group->apply, timer_slot(group, work), at_ms, GROUP_CODE, what)) group->changed = true;
 }
 
@@ -196,12 +196,12 @@ void group_leases_ended(struct apply *apply)
     apply->group.loaded = NULL;
 }
 
-void group_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+void group_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct slice name, id;
     struct member member;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &id));
+    CHECK(object_parse_tag(tag, &name, &kind, &id));
     struct group *group = in_hand(apply, name);
     if (kind == GROUP_ATTACHED_FORMER) {
         group_former_over(group, lease);
@@ -218,11 +218,11 @@ void group_lease_ended(struct apply *apply, uint64_t lease, struct slice what, e
     }
 }
 
-struct slice group_what_path(struct apply *apply, struct slice what)
+struct slice group_tag_path(struct apply *apply, struct slice tag)
 {
     struct slice name, id;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &id));
+    CHECK(object_parse_tag(tag, &name, &kind, &id));
     return member_path(apply, name, id);
 }
 
@@ -276,7 +276,7 @@ bool group_member_of_lease(struct apply *apply, uint64_t lease, struct slice *na
     key_byte(&from, GROUP_CODE);
     if (!rows_seek(apply->rows, key_slice(&from), &key, &value) || !slice_starts_with(key, key_slice(&from)))
         return false;
-    return object_parse_what(slice_skip(arena_copy(apply->arena, key), from.size), name, &kind, id) &&
+    return object_parse_tag(slice_skip(arena_copy(apply->arena, key), from.size), name, &kind, id) &&
            kind == GROUP_ATTACHED_MEMBER;
 }
 

@@ -35,15 +35,15 @@ static bool stays_leader(const struct member *member)
 
 /* --- the former leader --- */
 
-struct slice group_former_what(struct group *group)
+struct slice group_former_tag(struct group *group)
 {
-    return object_what(group->apply, group->name, GROUP_ATTACHED_FORMER, slice_of(NULL, 0));
+    return object_tag(group->apply, group->name, GROUP_ATTACHED_FORMER, slice_of(NULL, 0));
 }
 
 static void forget_former(struct group *group)
 {
     struct group_row *row = &group->row;
-    lease_detach(group->apply, row->former_lease, GROUP_CODE, group_former_what(group));
+    lease_detach(group->apply, row->former_lease, GROUP_CODE, group_former_tag(group));
     row->former = slice_of(NULL, 0);
     row->former_token = row->former_lease = 0;
     group->changed = true;
@@ -61,7 +61,7 @@ static void retire(struct group *group, struct slice leader)
     row->former_token = row->leader_token;
     row->former_lease =
         lease_start(apply, LEASE_DELAY, member.ttl_ms, SLICE("group-leader"), slice_of(NULL, 0));
-    lease_attach(apply, row->former_lease, GROUP_CODE, group_former_what(group));
+    lease_attach(apply, row->former_lease, GROUP_CODE, group_former_tag(group));
 }
 
 void group_former_over(struct group *group, uint64_t lease)

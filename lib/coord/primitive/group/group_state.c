@@ -26,7 +26,7 @@ static uint64_t next_timer_ms(const struct group *group, const struct member *me
 
 void member_set_timer(struct group *group, struct member *member, uint64_t at_ms)
 {
-    struct slice what = group_work_what(group->apply, GROUP_WORK_MEMBER, group->name, member->id);
+    struct slice what = group_work_tag(group->apply, GROUP_WORK_MEMBER, group->name, member->id);
     timer_move(group->apply, &member->timer_ms, at_ms, GROUP_CODE, what);
 }
 
@@ -34,7 +34,7 @@ void member_set_timer(struct group *group, struct member *member, uint64_t at_ms
 
 static struct slice lease_what(struct group *group, const struct member *member)
 {
-    return object_what(group->apply, group->name, GROUP_ATTACHED_MEMBER, member->id);
+    return object_tag(group->apply, group->name, GROUP_ATTACHED_MEMBER, member->id);
 }
 
 static void depart(struct group *group, struct member *member)

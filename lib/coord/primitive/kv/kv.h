@@ -86,8 +86,8 @@ void kv_delete_all(struct apply *apply, const struct kv_found *found, uint64_t c
 uint64_t kv_lease_keys(struct apply *apply, uint64_t lease);
 void kv_attach(struct apply *apply, struct slice key, uint64_t lease);
 void kv_detach(struct apply *apply, struct slice key, uint64_t lease);
-void kv_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
-struct slice kv_path(struct apply *apply, struct slice what);
+void kv_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
+struct slice kv_path(struct apply *apply, struct slice tag);
 /* The row of the version goes; and when it is a delete and the newest, the key's. */
 void kv_forget(struct apply *apply, struct slice key, uint64_t revision);
 void kv_forget_deleted(struct apply *apply, struct slice key, uint64_t revision);

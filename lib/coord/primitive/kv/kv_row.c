@@ -279,22 +279,22 @@ void kv_detach(struct apply *apply, struct slice key, uint64_t lease)
 }
 
 /* All of its keys go, so the count goes with the first. */
-void kv_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+void kv_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct kv_version newest;
     set_lease_keys(apply, lease, 0);
-    CHECK(kv_newest(apply, what, &newest) && !newest.deleted && newest.lease == lease);
-    kv_erase(apply, what, &newest, KV_END_LEASE + reason - 1);
+    CHECK(kv_newest(apply, tag, &newest) && !newest.deleted && newest.lease == lease);
+    kv_erase(apply, tag, &newest, KV_END_LEASE + reason - 1);
 }
 
 /* Keys that are no text are shown with their bytes percent-encoded. */
-struct slice kv_path(struct apply *apply, struct slice what)
+struct slice kv_path(struct apply *apply, struct slice tag)
 {
-    bool text = utf8_valid(what);
+    bool text = utf8_valid(tag);
     struct buffer path = {0};
     buffer_add_text(&path, "/kv/");
-    for (size_t i = 0; i < what.size; i++) {
-        uint8_t byte = what.data[i];
+    for (size_t i = 0; i < tag.size; i++) {
+        uint8_t byte = tag.data[i];
         if (byte < 0x20 || byte == 0x7f || (!text && (byte >= 0x80 || byte == '%')))
             buffer_printf(&path, "%%%02X", byte);
         else

@@ -279,16 +279,16 @@ void lease_end(struct apply *apply, uint64_t lease, enum end_reason reason)
     lease_end_all(apply, &lease, 1, reason);
 }
 
-void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice what)
+void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag)
 {
-    struct key key = attachment_key(lease, primitive, what);
+    struct key key = attachment_key(lease, primitive, tag);
     if (rows_put(apply->rows, key_slice(&key), slice_of(NULL, 0))) keep_count(apply, lease, 1);
 }
 
 /* When its lease has just ended, the row and the attachment are gone already. */
-void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice what)
+void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag)
 {
-    struct key key = attachment_key(lease, primitive, what);
+    struct key key = attachment_key(lease, primitive, tag);
     struct lease_row row;
     struct slice left;
     bool attached = rows_delete(apply->rows, key_slice(&key));
@@ -301,7 +301,7 @@ void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct
 }
 
 void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
-                           void (*each)(struct apply *apply, uint8_t primitive, struct slice what,
+                           void (*each)(struct apply *apply, uint8_t primitive, struct slice tag,
                                         void *context),
                            void *context)
 {

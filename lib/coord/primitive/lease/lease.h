@@ -59,13 +59,13 @@ void lease_end(struct apply *apply, uint64_t lease, enum end_reason reason);
  * told. */
 void lease_end_all(struct apply *apply, const uint64_t *leases, size_t count, enum end_reason reason);
 
-/* Hangs (primitive, what) on the lease; `what` is the primitive's own key for it, at most 490 bytes. */
-void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice what);
+/* Hangs (primitive, tag) on the lease; `tag` is the primitive's own key for it, at most 490 bytes. */
+void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag);
 /* May a client attach more to the lease that it named? Asked before lease_attach, by commands; else the
  * request is refused with OUTCOME_LEASE_FULL. */
 bool lease_has_room(struct apply *apply, uint64_t lease);
 /* Takes it off; a LEASE_OWN or LEASE_DELAY lease with nothing left on it ends silently. */
-void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice what);
+void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag);
 
 /* Every lease of the state, in order of id: what a new leader's clock starts from. `from` is the last id
  * seen, 0 at first; false at the end. */
@@ -120,7 +120,7 @@ bool lease_on_expire_accepts(struct apply *apply, struct list operations);
 struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *bytes);
 extern const struct record lease_action_record;
 void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, struct list operations);
-void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
+void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 /* Once all that expire in this entry have ended. */
 void lease_expiry_actions_run(struct apply *apply);
 
@@ -157,7 +157,7 @@ enum outcome lease_missing(const struct apply *apply, uint64_t lease);
 bool lease_is_clients(const struct lease_row *row);
 /* Calls `each` for what is attached to the lease, in order of their keys, at most `max`. */
 void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
-                           void (*each)(struct apply *apply, uint8_t primitive, struct slice what,
+                           void (*each)(struct apply *apply, uint8_t primitive, struct slice tag,
                                         void *context),
                            void *context);
 

@@ -149,11 +149,11 @@ size_t lease_on_expire_work(struct apply *apply, uint64_t lease, struct map *key
 }
 
 /* What other leases that end with it had is not free yet: it has to wait until all of them are over. */
-void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct on_expire *row = arena_alloc(apply->arena, sizeof *row), **end = &apply->on_expire;
     struct key key = row_key(lease);
-    (void)what;
+    (void)tag;
     CHECK(row_get(apply, key_slice(&key), &row_record, row));
     rows_delete(apply->rows, key_slice(&key));
     row->by = access_stored_caller(apply->arena, row->by);

@@ -285,7 +285,7 @@ static bool is_grant(struct slice what)
 {
     struct slice name, rest;
     char kind;
-    return object_parse_what(what, &name, &kind, &rest) && kind == 'h';
+    return object_parse_tag(what, &name, &kind, &rest) && kind == LOCK_TAG_HOLDER;
 }
 
 const struct primitive lock_primitive = {

@@ -45,6 +45,15 @@ enum {
     LOCK_MANY_MAX = 64
 };
 
+/* The kinds of tags (object.h) that locks use in attachments, waits and timers. The letters are stored. */
+enum {
+    LOCK_TAG_HOLDER = 'h', /* a hold, followed by its token */
+    LOCK_TAG_WAITER = 'w', /* a waiter, followed by its place in the queue */
+    LOCK_TAG_PLACE = 'p',  /* the remembered place of a waiter that has left, followed by that place */
+    LOCK_TAG_DELAY = 'd',  /* the lock delay */
+    LOCK_TAG_PIN = 'g'     /* keeps a lease alive within one entry, while one wait replaces another */
+};
+
 enum lock_mode { LOCK_EXCLUSIVE = 1, LOCK_SHARED, LOCK_SEMAPHORE };
 extern const char *const lock_mode_choices[];
 
@@ -171,7 +180,7 @@ void lock_check(struct rows *rows, struct arena *arena);
 bool lock_remember_place(struct lock *lock, const struct lock_request *waiter);
 bool lock_remembered_place(struct lock *lock, uint64_t lease, struct lock_request *left);
 void lock_forget_place(struct lock *lock, const struct lock_request *left);
-void lock_timer(struct apply *apply, uint64_t at_ms, struct slice what);
+void lock_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 
 /* False: it was granted at level 1. */
 static inline bool lock_knows_told(const struct holder_row *holder)
@@ -214,9 +223,9 @@ void lock_end_holder(struct lock *lock, const struct holder_row *holder, enum en
 /* For how long nobody gets the lock after that end of a hold. */
 uint64_t lock_delay_ms(const struct lock *lock, const struct holder_row *holder, enum end_reason reason);
 void lock_advance(struct lock *lock);
-void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
-void lock_wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason);
-void lock_deferred(struct apply *apply, struct slice what);
+void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
+void lock_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
+void lock_deferred(struct apply *apply, struct slice tag);
 
 /* lock_event.c: every change of who holds a lock, and how, is one event of "/locks/NAME". The queue tells
  * none. */
@@ -302,14 +311,14 @@ bool lock_is_own(const struct lock *lock, const struct holder_row *holder); /* e
 void lock_get(struct apply *apply, const void *args);
 void lock_list(struct apply *apply, const void *args);
 void lock_check_token(struct apply *apply, const void *args);
-struct slice lock_path(struct apply *apply, struct slice what);
-uint64_t lock_waiters(struct apply *apply, struct slice what);
+struct slice lock_path(struct apply *apply, struct slice tag);
+uint64_t lock_waiters(struct apply *apply, struct slice tag);
 
 /* lock_renew.c */
 extern const struct record lock_renewed_record;
 void lock_renews(struct apply *apply, const void *args);
 void lock_renewed(struct apply *apply, const void *args, const struct renewal *renewals, size_t count);
-const struct yield_request *lock_asked(struct apply *apply, struct slice what);
+const struct yield_request *lock_asked(struct apply *apply, struct slice tag);
 const struct yield_request *lock_yield_of(const struct lock *lock); /* NULL: none */
 
 extern const struct operation *const operation_lock_acquire, *const operation_lock_acquire_many;

@@ -386,7 +386,7 @@ static void acquire_again(struct lock *lock, struct lock_request *request, const
  * it: `guard` keeps it alive until the end. */
 static void acquire_by_lease(struct lock *lock, struct lock_request *request, const struct acquire_args *args)
 {
-    struct slice guard = object_what(lock->apply, lock->name, 'g', slice_of(NULL, 0));
+    struct slice guard = object_tag(lock->apply, lock->name, LOCK_TAG_PIN, slice_of(NULL, 0));
     bool room = lease_has_room(lock->apply, args->lease);
     lease_attach(lock->apply, args->lease, LOCK_CODE, guard);
     acquire_again(lock, request, args, room);

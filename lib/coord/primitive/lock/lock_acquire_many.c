@@ -316,7 +316,7 @@ void lock_acquire_many(struct apply *apply, const void *arguments)
     }
     if (args->lease && !object_lease_usable(apply, args->lease)) return;
     struct lock_many many = {.names = args->names, .any = args->any, .request = request_of(apply, args)};
-    struct slice guard = object_what(apply, lock_many_name(&many, 0), 'g', slice_of(NULL, 0));
+    struct slice guard = object_tag(apply, lock_many_name(&many, 0), LOCK_TAG_PIN, slice_of(NULL, 0));
     bool room = !args->lease || lease_has_room(apply, args->lease);
     if (args->lease) {
         lease_touch(apply, args->lease);
@@ -380,8 +380,9 @@ static void find_hold(struct apply *apply, uint8_t primitive, struct slice what,
     char kind;
     budget_spend(apply, BUDGET_ATTACHMENT);
     if (primitive != LOCK_CODE) return;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
-    if (kind != 'h' || !take_u64be(&rest, &token) || !was_granted_as(apply, found, name, token)) return;
+    CHECK(object_parse_tag(what, &name, &kind, &rest));
+    if (kind != LOCK_TAG_HOLDER || !take_u64be(&rest, &token) || !was_granted_as(apply, found, name, token))
+        return;
     if (found->count == found->room) {
         if (!rule_holds(apply, RULE_RELEASE_MANY_ALL)) return;
         struct slice *more = arena_alloc(apply->arena, 2 * found->room * sizeof *more);

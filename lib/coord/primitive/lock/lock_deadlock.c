@@ -193,8 +193,8 @@ static void look_at_attachment(struct apply *apply, uint8_t primitive, struct sl
     (void)apply;
     search->pairs++;
     if (primitive != LOCK_CODE || done(search)) return;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
-    if (kind == 'w') look_at_wait(search, name, rest);
+    CHECK(object_parse_tag(what, &name, &kind, &rest));
+    if (kind == LOCK_TAG_WAITER) look_at_wait(search, name, rest);
 }
 
 static void look_at_waits(struct search *search)
@@ -238,9 +238,9 @@ static void look_for_dependents(struct apply *apply, uint8_t primitive, struct s
     (void)apply;
     dependents->looked++;
     if (dependents->any || primitive != LOCK_CODE) return;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
-    if (kind == 'h') dependents->any = load(dependents->search, name).row.waiters > 0;
-    if (kind == 'w') dependents->any = !is_last(dependents->search, name, rest);
+    CHECK(object_parse_tag(what, &name, &kind, &rest));
+    if (kind == LOCK_TAG_HOLDER) dependents->any = load(dependents->search, name).row.waiters > 0;
+    if (kind == LOCK_TAG_WAITER) dependents->any = !is_last(dependents->search, name, rest);
 }
 
 static bool has_dependents(struct search *search)

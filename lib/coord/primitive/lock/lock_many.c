@@ -296,7 +296,7 @@ void lock_many_wait(struct apply *apply, const struct lock_many *many)
         lock_save(&lock);
     }
     wait_register(apply, many->request->answer_index, LOCK_CODE,
-                  object_what(apply, lock_many_name(many, 0), 'w', place));
+                  object_tag(apply, lock_many_name(many, 0), LOCK_TAG_WAITER, place));
     put_many(apply, many);
 }
 

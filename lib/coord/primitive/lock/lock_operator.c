@@ -125,7 +125,8 @@ static void end_delay(struct lock *lock)
     lock->row.delay = 0;
     lock->changed = true;
     if (!delay) return;
-    lease_detach(lock->apply, delay, LOCK_CODE, object_what(lock->apply, lock->name, 'd', slice_of(NULL, 0)));
+    lease_detach(lock->apply, delay, LOCK_CODE,
+                 object_tag(lock->apply, lock->name, LOCK_TAG_DELAY, slice_of(NULL, 0)));
     lock_emit(lock, LOCK_DELAY_OVER, NULL);
 }
 

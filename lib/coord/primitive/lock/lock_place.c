@@ -13,9 +13,9 @@
 
 enum { WAIT_MAX_MS = 600000 /* of a wait that began at level 1, which does not say how long it was to be */ };
 
-static struct slice what_of(struct lock *lock, const struct lock_request *left)
+static struct slice tag_of(struct lock *lock, const struct lock_request *left)
 {
-    return object_what(lock->apply, lock->name, 'p', lock_place(lock->apply, left));
+    return object_tag(lock->apply, lock->name, LOCK_TAG_PLACE, lock_place(lock->apply, left));
 }
 
 bool lock_remember_place(struct lock *lock, const struct lock_request *waiter)
@@ -30,15 +30,15 @@ bool lock_remember_place(struct lock *lock, const struct lock_request *waiter)
     bool useless = left.upgrades || left.until_ms <= apply->time_ms; /* an upgrade is first in any case */
     if (useless || !left.lease || !lease_get(apply, left.lease, &lease)) return false;
     lock_put_waiter(lock, &left);
-    lease_attach(apply, left.lease, LOCK_CODE, what_of(lock, &left));
-    timer_set(apply, left.until_ms, LOCK_CODE, what_of(lock, &left));
+    lease_attach(apply, left.lease, LOCK_CODE, tag_of(lock, &left));
+    timer_set(apply, left.until_ms, LOCK_CODE, tag_of(lock, &left));
     return true;
 }
 
 bool lock_remembered_place(struct lock *lock, uint64_t lease, struct lock_request *left)
 {
     struct slice place;
-    if (!object_attached(lock->apply, lease, LOCK_CODE, lock->name, 'p', &place)) return false;
+    if (!object_attached(lock->apply, lease, LOCK_CODE, lock->name, LOCK_TAG_PLACE, &place)) return false;
     CHECK(lock_waiter_at(lock, place, left));
     return true;
 }
@@ -48,18 +48,18 @@ void lock_forget_place(struct lock *lock, const struct lock_request *left)
     struct apply *apply = lock->apply;
     lock_delete_waiter(lock, left);
     if (left->many) lock_many_forget(apply, left->arrived);
-    timer_clear(apply, left->until_ms, LOCK_CODE, what_of(lock, left));
-    lease_detach(apply, left->lease, LOCK_CODE, what_of(lock, left));
+    timer_clear(apply, left->until_ms, LOCK_CODE, tag_of(lock, left));
+    lease_detach(apply, left->lease, LOCK_CODE, tag_of(lock, left));
 }
 
-void lock_timer(struct apply *apply, uint64_t at_ms, struct slice what)
+void lock_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct slice name, place;
     struct lock lock; /* does not change */
     struct lock_request left;
     char kind;
     (void)at_ms;
-    CHECK(object_parse_what(what, &name, &kind, &place) && kind == 'p');
+    CHECK(object_parse_tag(tag, &name, &kind, &place) && kind == LOCK_TAG_PLACE);
     lock_load(&lock, apply, name);
     CHECK(lock_waiter_at(&lock, place, &left));
     lock_forget_place(&lock, &left);

@@ -46,13 +46,15 @@ bool lock_is_first(struct lock *lock, const struct lock_request *request)
 void lock_attach_holder(struct lock *lock, const struct holder_row *holder)
 {
     struct slice token = lock_token_bytes(lock->apply, holder->token);
-    lease_attach(lock->apply, holder->lease, LOCK_CODE, object_what(lock->apply, lock->name, 'h', token));
+    lease_attach(lock->apply, holder->lease, LOCK_CODE,
+                 object_tag(lock->apply, lock->name, LOCK_TAG_HOLDER, token));
 }
 
 void lock_detach_holder(struct lock *lock, const struct holder_row *holder)
 {
     struct slice token = lock_token_bytes(lock->apply, holder->token);
-    lease_detach(lock->apply, holder->lease, LOCK_CODE, object_what(lock->apply, lock->name, 'h', token));
+    lease_detach(lock->apply, holder->lease, LOCK_CODE,
+                 object_tag(lock->apply, lock->name, LOCK_TAG_HOLDER, token));
 }
 
 /* One for several locks is answered by whoever grants them. */
@@ -114,7 +116,7 @@ void lock_grant(struct lock *lock, const struct lock_request *request)
 
 static struct slice waiter_what(struct lock *lock, const struct lock_request *waiter)
 {
-    return object_what(lock->apply, lock->name, 'w', lock_place(lock->apply, waiter));
+    return object_tag(lock->apply, lock->name, LOCK_TAG_WAITER, lock_place(lock->apply, waiter));
 }
 
 void lock_enqueue(struct lock *lock, const struct lock_request *request)
@@ -183,7 +185,7 @@ static void end_upgrade(struct lock *lock, uint64_t token, enum end_reason reaso
 static void begin_delay(struct lock *lock, uint64_t delay_ms)
 {
     struct apply *apply = lock->apply;
-    struct slice what = object_what(apply, lock->name, 'd', slice_of(NULL, 0));
+    struct slice what = object_tag(apply, lock->name, LOCK_TAG_DELAY, slice_of(NULL, 0));
     struct lease_row running;
     uint64_t before = lock->row.delay;
     if (before && lease_get(apply, before, &running) && running.ttl_ms > delay_ms) delay_ms = running.ttl_ms;
@@ -268,17 +270,17 @@ void lock_advance(struct lock *lock)
         defer_rest(lock);
 }
 
-void lock_deferred(struct apply *apply, struct slice what)
+void lock_deferred(struct apply *apply, struct slice tag)
 {
     struct lock lock;
-    if (what.size && what.data[0] == 0) {
+    if (tag.size && tag.data[0] == 0) {
         uint64_t arrived;
-        what = slice_skip(what, 1);
-        CHECK(take_u64be(&what, &arrived));
+        tag = slice_skip(tag, 1);
+        CHECK(take_u64be(&tag, &arrived));
         lock_many_deferred(apply, arrived);
         return;
     }
-    lock_load(&lock, apply, what);
+    lock_load(&lock, apply, tag);
     if (!lock.exists) return;
     lock.row.deferred = false;
     lock.changed = true;
@@ -286,7 +288,7 @@ void lock_deferred(struct apply *apply, struct slice what)
     lock_save(&lock);
 }
 
-void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct slice name, rest;
     struct lock lock;
@@ -294,19 +296,19 @@ void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice what, en
     struct lock_request waiter;
     uint64_t token;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
+    CHECK(object_parse_tag(tag, &name, &kind, &rest));
     lock_load(&lock, apply, name);
-    if (kind == 'd') {
+    if (kind == LOCK_TAG_DELAY) {
         CHECK(lock.row.delay == lease);
         lock.row.delay = 0;
         lock.changed = true;
         lock_emit(&lock, LOCK_DELAY_OVER, NULL);
-    } else if (kind == 'h') {
+    } else if (kind == LOCK_TAG_HOLDER) {
         CHECK(take_u64be(&rest, &token) && lock_holder(&lock, token, &holder));
         lock_end_holder(&lock, &holder, reason, slice_of(NULL, 0));
     } else {
         CHECK(lock_waiter_at(&lock, rest, &waiter));
-        if (kind == 'p') {
+        if (kind == LOCK_TAG_PLACE) {
             lock_forget_place(&lock, &waiter);
             return;
         }
@@ -321,13 +323,13 @@ void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice what, en
     lock_save(&lock);
 }
 
-void lock_wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason)
+void lock_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
 {
     struct slice name, place;
     struct lock lock;
     struct lock_request waiter;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &place) && kind == 'w');
+    CHECK(object_parse_tag(tag, &name, &kind, &place) && kind == LOCK_TAG_WAITER);
     lock_load(&lock, apply, name);
     CHECK(lock_waiter_at(&lock, place, &waiter));
     if (waiter.many) {

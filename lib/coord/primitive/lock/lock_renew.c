@@ -11,13 +11,13 @@ const struct yield_request *lock_yield_of(const struct lock *lock)
     return asked;
 }
 
-const struct yield_request *lock_asked(struct apply *apply, struct slice what)
+const struct yield_request *lock_asked(struct apply *apply, struct slice tag)
 {
     struct slice name, rest;
     struct lock lock;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
-    if (kind != 'h') return NULL;
+    CHECK(object_parse_tag(tag, &name, &kind, &rest));
+    if (kind != LOCK_TAG_HOLDER) return NULL;
     lock_load(&lock, apply, name);
     return lock_yield_of(&lock);
 }

@@ -286,7 +286,8 @@ bool lock_held_by(struct lock *lock, uint64_t lease, struct holder_row *holder)
 {
     struct slice rest;
     uint64_t token;
-    if (!lock->row.holders || !object_attached(lock->apply, lease, LOCK_CODE, lock->name, 'h', &rest))
+    if (!lock->row.holders ||
+        !object_attached(lock->apply, lease, LOCK_CODE, lock->name, LOCK_TAG_HOLDER, &rest))
         return false;
     CHECK(take_u64be(&rest, &token) && lock_holder(lock, token, holder));
     return true;
@@ -295,7 +296,8 @@ bool lock_held_by(struct lock *lock, uint64_t lease, struct holder_row *holder)
 bool lock_awaited_by(struct lock *lock, uint64_t lease, struct lock_request *waiter)
 {
     struct slice rest;
-    if (!lock->row.waiters || !object_attached(lock->apply, lease, LOCK_CODE, lock->name, 'w', &rest))
+    if (!lock->row.waiters ||
+        !object_attached(lock->apply, lease, LOCK_CODE, lock->name, LOCK_TAG_WAITER, &rest))
         return false;
     CHECK(lock_waiter_at(lock, rest, waiter));
     return true;

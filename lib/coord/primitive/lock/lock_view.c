@@ -375,20 +375,20 @@ void lock_list(struct apply *apply, const void *arguments)
 
 /* --- what leases say of their holds --- */
 
-struct slice lock_path(struct apply *apply, struct slice what)
+struct slice lock_path(struct apply *apply, struct slice tag)
 {
     struct slice name, rest;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
+    CHECK(object_parse_tag(tag, &name, &kind, &rest));
     return arena_printf(apply->arena, "/locks/%.*s", SLICE_ARGS(name));
 }
 
-uint64_t lock_waiters(struct apply *apply, struct slice what)
+uint64_t lock_waiters(struct apply *apply, struct slice tag)
 {
     struct slice name, rest;
     struct lock lock;
     char kind;
-    CHECK(object_parse_what(what, &name, &kind, &rest));
+    CHECK(object_parse_tag(tag, &name, &kind, &rest));
     lock_load(&lock, apply, name);
-    return kind == 'h' ? lock.row.waiters : 0;
+    return kind == LOCK_TAG_HOLDER ? lock.row.waiters : 0;
 }

@@ -20,7 +20,7 @@
  *     KEY_WORKER        queue 0 worker          -> worker_row
  *     KEY_WORKER_KEPT   (object.h)
  *
- * Numbers in keys are 8 bytes, a state and a lane's kind one. `what`: of a task in hand (on leases, timers)
+ * Numbers in keys are 8 bytes, a state and a lane's kind one. `tag`: of a task in hand (on leases, timers)
  * its id, 8 bytes; of a waiter (on leases, waits) 'c' queue 0 place; of timers and deferred work see
  * queue_timers.c.
  *
@@ -261,8 +261,8 @@ void task_put(struct apply *apply, const struct task *task);
 void task_body(struct apply *apply, uint64_t id, struct task_body *body);
 struct slice task_result(struct apply *apply, uint64_t id); /* in the arena; empty: none */
 uint64_t task_new_id(struct apply *apply);
-void task_delete(struct apply *apply, uint64_t id);       /* the rows of its own */
-struct slice task_what(struct apply *apply, uint64_t id); /* 8 bytes, in the arena */
+void task_delete(struct apply *apply, uint64_t id);      /* the rows of its own */
+struct slice task_tag(struct apply *apply, uint64_t id); /* 8 bytes, in the arena */
 struct slice task_id_text(struct apply *apply, uint64_t id);
 uint64_t task_id_of(struct slice text); /* 0: no id */
 struct slice task_path(struct apply *apply, const struct task *task);
@@ -432,13 +432,13 @@ void worker_save(struct apply *apply, struct slice queue, struct slice worker, c
 
 /* Answers the request being applied with tasks, or lets it wait. `finished`: of queue.next; NULL: a plain
  * claim. */
-void queue_take(struct queue *queue, const struct claim_ask *question, const struct list *finished);
+void queue_take(struct queue *queue, const struct claim_ask *request, const struct list *finished);
 /* Gives what may be handed out to the claims that wait. Call it last before queue_save, whenever something
  * may have become ready. */
 void queue_hand_out(struct queue *queue);
 void queue_waiters_end(struct queue *queue, enum outcome outcome); /* all that wait are answered so */
-/* From queue_lease_ended: `what` begins with 'c', a claim that waits on that lease or session. */
-void queue_waiter_lease_ended(struct apply *apply, uint64_t lease, struct slice what);
+/* From queue_lease_ended: `tag` begins with 'c', a claim that waits on that lease or session. */
+void queue_waiter_lease_ended(struct apply *apply, uint64_t lease, struct slice tag);
 
 /* --- the end of claims: queue_finish.c --- */
 
@@ -477,13 +477,16 @@ enum task_state queue_task_state(struct apply *apply, uint64_t id);
 void queue_cancel_task(struct apply *apply, uint64_t id, struct slice reason);
 
 /* --- hooks of the primitive --- */
-void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason);
-void queue_wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason);
-struct slice queue_what_path(struct apply *apply, struct slice what);
-const struct yield_request *queue_yield(struct apply *apply, struct slice what);
-void queue_deferred(struct apply *apply, struct slice what);
-void queue_timer(struct apply *apply, uint64_t at_ms, struct slice what);
+void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
+void queue_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
+struct slice queue_tag_path(struct apply *apply, struct slice tag);
+const struct yield_request *queue_yield(struct apply *apply, struct slice tag);
+void queue_deferred(struct apply *apply, struct slice tag);
+void queue_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 void queue_check(struct rows *rows, struct arena *arena);
+
+/* The first byte of the tag of a waiting claim. The letter is stored. */
+enum { QUEUE_TAG_WAITER = 'c' };
 
 /* Timers and deferred work of queues (queue_timers.c): a letter and a rest. */
 enum queue_work {
@@ -498,7 +501,7 @@ enum queue_work {
     WORK_DEPENDANTS = 'd', /* deferred: parent, state (1 byte), child after which to go on */
     WORK_PARENTS = 'p'     /* deferred: child, position among its parents at which to go on */
 };
-struct slice queue_work_what(struct apply *apply, enum queue_work work, struct slice rest);
+struct slice queue_work_tag(struct apply *apply, enum queue_work work, struct slice rest);
 /* Sets the queue's timer for WORK_SWEEP or WORK_RATE, in place of the one before; 0: none. */
 void queue_set_timer(struct queue *queue, enum queue_work work, uint64_t at_ms);
 void queue_want_sweep(struct queue *queue); /* a task has entered a state that is over */

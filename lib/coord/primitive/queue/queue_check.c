@@ -143,7 +143,7 @@ static struct key numbered(enum key_kind kind, uint64_t number)
 
 static void check_timer(struct checking *checking, uint64_t timer_ms, enum queue_work work, struct slice rest)
 {
-    struct slice what = queue_work_what(&checking->apply, work, rest);
+    struct slice what = queue_work_tag(&checking->apply, work, rest);
     struct key key = numbered(work == WORK_WALL_TIME ? KEY_DAY_TIMER : KEY_TIMER, timer_ms);
     key_byte(&key, QUEUE_CODE);
     key_bytes(&key, what);
@@ -250,8 +250,8 @@ static void check_tasks(struct checking *checking)
         CHECK(task.timer_ms || task.day_timer_ms || task.state != TASK_SCHEDULED);
         CHECK(task.day_timer_ms ==
               (task.state == TASK_SCHEDULED && task.by_wall_time ? task.not_before_ms : 0));
-        check_timer(checking, task.day_timer_ms, WORK_WALL_TIME, task_what(&checking->apply, id));
-        check_timer(checking, task.timer_ms, WORK_TASK, task_what(&checking->apply, id));
+        check_timer(checking, task.day_timer_ms, WORK_WALL_TIME, task_tag(&checking->apply, id));
+        check_timer(checking, task.timer_ms, WORK_TASK, task_tag(&checking->apply, id));
         checking->timers += task.timer_ms != 0;
         checking->highest = id;
     }

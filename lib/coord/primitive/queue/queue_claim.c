@@ -172,27 +172,27 @@ const struct operation_result *queue_finished_only(struct apply *apply, const st
 
 /* --- a claim --- */
 
-static bool usable(struct apply *apply, const struct claim_ask *question)
+static bool usable(struct apply *apply, const struct claim_ask *request)
 {
-    if (question->lease && question->ttl_ms)
+    if (request->lease && request->ttl_ms)
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
                             SLICE("claims live as long as their lease: give either lease or ttl"));
-    else if (!question->lease)
+    else if (!request->lease)
         return true;
-    else if (object_lease_usable(apply, question->lease)) {
-        lease_touch(apply, question->lease);
+    else if (object_lease_usable(apply, request->lease)) {
+        lease_touch(apply, request->lease);
         return true;
     }
     return false;
 }
 
-static struct queue_waiter new_waiter(const struct apply *apply, const struct claim_ask *question,
+static struct queue_waiter new_waiter(const struct apply *apply, const struct claim_ask *request,
                                       const struct list *finished)
 {
-    return (struct queue_waiter){.worker = question->worker,
-                                 .max = question->max ? question->max : 1,
-                                 .ttl_ms = question->ttl_ms,
-                                 .lease = question->lease,
+    return (struct queue_waiter){.worker = request->worker,
+                                 .max = request->max ? request->max : 1,
+                                 .ttl_ms = request->ttl_ms,
+                                 .lease = request->lease,
                                  .arrived = apply->index,
                                  .since_ms = apply->time_ms,
                                  .answer_index = apply->index,
@@ -246,11 +246,11 @@ static uint64_t room_on(struct queue *queue, uint64_t lease)
     return QUEUE_LEASE_TASKS_MAX - count;
 }
 
-void queue_take(struct queue *queue, const struct claim_ask *question, const struct list *finished)
+void queue_take(struct queue *queue, const struct claim_ask *request, const struct list *finished)
 {
     struct apply *apply = queue->apply;
-    struct queue_waiter waiter = new_waiter(apply, question, finished);
-    uint64_t room = room_on(queue, question->lease);
+    struct queue_waiter waiter = new_waiter(apply, request, finished);
+    uint64_t room = room_on(queue, request->lease);
     bool served;
     if (!room && !finished) {
         apply_answer(apply, OUTCOME_LEASE_FULL, NULL, NULL);
@@ -258,9 +258,9 @@ void queue_take(struct queue *queue, const struct claim_ask *question, const str
     }
     if (room < waiter.max) waiter.max = room;
     enum share_end end = queue_share(queue, &waiter, &served);
-    bool waits = !served && await(queue, &waiter, room ? question->wait_ms : 0);
+    bool waits = !served && await(queue, &waiter, room ? request->wait_ms : 0);
     if (waiter.next && waiter.lease && !waits)
-        lease_detach(apply, waiter.lease, QUEUE_CODE, queue_waiter_what(apply, queue->name, waiter.arrived));
+        lease_detach(apply, waiter.lease, QUEUE_CODE, queue_waiter_tag(apply, queue->name, waiter.arrived));
     queue_share_later(queue, end);
 }
 
@@ -331,7 +331,7 @@ void queue_next(struct apply *apply, const void *arguments)
     uint64_t lease = args->claim ? args->claim->lease : 0;
     if (args->claim && !usable(apply, args->claim)) return;
     queue_load(&queue, apply, args->queue);
-    if (lease) lease_attach(apply, lease, QUEUE_CODE, queue_waiter_what(apply, args->queue, apply->index));
+    if (lease) lease_attach(apply, lease, QUEUE_CODE, queue_waiter_tag(apply, args->queue, apply->index));
     struct list finished = finish_all(&queue, args);
     if (args->claim) {
         queue_take(&queue, args->claim, &finished);

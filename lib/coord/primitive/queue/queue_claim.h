@@ -57,8 +57,8 @@ static inline struct waiter waiter_of(const struct queue_waiter *waiter)
     return (struct waiter){waiter->lease, waiter->origin, waiter->answer_index};
 }
 /* By what a claim is attached to leases, and waits: 'c' queue 0 place. */
-struct slice queue_waiter_what(struct apply *apply, struct slice queue, uint64_t arrived);
-bool queue_waiter_parse_what(struct slice what, struct slice *queue, uint64_t *arrived);
+struct slice queue_waiter_tag(struct apply *apply, struct slice queue, uint64_t arrived);
+bool queue_waiter_parse_tag(struct slice tag, struct slice *queue, uint64_t *arrived);
 /* In order of arrival; `place` is where to go on, empty at first. */
 bool queue_waiter_next(struct queue *queue, struct slice *place, struct queue_waiter *waiter);
 void queue_waiter_enqueue(struct queue *queue, const struct queue_waiter *waiter);

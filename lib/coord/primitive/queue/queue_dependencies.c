@@ -73,7 +73,7 @@ static void want_dependants(struct apply *apply, uint64_t parent, uint64_t state
     key_number(&rest, parent);
     key_byte(&rest, (uint8_t)state);
     key_number(&rest, after);
-    work_defer(apply, QUEUE_CODE, queue_work_what(apply, WORK_DEPENDANTS, key_slice(&rest)));
+    work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_DEPENDANTS, key_slice(&rest)));
 }
 
 void dependants_emit(struct queue *queue, const struct task *task)
@@ -182,7 +182,7 @@ static bool let_some_go(struct apply *apply, struct task *child, uint64_t from, 
 
 static void want_parents(struct apply *apply, uint64_t child, uint64_t from)
 {
-    work_defer(apply, QUEUE_CODE, queue_work_what(apply, WORK_PARENTS, numbers(apply, child, from)));
+    work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_PARENTS, numbers(apply, child, from)));
 }
 
 void parents_let_go(struct apply *apply, struct task *task)

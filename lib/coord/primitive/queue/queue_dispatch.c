@@ -367,7 +367,7 @@ static void give(struct sharing *sharing, struct share *share, struct offer *off
     task->request = share->waiter.answer_index;
     task->cancel_ms = task->cancel_asked_ms = 0;
     task->attempts++;
-    lease_attach(apply, task->lease, QUEUE_CODE, task_what(apply, task->id));
+    lease_attach(apply, task->lease, QUEUE_CODE, task_tag(apply, task->id));
     task_enter(queue, task, TASK_CLAIMED);
     count(queue, share);
     offer->shown.token = task->token;
@@ -471,7 +471,7 @@ void queue_share_later(struct queue *queue, enum share_end end)
         queue_set_timer(queue, WORK_RATE, at_ms);
     if (end == SHARE_LATER && !queue->row.deferred) {
         queue->row.deferred = queue->changed = true;
-        work_defer(apply, QUEUE_CODE, queue_work_what(apply, WORK_HAND_OUT, queue->name));
+        work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_HAND_OUT, queue->name));
     }
 }
 
@@ -482,7 +482,7 @@ static void let_look(struct apply *apply, uint8_t primitive, struct slice what, 
     struct queue other;
     struct slice name;
     uint64_t arrived;
-    if (primitive != QUEUE_CODE || !queue_waiter_parse_what(what, &name, &arrived)) return;
+    if (primitive != QUEUE_CODE || !queue_waiter_parse_tag(what, &name, &arrived)) return;
     if (slice_equal(name, queue->name)) return;
     queue_load(&other, apply, name);
     queue_share_later(&other, SHARE_LATER);

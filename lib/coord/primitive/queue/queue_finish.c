@@ -381,13 +381,13 @@ static bool is_task(struct slice what, uint64_t *id)
     return what.size == sizeof *id && take_u64be(&what, id);
 }
 
-void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice what, enum end_reason reason)
+void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct queue queue;
     struct task task;
     uint64_t id;
-    if (!is_task(what, &id)) {
-        queue_waiter_lease_ended(apply, lease, what);
+    if (!is_task(tag, &id)) {
+        queue_waiter_lease_ended(apply, lease, tag);
         return;
     }
     CHECK(task_get(apply, id, &task) && task.state == TASK_CLAIMED && task.lease == lease);
@@ -402,24 +402,24 @@ void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice what, e
     queue_save(&queue);
 }
 
-struct slice queue_what_path(struct apply *apply, struct slice what)
+struct slice queue_tag_path(struct apply *apply, struct slice tag)
 {
     struct slice name;
     struct task task;
     uint64_t id, arrived;
-    if (is_task(what, &id)) {
+    if (is_task(tag, &id)) {
         CHECK(task_get(apply, id, &task));
         return task_path(apply, &task);
     }
-    CHECK(queue_waiter_parse_what(what, &name, &arrived));
+    CHECK(queue_waiter_parse_tag(tag, &name, &arrived));
     return arena_printf(apply->arena, "/queues/%.*s", SLICE_ARGS(name));
 }
 
-const struct yield_request *queue_yield(struct apply *apply, struct slice what)
+const struct yield_request *queue_yield(struct apply *apply, struct slice tag)
 {
     struct task task;
     uint64_t id;
-    if (!is_task(what, &id)) return NULL;
+    if (!is_task(tag, &id)) return NULL;
     CHECK(task_get(apply, id, &task));
     if (!task.cancel_ms) return NULL;
     struct yield_request *asked = arena_alloc(apply->arena, sizeof *asked);

@@ -88,7 +88,7 @@ static struct slice lane_what(struct lane_hand *lane)
 {
     struct apply *apply = lane->queue->apply;
     struct key key = lane_key(lane->queue->name, lane->kind, lane->name);
-    return queue_work_what(apply, WORK_LANE, slice_skip(key_slice(&key), 1));
+    return queue_work_tag(apply, WORK_LANE, slice_skip(key_slice(&key), 1));
 }
 
 static struct lane_hand take(struct queue *queue, enum lane_kind kind, struct slice name)
@@ -438,7 +438,7 @@ void lane_renew(struct queue *queue, struct task *task)
 static bool parse(struct slice rest, struct slice *queue, enum lane_kind *kind, struct slice *name)
 {
     char letter;
-    if (!object_parse_what(rest, queue, &letter, name)) return false;
+    if (!object_parse_tag(rest, queue, &letter, name)) return false;
     *kind = letter == LANE_GROUP ? LANE_GROUP : LANE_KEY;
     return true;
 }
@@ -472,7 +472,7 @@ void queue_look_at_lanes(struct queue *queue, struct slice after)
          looked++) {
         if (looked == LANES_MAX) {
             struct slice rest = slice_of(from.bytes + 1, from.size - 2); /* without the zero that goes on */
-            work_defer(apply, QUEUE_CODE, queue_work_what(apply, WORK_LANES, rest));
+            work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_LANES, rest));
             return;
         }
         from = key_after(key);

@@ -24,7 +24,7 @@ static void go_on_later(struct queue *queue, enum task_state state, struct slice
     key_number(&rest, queue->row.renews);
     key_byte(&rest, (uint8_t)state);
     key_bytes(&rest, cursor);
-    work_defer(queue->apply, QUEUE_CODE, queue_work_what(queue->apply, WORK_RENEW, key_slice(&rest)));
+    work_defer(queue->apply, QUEUE_CODE, queue_work_tag(queue->apply, WORK_RENEW, key_slice(&rest)));
 }
 
 static void renew(struct queue *queue, enum task_state state, struct slice cursor)

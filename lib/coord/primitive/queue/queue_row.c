@@ -358,7 +358,7 @@ void task_delete(struct apply *apply, uint64_t id)
     }
 }
 
-struct slice task_what(struct apply *apply, uint64_t id)
+struct slice task_tag(struct apply *apply, uint64_t id)
 {
     struct key what;
     what.size = 0;

@@ -95,7 +95,7 @@ static void depart(struct queue *queue, struct task *task)
     queue->row.counts[task->state]--;
     if (task->state == TASK_READY) lane_leave(queue, task);
     if (task->state != TASK_CLAIMED) return;
-    lease_detach(queue->apply, task->lease, QUEUE_CODE, task_what(queue->apply, task->id));
+    lease_detach(queue->apply, task->lease, QUEUE_CODE, task_tag(queue->apply, task->id));
     task->lease = 0;
 }
 

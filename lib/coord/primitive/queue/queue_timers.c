@@ -10,7 +10,7 @@
 /* Between two looks at a task that others still need: longer the longer that goes on. */
 enum { NEEDED_MIN_MS = 1000, NEEDED_MAX_MS = 60 * 1000 };
 
-struct slice queue_work_what(struct apply *apply, enum queue_work work, struct slice rest)
+struct slice queue_work_tag(struct apply *apply, enum queue_work work, struct slice rest)
 {
     struct key what;
     what.size = 0;
@@ -54,10 +54,10 @@ void task_set_timer(struct queue *queue, struct task *task)
 {
     struct apply *apply = queue->apply;
     bool by_wall_time = task->state == TASK_SCHEDULED && task->by_wall_time;
-    struct slice what = queue_work_what(apply, WORK_TASK, task_what(apply, task->id));
+    struct slice what = queue_work_tag(apply, WORK_TASK, task_tag(apply, task->id));
     timer_move(apply, &task->timer_ms, next_timer_ms(task), QUEUE_CODE, what);
     if (!by_wall_time && !task->day_timer_ms) return;
-    what = queue_work_what(apply, WORK_WALL_TIME, task_what(apply, task->id));
+    what = queue_work_tag(apply, WORK_WALL_TIME, task_tag(apply, task->id));
     timer_move_wall_time(apply, &task->day_timer_ms, by_wall_time ? task->not_before_ms : 0, QUEUE_CODE,
                          what);
 }
@@ -148,7 +148,7 @@ static bool oldest(struct queue *queue, enum task_state state, uint64_t *id, uin
 void queue_set_timer(struct queue *queue, enum queue_work work, uint64_t at_ms)
 {
     uint64_t *slot_ms = work == WORK_SWEEP ? &queue->row.sweep_timer_ms : &queue->row.rate_timer_ms;
-    struct slice what = queue_work_what(queue->apply, work, queue->name);
+    struct slice what = queue_work_tag(queue->apply, work, queue->name);
     if (timer_move(queue->apply, slot_ms, at_ms, QUEUE_CODE, what)) queue->changed = true;
 }
 
@@ -204,10 +204,10 @@ static void hand_out(struct apply *apply, struct slice name, bool deferred)
 
 /* --- hooks --- */
 
-void queue_timer(struct apply *apply, uint64_t at_ms, struct slice what)
+void queue_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
-    struct slice rest = slice_skip(what, 1);
-    switch (what.data[0]) {
+    struct slice rest = slice_skip(tag, 1);
+    switch (tag.data[0]) {
     case WORK_TASK:
         do_task(apply, at_ms, rest);
         return;
@@ -221,15 +221,15 @@ void queue_timer(struct apply *apply, uint64_t at_ms, struct slice what)
         hand_out(apply, rest, false);
         return;
     default:
-        CHECK(what.data[0] == WORK_LANE);
+        CHECK(tag.data[0] == WORK_LANE);
         lane_work(apply, rest, false);
     }
 }
 
-void queue_deferred(struct apply *apply, struct slice what)
+void queue_deferred(struct apply *apply, struct slice tag)
 {
-    struct slice rest = slice_skip(what, 1);
-    switch (what.data[0]) {
+    struct slice rest = slice_skip(tag, 1);
+    switch (tag.data[0]) {
     case WORK_LANE:
         lane_work(apply, rest, true);
         return;
@@ -246,7 +246,7 @@ void queue_deferred(struct apply *apply, struct slice what)
         dependants_deferred(apply, rest);
         return;
     default:
-        CHECK(what.data[0] == WORK_PARENTS);
+        CHECK(tag.data[0] == WORK_PARENTS);
         parents_deferred(apply, rest);
     }
 }

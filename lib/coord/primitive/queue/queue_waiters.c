@@ -20,22 +20,22 @@ static const struct field row_fields[] = {
 };
 static const struct record row_record = RECORD("queue_waiter", queue_waiter, row_fields);
 
-struct slice queue_waiter_what(struct apply *apply, struct slice queue, uint64_t arrived)
+struct slice queue_waiter_tag(struct apply *apply, struct slice queue, uint64_t arrived)
 {
     struct key what = {.size = 0};
-    key_byte(&what, 'c');
+    key_byte(&what, QUEUE_TAG_WAITER);
     key_name(&what, queue);
     key_number(&what, arrived);
     return arena_copy(apply->arena, key_slice(&what));
 }
 
-bool queue_waiter_parse_what(struct slice what, struct slice *queue, uint64_t *arrived)
+bool queue_waiter_parse_tag(struct slice tag, struct slice *queue, uint64_t *arrived)
 {
     size_t around = 1 + 1 + sizeof *arrived;
-    if (what.size <= around || what.data[0] != 'c') return false;
-    *queue = slice_of(what.data + 1, what.size - around);
-    what = slice_skip(what, 1 + queue->size + 1);
-    return take_u64be(&what, arrived);
+    if (tag.size <= around || tag.data[0] != QUEUE_TAG_WAITER) return false;
+    *queue = slice_of(tag.data + 1, tag.size - around);
+    tag = slice_skip(tag, 1 + queue->size + 1);
+    return take_u64be(&tag, arrived);
 }
 
 static struct key waiter_key(struct slice queue, uint64_t arrived)
@@ -60,7 +60,7 @@ void queue_waiter_store(struct queue *queue, const struct queue_waiter *waiter)
 void queue_waiter_enqueue(struct queue *queue, const struct queue_waiter *waiter)
 {
     struct apply *apply = queue->apply;
-    struct slice what = queue_waiter_what(apply, queue->name, waiter->arrived);
+    struct slice what = queue_waiter_tag(apply, queue->name, waiter->arrived);
     queue->row.waiters++;
     queue->changed = true;
     queue_waiter_store(queue, waiter);
@@ -75,7 +75,7 @@ void queue_waiter_dequeue(struct queue *queue, const struct queue_waiter *waiter
     queue->row.waiters--;
     queue->changed = true;
     waiter_detach(apply, waiter_of(waiter), QUEUE_CODE,
-                  queue_waiter_what(apply, queue->name, waiter->arrived));
+                  queue_waiter_tag(apply, queue->name, waiter->arrived));
 }
 
 /* The queue and the claim that `what` speaks of. */
@@ -84,7 +84,7 @@ static void load_waiter(struct apply *apply, struct slice what, struct queue *qu
 {
     struct slice name;
     uint64_t arrived;
-    CHECK(queue_waiter_parse_what(what, &name, &arrived));
+    CHECK(queue_waiter_parse_tag(what, &name, &arrived));
     queue_load(queue, apply, name);
     struct key key = waiter_key(name, arrived);
     CHECK(row_get(apply, key_slice(&key), &row_record, waiter));
@@ -111,21 +111,21 @@ void queue_waiter_end(struct queue *queue, const struct queue_waiter *waiter, en
         apply_answer_to(queue->apply, waiter->answer_index, outcome, NULL, NULL);
 }
 
-void queue_waiter_lease_ended(struct apply *apply, uint64_t lease, struct slice what)
+void queue_waiter_lease_ended(struct apply *apply, uint64_t lease, struct slice tag)
 {
     struct queue queue;
     struct queue_waiter waiter;
-    load_waiter(apply, what, &queue, &waiter);
+    load_waiter(apply, tag, &queue, &waiter);
     queue_waiter_end(&queue, &waiter, waiter.lease == lease ? OUTCOME_LEASE_OVER : OUTCOME_SESSION_OVER);
     queue_save(&queue);
 }
 
 /* A claim is cheap to repeat: when its client goes away its place is forgotten, also that of a lease. */
-void queue_wait_ended(struct apply *apply, uint64_t index, struct slice what, enum end_reason reason)
+void queue_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
 {
     struct queue queue;
     struct queue_waiter waiter;
-    load_waiter(apply, what, &queue, &waiter);
+    load_waiter(apply, tag, &queue, &waiter);
     CHECK(waiter.answer_index == index);
     if (MUTANT(89) && reason == END_CLIENT_GONE) return;
     enum outcome refusal = refusal_of(apply, &waiter);

@@ -10,7 +10,7 @@
  *     KEY_SCHEDULE      -> how many there are
  *     KEY_TZDATA        -> the newest version of tzdata that a leader has had
  *
- * `what` of its timer: name 0 nominal time (8 bytes).
+ * `tag` of its timer: name 0 nominal time (8 bytes).
  *
  * A nominal time is late when its entry comes more than the grace after it (SCHEDULE_GRACE_MS or the time
  * until the following one, whichever is less): a misfire. Jitter puts a time off by less than the time until
@@ -128,18 +128,18 @@ uint64_t schedule_next(struct schedule *schedule, uint64_t now_ms);
 /* Moves the timer to that nominal time, but not before from_ms; 0: there is none. While it is paused there is
  * no timer. */
 void schedule_set_next(struct schedule *schedule, uint64_t nominal_ms, uint64_t from_ms);
-struct slice schedule_what(const struct schedule *schedule, uint64_t nominal_ms); /* of its timer */
-bool schedule_parse_what(struct slice what, struct slice *name, uint64_t *nominal_ms);
+struct slice schedule_tag(const struct schedule *schedule, uint64_t nominal_ms); /* of its timer */
+bool schedule_parse_tag(struct slice tag, struct slice *name, uint64_t *nominal_ms);
 void schedule_check(struct rows *rows, struct arena *arena);
 
 /* schedule_clock.c: after the clock was set. */
 void schedule_clock_set(struct apply *apply);
 /* Before its times are looked at or changed. */
 void schedule_follow_clock(struct schedule *schedule);
-void schedule_deferred(struct apply *apply, struct slice what);
+void schedule_deferred(struct apply *apply, struct slice tag);
 
 /* schedule_fire.c */
-void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice what);
+void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 /* From that nominal time on, the one with which the newest `keep` up to the horizon begin; found by halving.
  */
 uint64_t schedule_newest(struct schedule *schedule, uint64_t nominal_ms, uint64_t horizon_ms, uint64_t keep);

@@ -13,7 +13,7 @@
  * the schedule goes on from there. So a machine that begins in 1970, until it is told the time, repeats
  * nothing.
  *
- * Deferred work looks at SLICE_MAX schedules an entry. `what`: the name of the last one that was looked at.
+ * Deferred work looks at SLICE_MAX schedules an entry. `tag`: the name of the last one that was looked at.
  * It also takes timers from before level 3 to the list of those by the time of day. */
 #include "coord/primitive/schedule/schedule.h"
 
@@ -82,13 +82,13 @@ void schedule_clock_set(struct apply *apply)
     if (schedule_count(apply->rows)) go_on(apply, (struct slice){0});
 }
 
-void schedule_deferred(struct apply *apply, struct slice what)
+void schedule_deferred(struct apply *apply, struct slice tag)
 {
     struct key from = key_of(KEY_SCHEDULE);
     struct schedule schedule;
     struct slice name;
-    key_bytes(&from, what);
-    if (what.size) from = key_after(key_slice(&from));
+    key_bytes(&from, tag);
+    if (tag.size) from = key_after(key_slice(&from));
     for (int looked = 0; object_next(apply, &from, &name); looked++) {
         if (!name.size) continue;
         schedule_load(&schedule, apply, name);
@@ -96,7 +96,7 @@ void schedule_deferred(struct apply *apply, struct slice what)
         schedule_follow_clock(&schedule);
         if (row->next_ms)
             timer_move_wall_time(apply, &row->timer_ms, row->timer_ms, SCHEDULE_CODE,
-                                 schedule_what(&schedule, row->next_ms));
+                                 schedule_tag(&schedule, row->next_ms));
         schedule_save(&schedule);
         if (looked < SLICE_MAX) continue;
         go_on(apply, name);

@@ -258,12 +258,12 @@ static uint64_t grace_of(struct schedule *schedule, uint64_t nominal_ms)
     return soon ? following_ms - nominal_ms : SCHEDULE_GRACE_MS;
 }
 
-void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice what)
+void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct schedule schedule;
     struct slice name;
     uint64_t nominal_ms;
-    CHECK(schedule_parse_what(what, &name, &nominal_ms));
+    CHECK(schedule_parse_tag(tag, &name, &nominal_ms));
     schedule_load(&schedule, apply, name);
     CHECK(schedule.exists && schedule.row.next_ms == nominal_ms && schedule.row.timer_ms == at_ms);
     schedule_follow_clock(&schedule);

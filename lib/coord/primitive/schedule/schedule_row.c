@@ -151,7 +151,7 @@ uint64_t schedule_timer_ms(struct schedule *schedule, uint64_t nominal_ms)
     return nominal_ms + ((uint64_t)crc32c(0, seed.bytes, seed.size) * (jitter_ms + 1) >> 32);
 }
 
-struct slice schedule_what(const struct schedule *schedule, uint64_t nominal_ms)
+struct slice schedule_tag(const struct schedule *schedule, uint64_t nominal_ms)
 {
     struct key key;
     key.size = 0;
@@ -160,13 +160,13 @@ struct slice schedule_what(const struct schedule *schedule, uint64_t nominal_ms)
     return arena_copy(schedule->apply->arena, key_slice(&key));
 }
 
-bool schedule_parse_what(struct slice what, struct slice *name, uint64_t *nominal_ms)
+bool schedule_parse_tag(struct slice tag, struct slice *name, uint64_t *nominal_ms)
 {
-    const uint8_t *zero = what.size ? memchr(what.data, 0, what.size) : NULL;
+    const uint8_t *zero = tag.size ? memchr(tag.data, 0, tag.size) : NULL;
     if (!zero) return false;
-    *name = slice_of(what.data, (size_t)(zero - what.data));
-    what = slice_skip(what, name->size + 1);
-    return take_u64be(&what, nominal_ms) && !what.size;
+    *name = slice_of(tag.data, (size_t)(zero - tag.data));
+    tag = slice_skip(tag, name->size + 1);
+    return take_u64be(&tag, nominal_ms) && !tag.size;
 }
 
 uint64_t schedule_next(struct schedule *schedule, uint64_t now_ms)
@@ -187,10 +187,10 @@ void schedule_set_next(struct schedule *schedule, uint64_t nominal_ms, uint64_t 
     uint64_t at_ms = nominal_ms ? schedule_timer_ms(schedule, nominal_ms) : 0;
     if (nominal_ms && at_ms < from_ms) at_ms = from_ms;
     timer_move_wall_time(schedule->apply, &row->timer_ms, 0, SCHEDULE_CODE,
-                         schedule_what(schedule, row->next_ms));
+                         schedule_tag(schedule, row->next_ms));
     row->next_ms = nominal_ms;
     timer_move_wall_time(schedule->apply, &row->timer_ms, at_ms, SCHEDULE_CODE,
-                         schedule_what(schedule, nominal_ms));
+                         schedule_tag(schedule, nominal_ms));
     schedule->changed = true;
 }
 
@@ -202,7 +202,7 @@ static bool timer_is_in(struct apply *apply, const struct schedule *schedule, en
     struct slice value;
     key_number(&key, schedule->row.timer_ms);
     key_byte(&key, SCHEDULE_CODE);
-    key_bytes(&key, schedule_what(schedule, schedule->row.next_ms));
+    key_bytes(&key, schedule_tag(schedule, schedule->row.next_ms));
     return rows_get(apply->rows, key_slice(&key), &value);
 }
 
