@@ -115,7 +115,8 @@ bool row_next(struct apply *apply, struct key *from, size_t head, struct slice *
 bool row_put(struct apply *apply, struct slice key, const struct record *record, const void *data);
 
 /* A tag is a byte string by which a primitive identifies the subject of a wait, a timer, deferred work or an
- * attachment to a lease. The engine stores the tag and passes it back to the primitive without interpreting it. */
+ * attachment to a lease. The engine stores the tag and passes it back to the primitive without interpreting
+ * it. */
 
 /* Waits: the request of entry `index` waits for (primitive, tag), e.g. a place in a lock's queue. */
 void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struct slice tag);

@@ -62,7 +62,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(SHARD_MOVES_SPLIT, 2, "moves away from departing members are counted separately")                      \
     X(SHARD_MOVES_EXPIRE, 2, "a revocation counts as a move for at most one TTL")                            \
     X(GROUP_LEADERS, 2, "the next leader of a group leads once the last one was told, or its lease is over") \
-    X(LEADER_SEARCH_LIMIT, 2, "the search for a group leader has a different limit per entry")               \
+    X(LEADER_SEARCH_LIMIT, 2, "an entry examines 10,000 members to find a leader, not 256")                  \
     X(LEADER_REJOINS, 2, "a group leader that rejoins under its ID stays the leader")                        \
     X(GONE_MEMBERS_EVICTED, 2, "failed and departed members are evicted to admit a new one")                 \
     X(LOST_REVISIONS, 2, "to compare with a revision that a restore lost, all that it put back is newer")    \
@@ -91,7 +91,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(BROADCAST_CURSOR, 3, "a member records the broadcasts that its heartbeats can skip")                   \
     X(TASKS_LISTED_BY_ID, 3, "a list of tasks in all states is ordered by task ID")                          \
     X(GROUP_EXPORTS, 3, "the nginx and http_sd exports use their current format and limits")                 \
-    X(HISTORY_DAYS_EXACT, 3, "availability counts a partly covered day without overlap")                     \
+    X(HISTORY_DAYS_EXACT, 3, "daily availability excludes time that recorded changes cover")                 \
     X(WAITS_IN_VAIN, 3, "a wait whose conditions do not hold is no condition of a transaction that holds")   \
     X(WALL_TIME, 3, "the wall clock can be set, while the time of entries advances evenly")                  \
     X(OWN_LIMITS, 3, "each request for permits is checked against its own limit")                            \

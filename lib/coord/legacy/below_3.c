@@ -1,4 +1,5 @@
-/* Behavior of cluster feature levels 1 and 2 that level 3 replaced. See README.md before you change anything. */
+/* Behavior of cluster feature levels 1 and 2 that level 3 replaced. See README.md before you change
+ * anything. */
 #include "coord/legacy/legacy.h"
 
 #include "coord/level.h"

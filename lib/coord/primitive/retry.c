@@ -270,8 +270,8 @@ static struct slice earlier_name(struct apply *apply, struct slice key, const st
     return retry_scope_name(apply->arena, &scope, key);
 }
 
-/* Returns whether the token is current. If a primitive with a fence prefix accepts it, *unprefixed becomes the
- * name without that prefix; otherwise it becomes empty. */
+/* Returns whether the token is current. If a primitive with a fence prefix accepts it, *unprefixed becomes
+ * the name without that prefix; otherwise it becomes empty. */
 static bool find_fence(struct apply *apply, struct slice name, uint64_t token, struct slice *unprefixed)
 {
     const struct primitive *fallback = NULL;

@@ -1,8 +1,8 @@
 /* Scratch state that primitives keep while one log entry is applied.
  *
- * Each struct belongs to one primitive, and no other code uses its fields. `struct apply` embeds the structs by
- * value, so they are zero when an entry begins and need no allocation. That is why they are declared here and not
- * in the headers of their primitives, which the engine must not include. */
+ * Each struct belongs to one primitive, and no other code uses its fields. `struct apply` embeds the structs
+ * by value, so they are zero when an entry begins and need no allocation. That is why they are declared here
+ * and not in the headers of their primitives, which the engine must not include. */
 #ifndef COORDD_COORD_PRIMITIVE_SCRATCH_H
 #define COORDD_COORD_PRIMITIVE_SCRATCH_H
 

@@ -43,7 +43,8 @@ enum {
     ELECTION_PRIORITY_MAX = 255
 };
 
-/* The kinds of tags (object.h) that elections use in attachments, waits and timers. The letters are stored. */
+/* The kinds of tags (object.h) that elections use in attachments, waits and timers. The letters are
+ * stored. */
 enum {
     ELECTION_TAG_TERM = 't',      /* the current leadership term */
     ELECTION_TAG_CANDIDATE = 'c', /* a candidate, followed by its place in the queue */

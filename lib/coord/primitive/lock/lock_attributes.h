@@ -1,9 +1,9 @@
 /* Holder attributes: the arguments of a lock request that are stored with the hold that it is granted.
  *
  * A request may wait between its arrival and its grant, so each attribute passes through three records: the
- * arguments in the log, the waiter's row and the holder's row. All three embed `struct lock_attributes`, and the
- * code copies it as a whole. The struct and the field tables are generated from the lists below, so that no table
- * can omit an attribute.
+ * arguments in the log, the waiter's row and the holder's row. All three embed `struct lock_attributes`, and
+ * the code copies it as a whole. The struct and the field tables are generated from the lists below, so that
+ * no table can omit an attribute.
  *
  * Each line of a list is X(field number, field type, C type, member, field name, other field properties). */
 #ifndef COORDD_COORD_PRIMITIVE_LOCK_ATTRIBUTES_H
@@ -11,20 +11,22 @@
 
 #include "coord/codec/record.h"
 
-/* The attributes of level 1. These numbers and names apply to rows. The argument tables were released with other
- * numbers, so they list these three attributes themselves. Do not add to this list. */
+/* The attributes of level 1. These numbers and names apply to rows. The argument tables were released with
+ * other numbers, so they list these three attributes themselves. Do not add to this list. */
 #define LOCK_ORIGINAL_ATTRIBUTES(X)                                                                          \
     X(7, UINT, uint64_t, delay_ms, "delay_ms")                                                               \
     X(8, TEXT, struct slice, owner, "owner")                                                                 \
     X(9, JSON, struct slice, meta, "meta")
 
-/* Add a new attribute here. One line makes it an argument of lock.acquire, lock.hold and lock.acquire_many, and
- * stores it in both rows. Every table ends with this list, so number its lines from 40 upward. For example:
+/* Add a new attribute here. One line makes it an argument of lock.acquire, lock.hold and lock.acquire_many,
+ * and stores it in both rows. Every table ends with this list, so number its lines from 40 upward. For
+ * example:
  *
- *     X(40, TEXT, struct slice, purpose, "purpose", .level = 6, .max = 255, .about = "Why the lock is needed.")
+ *     X(40, TEXT, struct slice, purpose, "purpose", .level = 6, .max = 255, .about = "Why it is held.")
  *
- * To show the attribute in responses, add it to the tables in lock_view.c. An upgrade takes the attributes of the
- * new request (lock_replace), and a transfer to a lease that does not wait keeps only the delay (lock_operator.c). */
+ * To show the attribute in responses, add it to the tables in lock_view.c. An upgrade takes the attributes of
+ * the new request (lock_replace), and a transfer to a lease that does not wait keeps only the delay
+ * (lock_operator.c). */
 #define LOCK_ADDED_ATTRIBUTES(X)
 
 #define LOCK_ATTRIBUTES(X) LOCK_ORIGINAL_ATTRIBUTES(X) LOCK_ADDED_ATTRIBUTES(X)
@@ -35,8 +37,8 @@ struct lock_attributes {
 #undef X
 };
 
-/* Expands a line of a list to a row of a field table, including its comma. The struct that the table describes must
- * have `struct lock_attributes attributes` as its first member. */
+/* Expands a line of a list to a row of a field table, including its comma. The struct that the table
+ * describes must have `struct lock_attributes attributes` as its first member. */
 #define LOCK_ATTRIBUTE_FIELD(number, kind, type, member, ...)                                                \
     FIELD(number, kind, lock_attributes, member, __VA_ARGS__),
 #define LOCK_ATTRIBUTES_COME_FIRST(structure)                                                                \
