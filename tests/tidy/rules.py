@@ -132,7 +132,8 @@ def readmes(top):
     directories = {os.path.dirname(name) for name in written(top)
                    if "/ui/" not in name and "/seeds-" not in name and not name.startswith(".")
                    and not re.match(r"tests/(unit|script|sim|mutants)/.*/", name)} - {""}
-    return [f"{directory}: no README.md" for directory in sorted(directories) if not (Path(top) / directory / "README.md").is_file()]
+    return [f"{directory}: no README.md" for directory in sorted(directories)
+            if not (Path(top) / directory / "README.md").is_file()]
 
 
 def formatted(top):
