@@ -57,7 +57,7 @@ static void answer(struct node *node, const struct apply *apply, const struct co
     watch_commands(node, apply, command);
 }
 
-void node_apply(struct node *node, struct state *state, const struct raft_entry *entry, bool answers)
+void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool answers)
 {
     uint64_t time_ms = state_mark(state).time_ms;
     if (entry->kind == RAFT_COMMAND) {
@@ -78,9 +78,9 @@ void node_apply(struct node *node, struct state *state, const struct raft_entry 
             watches_expire(node->watches, time_ms);
             watches_applied(node->watches, &node->arena, entry->index, apply.events, apply.lease_changes);
             audit_on_expire(&command, apply.events, &node->arena);
-            if (apply.rights_changed) admission_look(node);
+            if (apply.rights_changed) authorize_refresh(node);
             if (node->settings.figures) figures_count(node->settings.figures, apply.events);
-            stamps_follow(node, time_ms);
+            entry_time_follow(node, time_ms);
         }
     }
     state_set_mark(state, entry->index, entry->term, time_ms);
@@ -113,7 +113,7 @@ static bool is_enough(const struct node *node, uint64_t spent_ms, size_t count)
     return spent_ms >= most_ms(node) || (count >= APPLY_ENTRIES && !was_behind);
 }
 
-void node_apply_committed(struct node *node)
+void applying_committed(struct node *node)
 {
     uint64_t committed = raft_committed(node->raft), began_ms = boottime_ms(), spent_ms = node->applying_ms;
     for (size_t count = 0; node->applied < committed; count++) {
@@ -121,13 +121,13 @@ void node_apply_committed(struct node *node)
         const struct raft_entry *entry = raft_entry_at(node->raft, node->applied + 1);
         CHECK(entry);
         if (entry->term > node->applied_term) proposals_term_applied(node, entry->term);
-        node_apply(node, node->contents.state, entry, true);
+        applying_entry(node, node->contents.state, entry, true);
         node->applied = entry->index;
         node->applied_term = entry->term;
         if (entry->payload.size >= LARGE_BYTES) node->large_bytes += entry->payload.size;
         digests_take(node, entry->index);
         cluster_admin_applied(node, entry);
-        notes_members(node, entry);
+        journal_writer_members(node, entry);
         spent_ms = node->applying_ms + boottime_ms() - began_ms;
     }
     node->applying_ms = spent_ms;

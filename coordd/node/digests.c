@@ -149,7 +149,7 @@ static void hear(struct node *node, uint64_t from, struct digest said)
     judge(node, said.index);
 }
 
-void digests_heard(struct node *node, uint64_t from, const struct wire_digest *digest)
+void digests_receive(struct node *node, uint64_t from, const struct wire_digest *digest)
 {
     hear(node, from, (struct digest){digest->index, digest->digest});
 }

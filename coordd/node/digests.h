@@ -28,7 +28,7 @@ void digests_take(struct node *node, uint64_t index);                    /* afte
 void digests_compare(struct node *node, const struct digest_args *args); /* a leader's word in the log */
 void digests_propose(struct node *node);
 void digests_send(struct node *node); /* the newest one, to all members */
-void digests_heard(struct node *node, uint64_t from, const struct wire_digest *digest);
+void digests_receive(struct node *node, uint64_t from, const struct wire_digest *digest);
 bool digests_allow(const struct node *node, char *error, size_t error_size); /* to start with these data */
 
 #endif

@@ -10,7 +10,7 @@ static void take_raft(struct node *node, const struct peer_frame *frame, struct 
 {
     struct raft_message message;
     if (!raft_message_decode(body, &node->turn, &message) || message.from != frame->from) return;
-    if (message.kind == RAFT_PRE_VOTE) members_tell_removed(node, frame->from);
+    if (message.kind == RAFT_PRE_VOTE) members_notify_if_removed(node, frame->from);
     contacts_receive_message(node, &message);
     bool full = space_of(node) != SPACE_AVAILABLE;
     if (message.kind != RAFT_TIMEOUT_NOW || !full) /* who has no room does not take over */
@@ -21,7 +21,7 @@ static void take_call(struct node *node, uint64_t from, const struct wire_call *
 {
     const struct operation *operation = operation_by_code(wire->code);
     if (operation && (operation->flags & OPERATION_AT_LEADER))
-        questions_receive_call(node, from, operation, wire);
+        read_index_receive_call(node, from, operation, wire);
     else
         cluster_admin_receive(node, from, wire);
 }
@@ -42,37 +42,37 @@ static void take_record(struct node *node, uint64_t from, enum wire_kind kind, c
         proposals_session(node, from, data);
         break;
     case WIRE_READ_INDEX:
-        questions_receive(node, from, data);
+        read_index_receive(node, from, data);
         break;
     case WIRE_READ_INDEX_REPLY:
-        questions_told(node, data);
+        read_index_receive_reply(node, data);
         break;
     case WIRE_CALL:
         take_call(node, from, data);
         break;
     case WIRE_ANSWER:
-        if (!questions_answered(node, data)) cluster_admin_answered(node, data);
+        if (!read_index_receive_response(node, data)) cluster_admin_receive_response(node, data);
         break;
     case WIRE_CHUNK:
-        snapshot_sender_chunk(node, from, data);
+        snapshot_receiver_chunk(node, from, data);
         break;
     case WIRE_CHUNK_TAKEN:
-        snapshot_sender_taken(node, from, data);
+        snapshot_sender_acknowledged(node, from, data);
         break;
     case WIRE_REMOVED:
-        members_told_removed(node, data);
+        members_receive_removed(node, data);
         break;
     case WIRE_DIGEST:
-        digests_heard(node, from, data);
+        digests_receive(node, from, data);
         break;
     case WIRE_ADDRESSES:
-        addresses_told(node, data);
+        addresses_receive(node, data);
         break;
-    case WIRE_LEFTS:
-        handing_over_heard(node, data);
+    case WIRE_REMAINING_TTLS:
+        lease_handoff_receive(node, data);
         break;
     case WIRE_CLOCK:
-        wall_clocks_heard(node, from, data);
+        wall_clocks_receive(node, from, data);
         break;
     case WIRE_RENEWALS:
         contacts_receive_renewals(node, data);
@@ -83,11 +83,11 @@ static void take_record(struct node *node, uint64_t from, enum wire_kind kind, c
     case WIRE_CONTACTS:
         contacts_receive_copy(node, from, data);
         break;
-    case WIRE_RELAYED_RUN:
-        runs_relayed(node, from, data);
+    case WIRE_RELAYED_INCARNATION:
+        incarnation_receive_relayed(node, from, data);
         break;
     case WIRE_ABOUT:
-    case WIRE_RUN:
+    case WIRE_INCARNATION:
     case WIRE_RAFT:
     case WIRE_JOIN:
     case WIRE_FOUNDED:
@@ -109,13 +109,13 @@ static void take(struct node *node, const struct peer_frame *frame)
     if (!record) return;
     void *data = arena_alloc(&node->turn, record->size);
     if (!record_decode(record, data, body, &node->turn)) {
-        LOG(WARN, "dropped a frame that cannot be read", {"from", members_name(node, frame->from)});
+        LOG(WARN, "dropped a frame that cannot be read", {"from", node_member_name(node, frame->from)});
     } else if (kind == WIRE_JOIN) {
         members_join(node, frame->from, data);
     } else if (kind == WIRE_ABOUT) { /* also of a node that wants to join */
-        levels_heard(node, frame->from, data);
-    } else if (frame->cluster && kind == WIRE_RUN) {
-        runs_heard(node, frame, data);
+        levels_receive(node, frame->from, data);
+    } else if (frame->cluster && kind == WIRE_INCARNATION) {
+        incarnation_receive(node, frame, data);
     } else if (frame->cluster) {
         take_record(node, frame->from, kind, data);
     }
@@ -123,7 +123,7 @@ static void take(struct node *node, const struct peer_frame *frame)
 
 static void take_greeting(struct node *node, const struct peer_frame *frame)
 {
-    if (frame->cluster) runs_greeted(node, frame);
+    if (frame->cluster) incarnation_greeted(node, frame);
     levels_greeted(node, frame->from);
     members_greeted(node, frame);
 }
@@ -132,12 +132,12 @@ void dispatch_frames(struct node *node, const struct peer_frame *frames)
 {
     for (const struct peer_frame *frame = frames; frame; frame = frame->next) {
         if (frame->gone)
-            leadership_gone(node, frame->from);
+            leadership_peer_exited(node, frame->from);
         else if (frame->greeting)
             take_greeting(node, frame);
         else
             take(node, frame);
-        leadership_follow(node);
+        leadership_refresh(node);
     }
 }
 

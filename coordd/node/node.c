@@ -38,15 +38,15 @@ static struct mail gather(struct node *node)
     node->now_ms = boottime_ms();
     node->hurry = node->crowded = false;
     node->applying_ms = 0;
-    wall_clocks_look(node);
+    wall_clocks_refresh(node);
     if (node->now_ms - last_ms > node->settings.heartbeat_ms) {
         lease_clock_gap(node->leases, node->now_ms - last_ms);
         heartbeats_gap(node->heartbeats, node->now_ms - last_ms, node->now_ms);
         if (MUTANT(140) && node->expiry.stage == EXPIRY_READY) node->expiry.stage = EXPIRY_IDLE;
     }
-    if (node->leader_term) heartbeats_clock(node->heartbeats, node->now_ms, node_time_ms(node));
+    if (node->leader_term) heartbeats_clock(node->heartbeats, node->now_ms, entry_time_now_ms(node));
     pending_clock(node->pending, node->leases, node->now_ms);
-    node_see(node);
+    node_publish_state(node);
     node->saved_ms = node->now_ms;
     arena_reset(&node->turn);
     return mail;
@@ -79,24 +79,24 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
         requests_gone(node, gone);
         return;
     }
-    snapshot_sender_switch(node);
+    snapshot_receiver_install(node);
     compacting_turn(node);
     dispatch_frames(node, frames);
     raft_tick(node->raft, node->now_ms);
-    leadership_follow(node);
-    if (mail.calls) admission_look(node); /* a snapshot, or a restart, may have turned it on */
+    leadership_refresh(node);
+    if (mail.calls) authorize_refresh(node); /* a snapshot, or a restart, may have turned it on */
     requests_calls(node, mail.calls);
     requests_gone(node, gone);
     leader_tasks_propose(node);
     proposals_send(node);
-    questions_begin(node);
-    members_tend(node);
-    levels_tend(node);
-    admission_tend(node);
-    runs_tend(node);
+    read_index_send(node);
+    members_tick(node);
+    levels_tick(node);
+    authorize_tick(node);
+    incarnation_tick(node);
     snapshot_sender_send(node);
     supply(node);
-    handing_over_tend(node);
+    lease_handoff_tick(node);
     raft_output(node->raft, &node->output);
 }
 
@@ -112,7 +112,7 @@ bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *
 static void send(struct node *node, const struct raft_message *messages, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (!runs_may_say(node, &messages[i])) continue;
+        if (!incarnation_may_send(node, &messages[i])) continue;
         contacts_send_message(node, &messages[i]);
         node->payload.size = 0;
         buffer_add_byte(&node->payload, WIRE_RAFT);
@@ -125,7 +125,7 @@ static void send(struct node *node, const struct raft_message *messages, size_t 
 /* --- keep --- */
 
 /* The log keeps some of what the state has, for members that were away; unless room is short. */
-void node_trim(struct node *node)
+void committing_trim_log(struct node *node)
 {
     struct raftlog *log = node->contents.log;
     bool several = raft_config_in_force(node->raft)->member_count > 1 && !raftlog_short(log);
@@ -146,7 +146,7 @@ enum {
 };
 
 /* The turn waits for the flush of a commit: on a slow disk there are fewer, of more. */
-uint64_t node_commit_due_ms(const struct node *node)
+uint64_t committing_due_ms(const struct node *node)
 {
     uint64_t pause_ms = node->commit_blocked ? 1000 : COMMIT_MS, rest_ms = 8 * node->commit_took_ms;
     return node->committed_ms + (rest_ms > pause_ms ? rest_ms : pause_ms);
@@ -163,7 +163,7 @@ static void commit_state(struct node *node)
                      "the disk is full: the state is kept in memory and in the log until there is room");
         node_replay(node);
     } else {
-        node_trim(node);
+        committing_trim_log(node);
     }
     node->commit_blocked = full;
     node->large_bytes = 0;
@@ -174,9 +174,9 @@ static void commit_state(struct node *node)
 /* Answers do not wait for the state: durability is the log's. */
 static void keep(struct node *node)
 {
-    disk_health_look(node);
+    disk_health_refresh(node);
     if (!state_dirty(node->contents.state)) return;
-    uint64_t due_ms = node_commit_due_ms(node);
+    uint64_t due_ms = committing_due_ms(node);
     if (node->applying_ms >= LARGE_MS) due_ms += COMMIT_MS / 2; /* others have waited for that already */
     bool much = state_pages(node->contents.state) >= COMMIT_PAGES || node->large_bytes >= COMMIT_BYTES;
     if (node->now_ms >= due_ms || (much && !node->commit_blocked)) commit_state(node);
@@ -195,7 +195,7 @@ static bool still_has_work(struct node *node)
     if (open || raft_transferring(node->raft)) return true;
     if (!others || !node->leader_term || node->handed_over) return false;
     node->handed_over = true;
-    if (raft_transfer(node->raft, disk_health_heir(node)) == RAFT_ACCEPTED) node->hands_over = "stopping";
+    if (raft_transfer(node->raft, succession_pick(node)) == RAFT_ACCEPTED) node->hands_over = "stopping";
     node->hurry = true;
     return true;
 }
@@ -216,7 +216,7 @@ static void stop_when_idle(struct node *node)
 static void answer_asks(struct node *node)
 {
     if (node->leader_term && node->behind_since_ms) return;
-    questions_answer(node);
+    read_index_respond(node);
     leader_tasks_confirmed(node);
 }
 
@@ -232,8 +232,8 @@ static void look_at_clock_again(struct node *node)
 static void answer_early(struct node *node)
 {
     look_at_clock_again(node);
-    node_apply_committed(node);
-    node_see(node);
+    applying_committed(node);
+    node_publish_state(node);
     answer_asks(node);
     pending_deliver(node->pending);
     watches_post(node->watches);
@@ -257,7 +257,7 @@ bool node_turn(struct node *node)
     if (node->bootstrap) return bootstrap_turn(node);
     saving_wait(node);
     struct mail mail = gather(node);
-    saving_look(node);
+    saving_poll(node);
     step(node, mail, peers_take(node->peers));
     if (!node->save_blocked) {
         send(node, node->output.now, node->output.now_count);
@@ -267,15 +267,15 @@ bool node_turn(struct node *node)
     look_at_clock_again(node);
     if (saved) {
         send(node, node->output.after, node->output.after_count);
-        node_apply_committed(node);
+        applying_committed(node);
         raft_applied(node->raft, node->applied, KEPT_ENTRIES);
-        leadership_follow(node);
+        leadership_refresh(node);
         note_current(node);
     }
     if (node->status.commit != node->view.commit && !node_is_alone(node))
         node->hurry = true; /* the others are to know */
     if (node->behind_since_ms) node->hurry = true;
-    node_see(node);
+    node_publish_state(node);
     answer_asks(node);
     if (saved) requests_hold(node); /* after the answers: a slow turn does not refuse what it can answer */
     watches_expire(node->watches, node_read_time_ms(node));
@@ -287,7 +287,7 @@ bool node_turn(struct node *node)
     keep(node);
     stop_when_idle(node);
     peers_flush(node->peers);
-    node_show(node);
+    view_publish(node);
     return !node->stopped;
 }
 
@@ -316,7 +316,7 @@ uint64_t node_propose(struct node *node, const struct operation *operation, cons
                       uint64_t request)
 {
     node->payload.size = 0;
-    command_encode_at(&(struct command){stamps_next(node), operation, origin, request, args},
+    command_encode_at(&(struct command){entry_time_next(node), operation, origin, request, args},
                       level_of(node->rows), &node->payload);
     return raft_propose(node->raft, RAFT_COMMAND, buffer_slice(&node->payload));
 }
@@ -330,7 +330,7 @@ static const char *role(const struct node *node)
     return self && self->membership == RAFT_OBSERVER ? "observer" : "learner";
 }
 
-void node_see(struct node *node)
+void node_publish_state(struct node *node)
 {
     struct state_mark mark = state_mark(node->contents.state);
     uint64_t ahead_ms = wall_time_ahead_ms(node->rows);
@@ -354,7 +354,7 @@ static void show_watches(const struct node *node, struct node_view *view)
     view->watches_reset = counts.resets;
 }
 
-void node_show(struct node *node)
+void view_publish(struct node *node)
 {
     struct node_view *view = &node->view;
     show_watches(node, view);
@@ -365,7 +365,7 @@ void node_show(struct node *node)
                   : view->phase == NODE_RUNNING  ? NODE_RUNNING
                                                  : NODE_STARTING;
     view->role = role(node);
-    snprintf(view->leader, sizeof view->leader, "%s", members_name(node, status->leader));
+    snprintf(view->leader, sizeof view->leader, "%s", node_member_name(node, status->leader));
     view->cluster = node->identity.cluster;
     view->term = status->term;
     view->commit = status->commit;
@@ -422,7 +422,7 @@ void node_close(struct node *node)
     if (node->contents.log) raftlog_close(node->contents.log);
     incarnation_file_close(&node->running.file);
     if (node->directory) datadir_close(node->directory);
-    questions_free(&node->questions);
+    read_index_free(&node->questions);
     jwt_callers_free(&node->jwt_callers);
     arena_free(&node->arena);
     arena_free(&node->turn);

@@ -36,8 +36,8 @@
 #define APPEND_BYTES_MAX (1024 * 1024) /* of entries in one message */
 #define APPLY_ENTRIES SIZE_MAX         /* in one turn: it ends by time */
 #endif
-#ifndef RUN_MS
-#define RUN_MS 600000 /* after that another run begins: copies made before are noticed */
+#ifndef INCARNATION_MS
+#define INCARNATION_MS 600000 /* after that another run begins: copies made before are noticed */
 #endif
 #ifndef APPLY_ENTRIES
 #define APPLY_ENTRIES 2 /* its turns take no time */
@@ -55,7 +55,7 @@ enum expiry_stage { EXPIRY_IDLE, EXPIRY_DRAINING, EXPIRY_CONFIRMING, EXPIRY_READ
 
 /* What the rows have for the leader to do. They are what the applied entries made: after `applied` it is the
  * same each time. */
-struct duties {
+struct leader_work {
     bool known, deferred;
     uint64_t applied, timer_ms;
 };
@@ -72,7 +72,7 @@ struct expiry {
 
 /* Transitions of members are proposed as expiries are, after a round that began when they fell due: who is
  * cut off from the others suspects nobody. One proposal at a time. */
-struct observing {
+struct observations {
     uint64_t round, by_ms; /* round 0: none is awaited */
     bool confirmed;        /* and what was heard before it is taken in */
     uint64_t index;        /* of the newest proposal */
@@ -81,24 +81,24 @@ struct observing {
 
 /* --- questions to the leader (read_index.c) --- */
 
-enum ask_kind {
-    ASK_CALL,       /* a query or renewal of a client */
-    ASK_UNRESOLVED, /* an answer that names leases */
-    ASK_SESSION,    /* the renewal of this node's session */
-    ASK_REMOTE,     /* of another node, when this one leads */
-    ASK_REMOTE_CALL /* a query of another node's client that only the leader answers */
+enum read_request_kind {
+    READ_CALL,       /* a query or renewal of a client */
+    READ_UNRESOLVED, /* an answer that names leases */
+    READ_SESSION,    /* the renewal of this node's session */
+    READ_REMOTE,     /* of another node, when this one leads */
+    READ_REMOTE_CALL /* a query of another node's client that only the leader answers */
 };
 
 /* Answered by a read round that begins after it came: here when this node leads, else by the leader.
  */
-struct question {
-    struct question *next;
-    enum ask_kind kind;
+struct read_request {
+    struct read_request *next;
+    enum read_request_kind kind;
     uint64_t number;
-    struct call *call;                 /* ASK_CALL */
-    struct unresolved *unresolved;     /* ASK_UNRESOLVED */
-    uint64_t from, remote_number;      /* ASK_REMOTE, ASK_REMOTE_CALL */
-    const struct operation *operation; /* ASK_REMOTE_CALL */
+    struct call *call;                 /* READ_CALL */
+    struct unresolved *unresolved;     /* READ_UNRESOLVED */
+    uint64_t from, remote_number;      /* READ_REMOTE, READ_REMOTE_CALL */
+    const struct operation *operation; /* READ_REMOTE_CALL */
     const void *args;
     uint64_t came_ms;       /* a renewal counts from here */
     uint64_t give_up_ms;    /* renewals: a third of the shortest TTL; 0: not known yet */
@@ -116,30 +116,30 @@ struct question {
     struct arena arena;
 };
 
-struct questions {
-    struct question *first, **end;
+struct read_index {
+    struct read_request *first, **end;
     struct map by_number; /* those sent to the leader */
     uint64_t last_number;
 };
 
-void questions_open(struct questions *questions);
-void questions_call(struct node *node, struct call *call);
-void questions_session(struct node *node);
-void questions_begin(struct node *node);  /* before the output: rounds, and frames to the leader */
-void questions_answer(struct node *node); /* after apply: all that can be answered */
-void questions_begin_anew(struct node *node);
-void questions_gone(struct node *node,
-                    uint64_t number); /* the client of that call is gone: it is not to wait */
-void questions_refuse(struct node *node, enum outcome outcome, const char *detail, bool all);
-uint64_t questions_next_ms(const struct node *node);
-void questions_receive(struct node *node, uint64_t from, const struct wire_ask *wire);
-void questions_told(struct node *node, const struct wire_told *told);
+void read_index_open(struct read_index *questions);
+void read_index_add_call(struct node *node, struct call *call);
+void read_index_renew_session(struct node *node);
+void read_index_send(struct node *node);    /* before the output: rounds, and frames to the leader */
+void read_index_respond(struct node *node); /* after apply: all that can be answered */
+void read_index_restart(struct node *node);
+void read_index_client_gone(struct node *node,
+                            uint64_t number); /* the client of that call is gone: it is not to wait */
+void read_index_reject(struct node *node, enum outcome outcome, const char *detail, bool all);
+uint64_t read_index_next_ms(const struct node *node);
+void read_index_receive(struct node *node, uint64_t from, const struct wire_read_index *wire);
+void read_index_receive_reply(struct node *node, const struct wire_read_index_reply *told);
 /* A query that only the leader answers, of another node's client; and the answer. */
-void questions_receive_call(struct node *node, uint64_t from, const struct operation *operation,
-                            const struct wire_call *wire);
-bool questions_answered(struct node *node,
-                        const struct wire_answer *answer); /* false: the answer is to none of them */
-void questions_free(struct questions *questions);
+void read_index_receive_call(struct node *node, uint64_t from, const struct operation *operation,
+                             const struct wire_call *wire);
+bool read_index_receive_response(struct node *node,
+                                 const struct wire_answer *answer); /* false: the answer is to none of them */
+void read_index_free(struct read_index *questions);
 
 /* --- the cluster itself (members.c), and operations on it (cluster_admin.c) --- */
 
@@ -158,11 +158,11 @@ struct members {
 
 void members_greeted(struct node *node, const struct peer_frame *frame);
 void members_join(struct node *node, uint64_t from, const struct wire_join *join);
-void members_tell_removed(struct node *node, uint64_t to); /* if it is so */
-void members_told_removed(struct node *node, const struct wire_removed *removed);
+void members_notify_if_removed(struct node *node, uint64_t to); /* if it is so */
+void members_receive_removed(struct node *node, const struct wire_removed *removed);
 bool members_removed(const struct node *node); /* this node was a member, and is none for good */
-void members_tend(struct node *node);          /* links, promotions, addresses; before the output */
-const char *members_name(const struct node *node, uint64_t id); /* "" unknown */
+void members_tick(struct node *node);          /* links, promotions, addresses; before the output */
+const char *node_member_name(const struct node *node, uint64_t id); /* "" unknown */
 /* What is missing, for people; valid until the turn ends. */
 const char *members_missing(struct node *node);
 
@@ -187,10 +187,10 @@ struct addresses {
 /* The flags, at every start; false with one line for the operator in error. */
 bool addresses_read(struct node *node, char *error, size_t error_size);
 const char *addresses_named(const struct node *node, const char *name); /* by --initial-cluster, or NULL */
-const char *addresses_said(const struct node *node, uint64_t member);   /* by itself, or "" */
+const char *addresses_advertised(const struct node *node, uint64_t member); /* by itself, or "" */
 void addresses_greeted(struct node *node, uint64_t from, const char *address);
-void addresses_told(struct node *node, const struct wire_addresses *told);
-void addresses_tell(struct node *node);
+void addresses_receive(struct node *node, const struct wire_addresses *told);
+void addresses_broadcast(struct node *node);
 bool addresses_changed(struct node *node); /* since it was last asked */
 size_t addresses_all(const struct node *node, struct peers_target targets[PEERS_TARGETS_MAX]);
 
@@ -218,9 +218,9 @@ struct cluster_admin {
 void cluster_admin_take(struct node *node, struct call *call);
 void cluster_admin_own(struct node *node, const struct operation *operation, const void *args);
 void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_call *wire);
-void cluster_admin_answered(struct node *node, const struct wire_answer *answer);
+void cluster_admin_receive_response(struct node *node, const struct wire_answer *answer);
 void cluster_admin_applied(struct node *node, const struct raft_entry *entry);
-void cluster_admin_tend(struct node *node);
+void cluster_admin_tick(struct node *node);
 void cluster_admin_end(struct node *node, enum outcome outcome);
 
 /* --- members that are too far behind for the log (snapshot_sender.c) --- */
@@ -240,9 +240,9 @@ struct snapshot_sender {
 /* Of the last committed state. NULL, with why in error; none: try again in another turn. */
 struct snapshot *snapshot_sender_begin(struct node *node, char *error, size_t error_size);
 void snapshot_sender_send(struct node *node); /* before the output */
-void snapshot_sender_chunk(struct node *node, uint64_t from, const struct wire_chunk *chunk);
-void snapshot_sender_taken(struct node *node, uint64_t from, const struct wire_chunk_taken *taken);
-void snapshot_sender_switch(
+void snapshot_receiver_chunk(struct node *node, uint64_t from, const struct wire_chunk *chunk);
+void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *taken);
+void snapshot_receiver_install(
     struct node *node); /* before anything is fed to the core: the state received takes over */
 uint64_t snapshot_sender_next_ms(const struct node *node);
 /* The log may be trimmed up to `index` at most, as far as snapshots under way are concerned. */
@@ -251,8 +251,8 @@ void snapshot_sender_close(struct node *node);
 
 /* --- backups (backups.c) --- */
 
-struct given_backup { /* a backup that the api sends; its client sets the pace */
-    struct given_backup *next;
+struct backup_download { /* a backup that the api sends; its client sets the pace */
+    struct backup_download *next;
     uint64_t number; /* of its call */
     int file;        /* the node's descriptor */
 };
@@ -260,21 +260,22 @@ struct backups {
     struct call *first;        /* those who wait for one */
     struct snapshot *snapshot; /* being written, for the first of them */
     bool unwanted;             /* it goes as soon as it is not written any more */
-    struct given_backup *given;
+    struct backup_download *given;
 };
 
 /* The read is done: takes the call if it is for a backup, and not before a revision that is still to come. */
 bool backups_take(struct node *node, struct call *call);
 void backups_write(struct node *node);
-void backups_begin_anew(struct node *node);            /* the state that it was of goes */
-void backups_gone(struct node *node, uint64_t number); /* the client of that call has all, or went away */
+void backups_restart(struct node *node); /* the state that it was of goes */
+void backups_client_gone(struct node *node,
+                         uint64_t number); /* the client of that call has all, or went away */
 void backups_refuse(struct node *node, enum outcome outcome); /* all */
 uint64_t backups_next_ms(const struct node *node);
 void backups_close(struct node *node);
 
 /* --- access control (admission.c) --- */
 
-struct admission {
+struct authorization {
     bool on;
     bool metrics_protected;
     uint64_t changed;             /* the newest entry that changed what somebody may do */
@@ -285,7 +286,7 @@ struct admission {
 
 /* --- what each node can do, and the cluster with it (levels.c) --- */
 
-enum { LEVELS_HEARD = 2 * RAFT_MEMBERS_MAX, VERSION_SIZE = 32 };
+enum { PEER_INFO_MAX = 2 * RAFT_MEMBERS_MAX, VERSION_SIZE = 32 };
 
 struct peer_info { /* of another node, since its last greeting; its clock, since it was first heard */
     uint64_t node;
@@ -295,12 +296,12 @@ struct peer_info { /* of another node, since its last greeting; its clock, since
     bool differs;      /* it has other operations or fields at that level: another build than it says */
     uint64_t flush_ms; /* see struct wire_about */
     bool full;
-    struct heard_clock clock;
+    struct peer_clock clock;
     char version[VERSION_SIZE];
 };
 
 struct levels {
-    struct peer_info heard[LEVELS_HEARD]; /* members, and nodes that want to be */
+    struct peer_info heard[PEER_INFO_MAX]; /* members, and nodes that want to be */
     uint64_t began_ms, told_ms; /* when the members were first, and last, told what this node can do */
     uint64_t cluster;           /* the cluster's level when this was last looked at */
     uint64_t tables;            /* level_tables of it */
@@ -317,20 +318,20 @@ struct voters { /* of a configuration */
     size_t count;
 };
 
-struct run_word {             /* what another node has said since this one began */
+struct incarnation_report {   /* what another node has said since this one began */
     bool old;                 /* it is of version 0.1.0, which knows no runs */
     bool heard;               /* which run of this node it knows; it vouches for this node */
     struct incarnation known; /* that run */
     struct voters voters;     /* by its configuration */
 };
 
-struct running {
+struct incarnation_state {
     struct incarnation_file file;
     struct incarnations runs;
-    struct run_word words[INCARNATION_PEERS_MAX]; /* of those in runs.met */
-    struct voters voters;                         /* as the others were told last */
-    uint64_t told_ms;                             /* when; 0: not yet, or it is time again */
-    uint64_t began_ms;                            /* the newest of this process's runs; 0: none yet */
+    struct incarnation_report words[INCARNATION_PEERS_MAX]; /* of those in runs.met */
+    struct voters voters;                                   /* as the others were told last */
+    uint64_t told_ms;                                       /* when; 0: not yet, or it is time again */
+    uint64_t began_ms;   /* the newest of this process's runs; 0: none yet */
     uint64_t nonce;      /* of this process, in relayed requests; 0: none was sent yet */
     uint64_t refused_ms; /* since then, because another process is this node; 0: it is not */
 };
@@ -354,11 +355,11 @@ struct compacting {
 
 /* --- what the journal is told (notes.c) --- */
 
-struct notes {
+struct journal_writer {
     uint64_t second_ms, count; /* in the second that began then */
-    bool leaving;              /* notes_leave */
+    bool leaving;              /* journal_writer_self_removal */
 };
-struct stood {                  /* for election, last */
+struct candidacy {              /* for election, last */
     const char *why;            /* NULL: it has not, or has led since */
     uint64_t leader, silent_ms; /* who led before, 0: nobody; and for how long it was not heard */
 };
@@ -402,7 +403,7 @@ struct node {
     struct raft_status status;            /* as of the last look in this turn */
 
     struct proposals proposals;
-    struct questions questions;
+    struct read_index questions;
     struct call *stale, **stale_end; /* reads of this node's own state, until there is room for answers */
     struct members members;
     struct addresses addresses;
@@ -410,15 +411,15 @@ struct node {
     struct snapshot_sender snapshot_sender;
     struct backups backups;
     struct levels levels;
-    struct admission admission;
+    struct authorization admission;
     struct jwt_callers jwt_callers;
-    struct running running;
+    struct incarnation_state running;
     struct saving saving;
     struct disk_health disk;
     struct compacting compacting;
     struct readiness readiness;
     struct foreign_peers foreign_peers;
-    struct handing_over handing_over;
+    struct lease_handoff handing_over;
     struct contacts contacts;
 
     uint64_t session, session_nonce, session_asked_ms, session_renewed_ms, session_since_ms;
@@ -429,14 +430,14 @@ struct node {
     uint64_t leader_gone;            /* whose process has ended; 0: another one is known since */
     enum raft_role role_seen;
     const char *hands_over; /* as leader, why; NULL: it does not */
-    struct stood stood;
-    struct notes notes;
+    struct candidacy stood;
+    struct journal_writer notes;
     struct expiry expiry;
-    struct observing observing;
+    struct observations observing;
     size_t deferred_out, deferred_burst;
     uint64_t deferred_ms;             /* spent on applying the newest of them */
     uint64_t timer_index, timer_term; /* newest entry proposed for timers, and its term */
-    struct duties duties;
+    struct leader_work duties;
     struct digests digests;
     struct zone_updates zones;
 
@@ -476,74 +477,76 @@ uint64_t leader_tasks_next_ms(struct node *node);
 
 /* session.c */
 enum { SESSION_ORDER_LEVEL = 2 /* from then on all members make nonces as session.c says */ };
-void session_keep(struct node *node);
+void requests_keep_session(struct node *node);
 bool session_is_late(const struct node *node); /* asked for in vain as long as requests are held */
 #define NO_SESSION_DETAIL "it has not caught up with the cluster yet: ask another node"
 void session_renewed(struct node *node, uint64_t session, uint64_t until_ms);
-void session_show(struct node *node); /* to streams that hold something: after it may have changed */
+void session_publish(struct node *node); /* to streams that hold something: after it may have changed */
 /* The nonce asks for the session after that one. */
 bool session_follows(uint64_t nonce, uint64_t session);
 
 /* admission.c */
 /* Of an audited operation: who asks, for the log. */
-void admission_name(struct node *node, struct call *call);
+void authorize_identify(struct node *node, struct call *call);
 /* True: the call waits for access control to begin, or has waited too long. */
-bool admission_holds(struct node *node, struct call *call);
+bool authorize_holds(struct node *node, struct call *call);
 /* Is the call to be refused, by what this node knows, or too grave to rely on that? The state of now decides
  * it, without an entry: who asks in vain costs no write, and who has just got a right is known. */
-bool admission_doubts(struct node *node, const struct call *call);
-bool admission_is_open(const struct node *node); /* admission_holds lets all calls pass */
-void admission_admins(struct node *node, const struct admin_ids *admins);
-void admission_tend(struct node *node);
-void admission_look(struct node *node); /* what somebody may do has changed, perhaps */
+bool authorize_needs_read_index(struct node *node, const struct call *call);
+bool authorize_is_ready(const struct node *node); /* authorize_holds lets all calls pass */
+void authorize_set_admins(struct node *node, const struct admin_ids *admins);
+void authorize_tick(struct node *node);
+void authorize_refresh(struct node *node); /* what somebody may do has changed, perhaps */
 
 /* levels.c */
 /* False: the cluster can do it. Else the call is taken: refused, or kept while the level is about to rise. */
-bool levels_refuse(struct node *node, struct call *call);
-void levels_wait(struct node *node, struct call *call); /* it is taken again in the next turn */
+bool levels_hold_or_reject(struct node *node, struct call *call);
+void postponed_add(struct node *node, struct call *call); /* it is taken again in the next turn */
 /* As far as this node knows nobody holds that level back: the leader is about to raise it, or has, and this
  * node is to hear of it. */
 bool levels_coming(const struct node *node, uint64_t level);
-void levels_gone(struct node *node, uint64_t number); /* the client of a request that may wait there */
-void levels_begin(struct node *node);                 /* once there are rows */
-void levels_tend(struct node *node); /* tells the others; as leader: raises the cluster's level */
+void levels_client_gone(struct node *node, uint64_t number); /* the client of a request that may wait there */
+void levels_begin(struct node *node);                        /* once there are rows */
+void levels_tick(struct node *node); /* tells the others; as leader: raises the cluster's level */
 void levels_greeted(struct node *node, uint64_t from);
-void levels_heard(struct node *node, uint64_t from, const struct wire_about *about);
+void levels_receive(struct node *node, uint64_t from, const struct wire_about *about);
 void levels_send(struct node *node, uint64_t to);
 /* The level for which records are encoded that go to that node. */
-uint64_t levels_read_by(const struct node *node, uint64_t to);
+uint64_t peer_info_level(const struct node *node, uint64_t to);
 bool levels_may_join(struct node *node, uint64_t from, struct slice name);
 bool levels_rising(const struct node *node); /* by an entry of this leader that is not applied yet */
 /* What that member can do, and runs; level 0, version "": not known. */
-struct peer_info levels_of(const struct node *node, uint64_t id);
+struct peer_info peer_info_of(const struct node *node, uint64_t id);
 /* The data are of a cluster that can do more than this node: false, with one line for the operator. `entry`:
  * one that is not applied yet, or NULL. */
 bool levels_fit(const struct node *node, const struct raft_entry *entry, char *error, size_t error_size);
 
 /* runs.c */
-void runs_greeted(struct node *node, const struct peer_frame *frame);
-void runs_heard(struct node *node, const struct peer_frame *frame, const struct wire_run *said);
-void runs_relayed(struct node *node, uint64_t via, const struct wire_relayed_run *relayed);
-bool runs_may_ask(const struct node *node); /* for votes */
-bool runs_may_say(const struct node *node, const struct raft_message *message);
-void runs_tend(struct node *node);
+void incarnation_greeted(struct node *node, const struct peer_frame *frame);
+void incarnation_receive(struct node *node, const struct peer_frame *frame,
+                         const struct wire_incarnation *said);
+void incarnation_receive_relayed(struct node *node, uint64_t via,
+                                 const struct wire_relayed_incarnation *relayed);
+bool incarnation_may_request(const struct node *node); /* for votes */
+bool incarnation_may_send(const struct node *node, const struct raft_message *message);
+void incarnation_tick(struct node *node);
 
 /* notes.c: `reason` is a word for programs */
-void notes_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail);
+void journal_writer_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail);
 /* A client did something to the cluster: who and why. */
-void notes_action(struct node *node, const struct call *call);
-void notes_members(struct node *node, const struct raft_entry *entry); /* applied by the leader */
+void journal_writer_action(struct node *node, const struct call *call);
+void journal_writer_members(struct node *node, const struct raft_entry *entry); /* applied by the leader */
 /* The leader has begun to remove itself; afterwards nobody hears it. So what there is to tell lies behind the
  * change in the log, and stands if that does. `call`: who asked here; else NULL. */
-void notes_leave(struct node *node, const struct raft_member *self, const struct call *call);
+void journal_writer_self_removal(struct node *node, const struct raft_member *self, const struct call *call);
 
 /* disk_health.c */
 void disk_health_flushed(struct node *node, uint64_t took_us); /* of the log */
-void disk_health_look(struct node *node);                      /* once a turn: how full it is */
-uint64_t disk_health_told(const struct node *node);            /* to the others: see struct wire_about */
+void disk_health_refresh(struct node *node);                   /* once a turn: how full it is */
+uint64_t disk_health_flush_ms(const struct node *node);        /* to the others: see struct wire_about */
 uint64_t
-disk_health_heir(const struct node *node); /* as leader: a voter whose disk is well; 0: none is known */
-void disk_health_lead(struct node *node);  /* as leader: hands over when it is not well */
+succession_pick(const struct node *node);      /* as leader: a voter whose disk is well; 0: none is known */
+void succession_check_disk(struct node *node); /* as leader: hands over when it is not well */
 
 /* compacting.c */
 void compacting_turn(struct node *node);
@@ -552,8 +555,8 @@ uint64_t compacting_keep(const struct node *node, uint64_t index); /* as snapsho
 void compacting_close(struct node *node);
 
 /* leadership.c */
-void leadership_follow(struct node *node);              /* becomes leader or steps down as the core says */
-void leadership_gone(struct node *node, uint64_t from); /* the process of that node has ended */
+void leadership_refresh(struct node *node); /* becomes leader or steps down as the core says */
+void leadership_peer_exited(struct node *node, uint64_t from); /* the process of that node has ended */
 
 /* dispatch.c */
 void dispatch_frames(struct node *node, const struct peer_frame *frames);
@@ -574,18 +577,18 @@ bool bootstrap_turn(struct node *node);
 void bootstrap_free(struct bootstrap *bootstrap);
 
 /* applying.c */
-void node_apply_committed(struct node *node); /* all of it, or as much as one turn may */
+void applying_committed(struct node *node); /* all of it, or as much as one turn may */
 /* To this node's state, or without answers to another that is to become it. */
-void node_apply(struct node *node, struct state *state, const struct raft_entry *entry, bool answers);
+void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool answers);
 
 /* node.c */
-void node_show(struct node *node);
-void node_see(struct node *node); /* what the watches are to see of the state */
+void view_publish(struct node *node);
+void node_publish_state(struct node *node); /* what the watches are to see of the state */
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data);
-void node_trim(struct node *node);                    /* the log, behind what the state has for certain */
-uint64_t node_hold_ms(const struct node *node);       /* how long a request may wait for a leader */
-uint64_t node_read_time_ms(const struct node *node);  /* of reads: ages grow while nothing is written, too */
-uint64_t node_commit_due_ms(const struct node *node); /* of the state */
+void committing_trim_log(struct node *node);         /* the log, behind what the state has for certain */
+uint64_t node_hold_ms(const struct node *node);      /* how long a request may wait for a leader */
+uint64_t node_read_time_ms(const struct node *node); /* of reads: ages grow while nothing is written, too */
+uint64_t committing_due_ms(const struct node *node); /* of the state */
 /* Appends a command to the leader's log; 0 when this node cannot. */
 uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
                       uint64_t request);

@@ -68,5 +68,5 @@ bool readiness_check(struct node *node)
     report_stall(node, stuck, lagging);
     return has_leader && node->session && !node->stopping && !node->save_blocked &&
            !node->readiness.stalled && !has_lasted(node, node->behind_since_ms, node_hold_ms(node)) &&
-           admission_is_open(node);
+           authorize_is_ready(node);
 }

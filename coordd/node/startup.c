@@ -182,7 +182,7 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
     node->heartbeats = heartbeats_new();
     node->watches = watches_new(node->pending, node->leases);
     proposals_open(&node->proposals);
-    questions_open(&node->questions);
+    read_index_open(&node->questions);
     requests_open(node);
     /* What a leader still tells the process before this one answers no question of this one. */
     node->questions.last_number = node->cluster_admin.last_number = random_number() >> 16;
@@ -212,11 +212,11 @@ void node_replay(struct node *node)
         uint64_t index = state_mark(state).applied + 1;
         if (raftlog_read(node->contents.log, index, &arena, &entry))
             fatal("entry %llu is gone from the log", (unsigned long long)index);
-        node_apply(node, state, &entry, false);
+        applying_entry(node, state, &entry, false);
         arena_reset(&arena);
         if (!commits || state_pages(state) < PAGES || boottime_ms() >= until_ms) continue;
         commits = state_commit(state) == 0;
-        if (commits) node_trim(node);
+        if (commits) committing_trim_log(node);
     }
     arena_free(&arena);
 }

@@ -40,19 +40,19 @@ static const struct field session_fields[] = {
 static const struct record session_record = RECORD("wire_session", wire_session, session_fields);
 
 static const struct field ask_fields[] = {
-    FIELD(1, UINT, wire_ask, number, "number"),
-    FIELD(2, BOOL, wire_ask, renews, "renews"),
-    FIELD(3, LEASES, wire_ask, leases, "leases"),
-    FIELD(4, TEXTS, wire_ask, notes, "notes"),
+    FIELD(1, UINT, wire_read_index, number, "number"),
+    FIELD(2, BOOL, wire_read_index, renews, "renews"),
+    FIELD(3, LEASES, wire_read_index, leases, "leases"),
+    FIELD(4, TEXTS, wire_read_index, notes, "notes"),
 };
-static const struct record ask_record = RECORD("wire_ask", wire_ask, ask_fields);
+static const struct record ask_record = RECORD("wire_ask", wire_read_index, ask_fields);
 
 static const struct field told_fields[] = {
-    FIELD(1, UINT, wire_told, number, "number"),
-    FIELD(2, UINT, wire_told, index, "index"),
-    FIELD(3, LEASES, wire_told, lefts, "lefts"),
+    FIELD(1, UINT, wire_read_index_reply, number, "number"),
+    FIELD(2, UINT, wire_read_index_reply, index, "index"),
+    FIELD(3, LEASES, wire_read_index_reply, lefts, "lefts"),
 };
-static const struct record told_record = RECORD("wire_told", wire_told, told_fields);
+static const struct record told_record = RECORD("wire_told", wire_read_index_reply, told_fields);
 
 static const struct field call_fields[] = {
     FIELD(1, UINT, wire_call, number, "number"),
@@ -125,28 +125,31 @@ static const struct field digest_fields[] = {
 static const struct record digest_record = RECORD("wire_digest", wire_digest, digest_fields);
 
 static const struct field run_fields[] = {
-    FIELD(1, UINT, wire_run, newest.number, "newest"), FIELD(2, UINT, wire_run, newest.id, "newest_id"),
-    FIELD(3, UINT, wire_run, past.number, "past"),     FIELD(4, UINT, wire_run, past.id, "past_id"),
-    FIELD(5, UINT, wire_run, known.number, "known"),   FIELD(6, UINT, wire_run, known.id, "known_id"),
-    FIELD(7, LEASES, wire_run, voters, "voters"),
+    FIELD(1, UINT, wire_incarnation, newest.number, "newest"),
+    FIELD(2, UINT, wire_incarnation, newest.id, "newest_id"),
+    FIELD(3, UINT, wire_incarnation, past.number, "past"),
+    FIELD(4, UINT, wire_incarnation, past.id, "past_id"),
+    FIELD(5, UINT, wire_incarnation, known.number, "known"),
+    FIELD(6, UINT, wire_incarnation, known.id, "known_id"),
+    FIELD(7, LEASES, wire_incarnation, voters, "voters"),
 };
-static const struct record run_record = RECORD("wire_run", wire_run, run_fields);
+static const struct record run_record = RECORD("wire_run", wire_incarnation, run_fields);
 
 static const struct field relayed_run_fields[] = {
-    FIELD(1, UINT, wire_relayed_run, from, "from"),
-    FIELD(2, UINT, wire_relayed_run, to, "to"),
-    FIELD(3, UINT, wire_relayed_run, nonce, "nonce"),
-    FIELD(4, BOOL, wire_relayed_run, response, "response"),
-    FIELD(5, UINT, wire_relayed_run, run.newest.number, "newest"),
-    FIELD(6, UINT, wire_relayed_run, run.newest.id, "newest_id"),
-    FIELD(7, UINT, wire_relayed_run, run.past.number, "past"),
-    FIELD(8, UINT, wire_relayed_run, run.past.id, "past_id"),
-    FIELD(9, UINT, wire_relayed_run, run.known.number, "known"),
-    FIELD(10, UINT, wire_relayed_run, run.known.id, "known_id"),
-    FIELD(11, LEASES, wire_relayed_run, run.voters, "voters"),
+    FIELD(1, UINT, wire_relayed_incarnation, from, "from"),
+    FIELD(2, UINT, wire_relayed_incarnation, to, "to"),
+    FIELD(3, UINT, wire_relayed_incarnation, nonce, "nonce"),
+    FIELD(4, BOOL, wire_relayed_incarnation, response, "response"),
+    FIELD(5, UINT, wire_relayed_incarnation, run.newest.number, "newest"),
+    FIELD(6, UINT, wire_relayed_incarnation, run.newest.id, "newest_id"),
+    FIELD(7, UINT, wire_relayed_incarnation, run.past.number, "past"),
+    FIELD(8, UINT, wire_relayed_incarnation, run.past.id, "past_id"),
+    FIELD(9, UINT, wire_relayed_incarnation, run.known.number, "known"),
+    FIELD(10, UINT, wire_relayed_incarnation, run.known.id, "known_id"),
+    FIELD(11, LEASES, wire_relayed_incarnation, run.voters, "voters"),
 };
 static const struct record relayed_run_record =
-    RECORD("wire_relayed_run", wire_relayed_run, relayed_run_fields);
+    RECORD("wire_relayed_run", wire_relayed_incarnation, relayed_run_fields);
 
 static const struct field address_fields[] = {
     FIELD(1, UINT, wire_address, node, "node"),
@@ -183,11 +186,11 @@ static const struct field left_fields[] = {
 static const struct record left_record = RECORD("wire_left", lease_silent_item, left_fields);
 
 static const struct field lefts_fields[] = {
-    FIELD(1, UINT, wire_lefts, last, "last"),
-    FIELD(2, UINT, wire_lefts, last_term, "last_term"),
-    FIELD(3, LIST, wire_lefts, items, "items", .record = &left_record),
+    FIELD(1, UINT, wire_remaining_ttls, last, "last"),
+    FIELD(2, UINT, wire_remaining_ttls, last_term, "last_term"),
+    FIELD(3, LIST, wire_remaining_ttls, items, "items", .record = &left_record),
 };
-static const struct record lefts_record = RECORD("wire_lefts", wire_lefts, lefts_fields);
+static const struct record lefts_record = RECORD("wire_lefts", wire_remaining_ttls, lefts_fields);
 
 static const struct field renewals_fields[] = {
     FIELD(1, UINT, wire_renewals, term, "term"),
@@ -240,14 +243,14 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_DIGEST] = &digest_record,
         [WIRE_ADDRESSES] = &addresses_record,
         [WIRE_FOUNDING] = &founding_record,
-        [WIRE_RUN] = &run_record,
-        [WIRE_LEFTS] = &lefts_record,
+        [WIRE_INCARNATION] = &run_record,
+        [WIRE_REMAINING_TTLS] = &lefts_record,
         [WIRE_CLOCK] = &clock_record,
         [WIRE_RENEWALS] = &renewals_record,
         [WIRE_CONTACTS_REQUEST] = &contacts_request_record,
         [WIRE_CONTACTS] = &contacts_record,
         [WIRE_RESTORED] = &restored_record,
-        [WIRE_RELAYED_RUN] = &relayed_run_record,
+        [WIRE_RELAYED_INCARNATION] = &relayed_run_record,
     };
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;
 }

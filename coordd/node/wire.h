@@ -3,7 +3,7 @@
  *
  * Records decode strictly, so once a kind was released its record never changes: an older node would drop the
  * frame. What is new goes in a kind of its own, which older nodes drop without harm; or in a record that a
- * frame carries (arguments, results), encoded for the level that its receiver can read (levels_read_by). */
+ * frame carries (arguments, results), encoded for the level that its receiver can read (peer_info_level). */
 #ifndef COORDD_WIRE_H
 #define COORDD_WIRE_H
 
@@ -26,21 +26,21 @@ enum wire_kind {
     WIRE_CHUNK_TAKEN, /* how far the receiver is */
     WIRE_REMOVED,     /* to a node of this cluster that is no member: it may not have heard of it */
     /* from level 2 on: */
-    WIRE_ABOUT,     /* what the sender can do */
-    WIRE_DIGEST,    /* what the sender's state was after an entry */
-    WIRE_RUN,       /* the sender's newest run, and the receiver's, as the sender knows it (runs.c) */
-    WIRE_ADDRESSES, /* where members are that have moved */
-    WIRE_FOUNDING,  /* between nodes without a cluster: who is to found it */
+    WIRE_ABOUT,       /* what the sender can do */
+    WIRE_DIGEST,      /* what the sender's state was after an entry */
+    WIRE_INCARNATION, /* the sender's newest run, and the receiver's, as the sender knows it (runs.c) */
+    WIRE_ADDRESSES,   /* where members are that have moved */
+    WIRE_FOUNDING,    /* between nodes without a cluster: who is to found it */
     /* from level 3 on: */
-    WIRE_LEFTS, /* from a leader that hands over: what leases have left */
-    WIRE_CLOCK, /* what the sender's clocks say */
+    WIRE_REMAINING_TTLS, /* from a leader that hands over: what leases have left */
+    WIRE_CLOCK,          /* what the sender's clocks say */
     /* from level 5 on (the first three: contacts.h): */
     WIRE_RENEWALS,         /* The leader announces the leases that a read round renews. */
     WIRE_CONTACTS_REQUEST, /* A follower asks the leader when each lease was last renewed. */
     WIRE_CONTACTS,         /* The leader responds with those times, or a voter sends them with its vote. */
     WIRE_RESTORED,         /* A node without a cluster reports which backup it holds (restored.h). */
     /* from level 5 on (runs.c): */
-    WIRE_RELAYED_RUN /* A third node forwards a request for a WIRE_RUN, or the response. */
+    WIRE_RELAYED_INCARNATION /* A third node forwards a request for a WIRE_INCARNATION, or the response. */
 };
 
 struct wire_proposal {
@@ -68,7 +68,7 @@ struct wire_session {
     uint64_t nonce;
 };
 
-struct wire_ask {
+struct wire_read_index {
     uint64_t number;
     bool renews;
     struct list leases; /* uint64_t */
@@ -78,7 +78,7 @@ struct wire_ask {
 
 /* A quorum has confirmed a round that began after the question came; what was committed then is at most
  * index. `lefts` says of each lease how many ms it has left: 0 when it is over, or could not be renewed. */
-struct wire_told {
+struct wire_read_index_reply {
     uint64_t number, index;
     struct list lefts; /* uint64_t */
 };
@@ -136,7 +136,7 @@ struct wire_digest {
     uint64_t index, digest;
 };
 
-struct wire_run {
+struct wire_incarnation {
     struct incarnation newest; /* of the sender; id 0: it has begun none yet */
     struct incarnation
         past; /* of the sender, the newest that the receiver has said it knows: the sender has it */
@@ -169,7 +169,7 @@ struct wire_clock {
     uint64_t back_ms, kept_ms; /* the receiver's steady clock by its newest word, 0: none; since that came */
 };
 
-struct wire_lefts {
+struct wire_remaining_ttls {
     uint64_t last, last_term; /* the last entry of the sender's log */
     struct list items;        /* struct lease_silent_item */
 };
@@ -195,12 +195,12 @@ struct wire_contacts {
     struct list items;       /* struct wire_contact */
 };
 
-/* A request for a WIRE_RUN, or the response, between two nodes that have no link with each other. */
-struct wire_relayed_run {
+/* A request for a WIRE_INCARNATION, or the response, between two nodes that have no link with each other. */
+struct wire_relayed_incarnation {
     uint64_t from, to; /* the two ends; a third node forwards the frame */
     uint64_t nonce;    /* of the process that asks; the response repeats it */
     bool response;
-    struct wire_run run; /* only in a response */
+    struct wire_incarnation run; /* only in a response */
 };
 
 /* The record of a kind; NULL for WIRE_RAFT and what is unknown. */

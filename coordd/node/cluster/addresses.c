@@ -86,7 +86,7 @@ static const struct known_address *known(const struct node *node, uint64_t membe
     return NULL;
 }
 
-const char *addresses_said(const struct node *node, uint64_t member)
+const char *addresses_advertised(const struct node *node, uint64_t member)
 {
     const struct known_address *heard = known(node, member);
     return heard ? heard->said : "";
@@ -138,7 +138,7 @@ void addresses_greeted(struct node *node, uint64_t from, const char *address)
     if (place) note(node, place->said, slice_text(address));
 }
 
-void addresses_told(struct node *node, const struct wire_addresses *told)
+void addresses_receive(struct node *node, const struct wire_addresses *told)
 {
     const struct wire_address *items = told->members.items;
     for (size_t i = 0; i < told->members.count; i++) {
@@ -149,7 +149,7 @@ void addresses_told(struct node *node, const struct wire_addresses *told)
 
 /* Members that have moved say so to whom they reach: the others may need it to find each other. Only of those
  * that are linked now, so that nothing old goes round; nothing once the configuration is right. */
-void addresses_tell(struct node *node)
+void addresses_broadcast(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct wire_address items[RAFT_MEMBERS_MAX];
@@ -158,7 +158,7 @@ void addresses_tell(struct node *node)
     node->addresses.told_ms = node->now_ms;
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
-        const char *said = addresses_said(node, member->node);
+        const char *said = addresses_advertised(node, member->node);
         if (!*said || strcmp(said, member->address) == 0 || !peers_state(node->peers, member->node).up)
             continue;
         items[moved.members.count++] = (struct wire_address){member->node, slice_text(said)};

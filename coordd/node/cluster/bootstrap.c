@@ -328,7 +328,7 @@ static void take_notices(struct node *node, struct notice *notices)
     for (struct notice *notice = notices, *next; notice; notice = next) {
         next = notice->next;
         if (notice->call) call_free(notice->call);
-        if (notice->kind == NOTICE_ADMIN) admission_admins(node, &notice->admins);
+        if (notice->kind == NOTICE_ADMIN) authorize_set_admins(node, &notice->admins);
         if (notice->kind == NOTICE_STOP) node->stopped = true;
         free(notice);
     }
@@ -557,7 +557,7 @@ bool bootstrap_turn(struct node *node)
     struct mail mail = mailbox_take(node->settings.mailbox, PROPOSED_BYTES_MAX);
     take_notices(node, mail.notices);
     if (!node->bootstrap) { /* it is a member since a moment ago */
-        node_see(node);
+        node_publish_state(node);
         requests_calls(node, mail.calls);
         return !node->stopped;
     }

@@ -36,11 +36,11 @@ static void answer(struct node *node, const struct cluster_request *call, enum o
     if (call->call) {
         struct answer told = {
             .outcome = outcome, .shape = shape, .data = result, .detail = slice_text(detail)};
-        if (outcome == OUTCOME_OK) notes_action(node, call->call);
+        if (outcome == OUTCOME_OK) journal_writer_action(node, call->call);
         pending_reply(node->pending, call->call, &told, node->applied);
     } else if (call->from) {
         struct buffer data = {0};
-        if (shape) record_encode_at(shape, result, levels_read_by(node, call->from), &data);
+        if (shape) record_encode_at(shape, result, peer_info_level(node, call->from), &data);
         struct wire_answer wire = {.number = call->remote_number,
                                    .outcome = outcome,
                                    .shape = shape ? WIRE_RESULT : WIRE_NOTHING,
@@ -93,7 +93,7 @@ static void add_levels(struct node *node, struct cluster_view *view)
     view->level = level_of(node->rows);
     view->access_control = node->admission.on;
     for (size_t i = 0; i < view->members.count && parse_id(members[i].id, &id); i++) {
-        struct peer_info ability = levels_of(node, id);
+        struct peer_info ability = peer_info_of(node, id);
         members[i].version = arena_copy(&node->turn, slice_text(ability.version));
         members[i].level = ability.level;
         int64_t ahead_ms = id == node->identity.node ? node->clock.ahead_ms : ability.clock.ahead_ms;
@@ -135,7 +135,7 @@ static void view(struct node *node, const struct cluster_request *call)
         members[shown++] = view_member(node, each, peer_of(peers, count, each->node));
     }
     struct cluster_view result = {.cluster_id = hex(node, node->identity.cluster),
-                                  .leader = slice_text(members_name(node, node->status.leader)),
+                                  .leader = slice_text(node_member_name(node, node->status.leader)),
                                   .term = node->status.term,
                                   .commit_index = node->status.commit,
                                   .change_index = node->status.change_index,
@@ -227,7 +227,8 @@ static void change(struct node *node, struct cluster_request call, const struct 
     }
     LOG(INFO, "changing the members", {"operation", call.operation->name}, {"name", call.member.name},
         {"node", log_hex(call.member.node)}, {"index", log_number(call.index)});
-    if (call.removes && call.member.node == node->identity.node) notes_leave(node, &call.member, call.call);
+    if (call.removes && call.member.node == node->identity.node)
+        journal_writer_self_removal(node, &call.member, call.call);
     node->status = raft_status(node->raft); /* others of this turn look at it */
     keep(node, call);
 }
@@ -478,7 +479,7 @@ static void drop(struct cluster_request **at)
     free(call);
 }
 
-void cluster_admin_answered(struct node *node, const struct wire_answer *wire)
+void cluster_admin_receive_response(struct node *node, const struct wire_answer *wire)
 {
     for (struct cluster_request **at = &node->cluster_admin.first; *at; at = &(*at)->next) {
         struct cluster_request *call = *at;
@@ -490,7 +491,7 @@ void cluster_admin_answered(struct node *node, const struct wire_answer *wire)
             add_levels(node, result);
         struct answer told = {
             .outcome = (enum outcome)wire->outcome, .shape = shape, .data = result, .detail = wire->detail};
-        if (told.outcome == OUTCOME_OK) notes_action(node, call->call);
+        if (told.outcome == OUTCOME_OK) journal_writer_action(node, call->call);
         pending_reply(node->pending, call->call, &told, wire->revision);
         drop(at);
         return;
@@ -521,7 +522,7 @@ static bool tend_transfer(struct node *node, const struct cluster_request *call)
     uint64_t leader = node->status.leader;
     bool over = node->status.term > call->transfers_in && leader && leader != node->identity.node;
     if (over) {
-        struct cluster_transferred result = {slice_text(members_name(node, leader)), node->status.term};
+        struct cluster_transferred result = {slice_text(node_member_name(node, leader)), node->status.term};
         answer(node, call, OUTCOME_OK, &result, "");
     } else if (node->leader_term && !raft_transferring(node->raft)) {
         answer(node, call, OUTCOME_TRANSFER_FAILED, NULL, "this node leads on");
@@ -565,7 +566,7 @@ static bool tend_passed(struct node *node, struct cluster_request *call)
     return true;
 }
 
-void cluster_admin_tend(struct node *node)
+void cluster_admin_tick(struct node *node)
 {
     struct cluster_request *calls = node->cluster_admin.first;
     node->cluster_admin.first = NULL;

@@ -37,7 +37,7 @@ static enum foreign_peers_stage next_stage(const struct node *node)
                                                                     : node->foreign_peers.stage;
 }
 
-void foreign_peers_tend(struct node *node)
+void foreign_peers_tick(struct node *node)
 {
     enum foreign_peers_stage before = node->foreign_peers.stage;
     if (!node->foreign_peers.dialed_ms) node->foreign_peers.dialed_ms = node->now_ms;
@@ -69,7 +69,7 @@ bool foreign_peers_hold(struct node *node, struct call *call)
 {
     if (foreign_peers_allow_serving(node) || is_for_diagnosis(call)) return false;
     if (node->foreign_peers.stage == FOREIGN_PROBING)
-        levels_wait(node, call);
+        postponed_add(node, call);
     else
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER,
                        PROBLEM "; the log of this node says what to do");

@@ -28,7 +28,7 @@ void foreign_peers_begin(struct node *node); /* after the peer port was opened *
 
 /* Whether the peers that the flags name are to be dialed for this check. */
 bool foreign_peers_wanted(const struct node *node);
-void foreign_peers_tend(struct node *node);
+void foreign_peers_tick(struct node *node);
 bool foreign_peers_allow_serving(const struct node *node);
 /* True if the call was taken: it is rejected, or waits for the first connection attempts. */
 bool foreign_peers_hold(struct node *node, struct call *call);

@@ -42,9 +42,9 @@
 
 enum { TELL_MS = 1000, TWIN_MS = 4000, RELAY_LEVEL = 5 };
 
-static const struct run_word *word_of(const struct node *node, uint64_t id)
+static const struct incarnation_report *word_of(const struct node *node, uint64_t id)
 {
-    const struct running *running = &node->running;
+    const struct incarnation_state *running = &node->running;
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++)
         if (running->runs.met[i].node == id) return &running->words[i];
     return NULL;
@@ -55,7 +55,7 @@ static const struct run_word *word_of(const struct node *node, uint64_t id)
 static size_t place_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    struct running *running = &node->running;
+    struct incarnation_state *running = &node->running;
     size_t place = 0;
     unsigned best = 0;
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
@@ -69,7 +69,7 @@ static size_t place_of(struct node *node, uint64_t id)
     }
     running->runs.met[place].node = id;
     running->runs.met[place].newest = (struct incarnation){0};
-    running->words[place] = (struct run_word){0};
+    running->words[place] = (struct incarnation_report){0};
     return place;
 }
 
@@ -95,48 +95,49 @@ static bool quorum_vouches(const struct node *node, const struct voters *voters)
 {
     size_t count = has(voters, node->identity.node);
     for (size_t i = 0; i < voters->count; i++) {
-        const struct run_word *word = word_of(node, voters->ids[i]);
+        const struct incarnation_report *word = word_of(node, voters->ids[i]);
         count += word && word->heard;
     }
     return count > voters->count / 2;
 }
 
-bool runs_may_ask(const struct node *node)
+bool incarnation_may_request(const struct node *node)
 {
     return !node->running.refused_ms && quorum_vouches(node, &node->running.voters);
 }
 
-bool runs_may_say(const struct node *node, const struct raft_message *message)
+bool incarnation_may_send(const struct node *node, const struct raft_message *message)
 {
     bool answers = message->kind == RAFT_PRE_VOTE_REPLY || message->kind == RAFT_VOTE_REPLY ||
                    message->kind == RAFT_APPEND_REPLY;
-    const struct run_word *asker = word_of(node, message->to);
-    if (!answers) return runs_may_ask(node);
+    const struct incarnation_report *asker = word_of(node, message->to);
+    if (!answers) return incarnation_may_request(node);
     if (node->running.refused_ms || !asker || !asker->heard) return false;
     return asker->old || !has(&asker->voters, node->identity.node) || quorum_vouches(node, &asker->voters);
 }
 
 /* --- this node's own runs --- */
 
-static struct wire_run word_for(struct running *running, size_t place)
+static struct wire_incarnation word_for(struct incarnation_state *running, size_t place)
 {
-    return (struct wire_run){.newest = running->began_ms ? running->runs.own[0] : (struct incarnation){0},
-                             .past = running->words[place].known,
-                             .known = running->runs.met[place].newest,
-                             .voters = {running->voters.ids, running->voters.count}};
+    return (struct wire_incarnation){.newest =
+                                         running->began_ms ? running->runs.own[0] : (struct incarnation){0},
+                                     .past = running->words[place].known,
+                                     .known = running->runs.met[place].newest,
+                                     .voters = {running->voters.ids, running->voters.count}};
 }
 
 static void tell(struct node *node, size_t place)
 {
-    struct wire_run wire = word_for(&node->running, place);
-    node_send(node, node->running.runs.met[place].node, WIRE_RUN, &wire);
+    struct wire_incarnation wire = word_for(&node->running, place);
+    node_send(node, node->running.runs.met[place].node, WIRE_INCARNATION, &wire);
 }
 
 /* An older copy that is started again and again must not come to have so many runs that nobody can tell any
  * more (incarnations_contain). */
 static bool may_begin(const struct node *node)
 {
-    const struct running *running = &node->running;
+    const struct incarnation_state *running = &node->running;
     bool may = quorum_vouches(node, &running->voters);
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) may |= quorum_vouches(node, &running->words[i].voters);
     return may && !running->refused_ms;
@@ -144,7 +145,7 @@ static bool may_begin(const struct node *node)
 
 static void begin(struct node *node)
 {
-    struct running *running = &node->running;
+    struct incarnation_state *running = &node->running;
     struct incarnations next = running->runs;
     incarnations_add(&next, random_number());
     if (!incarnation_file_save(&running->file, &next))
@@ -157,7 +158,7 @@ _Noreturn static void stop_back(const struct node *node, uint64_t from, struct i
 {
     LOG(ERROR, "this node stops: its data directory is an older copy of its own data",
         {"why", "another member knows a later start of this node, of which these data have nothing"},
-        {"member", members_name(node, from)}, {"run_there", log_number(known.number)},
+        {"member", node_member_name(node, from)}, {"run_there", log_number(known.number)},
         {"run_here", log_number(node->running.runs.own[0].number)},
         {"so", "it does not vote: it has forgotten what it acknowledged"},
         {"do",
@@ -169,9 +170,9 @@ _Noreturn static void stop_back(const struct node *node, uint64_t from, struct i
 /* --- the others' --- */
 
 /* The newest one that it has begun, if it has the one that is known here. */
-static void keep(struct node *node, size_t place, const struct wire_run *said)
+static void keep(struct node *node, size_t place, const struct wire_incarnation *said)
 {
-    struct running *running = &node->running;
+    struct incarnation_state *running = &node->running;
     struct incarnations next = running->runs;
     struct incarnation *newest = &next.met[place].newest;
     if (!said->newest.id || said->newest.number <= newest->number || said->past.id != newest->id) return;
@@ -179,31 +180,32 @@ static void keep(struct node *node, size_t place, const struct wire_run *said)
     if (incarnation_file_save(&running->file, &next)) running->runs = next;
 }
 
-void runs_greeted(struct node *node, const struct peer_frame *frame)
+void incarnation_greeted(struct node *node, const struct peer_frame *frame)
 {
     size_t place = place_of(node, frame->from);
-    struct run_word *word = &node->running.words[place];
+    struct incarnation_report *word = &node->running.words[place];
     bool old = !frame->process;
-    if (word->old != old) *word = (struct run_word){.old = old, .heard = old};
+    if (word->old != old) *word = (struct incarnation_report){.old = old, .heard = old};
     if (!old) tell(node, place);
 }
 
-static void hear(struct node *node, uint64_t from, const struct wire_run *said)
+static void hear(struct node *node, uint64_t from, const struct wire_incarnation *said)
 {
-    struct running *running = &node->running;
+    struct incarnation_state *running = &node->running;
     size_t place = place_of(node, from);
     if (!incarnations_contain(&running->runs, said->known) && !MUTANT(160))
         stop_back(node, from, said->known);
-    struct run_word word = {.heard = true, .known = said->known};
+    struct incarnation_report word = {.heard = true, .known = said->known};
     for (size_t i = 0; i < said->voters.count && i < RAFT_VOTERS_MAX; i++)
         word.voters.ids[word.voters.count++] = ((const uint64_t *)said->voters.items)[i];
-    struct run_word *before = &running->words[place];
+    struct incarnation_report *before = &running->words[place];
     if (!before->heard || before->known.id != word.known.id) running->told_ms = 0;
     *before = word;
     keep(node, place, said);
 }
 
-void runs_heard(struct node *node, const struct peer_frame *frame, const struct wire_run *said)
+void incarnation_receive(struct node *node, const struct peer_frame *frame,
+                         const struct wire_incarnation *said)
 {
     hear(node, frame->from, said);
 }
@@ -215,15 +217,15 @@ static bool is_linked(const struct node *node, uint64_t id)
     return peers_state(node->peers, id).up;
 }
 
-static void relay(struct node *node, uint64_t via, const struct wire_relayed_run *relayed)
+static void relay(struct node *node, uint64_t via, const struct wire_relayed_incarnation *relayed)
 {
-    if (levels_read_by(node, via) >= RELAY_LEVEL) node_send(node, via, WIRE_RELAYED_RUN, relayed);
+    if (peer_info_level(node, via) >= RELAY_LEVEL) node_send(node, via, WIRE_RELAYED_INCARNATION, relayed);
 }
 
 /* The node at `place` may become leader, and then needs its voters to vouch for this node. */
 static void ask_through(struct node *node, size_t place)
 {
-    struct running *running = &node->running;
+    struct incarnation_state *running = &node->running;
     const struct voters *voters = &running->words[place].voters;
     uint64_t self = node->identity.node, via = running->runs.met[place].node;
     if (!has(voters, self) || !is_linked(node, via)) return;
@@ -231,13 +233,15 @@ static void ask_through(struct node *node, size_t place)
         uint64_t voter = voters->ids[i];
         if (voter == self || is_linked(node, voter)) continue;
         if (!running->nonce) running->nonce = random_number() | 1;
-        relay(node, via, &(struct wire_relayed_run){.from = self, .to = voter, .nonce = running->nonce});
+        relay(node, via,
+              &(struct wire_relayed_incarnation){.from = self, .to = voter, .nonce = running->nonce});
     }
 }
 
 /* A node that is linked with the other end ignores the frame. It may come from a second process with the same
  * identity, which the link would have refused. */
-void runs_relayed(struct node *node, uint64_t via, const struct wire_relayed_run *relayed)
+void incarnation_receive_relayed(struct node *node, uint64_t via,
+                                 const struct wire_relayed_incarnation *relayed)
 {
     uint64_t self = node->identity.node, from = relayed->from;
     if (relayed->to != self) {
@@ -246,7 +250,7 @@ void runs_relayed(struct node *node, uint64_t via, const struct wire_relayed_run
     }
     if (!from || from == self || is_linked(node, from)) return;
     if (!relayed->response) {
-        struct wire_relayed_run response = {
+        struct wire_relayed_incarnation response = {
             .from = self, .to = from, .nonce = relayed->nonce, .response = true};
         response.run = word_for(&node->running, place_of(node, from));
         relay(node, via, &response);
@@ -260,7 +264,7 @@ void runs_relayed(struct node *node, uint64_t via, const struct wire_relayed_run
 /* The one that began earlier is patient for longer: it may have lost but one link to the other. */
 static void look_for_twin(struct node *node)
 {
-    struct running *running = &node->running;
+    struct incarnation_state *running = &node->running;
     const struct raft_config *config = raft_config_in_force(node->raft);
     uint64_t patience_ms = running->began_ms ? 2 * TWIN_MS : TWIN_MS;
     struct peer_link_state link = {0};
@@ -278,16 +282,17 @@ static void look_for_twin(struct node *node)
     }
 }
 
-void runs_tend(struct node *node)
+void incarnation_tick(struct node *node)
 {
-    struct running *running = &node->running;
+    struct incarnation_state *running = &node->running;
     struct voters voters = voters_of(raft_config_in_force(node->raft));
     bool same = memcmp(&voters, &running->voters, sizeof voters) == 0;
     running->voters = voters;
     if (same && running->told_ms && node->now_ms < running->told_ms + TELL_MS) return;
     running->told_ms = node->now_ms;
     look_for_twin(node);
-    if ((!running->began_ms || node->now_ms >= running->began_ms + RUN_MS) && may_begin(node)) begin(node);
+    if ((!running->began_ms || node->now_ms >= running->began_ms + INCARNATION_MS) && may_begin(node))
+        begin(node);
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
         if (!running->runs.met[i].node || running->words[i].old) continue;
         tell(node, i);

@@ -26,7 +26,7 @@ enum {
 
 static const struct peer_info *heard_of(const struct node *node, uint64_t id)
 {
-    for (size_t i = 0; i < LEVELS_HEARD; i++)
+    for (size_t i = 0; i < PEER_INFO_MAX; i++)
         if (node->levels.heard[i].node == id) return &node->levels.heard[i];
     return NULL;
 }
@@ -36,7 +36,7 @@ static struct peer_info *place_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct peer_info *oldest = NULL;
-    for (size_t i = 0; i < LEVELS_HEARD; i++) {
+    for (size_t i = 0; i < PEER_INFO_MAX; i++) {
         struct peer_info *each = &node->levels.heard[i];
         if (each->node == id) return each;
         if (each->node && raft_config_member(config, each->node)) continue;
@@ -46,7 +46,7 @@ static struct peer_info *place_of(struct node *node, uint64_t id)
     return oldest;
 }
 
-struct peer_info levels_of(const struct node *node, uint64_t id)
+struct peer_info peer_info_of(const struct node *node, uint64_t id)
 {
     struct peer_info found = {.node = id};
     if (id == node->identity.node) {
@@ -61,7 +61,7 @@ struct peer_info levels_of(const struct node *node, uint64_t id)
     return found;
 }
 
-uint64_t levels_read_by(const struct node *node, uint64_t to)
+uint64_t peer_info_level(const struct node *node, uint64_t to)
 {
     const struct peer_info *heard = heard_of(node, to);
     return heard && heard->level ? heard->level : LEVEL_OLDEST;
@@ -75,10 +75,10 @@ void levels_send(struct node *node, uint64_t to)
                                .tables = node->levels.tables,
                                .version = SLICE(COORDD_VERSION),
                                .questions = !heard || !heard->level,
-                               .flush_ms = disk_health_told(node),
+                               .flush_ms = disk_health_flush_ms(node),
                                .full = node->disk.full};
     struct wire_clock clock = {0};
-    wall_clocks_tell(heard, &clock);
+    wall_clocks_report(heard, &clock);
     about.wall_ms = clock.wall_ms;
     node_send(node, to, WIRE_CLOCK, &clock); /* first: the answer to what is about it says when it came */
     node_send(node, to, WIRE_ABOUT, &about);
@@ -87,7 +87,7 @@ void levels_send(struct node *node, uint64_t to)
 void levels_greeted(struct node *node, uint64_t from)
 {
     struct peer_info *ability = place_of(node, from);
-    struct heard_clock clock = ability->clock;
+    struct peer_clock clock = ability->clock;
     clock.steady_ms = clock.came_ms = 0; /* of its last word, which is for the old link */
     *ability = (struct peer_info){.node = from, .greeted_ms = node->now_ms, .clock = clock};
     levels_send(node, from);
@@ -110,7 +110,7 @@ static void check_build(const struct node *node)
     _exit(1);
 }
 
-void levels_heard(struct node *node, uint64_t from, const struct wire_about *about)
+void levels_receive(struct node *node, uint64_t from, const struct wire_about *about)
 {
     struct peer_info *heard = place_of(node, from);
     heard->level = about->level;
@@ -224,7 +224,7 @@ static uint64_t needed_by(const struct call *call)
 static uint64_t furthest(const struct node *node)
 {
     uint64_t cluster = level_of(node->rows);
-    for (size_t i = 0; i < LEVELS_HEARD; i++)
+    for (size_t i = 0; i < PEER_INFO_MAX; i++)
         if (node->levels.heard[i].cluster > cluster) cluster = node->levels.heard[i].cluster;
     return cluster;
 }
@@ -265,7 +265,7 @@ static void refuse(struct node *node, struct call *call, uint64_t needed, uint64
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         if (is_able(node, member->node, needed)) continue;
-        struct peer_info ability = levels_of(node, member->node);
+        struct peer_info ability = peer_info_of(node, member->node);
         struct level_holder *holder = &holders[facts.held_back_by.count++];
         *holder = (struct level_holder){slice_text(member->name),
                                         arena_copy(&node->turn, slice_text(ability.version)), ability.level};
@@ -286,7 +286,7 @@ static void refuse(struct node *node, struct call *call, uint64_t needed, uint64
                   0);
 }
 
-void levels_wait(struct node *node, struct call *call)
+void postponed_add(struct node *node, struct call *call)
 {
     struct levels *levels = &node->levels;
     if (!levels->waiting) levels->waiting_end = &levels->waiting;
@@ -295,12 +295,12 @@ void levels_wait(struct node *node, struct call *call)
     levels->waiting_end = &call->next;
 }
 
-bool levels_refuse(struct node *node, struct call *call)
+bool levels_hold_or_reject(struct node *node, struct call *call)
 {
     uint64_t needed = needed_by(call), level = level_of(node->rows);
     if (needed <= level) return false;
     if (node->now_ms < call->arrived_ms + node_hold_ms(node) && levels_coming(node, needed)) {
-        levels_wait(node, call);
+        postponed_add(node, call);
     } else {
         refuse(node, call, needed, level);
     }
@@ -308,7 +308,7 @@ bool levels_refuse(struct node *node, struct call *call)
 }
 
 /* It would get what nobody waits for. */
-void levels_gone(struct node *node, uint64_t number)
+void levels_client_gone(struct node *node, uint64_t number)
 {
     struct levels *levels = &node->levels;
     struct call **at = &levels->waiting;
@@ -340,7 +340,7 @@ bool levels_may_join(struct node *node, uint64_t from, struct slice name)
     return false;
 }
 
-void levels_tend(struct node *node)
+void levels_tick(struct node *node)
 {
     uint64_t cluster = level_of(node->rows);
     struct call *waiting = node->levels.waiting;

@@ -5,7 +5,7 @@
 
 #include "coordd/log.h"
 
-const char *members_name(const struct node *node, uint64_t id)
+const char *node_member_name(const struct node *node, uint64_t id)
 {
     const struct raft_member *member =
         node->raft ? raft_config_member(raft_config_in_force(node->raft), id) : NULL;
@@ -67,7 +67,7 @@ bool members_removed(const struct node *node)
     return members->was_member && (index <= node->status.commit || members->removed_index >= index);
 }
 
-void members_tell_removed(struct node *node, uint64_t to)
+void members_notify_if_removed(struct node *node, uint64_t to)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct wire_removed removed = {node->status.change_index};
@@ -75,7 +75,7 @@ void members_tell_removed(struct node *node, uint64_t to)
         node_send(node, to, WIRE_REMOVED, &removed);
 }
 
-void members_told_removed(struct node *node, const struct wire_removed *removed)
+void members_receive_removed(struct node *node, const struct wire_removed *removed)
 {
     if (removed->index > node->members.removed_index) node->members.removed_index = removed->index;
 }
@@ -146,7 +146,7 @@ void members_greeted(struct node *node, const struct peer_frame *frame)
         tell_founded(node, frame->from);
     else
         addresses_greeted(node, frame->from, frame->address);
-    if (frame->cluster) members_tell_removed(node, frame->from);
+    if (frame->cluster) members_notify_if_removed(node, frame->from);
 }
 
 /* --- tasks of the leader --- */
@@ -165,7 +165,7 @@ static const char *new_address(const struct node *node, const struct raft_member
 {
     bool self = member->node == node->identity.node;
     if (!self && !peers_state(node->peers, member->node).up) return NULL;
-    const char *address = self ? peers_address(node->peers) : addresses_said(node, member->node);
+    const char *address = self ? peers_address(node->peers) : addresses_advertised(node, member->node);
     return *address && strcmp(address, member->address) != 0 ? address : NULL;
 }
 
@@ -195,23 +195,23 @@ static void elect_first(struct node *node)
 {
     struct members *members = &node->members;
     members->founds &= !node->status.term && !node->status.leader;
-    if (!members->founds || !runs_may_ask(node) ||
+    if (!members->founds || !incarnation_may_request(node) ||
         node->now_ms < members->hurried_ms + node->settings.heartbeat_ms)
         return;
     members->hurried_ms = node->now_ms;
     raft_hurry(node->raft);
 }
 
-void members_tend(struct node *node)
+void members_tick(struct node *node)
 {
     elect_first(node);
     say_removed(node);
     follow(node);
-    addresses_tell(node);
+    addresses_broadcast(node);
     if (node->leader_term && node->status.change_index <= node->status.commit &&
         !raft_transferring(node->raft))
         tend_members(node);
-    cluster_admin_tend(node);
+    cluster_admin_tick(node);
 }
 
 /* --- nodes that want to be members --- */

@@ -26,7 +26,7 @@ bool backups_take(struct node *node, struct call *call)
         pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
         return true;
     }
-    notes_action(node, call);
+    journal_writer_action(node, call);
     while (*end) end = &(*end)->next;
     call->next = NULL;
     call->revision = node->applied;
@@ -61,7 +61,7 @@ static struct call *take_first(struct node *node)
 static void refuse(struct node *node, const char *why, enum outcome outcome, const char *detail)
 {
     LOG(ERROR, "a backup cannot be written", {"why", why});
-    notes_add(node, JOURNAL_BACKUP, "failed", slice_text(why));
+    journal_writer_add(node, JOURNAL_BACKUP, "failed", slice_text(why));
     pending_refuse(node->pending, take_first(node), outcome, detail);
 }
 
@@ -99,9 +99,9 @@ static void begin(struct node *node)
         refuse_full(node, error);
 }
 
-static void drop_given(struct given_backup **place)
+static void drop_given(struct backup_download **place)
 {
-    struct given_backup *given = *place;
+    struct backup_download *given = *place;
     *place = given->next;
     disk_drop(given->file);
     free(given);
@@ -118,8 +118,8 @@ static bool keep_given(struct node *node, const struct call *call)
 {
     int file = disk_again(call->file);
     if (file < 0) return false;
-    struct given_backup *given = memory_new(sizeof *given);
-    *given = (struct given_backup){node->backups.given, call->number, file};
+    struct backup_download *given = memory_new(sizeof *given);
+    *given = (struct backup_download){node->backups.given, call->number, file};
     node->backups.given = given;
     return true;
 }
@@ -139,9 +139,9 @@ static void hand_over(struct node *node)
     }
     take_first(node);
     LOG(INFO, "wrote a backup", {"index", log_number(index)}, {"bytes", log_number(call->file_size)});
-    notes_add(node, JOURNAL_BACKUP, "taken",
-              arena_printf(&node->turn, "%llu bytes, up to revision %llu",
-                           (unsigned long long)call->file_size, (unsigned long long)index));
+    journal_writer_add(node, JOURNAL_BACKUP, "taken",
+                       arena_printf(&node->turn, "%llu bytes, up to revision %llu",
+                                    (unsigned long long)call->file_size, (unsigned long long)index));
     pending_reply(node->pending, call, &(struct answer){.outcome = OUTCOME_OK}, index);
 }
 
@@ -168,14 +168,14 @@ void backups_write(struct node *node)
         begin(node);
 }
 
-void backups_begin_anew(struct node *node)
+void backups_restart(struct node *node)
 {
     end(node);
 }
 
-void backups_gone(struct node *node, uint64_t number)
+void backups_client_gone(struct node *node, uint64_t number)
 {
-    struct given_backup **given = &node->backups.given;
+    struct backup_download **given = &node->backups.given;
     while (*given && (*given)->number != number) given = &(*given)->next;
     if (*given) drop_given(given);
     struct call **place = &node->backups.first;
@@ -200,7 +200,7 @@ uint64_t backups_next_ms(const struct node *node)
 void backups_close(struct node *node)
 {
     end(node);
-    for (struct given_backup *given = node->backups.given, *next; given; given = next) {
+    for (struct backup_download *given = node->backups.given, *next; given; given = next) {
         next = given->next;
         disk_close(given->file);
         free(given);

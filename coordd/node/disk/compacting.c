@@ -40,7 +40,7 @@ static void catch_up(struct node *node, struct state *copy)
     uint64_t began_ms = boottime_ms(), next = state_mark(copy).applied + 1;
     while (next <= node->applied && state_pages(copy) < PAGES && boottime_ms() - began_ms < TURN_MS) {
         CHECK(raftlog_read(node->contents.log, next++, &arena, &entry) == 0);
-        node_apply(node, copy, &entry, false);
+        applying_entry(node, copy, &entry, false);
         arena_reset(&arena);
     }
     arena_free(&arena);
@@ -56,7 +56,7 @@ static void take_over(struct node *node)
     uint64_t before = state_space(node->contents.state).file_bytes;
     if (state_copy_switch(node->compacting.copy, &node->contents)) return;
     node->rows = state_rows(node->contents.state);
-    node_see(node);
+    node_publish_state(node);
     LOG(INFO, "the state has a new file: the disk has its room back", {"bytes_before", log_number(before)},
         {"bytes", log_number(state_space(node->contents.state).file_bytes)});
 }

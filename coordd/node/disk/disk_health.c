@@ -44,9 +44,9 @@ void disk_health_flushed(struct node *node, uint64_t took_us)
     } else if (node->now_ms >= disk->turned_ms + (disk->slow ? WELL_FOR_MS : SLOW_FOR_MS)) {
         disk->slow = !disk->slow;
         disk->turned_ms = 0;
-        notes_add(node, JOURNAL_DISK, disk->slow ? "disk_slow" : "disk_quick",
-                  arena_printf(&node->turn, "a write takes %llu ms to be safe",
-                               (unsigned long long)disk->median_ms));
+        journal_writer_add(node, JOURNAL_DISK, disk->slow ? "disk_slow" : "disk_quick",
+                           arena_printf(&node->turn, "a write takes %llu ms to be safe",
+                                        (unsigned long long)disk->median_ms));
         if (disk->slow)
             LOG(WARN, "the disk is slow: each write waits for it", {"flush_ms", log_number(disk->median_ms)});
         else
@@ -54,7 +54,7 @@ void disk_health_flushed(struct node *node, uint64_t took_us)
     }
 }
 
-uint64_t disk_health_told(const struct node *node)
+uint64_t disk_health_flush_ms(const struct node *node)
 {
     return node->disk.flushes < FLUSHES_KEPT ? 0 : node->disk.median_ms + 1;
 }
@@ -76,7 +76,7 @@ static struct state_space look_at_map(struct node *node)
     return space;
 }
 
-void disk_health_look(struct node *node)
+void disk_health_refresh(struct node *node)
 {
     struct disk_health *disk = &node->disk;
     struct node_disk *view = &node->view.disk;
@@ -92,10 +92,10 @@ void disk_health_look(struct node *node)
     if (full == disk->full) return;
     disk->full = full;
     disk->full_ms = node->now_ms;
-    notes_add(node, JOURNAL_DISK, full ? "disk_full" : "disk_room",
-              full && !disk_full
-                  ? SLICE("the memory map of the state is full")
-                  : arena_printf(&node->turn, "%llu bytes are free", (unsigned long long)view->free_bytes));
+    journal_writer_add(node, JOURNAL_DISK, full ? "disk_full" : "disk_room",
+                       full && !disk_full ? SLICE("the memory map of the state is full")
+                                          : arena_printf(&node->turn, "%llu bytes are free",
+                                                         (unsigned long long)view->free_bytes));
     if (disk_full)
         LOG(WARN, "the disk is full: only what frees something is taken",
             {"free_bytes", log_number(view->free_bytes)});
@@ -113,7 +113,7 @@ static uint64_t furthest(const struct node *node, uint64_t flush_ms)
     size_t count = raft_peers(node->raft, peers);
     uint64_t heir = 0, match = 0;
     for (size_t i = 0; i < count; i++) {
-        struct peer_info ability = levels_of(node, peers[i].node);
+        struct peer_info ability = peer_info_of(node, peers[i].node);
         bool hears = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
         bool well = !ability.full && !ability.clock.wrong && ability.flush_ms <= flush_ms &&
                     (ability.flush_ms || flush_ms == ANY_MS);
@@ -125,7 +125,7 @@ static uint64_t furthest(const struct node *node, uint64_t flush_ms)
     return heir;
 }
 
-uint64_t disk_health_heir(const struct node *node)
+uint64_t succession_pick(const struct node *node)
 {
     uint64_t heir = furthest(node, SLOW_MS);
     return heir ? heir : furthest(node, ANY_MS);
@@ -148,7 +148,7 @@ static uint64_t better(const struct node *node)
     return heir ? heir : furthest(node, ANY_MS);
 }
 
-void disk_health_lead(struct node *node)
+void succession_check_disk(struct node *node)
 {
     struct disk_health *disk = &node->disk;
     uint64_t heir = (disk->full || disk->slow) && !raft_transferring(node->raft) ? better(node) : 0;
@@ -159,5 +159,5 @@ void disk_health_lead(struct node *node)
     LOG(WARN,
         disk->full ? "the disk is full: handing leadership to another node"
                    : "the disk is slow: handing leadership to a node with a quicker one",
-        {"to", members_name(node, heir)}, {"flush_ms", log_number(disk->median_ms)});
+        {"to", node_member_name(node, heir)}, {"flush_ms", log_number(disk->median_ms)});
 }

@@ -99,7 +99,7 @@ void saving_wait(struct node *node)
     if (boottime_ms() >= saving_next_ms(node)) flushed(node);
 }
 
-void saving_look(struct node *node)
+void saving_poll(struct node *node)
 {
     if (node->saving.beside && raftlog_flush_is_over(node->contents.log)) flushed(node);
 }

@@ -20,7 +20,7 @@ bool saving_turn(struct node *node); /* what the output says; false when the dis
 /* For a flush beside the turns that takes very long: before the turn looks at the world, or it would answer
  * by times that have passed. */
 void saving_wait(struct node *node);
-void saving_look(struct node *node); /* whether a flush beside the turns is over */
+void saving_poll(struct node *node); /* whether a flush beside the turns is over */
 uint64_t saving_next_ms(const struct node *node);
 
 #endif

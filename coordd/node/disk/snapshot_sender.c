@@ -149,7 +149,7 @@ void snapshot_sender_send(struct node *node)
         give_up(node);
 }
 
-void snapshot_sender_taken(struct node *node, uint64_t from, const struct wire_chunk_taken *taken)
+void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *taken)
 {
     struct snapshot_sender *snapshot_sender = &node->snapshot_sender;
     if (!taken->term || taken->term != sending_term(node)) return;
@@ -161,7 +161,7 @@ void snapshot_sender_taken(struct node *node, uint64_t from, const struct wire_c
         return;
     struct transfer *transfer = transfer_to(snapshot_sender, from);
     if (taken->status == WIRE_TAKING) transfer_wants(transfer, taken->next, node->now_ms);
-    if (taken->status == WIRE_BAD) transfer_anew(transfer, node->now_ms);
+    if (taken->status == WIRE_BAD) transfer_restart(transfer, node->now_ms);
     /* WIRE_NO_ROOM: nothing moves, so the same chunk goes again by and by. */
 }
 
@@ -190,7 +190,7 @@ static bool begin_intake(struct node *node)
     snapshot_sender->intake = snapshot_intake_begin(node->directory, error, sizeof error);
     if (snapshot_sender->intake)
         LOG(INFO, "receiving a snapshot: this node is far behind",
-            {"from", members_name(node, snapshot_sender->intake_from)},
+            {"from", node_member_name(node, snapshot_sender->intake_from)},
             {"index", log_number(snapshot_sender->intake_index)});
     else
         LOG(ERROR, "a snapshot cannot be received", {"why", error});
@@ -226,7 +226,7 @@ static void take_chunk(struct node *node, const struct wire_chunk *chunk)
     }
 }
 
-void snapshot_sender_chunk(struct node *node, uint64_t from, const struct wire_chunk *chunk)
+void snapshot_receiver_chunk(struct node *node, uint64_t from, const struct wire_chunk *chunk)
 {
     struct snapshot_sender *snapshot_sender = &node->snapshot_sender;
     bool same = snapshot_sender->intake && snapshot_sender->intake_index == chunk->index &&
@@ -259,10 +259,10 @@ static void forget_requests(struct node *node)
     proposals_forget_sent(node);
     pending_stop_sent(node->pending);
     node->session = node->session_asked_ms = 0;
-    session_show(node);
+    session_publish(node);
 }
 
-void snapshot_sender_switch(struct node *node)
+void snapshot_receiver_install(struct node *node)
 {
     struct snapshot_sender *snapshot_sender = &node->snapshot_sender;
     if (!snapshot_sender->whole) return;
@@ -273,7 +273,7 @@ void snapshot_sender_switch(struct node *node)
     }
     if (!raft_is_saved(node->raft)) return;
     let_go(node); /* of the state that goes */
-    backups_begin_anew(node);
+    backups_restart(node);
     struct raft_hard hard = node->output.hard;
     hard.commit = place.index;
     if (snapshot_switch(snapshot_sender->intake, &node->contents, &hard) == -ENOSPC) return;
@@ -284,13 +284,13 @@ void snapshot_sender_switch(struct node *node)
     node->rows = state_rows(node->contents.state);
     node->applied = place.index;
     node->applied_term = place.term;
-    stamps_follow(node, place.time_ms);
+    entry_time_follow(node, place.time_ms);
     node->view.first_index = place.index + 1;
     node->view.snapshots++;
     forget_requests(node);
     contacts_discard(&node->contacts);
     watches_switched(node->watches);
-    node_see(node);
+    node_publish_state(node);
     reply(node, WIRE_HAS);
     LOG(INFO, "a received snapshot is this node's state now", {"index", log_number(place.index)},
         {"term", log_number(place.term)});

@@ -28,7 +28,7 @@ void transfer_wants(struct transfer *transfer, uint64_t next, uint64_t now_ms)
     }
 }
 
-void transfer_anew(struct transfer *transfer, uint64_t now_ms)
+void transfer_restart(struct transfer *transfer, uint64_t now_ms)
 {
     transfer->next = transfer->sent = 0;
     transfer->moved_ms = now_ms;

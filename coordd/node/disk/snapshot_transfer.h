@@ -23,6 +23,6 @@ void transfer_turn(struct transfer *transfer, uint64_t now_ms);
 /* May the chunk numbered `sent` go now? count: chunks of the snapshot. */
 bool transfer_may_send(const struct transfer *transfer, uint64_t count);
 void transfer_wants(struct transfer *transfer, uint64_t next, uint64_t now_ms);
-void transfer_anew(struct transfer *transfer, uint64_t now_ms); /* from the first chunk */
+void transfer_restart(struct transfer *transfer, uint64_t now_ms); /* from the first chunk */
 
 #endif

@@ -140,7 +140,7 @@ static void propose_silences(struct node *node)
 void leader_tasks_confirmed(struct node *node)
 {
     struct expiry *expiry = &node->expiry;
-    struct observing *observing = &node->observing;
+    struct observations *observing = &node->observing;
     uint64_t round = raft_round_confirmed(node->raft);
     if (observing->round && round >= observing->round) observing->confirmed = true;
     if (MUTANT(61) && expiry->stage == EXPIRY_CONFIRMING) expiry->stage = EXPIRY_READY;
@@ -149,7 +149,7 @@ void leader_tasks_confirmed(struct node *node)
 
 static void propose_observations(struct node *node)
 {
-    struct observing *observing = &node->observing;
+    struct observations *observing = &node->observing;
     size_t most = entry_work(node) / HOLD_WORK;
     struct observe_item *items = arena_alloc(&node->turn, most * sizeof *items);
     size_t count = heartbeats_due(node->heartbeats, observing->by_ms, items, most);
@@ -169,7 +169,7 @@ static void propose_observations(struct node *node)
 /* When there is something to do about members: at once (0), at that time, or when something else has come. */
 static uint64_t observing_next_ms(struct node *node)
 {
-    const struct observing *observing = &node->observing;
+    const struct observations *observing = &node->observing;
     if (!heartbeats_ready(node->heartbeats)) return 0;
     if (observing->round) return observing->confirmed ? 0 : UINT64_MAX;
     if (observing->index > node->applied) return UINT64_MAX;
@@ -184,7 +184,7 @@ static void date_member(void *heartbeats, uint64_t lease, int64_t at_ms)
 
 static void step_observing(struct node *node)
 {
-    struct observing *observing = &node->observing;
+    struct observations *observing = &node->observing;
     bool was_loaded = heartbeats_ready(node->heartbeats);
     bool loaded = heartbeats_load(node->heartbeats, node->rows, &node->arena, node->now_ms, LOAD_BATCH);
     arena_reset(&node->arena);
@@ -199,12 +199,12 @@ static void step_observing(struct node *node)
     observing->confirmed = false;
 }
 
-static const struct duties *duties(struct node *node)
+static const struct leader_work *duties(struct node *node)
 {
-    struct duties *duties = &node->duties;
+    struct leader_work *duties = &node->duties;
     if (!duties->known || duties->applied != node->applied)
-        *duties =
-            (struct duties){true, coord_has_deferred(node->rows), node->applied, coord_timer_ms(node->rows)};
+        *duties = (struct leader_work){true, coord_has_deferred(node->rows), node->applied,
+                                       coord_timer_ms(node->rows)};
     return duties;
 }
 
@@ -232,7 +232,7 @@ static uint64_t timer_in_ms(struct node *node)
     uint64_t at_ms = duties(node)->timer_ms;
     bool under_way = node->timer_term == node->leader_term && node->timer_index > node->applied;
     if (at_ms == UINT64_MAX || under_way) return UINT64_MAX;
-    uint64_t now_ms = node_time_ms(node);
+    uint64_t now_ms = entry_time_now_ms(node);
     if (now_ms < node->stamped_ms) now_ms = node->stamped_ms;
     return at_ms > now_ms ? at_ms - now_ms : 0;
 }
@@ -254,14 +254,14 @@ static void propose_cancels(struct node *node)
 
 void leader_tasks_propose(struct node *node)
 {
-    session_keep(node);
+    requests_keep_session(node);
     propose_cancels(node);
     if (!node->leader_term) return;
     step_expiry(node);
     propose_silences(node);
     step_observing(node);
     propose_deferred(node);
-    stamps_propose(node);
+    entry_time_propose_wall_time(node);
     propose_timers(node);
     digests_propose(node);
     zone_updates_propose(node);
@@ -292,11 +292,11 @@ uint64_t leader_tasks_next_ms(struct node *node)
     earliest(&until_ms, pending_next_ms(node->pending));
     earliest(&until_ms, watches_next_ms(node->watches));
     earliest(&until_ms, proposals_next_ms(node));
-    earliest(&until_ms, questions_next_ms(node));
+    earliest(&until_ms, read_index_next_ms(node));
     earliest(&until_ms, snapshot_sender_next_ms(node));
     earliest(&until_ms, backups_next_ms(node));
     if (state_dirty(node->contents.state)) {
-        uint64_t commit_ms = node_commit_due_ms(node);
+        uint64_t commit_ms = committing_due_ms(node);
         earliest(&until_ms, commit_ms > now_ms ? commit_ms : now_ms + 1);
     }
     if (node->unable_since_ms || node->stopping)

@@ -16,8 +16,8 @@ static void count(struct reason_count *counts, const char *reason)
 
 static void note_leading(struct node *node)
 {
-    const struct stood *stood = &node->stood;
-    const char *before = members_name(node, stood->leader);
+    const struct candidacy *stood = &node->stood;
+    const char *before = node_member_name(node, stood->leader);
     struct buffer text = {0};
     if (!stood->why) return;
     buffer_printf(&text, "leads in term %llu", (unsigned long long)node->leader_term);
@@ -25,7 +25,7 @@ static void note_leading(struct node *node)
     if (*before && strcmp(stood->why, "leader_silent") == 0)
         buffer_printf(&text, ", which was not heard for %llu ms", (unsigned long long)stood->silent_ms);
     if (*before && strcmp(stood->why, "leader_gone") == 0) buffer_printf(&text, ", whose process ended");
-    notes_add(node, JOURNAL_LEADER, stood->why, buffer_slice(&text));
+    journal_writer_add(node, JOURNAL_LEADER, stood->why, buffer_slice(&text));
     buffer_free(&text);
     node->stood.why = NULL;
 }
@@ -37,14 +37,14 @@ static void take(struct node *node, uint64_t term)
     node->deferred_out = 0;
     node->deferred_burst = 1;
     lease_clock_start_leading(node->leases, node->rows, &node->arena, term, node->now_ms);
-    handing_over_lead(node);
+    lease_handoff_start_leading(node);
     bool known = contacts_start_leading(node);
     arena_reset(&node->arena);
     heartbeats_start_leading(node->heartbeats);
-    stamps_lead(node, state_mark(node->contents.state).time_ms);
-    heartbeats_clock(node->heartbeats, node->now_ms, node_time_ms(node));
-    node->observing = (struct observing){0};
-    questions_begin_anew(node);
+    entry_time_start_leading(node, state_mark(node->contents.state).time_ms);
+    heartbeats_clock(node->heartbeats, node->now_ms, entry_time_now_ms(node));
+    node->observing = (struct observations){0};
+    read_index_restart(node);
     proposals_leadership(node);
     LOG(INFO, "became leader", {"term", log_number(term)}, {"applied", log_number(node->applied)},
         {"leases", log_number(lease_clock_count(node->leases))},
@@ -67,19 +67,19 @@ static void leave(struct node *node)
     LOG(INFO, "stepped down", {"why", why}, {"term", log_number(node->leader_term)});
     count(node->view.stepped_down, why);
     if (!node->stopping && strcmp(why, "later_term") != 0) /* that the next leader tells */
-        notes_add(node, JOURNAL_LEADER, why,
-                  arena_printf(&node->turn, "stepped down, having led in term %llu",
-                               (unsigned long long)node->leader_term));
+        journal_writer_add(node, JOURNAL_LEADER, why,
+                           arena_printf(&node->turn, "stepped down, having led in term %llu",
+                                        (unsigned long long)node->leader_term));
     node->hands_over = NULL;
     node->leader_term = 0;
     node->expiry.stage = EXPIRY_IDLE;
     node->expiry.index = node->expiry.after_ms = 0;
     lease_clock_stop_leading(node->leases);
     heartbeats_stop_leading(node->heartbeats);
-    questions_begin_anew(node);
+    read_index_restart(node);
 }
 
-void leadership_gone(struct node *node, uint64_t from)
+void leadership_peer_exited(struct node *node, uint64_t from)
 {
     if (raft_gone(node->raft, from, node->now_ms)) node->leader_gone = from;
 }
@@ -95,10 +95,10 @@ static void stand(struct node *node)
                                                                  : "leader_silent";
     if (raft_config_in_force(node->raft)->member_count == 1) return;
     if (strcmp(why, "handed_over") == 0) node->disk.given_ms = node->now_ms;
-    LOG(INFO, "standing for election", {"why", why}, {"leader", members_name(node, leader)},
+    LOG(INFO, "standing for election", {"why", why}, {"leader", node_member_name(node, leader)},
         {"silent_for_ms", log_number(silent_ms)}, {"term", log_number(node->status.term)});
     count(node->view.stood, why);
-    node->stood = (struct stood){why, leader, silent_ms};
+    node->stood = (struct candidacy){why, leader, silent_ms};
 }
 
 /* Questions that went to another leader go to this one. */
@@ -108,15 +108,15 @@ static void follow(struct node *node)
     node->leader_seen = node->status.leader;
     node->term_seen = node->status.term;
     if (node->status.leader) node->leader_gone = 0;
-    questions_begin_anew(node);
+    read_index_restart(node);
     if (!node->status.leader)
         LOG(INFO, "no leader is known", {"term", log_number(node->status.term)});
     else if (node->status.leader != node->identity.node)
-        LOG(INFO, "following", {"leader", members_name(node, node->status.leader)},
+        LOG(INFO, "following", {"leader", node_member_name(node, node->status.leader)},
             {"term", log_number(node->status.term)});
 }
 
-void leadership_follow(struct node *node)
+void leadership_refresh(struct node *node)
 {
     node->status = raft_status(node->raft);
     const struct raft_status *status = &node->status;
@@ -131,8 +131,8 @@ void leadership_follow(struct node *node)
     else if (!node->hands_over)
         node->hands_over = "asked";
     if (node->leader_term) {
-        disk_health_lead(node);
-        wall_clocks_lead(node);
+        succession_check_disk(node);
+        succession_check_clock(node);
     }
     if (status->leader != node->leader_seen || (status->leader && status->term != node->term_seen))
         follow(node);
@@ -140,5 +140,5 @@ void leadership_follow(struct node *node)
         node->unable_since_ms = 0;
     else if (!node->unable_since_ms)
         node->unable_since_ms = node->now_ms;
-    session_show(node);
+    session_publish(node);
 }

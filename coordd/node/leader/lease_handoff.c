@@ -16,19 +16,19 @@ static void tell(struct node *node, const struct raft_status *status)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct lease_silent_item *items = arena_alloc(&node->turn, ITEMS_MAX * sizeof *items);
-    struct wire_lefts lefts = {status->last_index, status->last_term, {items, 0}};
+    struct wire_remaining_ttls lefts = {status->last_index, status->last_term, {items, 0}};
     size_t place = 0;
     for (int frame = 0; frame < FRAMES_MAX; frame++) {
         lefts.items.count = lease_clock_lefts(node->leases, &place, node->now_ms, items, ITEMS_MAX);
         for (size_t i = 0; lefts.items.count && i < config->member_count; i++)
             if (config->members[i].node != node->identity.node)
-                node_send(node, config->members[i].node, WIRE_LEFTS, &lefts);
+                node_send(node, config->members[i].node, WIRE_REMAINING_TTLS, &lefts);
     }
 }
 
-void handing_over_tend(struct node *node)
+void lease_handoff_tick(struct node *node)
 {
-    struct handing_over *over = &node->handing_over;
+    struct lease_handoff *over = &node->handing_over;
     struct raft_status status = raft_status(node->raft);
     bool transfers = raft_transferring(node->raft);
     if (!node->leader_term || (!transfers && node->applied > over->told_last)) {
@@ -41,9 +41,9 @@ void handing_over_tend(struct node *node)
     }
 }
 
-void handing_over_heard(struct node *node, const struct wire_lefts *lefts)
+void lease_handoff_receive(struct node *node, const struct wire_remaining_ttls *lefts)
 {
-    struct handing_over *over = &node->handing_over;
+    struct lease_handoff *over = &node->handing_over;
     const struct lease_silent_item *items = lefts->items.items;
     if (over->last != lefts->last || over->last_term != lefts->last_term) over->lefts.size = 0;
     over->last = lefts->last;
@@ -55,9 +55,9 @@ void handing_over_heard(struct node *node, const struct wire_lefts *lefts)
     }
 }
 
-void handing_over_lead(struct node *node)
+void lease_handoff_start_leading(struct node *node)
 {
-    struct handing_over *over = &node->handing_over;
+    struct lease_handoff *over = &node->handing_over;
     const struct raft_entry *before = raft_entry_at(node->raft, node->status.ready_index - 1);
     const struct lease_silent_item *items = (const void *)over->lefts.data;
     bool holds = MUTANT(181) || (before && before->index == over->last && before->term == over->last_term);
@@ -69,7 +69,7 @@ void handing_over_lead(struct node *node)
 
 /* An expiry is in the log (2a); that it was renewed is to be written down first (7); or the next leader was
  * told how long leases hold (8). */
-bool renewal_waits(struct node *node, uint64_t lease, uint64_t came_ms)
+bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t came_ms)
 {
     if (node->applied <= node->handing_over.told_last && !MUTANT(183)) return true;
     bool heard = !MUTANT(180) && lease_clock_hear(node->leases, lease, came_ms);

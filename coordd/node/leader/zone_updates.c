@@ -15,7 +15,7 @@ void zone_updates_propose(struct node *node)
         return;
     zones->after_ms = node->now_ms + PACE_MS;
     zones->term = node->leader_term;
-    apply_begin(&apply, node->rows, &node->arena, node->applied, zones->term, node_time_ms(node));
+    apply_begin(&apply, node->rows, &node->arena, node->applied, zones->term, entry_time_now_ms(node));
     if (schedule_outdated_zones(&apply, &zones->from, &args))
         zones->index = node_propose(node, operation_schedule_zones, &args, 0, 0);
     arena_reset(&node->arena);

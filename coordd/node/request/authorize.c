@@ -9,7 +9,7 @@
 #include "coord/primitive/backup.h"
 #include "coordd/log.h"
 
-void admission_name(struct node *node, struct call *call)
+void authorize_identify(struct node *node, struct call *call)
 {
     struct apply apply;
     if (!call->caller || !call->caller->request.size) return;
@@ -24,12 +24,12 @@ static bool is_coming(const struct node *node)
     return node->settings.admin && !node->admission.begun && levels_coming(node, ACCESS_LEVEL);
 }
 
-bool admission_is_open(const struct node *node)
+bool authorize_is_ready(const struct node *node)
 {
     return !is_coming(node) && foreign_peers_allow_serving(node);
 }
 
-bool admission_holds(struct node *node, struct call *call)
+bool authorize_holds(struct node *node, struct call *call)
 {
     if (call->page) return false; /* Metrics must not wait for a quorum. */
     if (foreign_peers_hold(node, call)) return true;
@@ -37,7 +37,7 @@ bool admission_holds(struct node *node, struct call *call)
     if (members_removed(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, MEMBERS_REMOVED);
     else if (node->now_ms < call->arrived_ms + node_hold_ms(node))
-        levels_wait(node, call);
+        postponed_add(node, call);
     else
         pending_refuse(node->pending, call, OUTCOME_STARTING, "access control has not begun yet");
     return true;
@@ -61,7 +61,7 @@ static bool is_grave(const struct call *call)
                : operation->kind == OPERATION_CLUSTER && strcmp(operation->method, "GET") != 0;
 }
 
-bool admission_doubts(struct node *node, const struct call *call)
+bool authorize_needs_read_index(struct node *node, const struct call *call)
 {
     struct apply apply;
     if (!node->admission.on || call->admitted || is_checked_later(call)) return false;
@@ -76,7 +76,7 @@ bool admission_doubts(struct node *node, const struct call *call)
 static void begin(struct node *node)
 {
     static const struct auth_begin_args args;
-    struct admission *admission = &node->admission;
+    struct authorization *admission = &node->admission;
     if (!node->settings.admin || admission->begun || !node->session) return;
     admission->begun = admission->on;
     if (node->levels.cluster < ACCESS_LEVEL) {
@@ -90,7 +90,7 @@ static void begin(struct node *node)
     }
 }
 
-void admission_admins(struct node *node, const struct admin_ids *admins)
+void authorize_set_admins(struct node *node, const struct admin_ids *admins)
 {
     node->admission.admins = *admins;
     node->admission.compared_session = 0;
@@ -100,7 +100,7 @@ void admission_admins(struct node *node, const struct admin_ids *admins)
 /* Keeps the state informed of this node's admin tokens (coord/access_admins.h). */
 static void report_admins(struct node *node)
 {
-    struct admission *admission = &node->admission;
+    struct authorization *admission = &node->admission;
     struct node_admins report = {node->identity.node,
                                  slice_of(admission->admins.bytes, admission->admins.size)};
     struct apply apply;
@@ -115,9 +115,9 @@ static void report_admins(struct node *node)
     if (!reported) proposals_add_own(node, operation_by_code(AUTH_ADMINS_CODE), &report);
 }
 
-void admission_look(struct node *node)
+void authorize_refresh(struct node *node)
 {
-    struct admission *admission = &node->admission;
+    struct authorization *admission = &node->admission;
     uint64_t changed = access_revision(node->rows);
     if (changed == admission->changed) return;
     bool on = access_is_on(node->rows);
@@ -134,10 +134,10 @@ void admission_look(struct node *node)
     watches_access(node->watches);
 }
 
-void admission_tend(struct node *node)
+void authorize_tick(struct node *node)
 {
-    foreign_peers_tend(node);
-    admission_look(node);
+    foreign_peers_tick(node);
+    authorize_refresh(node);
     report_admins(node);
     begin(node);
 }

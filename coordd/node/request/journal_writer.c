@@ -19,7 +19,7 @@ static void tell(struct node *node, const struct journal_entry *entry)
 static void add(struct node *node, enum journal_kind kind, struct slice member, const char *reason,
                 struct slice detail)
 {
-    struct notes *notes = &node->notes;
+    struct journal_writer *notes = &node->notes;
     struct journal_entry entry = {.kind = kind,
                                   .path =
                                       arena_printf(&node->turn, "/cluster/members/%.*s", SLICE_ARGS(member)),
@@ -34,7 +34,7 @@ static void add(struct node *node, enum journal_kind kind, struct slice member, 
     if (notes->count++ < NOTES_A_SECOND) tell(node, &entry);
 }
 
-void notes_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail)
+void journal_writer_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail)
 {
     add(node, kind, slice_text(node->identity.name), reason, detail);
 }
@@ -62,15 +62,15 @@ static void note_removed(struct node *node, const struct raft_member *member)
         arena_printf(&node->turn, "%016llx at %s", (unsigned long long)member->node, member->address));
 }
 
-void notes_leave(struct node *node, const struct raft_member *self, const struct call *call)
+void journal_writer_self_removal(struct node *node, const struct raft_member *self, const struct call *call)
 {
     node->notes.leaving = true;
     note_removed(node, self);
-    if (call) notes_action(node, call);
+    if (call) journal_writer_action(node, call);
     node->notes.leaving = false;
 }
 
-void notes_members(struct node *node, const struct raft_entry *entry)
+void journal_writer_members(struct node *node, const struct raft_entry *entry)
 {
     if (entry->kind != RAFT_CONFIG || !node->leader_term) return;
     const struct raft_config *before = raft_config_at(node->raft, entry->index - 1),
@@ -83,7 +83,7 @@ void notes_members(struct node *node, const struct raft_entry *entry)
             note_removed(node, &before->members[i]);
 }
 
-void notes_action(struct node *node, const struct call *call)
+void journal_writer_action(struct node *node, const struct call *call)
 {
     const struct operation *operation = call->operation;
     const struct field *named = record_field(operation->args, SLICE("name"));

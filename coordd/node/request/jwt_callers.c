@@ -162,7 +162,7 @@ bool jwt_callers_retry(struct node *node, struct call *call)
     if (!call->bearer || call->issuers_revision == issuers_revision(node->rows)) return false;
     call->doubted = false;
     node->hurry = true;
-    levels_wait(node, call);
+    postponed_add(node, call);
     return true;
 }
 

@@ -16,55 +16,55 @@
 _Static_assert(FORWARDED_RESULT_MAX + 64 * 1024 <= PEERS_FRAME_MAX, "a result must fit into a frame");
 #define PASSED_ON (UINT64_C(1) << 62) /* in the numbers of calls, apart from those of cluster_admin.c */
 
-void questions_open(struct questions *questions)
+void read_index_open(struct read_index *read_index)
 {
-    questions->end = &questions->first;
+    read_index->end = &read_index->first;
 }
 
 /* What is still said to the question as it was answers it no more: it was about other leases or times. */
-static void begin_anew(struct questions *questions, struct question *question)
+static void begin_anew(struct read_index *read_index, struct read_request *request)
 {
-    map_remove(&questions->by_number, question->number);
-    if (!MUTANT(143)) question->number = ++questions->last_number;
-    question->round = question->sent_ms = 0;
-    question->told = false;
-    question->answer = NULL;
+    map_remove(&read_index->by_number, request->number);
+    if (!MUTANT(143)) request->number = ++read_index->last_number;
+    request->round = request->sent_ms = 0;
+    request->told = false;
+    request->answer = NULL;
 }
 
-static void append(struct questions *questions, struct question *question)
+static void append(struct read_index *read_index, struct read_request *request)
 {
-    question->next = NULL;
-    *questions->end = question;
-    questions->end = &question->next;
+    request->next = NULL;
+    *read_index->end = request;
+    read_index->end = &request->next;
 }
 
-static struct question *add(struct node *node, enum ask_kind kind)
+static struct read_request *add(struct node *node, enum read_request_kind kind)
 {
-    struct question *question = memory_new(sizeof *question);
-    question->kind = kind;
-    question->number = ++node->questions.last_number;
-    question->came_ms = node->now_ms;
-    append(&node->questions, question);
-    return question;
+    struct read_request *request = memory_new(sizeof *request);
+    request->kind = kind;
+    request->number = ++node->questions.last_number;
+    request->came_ms = node->now_ms;
+    append(&node->questions, request);
+    return request;
 }
 
-static void discard(struct node *node, struct question *question)
+static void discard(struct node *node, struct read_request *request)
 {
-    map_remove(&node->questions.by_number, question->number);
-    arena_free(&question->arena);
-    free(question);
+    map_remove(&node->questions.by_number, request->number);
+    arena_free(&request->arena);
+    free(request);
 }
 
-void questions_call(struct node *node, struct call *call)
+void read_index_add_call(struct node *node, struct call *call)
 {
-    struct question *question = add(node, ASK_CALL);
-    question->call = call;
-    question->came_ms = call->arrived_ms;
+    struct read_request *request = add(node, READ_CALL);
+    request->call = call;
+    request->came_ms = call->arrived_ms;
 }
 
-void questions_session(struct node *node)
+void read_index_renew_session(struct node *node)
 {
-    add(node, ASK_SESSION);
+    add(node, READ_SESSION);
 }
 
 static void begin_apply(struct node *node, struct apply *apply)
@@ -81,32 +81,32 @@ static void query(struct node *node, struct apply *apply, const struct operation
 }
 
 /* It is the leader's to answer, wherever its client is. */
-static bool is_for_leader(const struct question *question)
+static bool is_for_leader(const struct read_request *request)
 {
-    return question->kind == ASK_REMOTE_CALL || (question->kind == ASK_CALL && !question->call->doubted &&
-                                                 (question->call->operation->flags & OPERATION_AT_LEADER));
+    return request->kind == READ_REMOTE_CALL || (request->kind == READ_CALL && !request->call->doubted &&
+                                                 (request->call->operation->flags & OPERATION_AT_LEADER));
 }
 
 /* --- asking the leader --- */
 
-static void want(struct question *question, const uint64_t *leases, size_t count, bool renews)
+static void want(struct read_request *request, const uint64_t *leases, size_t count, bool renews)
 {
-    arena_reset(&question->arena);
-    question->renews = renews;
-    question->count = count;
-    question->notes = NULL;
-    question->leases = arena_alloc(&question->arena, count * sizeof *question->leases);
-    question->lefts_ms = arena_alloc(&question->arena, count * sizeof *question->lefts_ms);
-    if (count) memcpy(question->leases, leases, count * sizeof *leases);
+    arena_reset(&request->arena);
+    request->renews = renews;
+    request->count = count;
+    request->notes = NULL;
+    request->leases = arena_alloc(&request->arena, count * sizeof *request->leases);
+    request->lefts_ms = arena_alloc(&request->arena, count * sizeof *request->lefts_ms);
+    if (count) memcpy(request->leases, leases, count * sizeof *leases);
 }
 
-static void want_notes(struct question *question, const struct slice *notes)
+static void want_notes(struct read_request *request, const struct slice *notes)
 {
-    question->notes = arena_alloc(&question->arena, question->count * sizeof *question->notes);
-    for (size_t i = 0; i < question->count; i++) question->notes[i] = arena_copy(&question->arena, notes[i]);
+    request->notes = arena_alloc(&request->arena, request->count * sizeof *request->notes);
+    for (size_t i = 0; i < request->count; i++) request->notes[i] = arena_copy(&request->arena, notes[i]);
 }
 
-static void want_renewals(struct question *question, const struct apply *apply)
+static void want_renewals(struct read_request *request, const struct apply *apply)
 {
     uint64_t *leases = arena_alloc(apply->arena, apply->renewal_count * sizeof *leases);
     struct slice *notes = arena_alloc(apply->arena, apply->renewal_count * sizeof *notes);
@@ -116,56 +116,56 @@ static void want_renewals(struct question *question, const struct apply *apply)
         notes[i] = apply->renewals[i].note;
         notes_any |= notes[i].size > 0;
     }
-    want(question, leases, apply->renewal_count, true);
-    if (notes_any) want_notes(question, notes);
+    want(request, leases, apply->renewal_count, true);
+    if (notes_any) want_notes(request, notes);
 }
 
 /* Which leases it is about, as far as this node's rows tell; the answer says whether they told right. */
-static void prepare(struct node *node, struct question *question)
+static void prepare(struct node *node, struct read_request *request)
 {
     struct apply apply;
-    switch (question->kind) {
-    case ASK_SESSION:
-        want(question, &node->session, 1, true);
+    switch (request->kind) {
+    case READ_SESSION:
+        want(request, &node->session, 1, true);
         break;
-    case ASK_UNRESOLVED:
-        want(question, question->unresolved->leases, question->unresolved->count, false);
+    case READ_UNRESOLVED:
+        want(request, request->unresolved->leases, request->unresolved->count, false);
         break;
-    case ASK_CALL:
-        want(question, NULL, 0, false);
-        if (question->call->operation->kind != OPERATION_RENEWAL) break;
+    case READ_CALL:
+        want(request, NULL, 0, false);
+        if (request->call->operation->kind != OPERATION_RENEWAL) break;
         begin_apply(node, &apply);
-        renewals_asked(node, question->call, &apply);
-        if (!apply.answers) want_renewals(question, &apply);
+        renewals_collect(node, request->call, &apply);
+        if (!apply.answers) want_renewals(request, &apply);
         arena_reset(&node->arena);
         break;
-    case ASK_REMOTE:
-    case ASK_REMOTE_CALL:
+    case READ_REMOTE:
+    case READ_REMOTE_CALL:
         break;
     }
 }
 
-static void forward(struct node *node, const struct question *question)
+static void forward(struct node *node, const struct read_request *request)
 {
-    const struct call *call = question->call;
+    const struct call *call = request->call;
     node->payload.size = 0;
     record_encode_at(call->operation->args, call->args, level_of(node->rows), &node->payload);
     struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
-    struct wire_call wire = {question->number | PASSED_ON, call->operation->code, args};
+    struct wire_call wire = {request->number | PASSED_ON, call->operation->code, args};
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 
-static void send_to_leader(struct node *node, struct question *question)
+static void send_to_leader(struct node *node, struct read_request *request)
 {
-    struct wire_ask wire = {question->number,
-                            question->renews,
-                            {question->leases, question->count},
-                            {question->notes, question->notes ? question->count : 0}};
-    map_put(&node->questions.by_number, question->number, question);
-    if (!question->sent_ms || MUTANT(67)) question->first_sent_ms = node->now_ms;
-    question->sent_ms = node->now_ms;
-    if (is_for_leader(question))
-        forward(node, question);
+    struct wire_read_index wire = {request->number,
+                                   request->renews,
+                                   {request->leases, request->count},
+                                   {request->notes, request->notes ? request->count : 0}};
+    map_put(&node->questions.by_number, request->number, request);
+    if (!request->sent_ms || MUTANT(67)) request->first_sent_ms = node->now_ms;
+    request->sent_ms = node->now_ms;
+    if (is_for_leader(request))
+        forward(node, request);
     else
         node_send(node, node->status.leader, WIRE_READ_INDEX, &wire);
 }
@@ -176,178 +176,179 @@ static uint64_t resend_ms(const struct node *node)
 }
 
 /* A single node has no followers to announce renewals to, so it does not look up their leases in advance. */
-static void open_round(struct node *node, struct question *question)
+static void open_round(struct node *node, struct read_request *request)
 {
-    bool renewal = question->kind == ASK_CALL && question->call->operation->kind == OPERATION_RENEWAL;
-    question->round = raft_read(node->raft);
-    if ((renewal || question->kind == ASK_SESSION) && !node_is_alone(node)) prepare(node, question);
-    if (question->renews) renewals_announce(node, question);
+    bool renewal = request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL;
+    request->round = raft_read(node->raft);
+    if ((renewal || request->kind == READ_SESSION) && !node_is_alone(node)) prepare(node, request);
+    if (request->renews) renewals_announce(node, request);
 }
 
-void questions_begin(struct node *node)
+void read_index_send(struct node *node)
 {
     if (!node_open_term(node)) return;
-    for (struct question *question = node->questions.first; question; question = question->next) {
+    for (struct read_request *request = node->questions.first; request; request = request->next) {
         if (node->leader_term) {
-            if (!question->round) open_round(node, question);
-        } else if (!question->told && question->kind != ASK_REMOTE && question->kind != ASK_REMOTE_CALL) {
-            if (!question->sent_ms) prepare(node, question);
-            if (!question->sent_ms || node->now_ms >= question->sent_ms + resend_ms(node))
-                send_to_leader(node, question);
+            if (!request->round) open_round(node, request);
+        } else if (!request->told && request->kind != READ_REMOTE && request->kind != READ_REMOTE_CALL) {
+            if (!request->sent_ms) prepare(node, request);
+            if (!request->sent_ms || node->now_ms >= request->sent_ms + resend_ms(node))
+                send_to_leader(node, request);
         }
     }
 }
 
-void questions_begin_anew(struct node *node)
+void read_index_restart(struct node *node)
 {
-    struct question *question = node->questions.first;
+    struct read_request *request = node->questions.first;
     node->questions.first = NULL;
     node->questions.end = &node->questions.first;
-    for (struct question *next; question; question = next) {
-        next = question->next;
-        begin_anew(&node->questions, question);
-        if (question->kind == ASK_REMOTE || question->kind == ASK_REMOTE_CALL)
-            discard(node, question); /* whoever asked asks the next leader */
+    for (struct read_request *next; request; request = next) {
+        next = request->next;
+        begin_anew(&node->questions, request);
+        if (request->kind == READ_REMOTE || request->kind == READ_REMOTE_CALL)
+            discard(node, request); /* whoever asked asks the next leader */
         else
-            append(&node->questions, question);
+            append(&node->questions, request);
     }
 }
 
-void questions_told(struct node *node, const struct wire_told *told)
+void read_index_receive_reply(struct node *node, const struct wire_read_index_reply *told)
 {
-    struct question *question = map_get(&node->questions.by_number, told->number);
-    if (!question || is_for_leader(question) || node->leader_term || told->lefts.count != question->count)
+    struct read_request *request = map_get(&node->questions.by_number, told->number);
+    if (!request || is_for_leader(request) || node->leader_term || told->lefts.count != request->count)
         return;
-    map_remove(&node->questions.by_number, question->number);
-    question->told = true;
-    question->index = told->index;
-    if (question->count)
-        memcpy(question->lefts_ms, told->lefts.items, question->count * sizeof *question->lefts_ms);
+    map_remove(&node->questions.by_number, request->number);
+    request->told = true;
+    request->index = told->index;
+    if (request->count)
+        memcpy(request->lefts_ms, told->lefts.items, request->count * sizeof *request->lefts_ms);
 }
 
-bool questions_answered(struct node *node, const struct wire_answer *wire)
+bool read_index_receive_response(struct node *node, const struct wire_answer *wire)
 {
     if (!(wire->number & PASSED_ON)) return false;
-    struct question *question = map_get(&node->questions.by_number, wire->number & ~PASSED_ON);
-    if (!question || !is_for_leader(question) || node->leader_term || !outcome_exists(wire->outcome))
+    struct read_request *request = map_get(&node->questions.by_number, wire->number & ~PASSED_ON);
+    if (!request || !is_for_leader(request) || node->leader_term || !outcome_exists(wire->outcome))
         return true;
-    struct call *call = question->call;
+    struct call *call = request->call;
     const struct record *shape = wire->shape == WIRE_RESULT    ? call->operation->result
                                  : wire->shape == WIRE_REFUSAL ? call->operation->refusal
                                                                : NULL;
     void *data = shape ? arena_alloc(&call->arena, shape->size) : NULL;
     struct slice bytes = arena_copy(&call->arena, wire->data);
     if (shape && !record_decode(shape, data, bytes, &call->arena)) return true;
-    map_remove(&node->questions.by_number, question->number);
-    question->answer = arena_alloc(&call->arena, sizeof *question->answer);
-    *question->answer = (struct answer){.outcome = (enum outcome)wire->outcome,
-                                        .shape = shape,
-                                        .data = data,
-                                        .detail = arena_copy(&call->arena, wire->detail)};
-    question->told = true;
-    question->index = wire->revision;
+    map_remove(&node->questions.by_number, request->number);
+    request->answer = arena_alloc(&call->arena, sizeof *request->answer);
+    *request->answer = (struct answer){.outcome = (enum outcome)wire->outcome,
+                                       .shape = shape,
+                                       .data = data,
+                                       .detail = arena_copy(&call->arena, wire->detail)};
+    request->told = true;
+    request->index = wire->revision;
     return true;
 }
 
 /* What is left was counted when the leader spoke; until the answer leaves, time has passed. 1: it was
  * renewed, and that is about all. */
-static void age_lefts(const struct node *node, struct question *question)
+static void age_lefts(const struct node *node, struct read_request *request)
 {
-    uint64_t since_ms = node->saved_ms - question->first_sent_ms;
-    for (size_t i = 0; i < question->count; i++) {
-        uint64_t left_ms = question->lefts_ms[i];
-        question->lefts_ms[i] = left_ms == 0 ? 0 : left_ms > since_ms + 1 ? left_ms - since_ms : 1;
+    uint64_t since_ms = node->saved_ms - request->first_sent_ms;
+    for (size_t i = 0; i < request->count; i++) {
+        uint64_t left_ms = request->lefts_ms[i];
+        request->lefts_ms[i] = left_ms == 0 ? 0 : left_ms > since_ms + 1 ? left_ms - since_ms : 1;
     }
-    question->first_sent_ms = node->saved_ms;
+    request->first_sent_ms = node->saved_ms;
 }
 
 /* --- the leader's side --- */
 
 /* There is no limit on the leases, since a transaction's response can name a hundred thousand. They take less
  * room in the question than in that response, so the question fits into a frame. */
-void questions_receive(struct node *node, uint64_t from, const struct wire_ask *wire)
+void read_index_receive(struct node *node, uint64_t from, const struct wire_read_index *wire)
 {
     if (!node->leader_term) return;
-    struct question *question = add(node, ASK_REMOTE);
-    question->from = from;
-    question->remote_number = wire->number;
-    want(question, wire->leases.items, wire->leases.count, wire->renews);
-    if (wire->notes.count && wire->notes.count == wire->leases.count) want_notes(question, wire->notes.items);
+    struct read_request *request = add(node, READ_REMOTE);
+    request->from = from;
+    request->remote_number = wire->number;
+    want(request, wire->leases.items, wire->leases.count, wire->renews);
+    if (wire->notes.count && wire->notes.count == wire->leases.count) want_notes(request, wire->notes.items);
 }
 
-void questions_receive_call(struct node *node, uint64_t from, const struct operation *operation,
-                            const struct wire_call *wire)
+void read_index_receive_call(struct node *node, uint64_t from, const struct operation *operation,
+                             const struct wire_call *wire)
 {
     if (!node->leader_term || operation->kind != OPERATION_QUERY) return;
-    for (const struct question *question = node->questions.first; question; question = question->next)
-        if (question->kind == ASK_REMOTE_CALL && question->from == from &&
-            question->remote_number == wire->number)
+    for (const struct read_request *request = node->questions.first; request; request = request->next)
+        if (request->kind == READ_REMOTE_CALL && request->from == from &&
+            request->remote_number == wire->number)
             return;
-    struct question *question = add(node, ASK_REMOTE_CALL);
-    void *args = arena_alloc(&question->arena, operation->args->size);
-    question->from = from;
-    question->remote_number = wire->number;
-    question->operation = operation;
-    question->args = args;
-    if (!record_decode(operation->args, args, arena_copy(&question->arena, wire->args), &question->arena))
-        question->operation = NULL;
+    struct read_request *request = add(node, READ_REMOTE_CALL);
+    void *args = arena_alloc(&request->arena, operation->args->size);
+    request->from = from;
+    request->remote_number = wire->number;
+    request->operation = operation;
+    request->args = args;
+    if (!record_decode(operation->args, args, arena_copy(&request->arena, wire->args), &request->arena))
+        request->operation = NULL;
 }
 
-static void answer_remote_call(struct node *node, struct question *question)
+static void answer_remote_call(struct node *node, struct read_request *request)
 {
     struct apply apply;
     struct buffer data = {0};
     begin_apply(node, &apply);
-    if (!question->operation) return;
-    query(node, &apply, question->operation, question->args);
+    if (!request->operation) return;
+    query(node, &apply, request->operation, request->args);
     const struct answer *answer = apply.answers;
-    struct wire_answer wire = {.number = question->remote_number,
+    struct wire_answer wire = {.number = request->remote_number,
                                .outcome = answer->outcome,
                                .revision = node->applied,
                                .detail = answer->detail};
     if (answer->shape) {
-        wire.shape = answer->shape == question->operation->result ? WIRE_RESULT : WIRE_REFUSAL;
-        CHECK(wire.shape == WIRE_RESULT || answer->shape == question->operation->refusal);
+        wire.shape = answer->shape == request->operation->result ? WIRE_RESULT : WIRE_REFUSAL;
+        CHECK(wire.shape == WIRE_RESULT || answer->shape == request->operation->refusal);
         record_encode_at(answer->shape, answer->data, level_of(node->rows), &data);
         wire.data = buffer_slice(&data);
     }
-    node_send(node, question->from, WIRE_ANSWER, &wire);
+    node_send(node, request->from, WIRE_ANSWER, &wire);
     buffer_free(&data);
     arena_reset(&node->arena);
 }
 
 /* Step 3 for another node's question; false while its leases wait for the log. */
-static bool answer_remote(struct node *node, struct question *question)
+static bool answer_remote(struct node *node, struct read_request *request)
 {
     bool waits = false;
-    for (size_t i = 0; question->renews && i < question->count; i++)
-        if (!renewals_may_renew(node, question, i, question->leases[i])) return false;
-    for (size_t i = 0; question->renews && i < question->count; i++)
-        waits |= renewal_waits(node, question->leases[i], question->came_ms);
+    for (size_t i = 0; request->renews && i < request->count; i++)
+        if (!renewals_may_renew(node, request, i, request->leases[i])) return false;
+    for (size_t i = 0; request->renews && i < request->count; i++)
+        waits |= lease_handoff_delays_renewal(node, request->leases[i], request->came_ms);
     if (waits) return false;
-    for (size_t i = 0; i < question->count; i++) {
+    for (size_t i = 0; i < request->count; i++) {
         bool holds =
-            !question->renews || lease_clock_renew(node->leases, question->leases[i], question->came_ms);
-        node->view.renewals += question->renews && holds;
-        node->view.heartbeats += question->renews && holds && question->notes && question->notes[i].size;
-        if (question->renews && holds)
-            heartbeats_hear(node->heartbeats, question->leases[i], question->came_ms,
-                            question->notes ? question->notes[i] : slice_of(NULL, 0));
-        question->lefts_ms[i] =
-            holds ? lease_clock_remaining(node->leases, question->leases[i], node->saved_ms) : 0;
+            !request->renews || lease_clock_renew(node->leases, request->leases[i], request->came_ms);
+        node->view.renewals += request->renews && holds;
+        node->view.heartbeats += request->renews && holds && request->notes && request->notes[i].size;
+        if (request->renews && holds)
+            heartbeats_hear(node->heartbeats, request->leases[i], request->came_ms,
+                            request->notes ? request->notes[i] : slice_of(NULL, 0));
+        request->lefts_ms[i] =
+            holds ? lease_clock_remaining(node->leases, request->leases[i], node->saved_ms) : 0;
     }
-    struct wire_told told = {question->remote_number, node->applied, {question->lefts_ms, question->count}};
-    node_send(node, question->from, WIRE_READ_INDEX_REPLY, &told);
+    struct wire_read_index_reply told = {
+        request->remote_number, node->applied, {request->lefts_ms, request->count}};
+    node_send(node, request->from, WIRE_READ_INDEX_REPLY, &told);
     return true;
 }
 
 /* --- answering the clients --- */
 
 /* A revision that the leader has not reached either is nothing to wait for. */
-static bool refuse_revision(const struct node *node, const struct question *question, struct apply *apply)
+static bool refuse_revision(const struct node *node, const struct read_request *request, struct apply *apply)
 {
-    uint64_t reached = node->leader_term ? node->status.last_index : question->index;
-    if (question->call->min_revision <= reached) return false;
+    uint64_t reached = node->leader_term ? node->status.last_index : request->index;
+    if (request->call->min_revision <= reached) return false;
     apply_answer(apply, OUTCOME_MIN_REVISION_AHEAD, NULL, NULL);
     return true;
 }
@@ -363,12 +364,12 @@ static void answer_doubted(struct node *node, struct call *call)
     if (!admits) return;
     call->doubted = false;
     call->admitted = node->hurry = true;
-    levels_wait(node, call); /* it comes again with the next turn's */
+    postponed_add(node, call); /* it comes again with the next turn's */
 }
 
-static bool answer_call(struct node *node, struct question *question)
+static bool answer_call(struct node *node, struct read_request *request)
 {
-    struct call *call = question->call;
+    struct call *call = request->call;
     if (jwt_callers_retry(node, call)) return true;
     if (call->doubted) {
         answer_doubted(node, call);
@@ -382,13 +383,13 @@ static bool answer_call(struct node *node, struct question *question)
     bool renewal = call->operation->kind == OPERATION_RENEWAL;
     bool done = true, kept = false;
     if (renewal) {
-        done = renewals_done(node, question, &apply);
+        done = renewals_done(node, request, &apply);
         if (!done && !node->leader_term) {
-            begin_anew(&node->questions, question);
+            begin_anew(&node->questions, request);
             node->hurry = true;
         }
     } else if (call->min_revision > node->applied)
-        done = refuse_revision(node, question, &apply);
+        done = refuse_revision(node, request, &apply);
     else
         query(node, &apply, call->operation, call->args);
     if (done) {
@@ -399,7 +400,7 @@ static bool answer_call(struct node *node, struct question *question)
     }
     if (done && !kept) {
         if (renewal && !node->leader_term)
-            renewals_reply(node, question, &answer);
+            renewals_reply(node, request, &answer);
         else
             pending_reply(node->pending, call, &answer, node->applied);
     }
@@ -407,67 +408,68 @@ static bool answer_call(struct node *node, struct question *question)
     return done;
 }
 
-static void answer_passed_on(struct node *node, struct question *question)
+static void answer_passed_on(struct node *node, struct read_request *request)
 {
-    struct call *call = question->call;
+    struct call *call = request->call;
     struct apply apply;
     struct answer answer;
     begin_apply(node, &apply);
     apply.caller = call->caller;
     bool admitted =
         access_admits(&apply, call->operation, call->args); /* the leader does not know who asks */
-    if (admitted) apply.answers = question->answer;
+    if (admitted) apply.answers = request->answer;
     if (!admitted)
         pending_reply(node->pending, call, apply.answers, node->applied);
-    else if (call->min_revision > question->index)
+    else if (call->min_revision > request->index)
         pending_refuse(node->pending, call, OUTCOME_MIN_REVISION_AHEAD, "");
     else if (!watches_keep(node->watches, call, &apply, &answer))
-        pending_reply(node->pending, call, &answer, question->index);
+        pending_reply(node->pending, call, &answer, request->index);
     arena_reset(&node->arena);
 }
 
-static bool answer_one(struct node *node, struct question *question)
+static bool answer_one(struct node *node, struct read_request *request)
 {
-    if (!node->leader_term && question->told) age_lefts(node, question);
-    if (question->answer) {
-        answer_passed_on(node, question);
+    if (!node->leader_term && request->told) age_lefts(node, request);
+    if (request->answer) {
+        answer_passed_on(node, request);
         return true;
     }
-    switch (question->kind) {
-    case ASK_CALL:
-        return answer_call(node, question);
-    case ASK_REMOTE:
-        return answer_remote(node, question);
-    case ASK_REMOTE_CALL:
-        answer_remote_call(node, question);
+    switch (request->kind) {
+    case READ_CALL:
+        return answer_call(node, request);
+    case READ_REMOTE:
+        return answer_remote(node, request);
+    case READ_REMOTE_CALL:
+        answer_remote_call(node, request);
         return true;
-    case ASK_SESSION:
-        if (node->leader_term && !renewals_may_renew(node, question, 0, node->session)) return false;
-        if (node->leader_term && renewal_waits(node, node->session, question->came_ms)) return false;
-        if (node->leader_term && lease_clock_renew(node->leases, node->session, question->came_ms))
-            session_renewed(node, node->session, question->came_ms + SESSION_TTL_MS);
-        if (!node->leader_term && question->lefts_ms[0])
-            session_renewed(node, question->leases[0], node->saved_ms + question->lefts_ms[0]);
+    case READ_SESSION:
+        if (node->leader_term && !renewals_may_renew(node, request, 0, node->session)) return false;
+        if (node->leader_term && lease_handoff_delays_renewal(node, node->session, request->came_ms))
+            return false;
+        if (node->leader_term && lease_clock_renew(node->leases, node->session, request->came_ms))
+            session_renewed(node, node->session, request->came_ms + SESSION_TTL_MS);
+        if (!node->leader_term && request->lefts_ms[0])
+            session_renewed(node, request->leases[0], node->saved_ms + request->lefts_ms[0]);
         return true;
-    case ASK_UNRESOLVED:
-        for (size_t i = 0; node->leader_term && i < question->count; i++)
-            question->lefts_ms[i] = lease_clock_remaining(node->leases, question->leases[i], node->saved_ms);
-        pending_resolve(node->pending, question->unresolved, question->lefts_ms);
+    case READ_UNRESOLVED:
+        for (size_t i = 0; node->leader_term && i < request->count; i++)
+            request->lefts_ms[i] = lease_clock_remaining(node->leases, request->leases[i], node->saved_ms);
+        pending_resolve(node->pending, request->unresolved, request->lefts_ms);
         return true;
     }
     return true;
 }
 
-static bool is_ready(struct node *node, const struct question *question)
+static bool is_ready(struct node *node, const struct read_request *request)
 {
-    bool reads = question->kind == ASK_CALL && question->call->operation->kind == OPERATION_QUERY;
+    bool reads = request->kind == READ_CALL && request->call->operation->kind == OPERATION_QUERY;
     if (reads && node_is_crowded(node)) return false; /* its answer may be one more large one */
     if (MUTANT(60) && node->leader_term) return true;
     /* Whether something has changed since then, this node's own events tell. */
-    if (question->answer && !node->admission.on && !question->call->since_given) return true;
-    if (node->leader_term && is_for_leader(question) && !heartbeats_ready(node->heartbeats)) return false;
-    if (node->leader_term) return question->round && question->round <= raft_round_confirmed(node->raft);
-    return question->told && (MUTANT(64) || node->applied >= question->index);
+    if (request->answer && !node->admission.on && !request->call->since_given) return true;
+    if (node->leader_term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
+    if (node->leader_term) return request->round && request->round <= raft_round_confirmed(node->raft);
+    return request->told && (MUTANT(64) || node->applied >= request->index);
 }
 
 static void take_unresolved(struct node *node)
@@ -475,81 +477,81 @@ static void take_unresolved(struct node *node)
     struct unresolved *unresolved = pending_unresolved(node->pending);
     for (struct unresolved *next; unresolved; unresolved = next) {
         next = unresolved->next;
-        struct question *question = add(node, ASK_UNRESOLVED);
-        question->unresolved = unresolved;
-        want(question, unresolved->leases, unresolved->count, false);
+        struct read_request *request = add(node, READ_UNRESOLVED);
+        request->unresolved = unresolved;
+        want(request, unresolved->leases, unresolved->count, false);
         node->hurry = true;
     }
 }
 
-void questions_answer(struct node *node)
+void read_index_respond(struct node *node)
 {
     take_unresolved(node);
-    struct question *question = node->questions.first;
+    struct read_request *request = node->questions.first;
     node->questions.first = NULL;
     node->questions.end = &node->questions.first;
-    for (struct question *next; question; question = next) {
-        next = question->next;
-        if (is_ready(node, question) && answer_one(node, question))
-            discard(node, question);
+    for (struct read_request *next; request; request = next) {
+        next = request->next;
+        if (is_ready(node, request) && answer_one(node, request))
+            discard(node, request);
         else
-            append(&node->questions, question);
+            append(&node->questions, request);
     }
     take_unresolved(node);
 }
 
 /* --- giving up --- */
 
-void questions_gone(struct node *node, uint64_t number)
+void read_index_client_gone(struct node *node, uint64_t number)
 {
-    for (struct question *question = node->questions.first; question; question = question->next)
-        if (question->kind == ASK_CALL && question->call->number == number) question->call->last_look = true;
+    for (struct read_request *request = node->questions.first; request; request = request->next)
+        if (request->kind == READ_CALL && request->call->number == number) request->call->last_look = true;
 }
 
 /* A renewal is refused after a third of the shortest TTL: its holder must have time to act. */
-static uint64_t give_up_ms(struct node *node, struct question *question)
+static uint64_t give_up_ms(struct node *node, struct read_request *request)
 {
     struct apply apply;
     struct lease_row row;
     uint64_t wait_ms = node_hold_ms(node);
     begin_apply(node, &apply);
-    renewals_asked(node, question->call, &apply);
+    renewals_collect(node, request->call, &apply);
     for (size_t i = 0; i < apply.renewal_count; i++)
         if (lease_get(&apply, apply.renewals[i].lease, &row) && row.ttl_ms / 3 < wait_ms)
             wait_ms = row.ttl_ms / 3;
     arena_reset(&node->arena);
-    return question->came_ms + wait_ms;
+    return request->came_ms + wait_ms;
 }
 
-static bool gives_up(struct node *node, struct question *question)
+static bool gives_up(struct node *node, struct read_request *request)
 {
-    if (question->kind != ASK_CALL) return false;
-    if (node->now_ms < question->came_ms + node->settings.heartbeat_ms) return false;
-    if (question->call->operation->kind == OPERATION_RENEWAL) {
-        if (!question->give_up_ms) question->give_up_ms = give_up_ms(node, question);
-        return node->now_ms >= question->give_up_ms;
+    if (request->kind != READ_CALL) return false;
+    if (node->now_ms < request->came_ms + node->settings.heartbeat_ms) return false;
+    if (request->call->operation->kind == OPERATION_RENEWAL) {
+        if (!request->give_up_ms) request->give_up_ms = give_up_ms(node, request);
+        return node->now_ms >= request->give_up_ms;
     }
     bool able = !node->unable_since_ms && !session_is_late(node);
-    return !able && node->now_ms >= question->came_ms + node_hold_ms(node);
+    return !able && node->now_ms >= request->came_ms + node_hold_ms(node);
 }
 
-void questions_refuse(struct node *node, enum outcome outcome, const char *detail, bool all)
+void read_index_reject(struct node *node, enum outcome outcome, const char *detail, bool all)
 {
-    struct question *question = node->questions.first;
+    struct read_request *request = node->questions.first;
     node->questions.first = NULL;
     node->questions.end = &node->questions.first;
-    for (struct question *next; question; question = next) {
-        next = question->next;
-        bool calls = question->kind == ASK_CALL || (all && question->kind == ASK_UNRESOLVED);
-        if (!calls || !(all || gives_up(node, question))) {
-            append(&node->questions, question);
+    for (struct read_request *next; request; request = next) {
+        next = request->next;
+        bool calls = request->kind == READ_CALL || (all && request->kind == READ_UNRESOLVED);
+        if (!calls || !(all || gives_up(node, request))) {
+            append(&node->questions, request);
             continue;
         }
-        struct call *call = question->kind == ASK_CALL ? question->call : question->unresolved->call;
+        struct call *call = request->kind == READ_CALL ? request->call : request->unresolved->call;
         /* An answer whose leases nobody could tell of belongs to a command that was done. */
-        pending_refuse(node->pending, call, question->kind == ASK_CALL ? outcome : OUTCOME_OUTCOME_UNKNOWN,
+        pending_refuse(node->pending, call, request->kind == READ_CALL ? outcome : OUTCOME_OUTCOME_UNKNOWN,
                        detail);
-        discard(node, question);
+        discard(node, request);
     }
 }
 
@@ -558,30 +560,30 @@ static void earliest(uint64_t *until_ms, uint64_t at_ms)
     if (at_ms < *until_ms) *until_ms = at_ms;
 }
 
-uint64_t questions_next_ms(const struct node *node)
+uint64_t read_index_next_ms(const struct node *node)
 {
     uint64_t until_ms = UINT64_MAX;
-    for (const struct question *question = node->questions.first; question; question = question->next) {
-        if (!node->leader_term && question->sent_ms && !question->told)
-            earliest(&until_ms, question->sent_ms + resend_ms(node));
-        if (question->kind != ASK_CALL) continue;
-        uint64_t look_ms = question->came_ms + node->settings.heartbeat_ms;
+    for (const struct read_request *request = node->questions.first; request; request = request->next) {
+        if (!node->leader_term && request->sent_ms && !request->told)
+            earliest(&until_ms, request->sent_ms + resend_ms(node));
+        if (request->kind != READ_CALL) continue;
+        uint64_t look_ms = request->came_ms + node->settings.heartbeat_ms;
         if (node->now_ms < look_ms)
             earliest(&until_ms, look_ms);
         else
             earliest(&until_ms,
-                     question->give_up_ms ? question->give_up_ms : question->came_ms + node_hold_ms(node));
+                     request->give_up_ms ? request->give_up_ms : request->came_ms + node_hold_ms(node));
     }
     return until_ms > node->now_ms ? until_ms : node->now_ms + 1;
 }
 
-void questions_free(struct questions *questions)
+void read_index_free(struct read_index *read_index)
 {
-    while (questions->first) {
-        struct question *question = questions->first;
-        questions->first = question->next;
-        arena_free(&question->arena);
-        free(question);
+    while (read_index->first) {
+        struct read_request *request = read_index->first;
+        read_index->first = request->next;
+        arena_free(&request->arena);
+        free(request);
     }
-    map_free(&questions->by_number);
+    map_free(&read_index->by_number);
 }

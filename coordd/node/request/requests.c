@@ -89,7 +89,7 @@ static void take_read(struct node *node, struct call *call)
     } else if (is_held_too_long(node)) /* what is missing comes with the leader's word */
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
     else
-        questions_call(node, call);
+        read_index_add_call(node, call);
 }
 
 static bool is_blocked(const struct node *node, const struct call *call)
@@ -106,15 +106,15 @@ void requests_calls(struct node *node, struct call *calls)
         next = call->next;
         node->view.batches += call == calls;
         held_prepare(call);
-        admission_name(node, call);
+        authorize_identify(node, call);
         if (is_blocked(node, call))
             pending_refuse(node->pending, call, OUTCOME_STORAGE_FULL, space_detail(SPACE_DISK_FULL));
         else if (node->stopping)
             pending_refuse(node->pending, call, OUTCOME_SHUTTING_DOWN, "");
-        else if (levels_refuse(node, call) || admission_holds(node, call))
+        else if (levels_hold_or_reject(node, call) || authorize_holds(node, call))
             continue;
-        else if ((call->doubted = admission_doubts(node, call)))
-            questions_call(node, call);
+        else if ((call->doubted = authorize_needs_read_index(node, call)))
+            read_index_add_call(node, call);
         else if (call->operation->kind == OPERATION_COMMAND)
             take_command(node, call);
         else if (call->operation->kind == OPERATION_CLUSTER)
@@ -143,7 +143,7 @@ void requests_again(struct node *node, struct call *calls)
 void requests_refuse_all(struct node *node, enum outcome outcome, const char *detail)
 {
     proposals_refuse(node, outcome, detail, true);
-    questions_refuse(node, outcome, detail, true);
+    read_index_reject(node, outcome, detail, true);
     cluster_admin_end(node, outcome);
     backups_refuse(node, outcome);
     refuse_stale_ones(node, outcome, detail);
@@ -155,11 +155,11 @@ void requests_hold(struct node *node)
 {
     if (is_held_too_long(node)) {
         proposals_refuse(node, OUTCOME_NO_LEADER, members_missing(node), false);
-        questions_refuse(node, OUTCOME_NO_LEADER, members_missing(node), false);
+        read_index_reject(node, OUTCOME_NO_LEADER, members_missing(node), false);
     } else if (session_is_late(node)) {
-        questions_refuse(node, OUTCOME_STARTING, NO_SESSION_DETAIL, false);
+        read_index_reject(node, OUTCOME_STARTING, NO_SESSION_DETAIL, false);
     } else {
-        questions_refuse(node, OUTCOME_NO_QUORUM, "the lease was not renewed", false);
+        read_index_reject(node, OUTCOME_NO_QUORUM, "the lease was not renewed", false);
     }
 }
 
@@ -217,7 +217,7 @@ static void stop(struct node *node)
     LOG(INFO, "stopping: waiting requests are answered 503",
         {"waiting", log_number(pending_waiting(node->pending))});
     if (node->leader_term && raft_config_in_force(node->raft)->member_count > 1)
-        notes_add(node, JOURNAL_LEADER, "stopping", SLICE("stops, and hands leadership over"));
+        journal_writer_add(node, JOURNAL_LEADER, "stopping", SLICE("stops, and hands leadership over"));
     node->stopping = true;
     watches_stop(node->watches);
     pending_break(node->pending);
@@ -248,10 +248,10 @@ void requests_gone(struct node *node, struct notice *gone)
         next = notice->next;
         pending_gone(node->pending, notice->number);
         watches_gone(node->watches, notice->number);
-        questions_gone(node, notice->number);
-        levels_gone(node, notice->number);
+        read_index_client_gone(node, notice->number);
+        levels_client_gone(node, notice->number);
         jwt_callers_gone(node, notice->number);
-        backups_gone(node, notice->number);
+        backups_client_gone(node, notice->number);
         for (struct call *call = node->stale; call; call = call->next)
             call->last_look |= call->number == notice->number;
         free(notice);
@@ -282,7 +282,7 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
             if (notice->number == node->expiry.number && node->expiry.awaited) node->expiry.awaited--;
             break;
         case NOTICE_ADMIN:
-            admission_admins(node, &notice->admins);
+            authorize_set_admins(node, &notice->admins);
             break;
         case NOTICE_STOP:
             stop(node);

@@ -50,14 +50,14 @@ static void question(struct node *node)
         node_send(node, node->status.leader, WIRE_SESSION, &question);
 }
 
-void session_keep(struct node *node)
+void requests_keep_session(struct node *node)
 {
     if (!node_open_term(node)) return;
     if (!node->session) {
         question(node);
     } else if (node->now_ms >= node->session_renewed_ms + SESSION_TTL_MS / 4) {
         node->session_renewed_ms = node->now_ms;
-        questions_session(node);
+        read_index_renew_session(node);
     }
 }
 
@@ -75,7 +75,7 @@ void session_renewed(struct node *node, uint64_t session, uint64_t until_ms)
 }
 
 /* The node ends such streams first, the api threads a little later. */
-void session_show(struct node *node)
+void session_publish(struct node *node)
 {
     uint64_t until_ms = node->session ? node->session_until_ms - NODE_TELLS_MS : 0;
     uint64_t held_until_ms = MUTANT(146) ? UINT64_MAX : until_ms ? until_ms + TELL_MS : 0;

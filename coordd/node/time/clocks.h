@@ -8,9 +8,9 @@
 struct node;
 struct peer_info;
 struct wire_clock;
-struct wire_lefts;
+struct wire_remaining_ttls;
 
-struct heard_clock {             /* of another node */
+struct peer_clock {              /* of another node */
     uint64_t steady_ms, came_ms; /* its steady clock, by its newest word; when that came */
     uint64_t wall_ms, read_ms; /* what its wall clock said at read_ms of this node's steady one; 0: unknown */
     int64_t ahead_ms;          /* of the right clock */
@@ -28,30 +28,31 @@ struct own_clock {
 };
 
 /* wall_clocks.c */
-void wall_clocks_tell(const struct peer_info *other, struct wire_clock *told); /* other NULL: not heard of */
-void wall_clocks_heard(struct node *node, uint64_t from, const struct wire_clock *told);
-void wall_clocks_look(struct node *node);               /* once a turn */
+void wall_clocks_report(const struct peer_info *other,
+                        struct wire_clock *told); /* other NULL: not heard of */
+void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clock *told);
+void wall_clocks_refresh(struct node *node);            /* once a turn */
 uint64_t wall_clocks_right_ms(const struct node *node); /* since 1970 */
-void wall_clocks_lead(struct node *node);               /* as leader: hands over when its clock is wrong */
+void succession_check_clock(struct node *node);         /* as leader: hands over when its clock is wrong */
 
 /* stamps.c */
-uint64_t node_time_ms(struct node *node);                   /* as leader: what an entry is stamped with */
-uint64_t stamps_next(struct node *node);                    /* for the next entry: never less than before */
-void stamps_lead(struct node *node, uint64_t committed_ms); /* the newest that was committed */
-void stamps_follow(struct node *node, uint64_t stamp_ms);   /* of an entry that was just applied */
-void stamps_propose(struct node *node);                     /* as leader: sets the time of day */
-uint64_t stamps_daytime_ms(const struct node *node);        /* the cluster's, as far as this node knows */
+uint64_t entry_time_now_ms(struct node *node); /* as leader: what an entry is stamped with */
+uint64_t entry_time_next(struct node *node);   /* for the next entry: never less than before */
+void entry_time_start_leading(struct node *node, uint64_t committed_ms); /* the newest that was committed */
+void entry_time_follow(struct node *node, uint64_t stamp_ms); /* of an entry that was just applied */
+void entry_time_propose_wall_time(struct node *node);         /* as leader: sets the time of day */
+uint64_t entry_time_wall_ms(const struct node *node);         /* the cluster's, as far as this node knows */
 
 /* handing_over.c: what leases have left, from a leader to the next */
-struct handing_over {
+struct lease_handoff {
     uint64_t told_last;       /* as leader: told, when that was the last entry; 0: not */
     uint64_t last, last_term; /* what was heard was said when that was the last entry */
     struct buffer lefts;      /* struct lease_silent_item; left_ms: when it is over, by this node's clock */
 };
-void handing_over_tend(struct node *node); /* right before the output */
-void handing_over_heard(struct node *node, const struct wire_lefts *lefts);
-void handing_over_lead(struct node *node); /* leases have just begun anew */
+void lease_handoff_tick(struct node *node); /* right before the output */
+void lease_handoff_receive(struct node *node, const struct wire_remaining_ttls *lefts);
+void lease_handoff_start_leading(struct node *node); /* leases have just begun anew */
 /* A renewal that a quorum has confirmed is not to be answered before the log says more. */
-bool renewal_waits(struct node *node, uint64_t lease, uint64_t came_ms);
+bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t came_ms);
 
 #endif

@@ -29,7 +29,7 @@ static uint64_t even_ms(const struct node *node)
     return node->paced_ms + node->now_ms - node->paced_at_ms;
 }
 
-uint64_t stamps_daytime_ms(const struct node *node)
+uint64_t entry_time_wall_ms(const struct node *node)
 {
     uint64_t time_ms = node->contents.state ? state_mark(node->contents.state).time_ms : 0;
     if (node->paced_at_ms && even_ms(node) > time_ms) time_ms = even_ms(node);
@@ -52,7 +52,7 @@ static bool sets_the_clock(const struct node *node)
     return level_of(node->rows) >= operation_clock_set->level;
 }
 
-uint64_t node_time_ms(struct node *node)
+uint64_t entry_time_now_ms(struct node *node)
 {
     enum { LOOK_MS = 64 };
     if (!node->paced_at_ms) {
@@ -71,15 +71,15 @@ uint64_t node_time_ms(struct node *node)
     return time_ms;
 }
 
-uint64_t stamps_next(struct node *node)
+uint64_t entry_time_next(struct node *node)
 {
-    uint64_t time_ms = node_time_ms(node);
+    uint64_t time_ms = entry_time_now_ms(node);
     if (time_ms > node->stamped_ms) node->stamped_ms = time_ms;
     return node->stamped_ms;
 }
 
 /* What this node stamped before on entries that nobody committed is gone with them. */
-void stamps_lead(struct node *node, uint64_t committed_ms)
+void entry_time_start_leading(struct node *node, uint64_t committed_ms)
 {
     node->stamped_ms = committed_ms;
 }
@@ -87,7 +87,7 @@ void stamps_lead(struct node *node, uint64_t committed_ms)
 /* The entry may have been long on its way: the leader's time is at least what it says, and what has passed
  * here at most. Between them the right clock decides. The entry that opened this process's session was the
  * first that cannot be old, or whatever came after this process led. */
-void stamps_follow(struct node *node, uint64_t stamp_ms)
+void entry_time_follow(struct node *node, uint64_t stamp_ms)
 {
     if (node->leader_term || (!node->session && !node->paced_at_ms)) return;
     bool kept = node->paced_at_ms && !node->paced_by_wall;
@@ -98,9 +98,9 @@ void stamps_follow(struct node *node, uint64_t stamp_ms)
     if (MUTANT(127)) node->paced_at_ms = 0;
 }
 
-void stamps_propose(struct node *node)
+void entry_time_propose_wall_time(struct node *node)
 {
-    uint64_t time_ms = node_time_ms(node), off_ms = apart_ms(wanted_ms(node), time_ms);
+    uint64_t time_ms = entry_time_now_ms(node), off_ms = apart_ms(wanted_ms(node), time_ms);
     if (!node->clock.known || off_ms < STEP_MS || !sets_the_clock(node)) return;
     if (node->clock.set_ms && node->now_ms < node->clock.set_ms + SET_AGAIN_MS) return;
     struct clock_set_args args = {wall_clocks_right_ms(node)};

@@ -20,7 +20,7 @@ enum {
     AGAIN_MS = 10000, /* until it tries again */
 };
 
-void wall_clocks_tell(const struct peer_info *other, struct wire_clock *told)
+void wall_clocks_report(const struct peer_info *other, struct wire_clock *told)
 {
     *told = (struct wire_clock){.wall_ms = wallclock_ms(), .steady_ms = boottime_ms()};
     if (!other || !other->clock.steady_ms) return;
@@ -28,7 +28,7 @@ void wall_clocks_tell(const struct peer_info *other, struct wire_clock *told)
     told->kept_ms = told->steady_ms - other->clock.came_ms;
 }
 
-static void take(struct heard_clock *clock, const struct wire_clock *told)
+static void take(struct peer_clock *clock, const struct wire_clock *told)
 {
     uint64_t now_ms = boottime_ms();
     int64_t way_ms = (int64_t)(now_ms - told->back_ms - told->kept_ms);
@@ -40,9 +40,9 @@ static void take(struct heard_clock *clock, const struct wire_clock *told)
 }
 
 /* Its greeting has come before. */
-void wall_clocks_heard(struct node *node, uint64_t from, const struct wire_clock *told)
+void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clock *told)
 {
-    for (size_t i = 0; i < LEVELS_HEARD; i++)
+    for (size_t i = 0; i < PEER_INFO_MAX; i++)
         if (node->levels.heard[i].node == from) take(&node->levels.heard[i].clock, told);
 }
 
@@ -64,7 +64,7 @@ static int64_t right_of(const struct node *node, const int64_t *clocks_ms, size_
                         uint64_t wall_ms)
 {
     int64_t sorted[RAFT_MEMBERS_MAX + 1] = {0};
-    int64_t so_far_ms = (int64_t)(stamps_daytime_ms(node) - wall_ms);
+    int64_t so_far_ms = (int64_t)(entry_time_wall_ms(node) - wall_ms);
     size_t count = heard + silent;
     for (size_t i = 0; i < count; i++) {
         int64_t clock_ms = i < heard ? clocks_ms[i] : so_far_ms;
@@ -85,9 +85,10 @@ static void judge(const struct node *node, uint64_t id, int64_t ahead_ms, bool *
     *wrong = !*wrong;
     if (*wrong)
         LOG(WARN, "the clock of a node is wrong, as those of the others say",
-            {"node", members_name(node, id)}, {ahead_ms < 0 ? "behind_ms" : "ahead_ms", log_number(by_ms)});
+            {"node", node_member_name(node, id)},
+            {ahead_ms < 0 ? "behind_ms" : "ahead_ms", log_number(by_ms)});
     else
-        LOG(INFO, "the clock of a node is right again", {"node", members_name(node, id)});
+        LOG(INFO, "the clock of a node is right again", {"node", node_member_name(node, id)});
 }
 
 static bool is_voter(const struct raft_config *config, uint64_t id)
@@ -112,7 +113,7 @@ static size_t silent_of(const struct node *node, size_t voters, size_t heard)
     return node->paced_at_ms && node->clock.heard_most ? voters - heard : 0;
 }
 
-void wall_clocks_look(struct node *node)
+void wall_clocks_refresh(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct own_clock *clock = &node->clock;
@@ -121,7 +122,7 @@ void wall_clocks_look(struct node *node)
     uint64_t now_ms = boottime_ms(), wall_ms = wallclock_ms();
     size_t count = 0, voters = 0, heard = is_voter(config, node->identity.node);
     for (size_t i = 0; i < config->member_count; i++) voters += config->members[i].membership == RAFT_VOTER;
-    for (size_t i = 0; i < LEVELS_HEARD; i++) {
+    for (size_t i = 0; i < PEER_INFO_MAX; i++) {
         struct peer_info *other = &node->levels.heard[i];
         bool counts = other->clock.read_ms && now_ms < other->clock.read_ms + HEARD_MS &&
                       raft_config_member(config, other->node);
@@ -148,7 +149,7 @@ void wall_clocks_look(struct node *node)
 /* --- who leads --- */
 
 /* Whoever asked for this leader, or for want of a better one at first, sees it lead for a moment. */
-void wall_clocks_lead(struct node *node)
+void succession_check_clock(struct node *node)
 {
     struct own_clock *clock = &node->clock;
     if (!clock->wrong || clock->leads_in != node->leader_term) {
@@ -157,9 +158,9 @@ void wall_clocks_lead(struct node *node)
     }
     if (!clock->wrong || node->now_ms < clock->leave_ms || raft_transferring(node->raft)) return;
     clock->leave_ms = node->now_ms + AGAIN_MS;
-    uint64_t heir = disk_health_heir(node);
+    uint64_t heir = succession_pick(node);
     if (!heir || raft_transfer(node->raft, heir) != RAFT_ACCEPTED) return;
     node->hands_over = "clock_wrong";
     LOG(WARN, "the clock is wrong: handing leadership to a node whose clock is right",
-        {"to", members_name(node, heir)});
+        {"to", node_member_name(node, heir)});
 }

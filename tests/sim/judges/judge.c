@@ -304,8 +304,8 @@ static void note_situations(struct sim_node *sim, const struct node *node)
     if (sim->seen_session && !node->session) mark(MARK_SESSION_LOST);
     if (sim->seen_session != node->session)
         sim_trace("%s: session L%llx", sim->name, (unsigned long long)node->session);
-    for (const struct question *question = node->questions.first; question; question = question->next)
-        if (question->kind == ASK_UNRESOLVED) mark(MARK_ANSWER_ASKED_FOR_LEASE);
+    for (const struct read_request *question = node->questions.first; question; question = question->next)
+        if (question->kind == READ_UNRESOLVED) mark(MARK_ANSWER_ASKED_FOR_LEASE);
     const struct proposal *queued = node->proposals.queued.next;
     if (queued != &node->proposals.queued && queued->session && !queued->term) mark(MARK_PROPOSAL_SENT_AGAIN);
     sim->seen_expiring = expiring;

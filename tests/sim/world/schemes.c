@@ -178,7 +178,7 @@ void schemes_step(void)
 
 static bool renews(struct slice frame)
 {
-    struct wire_ask ask = {0};
+    struct wire_read_index ask = {0};
     struct arena arena = {0};
     bool read = wire_take_kind(&frame) == WIRE_READ_INDEX &&
                 record_decode(wire_record(WIRE_READ_INDEX), &ask, frame, &arena);
@@ -241,8 +241,8 @@ bool schemes_wait(void)
 /* The client of one of its requests waits to be told how long its lease lasts. */
 static bool is_asking(const struct node *node)
 {
-    for (const struct question *question = node->questions.first; question; question = question->next)
-        if (question->kind == ASK_UNRESOLVED && question->sent_ms && !question->told) return true;
+    for (const struct read_request *question = node->questions.first; question; question = question->next)
+        if (question->kind == READ_UNRESOLVED && question->sent_ms && !question->told) return true;
     return false;
 }
 

@@ -84,8 +84,8 @@ size_t mailbox_barrier_count(const struct mailbox *mailbox)
     {                                                                                                        \
         (void)node;                                                                                          \
     }
-DISABLE_TASK(session_keep)
-DISABLE_TASK(stamps_propose)
+DISABLE_TASK(requests_keep_session)
+DISABLE_TASK(entry_time_propose_wall_time)
 DISABLE_TASK(digests_propose)
 DISABLE_TASK(zone_updates_propose)
 
@@ -105,12 +105,12 @@ static inline void open_node(struct node *node, uint64_t id)
     node->watches = watches_new(node->pending, node->leases);
     pending_clock(node->pending, node->leases, node->now_ms);
     proposals_open(&node->proposals);
-    questions_open(&node->questions);
+    read_index_open(&node->questions);
 }
 
 static inline void close_node(struct node *node)
 {
-    questions_free(&node->questions);
+    read_index_free(&node->questions);
     proposals_free(node);
     watches_free(node->watches);
     heartbeats_free(node->heartbeats);
@@ -153,10 +153,10 @@ static inline void turn(void)
     assert_int_equal(node->status.role, RAFT_LEADER);
     pending_clock(node->pending, node->leases, node->now_ms);
     leader_tasks_propose(node);
-    questions_begin(node);
+    read_index_send(node);
     net_turn(world.net, node->identity.node);
     apply_committed(node);
-    questions_answer(node);
+    read_index_respond(node);
     leader_tasks_confirmed(node);
     pending_deliver(node->pending);
     arena_reset(&node->turn);

@@ -101,7 +101,7 @@ uint64_t node_open_term(const struct node *node)
     return node->status.term;
 }
 
-void questions_session(struct node *node)
+void read_index_renew_session(struct node *node)
 {
     (void)node;
     renewals++;
@@ -211,7 +211,7 @@ static void apply_next(struct node *node)
     for (const struct lease_change *change = apply.lease_changes; change; change = change->next)
         if (!change->ttl_ms && change->lease == node->session) node->session = node->session_asked_ms = 0;
     arena_reset(&node->arena);
-    session_show(node);
+    session_publish(node);
 }
 
 static void apply_all(struct node *node)
@@ -227,7 +227,7 @@ static void pass(struct world *world, uint64_t ms)
 
 static void turn(struct node *node)
 {
-    session_keep(node);
+    requests_keep_session(node);
     proposals_send(node);
 }
 

@@ -124,14 +124,14 @@ void pending_reply(struct pending *pending, struct call *call, const struct answ
 
 static const char *noted; /* for the journal */
 
-void notes_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail)
+void journal_writer_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail)
 {
     (void)node, (void)detail;
     assert_int_equal(kind, JOURNAL_BACKUP);
     noted = reason;
 }
 
-void notes_action(struct node *node, const struct call *call)
+void journal_writer_action(struct node *node, const struct call *call)
 {
     (void)node, (void)call;
 }
@@ -159,7 +159,7 @@ static void none_is_written_for_a_client_that_left_before(void **state)
     assert_null(node.backups.first);
     assert_true(backups_take(&node, &here));
     assert_ptr_equal(node.backups.first, &here);
-    backups_gone(&node, 2);
+    backups_client_gone(&node, 2);
     assert_true(refused == &here && why == OUTCOME_WAIT_BROKEN_OFF);
     backups_write(&node);
     assert_int_equal(begun, 0);
@@ -176,7 +176,7 @@ static void the_node_does_not_wait_for_the_thread(void **state)
     backups_write(&node);
     assert_int_equal(begun, 1);
     assert_true(backups_next_ms(&node) > node.now_ms && backups_next_ms(&node) != UINT64_MAX);
-    backups_gone(&node, 1);
+    backups_client_gone(&node, 1);
     assert_true(refused == &leaves && written.stopped);
     backups_write(&node);
     assert_int_equal(begun, 1); /* one after the other */
@@ -194,7 +194,7 @@ static void the_node_does_not_wait_for_the_thread(void **state)
     assert_string_equal(noted, "taken");
     assert_true(stays.file == 42 && stays.file_size == 1000 && !node.backups.first);
     assert_true(backups_next_ms(&node) == UINT64_MAX);
-    backups_gone(&node, 2);
+    backups_client_gone(&node, 2);
     assert_null(node.backups.given);
     arena_free(&node.turn);
 }

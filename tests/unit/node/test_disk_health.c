@@ -35,7 +35,7 @@ const char *log_number(uint64_t number)
 static char noted[4][20]; /* for the journal */
 static size_t notes;
 
-void notes_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail)
+void journal_writer_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail)
 {
     (void)node, (void)detail;
     assert_int_equal(kind, JOURNAL_DISK);
@@ -69,13 +69,13 @@ size_t raft_peers(const struct raft *raft, struct raft_peer_status *out)
     return 2;
 }
 
-struct peer_info levels_of(const struct node *node, uint64_t id)
+struct peer_info peer_info_of(const struct node *node, uint64_t id)
 {
     (void)node;
     return told[id];
 }
 
-const char *members_name(const struct node *node, uint64_t id)
+const char *node_member_name(const struct node *node, uint64_t id)
 {
     (void)node;
     return id == 2 ? "n2" : "n3";
@@ -156,8 +156,8 @@ static void flush(struct node *node, unsigned count, uint64_t took_ms)
         node->now_ms += TURN_MS;
         for (size_t p = 0; p < 2; p++) peers[p].heard_ms = node->now_ms;
         disk_health_flushed(node, took_ms * 1000);
-        disk_health_look(node);
-        disk_health_lead(node);
+        disk_health_refresh(node);
+        succession_check_disk(node);
     }
 }
 
@@ -181,7 +181,7 @@ static void a_slow_one_is_said_and_hands_over_once_a_minute(void **state)
 {
     struct node *node = *state;
     flush(node, 20, 1);
-    assert_int_equal(disk_health_told(node), 2);
+    assert_int_equal(disk_health_flush_ms(node), 2);
     flush(node, MOST + 3000 / TURN_MS - 1, 200);
     assert_false(node->disk.slow);
     flush(node, 2, 200);

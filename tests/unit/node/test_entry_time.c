@@ -52,15 +52,15 @@ static void pass(struct node *node, uint64_t ms)
 /* `committed_ms`: of the newest entry that was committed. */
 static uint64_t lead(struct node *node, uint64_t committed_ms)
 {
-    stamps_lead(node, committed_ms);
+    entry_time_start_leading(node, committed_ms);
     node->leader_term++;
-    return stamps_next(node);
+    return entry_time_next(node);
 }
 
 static void follow(struct node *node, uint64_t stamp_ms)
 {
     node->leader_term = 0;
-    stamps_follow(node, stamp_ms);
+    entry_time_follow(node, stamp_ms);
 }
 
 /* An eighth faster or slower, since `passed_ms` before. */
@@ -105,7 +105,7 @@ static void it_never_falls(void **state)
         if (i == 300) wrong_ms = 0 - 60 * MINUTE;
         if (i == 600) wrong_ms = 60 * MINUTE;
         pass(&node, i % 100);
-        uint64_t stamp_ms = stamps_next(&node);
+        uint64_t stamp_ms = entry_time_next(&node);
         assert_in_range(stamp_ms, last_ms, last_ms + 2 * (i % 100) + 10);
         last_ms = stamp_ms;
         if (i % 7 == 0) follow(&node, last_ms);
@@ -130,7 +130,7 @@ static void its_own_clock_does_not_count_before_others_were_heard(void **state)
     assert_true(lead(&node, NOON) == NOON);
     wrong_ms = 0;
     node.clock.known = true;
-    is_about(stamps_next(&node), NOON + now_ms, 0);
+    is_about(entry_time_next(&node), NOON + now_ms, 0);
 }
 
 static void who_follows_keeps_it(void **state)
@@ -164,14 +164,14 @@ static void the_time_of_day_is_set_and_spans_go_on(void **state)
         wrong_ms = (uint64_t)(leap % 2 ? -1 : 1) * 1440 * MINUTE;
         pass(&node, 10 * SECOND);
         proposed_ms = 0;
-        stamps_propose(&node);
+        entry_time_propose_wall_time(&node);
         assert_true(proposed_ms == wallclock_ms());
-        apply_set(node.rows, stamps_next(&node), proposed_ms);
-        assert_true(stamps_next(&node) == stamp_ms + now_ms - begun_ms);
-        assert_true(stamps_daytime_ms(&node) == wallclock_ms());
+        apply_set(node.rows, entry_time_next(&node), proposed_ms);
+        assert_true(entry_time_next(&node) == stamp_ms + now_ms - begun_ms);
+        assert_true(entry_time_wall_ms(&node) == wallclock_ms());
         pass(&node, 10 * SECOND);
         proposed_ms = 0;
-        stamps_propose(&node);
+        entry_time_propose_wall_time(&node);
         assert_true(!proposed_ms);
     }
     rows_memory_free(node.rows);

@@ -14,7 +14,7 @@ struct party {
     struct node *node; /* NULL: down */
     uint64_t process;
     char *directory;
-    bool previous_version; /* it does not know WIRE_RELAYED_RUN */
+    bool previous_version; /* it does not know WIRE_RELAYED_INCARNATION */
     bool stopped;          /* by itself: its data went back */
 };
 struct frame {
@@ -38,7 +38,8 @@ static jmp_buf end;
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     struct buffer body = {0};
-    assert_true(kind == WIRE_RUN || (kind == WIRE_RELAYED_RUN && levels_read_by(node, to) >= 5));
+    assert_true(kind == WIRE_INCARNATION ||
+                (kind == WIRE_RELAYED_INCARNATION && peer_info_level(node, to) >= 5));
     if (to > NODES || !linked[node->identity.node][to]) return false;
     record_encode(wire_record(kind), data, &body);
     assert_true(frame_count < FRAMES_MAX);
@@ -55,13 +56,13 @@ struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
     return (struct peer_link_state){.up = up, .twin = twin, .error = "it runs already, at there:1"};
 }
 
-uint64_t levels_read_by(const struct node *node, uint64_t to)
+uint64_t peer_info_level(const struct node *node, uint64_t to)
 {
     (void)node;
     return to > NODES || members[to].previous_version ? 4 : 5;
 }
 
-const char *members_name(const struct node *node, uint64_t id)
+const char *node_member_name(const struct node *node, uint64_t id)
 {
     (void)node, (void)id;
     return "";
@@ -101,7 +102,7 @@ static void let(uint64_t number, void (*run)(struct node *node, const void *what
 static void tend(struct node *node, const void *what)
 {
     (void)what;
-    runs_tend(node);
+    incarnation_tick(node);
 }
 
 static void hear(struct node *node, const void *what)
@@ -111,11 +112,11 @@ static void hear(struct node *node, const void *what)
     const struct record *record = wire_record(frame->kind);
     void *said = arena_alloc(&node->turn, record->size);
     assert_true(record_decode(record, said, frame->body, &node->turn));
-    if (frame->kind == WIRE_RUN)
-        runs_heard(node, &from, said);
+    if (frame->kind == WIRE_INCARNATION)
+        incarnation_receive(node, &from, said);
     else
-        runs_relayed(node, frame->from, said);
-    runs_tend(node);
+        incarnation_receive_relayed(node, frame->from, said);
+    incarnation_tick(node);
 }
 
 static void deliver(void)
@@ -129,7 +130,8 @@ static void deliver(void)
 static void greet(struct node *node, const void *what)
 {
     const uint64_t *from = what;
-    runs_greeted(node, &(struct peer_frame){.from = *from, .process = members[*from].process, .cluster = 1});
+    incarnation_greeted(node,
+                        &(struct peer_frame){.from = *from, .process = members[*from].process, .cluster = 1});
 }
 
 static void connect(uint64_t one, uint64_t other)
@@ -188,13 +190,13 @@ static void pass(uint64_t time_ms)
 static bool asks(uint64_t number)
 {
     struct raft_message message = {.kind = RAFT_VOTE, .from = number};
-    return members[number].node && runs_may_say(members[number].node, &message);
+    return members[number].node && incarnation_may_send(members[number].node, &message);
 }
 
 static bool answers(uint64_t number, uint64_t asker)
 {
     struct raft_message message = {.kind = RAFT_VOTE_REPLY, .from = number, .to = asker};
-    return members[number].node && runs_may_say(members[number].node, &message);
+    return members[number].node && incarnation_may_send(members[number].node, &message);
 }
 
 /* With the votes of those who are there and answer it. */
@@ -349,7 +351,7 @@ static void who_was_away_while_all_others_were_replaced_votes(void **state)
     for (uint64_t i = 2; i <= 3; i++) stop(i);
     for (uint64_t id = 100; id < 100 + 2 * INCARNATION_PEERS_MAX; id++) { /* and many were there meanwhile */
         struct peer_frame stranger = {.from = id, .process = 1, .cluster = 1};
-        runs_greeted(members[1].node, &stranger);
+        incarnation_greeted(members[1].node, &stranger);
     }
     stop(1);
     start_with((uint64_t[]){1, 4, 5}, (struct raft_config[]){old, now, now}, 3);
@@ -460,7 +462,7 @@ static void a_copy_of_a_running_node_is_known_after_a_while(void **state)
     (void)state;
     found(3);
     struct copy copy = copy_of(2);
-    pass(RUN_MS);
+    pass(INCARNATION_MS);
     pass(1000);
     assert_true(is_electable(2, &config));
     put_back(2, &copy);
@@ -546,14 +548,14 @@ static void a_response_to_an_earlier_process_does_not_count(void **state)
     (void)state;
     found(5);
     restart_behind_one_link();
-    struct wire_relayed_run late = {
+    struct wire_relayed_incarnation late = {
         .from = 3, .to = 2, .nonce = members[2].node->running.nonce, .response = true};
     stop(3);
     restart_behind_one_link();
-    runs_relayed(members[2].node, 1, &late);
+    incarnation_receive_relayed(members[2].node, 1, &late);
     assert_false(answers(2, 1));
     late.nonce = members[2].node->running.nonce;
-    runs_relayed(members[2].node, 1, &late);
+    incarnation_receive_relayed(members[2].node, 1, &late);
     assert_true(answers(2, 1));
 }
 
@@ -562,11 +564,13 @@ static void a_voter_that_is_linked_with_one_process_does_not_vouch_for_another(v
     (void)state;
     found(5);
     linked[3][2] = false;
-    runs_relayed(members[3].node, 1, &(struct wire_relayed_run){.from = 2, .to = 3, .nonce = 1});
+    incarnation_receive_relayed(members[3].node, 1,
+                                &(struct wire_relayed_incarnation){.from = 2, .to = 3, .nonce = 1});
     assert_int_equal(frame_count, 1);
     frame_count = 0;
     linked[3][2] = true;
-    runs_relayed(members[3].node, 1, &(struct wire_relayed_run){.from = 2, .to = 3, .nonce = 1});
+    incarnation_receive_relayed(members[3].node, 1,
+                                &(struct wire_relayed_incarnation){.from = 2, .to = 3, .nonce = 1});
     assert_int_equal(frame_count, 0);
 }
 

@@ -33,7 +33,7 @@ void pending_refuse(struct pending *pending, struct call *call, enum outcome out
     free(call);
 }
 
-void levels_wait(struct node *node, struct call *call)
+void postponed_add(struct node *node, struct call *call)
 {
     (void)node, (void)call;
     fail();

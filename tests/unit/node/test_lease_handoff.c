@@ -12,7 +12,7 @@ static bool transfers;
 static struct raft_entry before; /* the leader's own first one */
 static struct raft_config config = {.member_count = 2, .members = {{.node = 1}, {.node = 2}}};
 static size_t told, heard_count, proposed;
-static struct wire_lefts heard;
+static struct wire_remaining_ttls heard;
 static struct lease_silent_item item;
 
 struct raft_status raft_status(const struct raft *raft)
@@ -42,8 +42,8 @@ const struct raft_config *raft_config_in_force(const struct raft *raft)
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     (void)node;
-    assert_true(to == 2 && kind == WIRE_LEFTS);
-    heard = *(const struct wire_lefts *)data;
+    assert_true(to == 2 && kind == WIRE_REMAINING_TTLS);
+    heard = *(const struct wire_remaining_ttls *)data;
     heard_count += heard.items.count;
     item = *(const struct lease_silent_item *)heard.items.items;
     heard.items.items = &item;
@@ -78,7 +78,7 @@ static void lead(struct world *world)
     struct node *node = &world->node;
     node->leader_term = TERM + 1;
     lease_clock_start_leading(node->leases, node->rows, &node->arena, 1, node->now_ms);
-    handing_over_lead(node);
+    lease_handoff_start_leading(node);
 }
 
 static void end(struct world *world)
@@ -106,23 +106,23 @@ static void a_leader_that_goes_on_promises_nothing_at_first(void **state)
     told = heard_count = proposed = 0;
     node->applied = LAST;
     lead(&world);
-    handing_over_tend(node);
-    assert_false(told || renewal_waits(node, world.lease, 1000));
+    lease_handoff_tick(node);
+    assert_false(told || lease_handoff_delays_renewal(node, world.lease, 1000));
     transfers = true;
     node->now_ms += 4000;
-    handing_over_tend(node);
-    handing_over_tend(node);
+    lease_handoff_tick(node);
+    lease_handoff_tick(node);
     assert_true(told == 1 && heard_count == 1);
     assert_true(item.lease == world.lease && item.left_ms == TTL_MS - 4000 && heard.last == LAST);
-    assert_true(renewal_waits(node, world.lease, 5000));
+    assert_true(lease_handoff_delays_renewal(node, world.lease, 5000));
     transfers = false; /* in vain */
-    handing_over_tend(node);
-    handing_over_tend(node);
+    lease_handoff_tick(node);
+    lease_handoff_tick(node);
     assert_int_equal(proposed, 1);
-    assert_true(renewal_waits(node, world.lease, 5000));
+    assert_true(lease_handoff_delays_renewal(node, world.lease, 5000));
     node->applied = LAST + 1;
-    handing_over_tend(node);
-    assert_false(renewal_waits(node, world.lease, 5000));
+    lease_handoff_tick(node);
+    assert_false(lease_handoff_delays_renewal(node, world.lease, 5000));
     end(&world);
 }
 
@@ -141,7 +141,7 @@ static void the_next_leader_believes_it_if_nobody_led_in_between(void **state)
         struct world world;
         begin(&world, 50000);
         struct lease_silent_item left = {world.lease, cases[i].generation, 3000};
-        handing_over_heard(&world.node, &(struct wire_lefts){LAST, TERM, {&left, 1}});
+        lease_handoff_receive(&world.node, &(struct wire_remaining_ttls){LAST, TERM, {&left, 1}});
         world.node.now_ms += 1000;
         before = (struct raft_entry){.index = cases[i].index, .term = cases[i].term};
         lead(&world);
@@ -164,7 +164,7 @@ static void of_very_many_leases_some_are_told(void **state)
     lead(&world);
     told = heard_count = 0;
     transfers = true;
-    handing_over_tend(&world.node);
+    lease_handoff_tick(&world.node);
     transfers = false;
     assert_in_range(heard_count, 60000, 70000);
     end(&world);

@@ -39,7 +39,7 @@ uint64_t node_propose(struct node *node, const struct operation *operation, cons
     return 0;
 }
 
-uint64_t disk_health_told(const struct node *node)
+uint64_t disk_health_flush_ms(const struct node *node)
 {
     (void)node;
     return 0;
@@ -50,7 +50,7 @@ void digests_send(struct node *node)
     (void)node;
 }
 
-void wall_clocks_tell(const struct peer_info *other, struct wire_clock *told)
+void wall_clocks_report(const struct peer_info *other, struct wire_clock *told)
 {
     (void)other, (void)told;
 }
@@ -80,7 +80,7 @@ static int open_node(void **state)
     node->raft = raft_new(&settings, &(struct raft_restored){.config = members}, node->now_ms);
     node->rows = rows_memory_new();
     levels_begin(node);
-    levels_heard(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_OLDEST});
+    levels_receive(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_OLDEST});
     went_on = NULL;
     answered = (enum outcome)0;
     *state = node;
@@ -111,9 +111,9 @@ static void they_go_on_when_it_has_risen(void **state)
 {
     struct node *node = *state;
     struct call first = question(1), second = question(2);
-    assert_true(levels_refuse(node, &first) && levels_refuse(node, &second));
+    assert_true(levels_hold_or_reject(node, &first) && levels_hold_or_reject(node, &second));
     level_begin(node->rows, LEVEL_NEWEST);
-    levels_tend(node);
+    levels_tick(node);
     assert_ptr_equal(went_on, &first);
     assert_ptr_equal(first.next, &second);
     assert_int_equal(answered, 0);
@@ -125,15 +125,15 @@ static void they_wait_for_members_of_whom_nothing_was_heard(void **state)
     struct call early = question(1), late = question(2);
     memset(node->levels.heard, 0, sizeof node->levels.heard);
     node->levels.began_ms = node->now_ms - 2999;
-    assert_true(levels_refuse(node, &early));
+    assert_true(levels_hold_or_reject(node, &early));
     assert_int_equal(answered, 0);
     node->levels.began_ms--;
-    assert_true(levels_refuse(node, &late));
+    assert_true(levels_hold_or_reject(node, &late));
     assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
     answered = (enum outcome)0;
     node->levels.began_ms++;
-    levels_heard(node, 2, &(struct wire_about){.level = LEVEL_OLDEST, .cluster = LEVEL_OLDEST});
-    assert_true(levels_refuse(node, &late));
+    levels_receive(node, 2, &(struct wire_about){.level = LEVEL_OLDEST, .cluster = LEVEL_OLDEST});
+    assert_true(levels_hold_or_reject(node, &late));
     assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
 }
 
@@ -142,14 +142,14 @@ static void but_not_that_of_a_client_that_has_gone(void **state)
 {
     struct node *node = *state;
     struct call calls[] = {question(1), question(2), question(3), question(4)};
-    for (size_t i = 0; i < 3; i++) assert_true(levels_refuse(node, &calls[i]));
-    levels_gone(node, 3);
+    for (size_t i = 0; i < 3; i++) assert_true(levels_hold_or_reject(node, &calls[i]));
+    levels_client_gone(node, 3);
     assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
-    levels_gone(node, 1);
-    levels_gone(node, 7);
-    assert_true(levels_refuse(node, &calls[3]));
+    levels_client_gone(node, 1);
+    levels_client_gone(node, 7);
+    assert_true(levels_hold_or_reject(node, &calls[3]));
     level_begin(node->rows, LEVEL_NEWEST);
-    levels_tend(node);
+    levels_tick(node);
     assert_ptr_equal(went_on, &calls[1]);
     assert_ptr_equal(calls[1].next, &calls[3]);
     assert_null(calls[3].next);
@@ -159,8 +159,8 @@ static void but_not_that_of_a_client_that_has_gone(void **state)
 static void a_new_link_makes_no_clock_right(void **state)
 {
     struct node *node = *state;
-    struct heard_clock *clock = &node->levels.heard[0].clock;
-    *clock = (struct heard_clock){.steady_ms = 5, .came_ms = 9000, .ahead_ms = 7000, .wrong = true};
+    struct peer_clock *clock = &node->levels.heard[0].clock;
+    *clock = (struct peer_clock){.steady_ms = 5, .came_ms = 9000, .ahead_ms = 7000, .wrong = true};
     levels_greeted(node, 2);
     assert_true(clock->wrong && clock->ahead_ms == 7000 && !clock->steady_ms);
     assert_int_equal(node->levels.heard[0].level, 0);

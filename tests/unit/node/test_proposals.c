@@ -221,7 +221,7 @@ static void without_a_session_a_command_is_refused_in_time(void **state)
     go_on(world, 1000, 0);
     is_answered_with(world, late, OUTCOME_CREATED);
     assert_int_equal(count_of("lease.create"), 1);
-    world->follower.session = 0; /* over just now, as session_show leaves it */
+    world->follower.session = 0; /* over just now, as session_publish leaves it */
     world->follower.session_asked_ms = world->follower.now_ms += 20000;
     assert_false(session_is_late(&world->follower));
 }
@@ -316,7 +316,7 @@ static void a_session_counts_from_the_first_asking(void **state)
     session_renewed(follower, follower->session, follower->now_ms + 9000);
     session_renewed(follower, follower->session, follower->now_ms + 8000);
     session_renewed(follower, follower->session - 1, follower->now_ms + 10000);
-    session_show(follower);
+    session_publish(follower);
     assert_int_equal(follower->view.held_until_ms, follower->now_ms + 9000 - TELL_MS);
     turn(follower);
     assert_int_equal(renewals, 1);

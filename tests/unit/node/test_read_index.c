@@ -7,11 +7,11 @@
 
 /* --- what it sees of the world --- */
 
-static struct wire_ask sent; /* last */
+static struct wire_read_index sent; /* last */
 static size_t sent_count;
 static uint64_t until_ms; /* the session's, as told last */
 
-void levels_wait(struct node *node, struct call *call)
+void postponed_add(struct node *node, struct call *call)
 {
     (void)node, (void)call;
     fail_msg("no command is asked for here");
@@ -27,12 +27,12 @@ bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *
 {
     (void)node, (void)to;
     if (kind != WIRE_READ_INDEX) return false;
-    sent = *(const struct wire_ask *)data;
+    sent = *(const struct wire_read_index *)data;
     sent_count++;
     return true;
 }
 
-bool renewal_waits(struct node *node, uint64_t lease, uint64_t came_ms)
+bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t came_ms)
 {
     (void)came_ms;
     return lease_clock_standing(node->leases, lease) == LEASE_EXPIRING;
@@ -91,7 +91,7 @@ static int open_node(void **state)
     node->status = (struct raft_status){.term = 5, .leader = 2};
     node->session = 0x100000;
     node->now_ms = node->saved_ms = 10000;
-    questions_open(&node->questions);
+    read_index_open(&node->questions);
     sent_count = until_ms = 0;
     *state = node;
     return 0;
@@ -100,7 +100,7 @@ static int open_node(void **state)
 static int close_node(void **state)
 {
     struct node *node = *state;
-    questions_free(&node->questions);
+    read_index_free(&node->questions);
     pending_free(node->pending);
     arena_free(&node->arena);
     arena_free(&node->turn);
@@ -111,13 +111,13 @@ static int close_node(void **state)
 static void turn(struct node *node, uint64_t at_ms)
 {
     node->now_ms = node->saved_ms = at_ms;
-    questions_begin(node);
-    questions_answer(node);
+    read_index_send(node);
+    read_index_respond(node);
 }
 
 static void tell(struct node *node, uint64_t number, uint64_t left_ms)
 {
-    questions_told(node, &(struct wire_told){.number = number, .lefts = {&left_ms, 1}});
+    read_index_receive_reply(node, &(struct wire_read_index_reply){.number = number, .lefts = {&left_ms, 1}});
 }
 
 /* A frame may be lost, so it is sent again; what is left counts from the first sending, as the answer may be
@@ -125,7 +125,7 @@ static void tell(struct node *node, uint64_t number, uint64_t left_ms)
 static void what_is_left_counts_from_the_first_sending(void **state)
 {
     struct node *node = *state;
-    questions_session(node);
+    read_index_renew_session(node);
     turn(node, 10000);
     uint64_t number = sent.number;
     turn(node, 10399);
@@ -145,10 +145,10 @@ static void what_is_left_counts_from_the_first_sending(void **state)
 static void a_question_that_begins_anew_has_another_number(void **state)
 {
     struct node *node = *state;
-    questions_session(node);
+    read_index_renew_session(node);
     turn(node, 10000);
     uint64_t number = sent.number;
-    questions_begin_anew(node); /* no leader was known for a while */
+    read_index_restart(node); /* no leader was known for a while */
     turn(node, 13000);
     assert_int_equal(sent_count, 2);
     tell(node, number, 9990);
@@ -164,12 +164,12 @@ static void a_read_is_refused_when_the_session_is_late(void **state)
 {
     struct node *node = *state;
     struct call call = {.operation = operation_by_name(SLICE("lock.list")), .arrived_ms = 10000};
-    questions_call(node, &call);
+    read_index_add_call(node, &call);
     turn(node, 12000);
-    questions_refuse(node, OUTCOME_STARTING, "", false);
+    read_index_reject(node, OUTCOME_STARTING, "", false);
     assert_int_equal(call.outcome, 0);
     late = true;
-    questions_refuse(node, OUTCOME_STARTING, "", false);
+    read_index_reject(node, OUTCOME_STARTING, "", false);
     assert_int_equal(call.outcome, OUTCOME_STARTING);
     arena_free(&call.arena);
     late = false;

@@ -20,7 +20,7 @@ static bool lease_exists(uint64_t lease)
 static const struct call *send_read(void)
 {
     struct call *call = new_call(&world.leader, "lock.list", "");
-    questions_call(&world.leader, call);
+    read_index_add_call(&world.leader, call);
     return call;
 }
 
@@ -29,7 +29,7 @@ static const struct call *send_renewal(uint64_t lease)
     char arguments[32];
     snprintf(arguments, sizeof arguments, "id=L%llx", (unsigned long long)lease);
     struct call *call = new_call(&world.leader, "lease.renew", arguments);
-    questions_call(&world.leader, call);
+    read_index_add_call(&world.leader, call);
     return call;
 }
 
@@ -82,11 +82,11 @@ static void a_deposed_leader_renews_no_lease(void **state)
 static void a_deposed_leader_gives_a_follower_no_read_index(void **state)
 {
     (void)state;
-    questions_receive(&world.leader, follower_id(), &(struct wire_ask){.number = 1});
+    read_index_receive(&world.leader, follower_id(), &(struct wire_read_index){.number = 1});
     run_connected(AMPLE_MS);
     assert_non_null(take_frame(WIRE_READ_INDEX_REPLY));
     depose_leader_unnoticed();
-    questions_receive(&world.leader, follower_id(), &(struct wire_ask){.number = 2});
+    read_index_receive(&world.leader, follower_id(), &(struct wire_read_index){.number = 2});
     run_connected(AMPLE_MS);
     assert_null(take_frame(WIRE_READ_INDEX_REPLY));
 }
@@ -113,13 +113,14 @@ static void a_lease_that_was_unknown_when_the_round_began_needs_another_round(vo
     const struct operation *create = operation_by_name(SLICE("lease.create"));
     uint64_t index = node_propose(&world.leader, create, words_args(&world.arena, create, "ttl=2s"), 0, 0);
     uint64_t lease = index << LEASE_ENTRY_BITS;
-    questions_receive(&world.leader, follower_id(), &(struct wire_ask){1, true, {&lease, 1}, {NULL, 0}});
+    read_index_receive(&world.leader, follower_id(),
+                       &(struct wire_read_index){1, true, {&lease, 1}, {NULL, 0}});
     turn();
     run_connected(TURN_MS);
     assert_true(lease_exists(lease));
     assert_null(take_frame(WIRE_READ_INDEX_REPLY));
     run_connected(AMPLE_MS);
-    const struct wire_told *told = take_frame(WIRE_READ_INDEX_REPLY);
+    const struct wire_read_index_reply *told = take_frame(WIRE_READ_INDEX_REPLY);
     assert_true(told && *(const uint64_t *)told->lefts.items > 0);
 }
 

@@ -9,7 +9,7 @@ enum { STEP_MS = 100, PATIENCE_MS = 5000 };
 
 static bool admits;
 
-bool admission_is_open(const struct node *node)
+bool authorize_is_ready(const struct node *node)
 {
     (void)node;
     return admits;

@@ -11,13 +11,13 @@ static void the_last_look_is_in_a_turn_that_comes_at_once(void **state)
     struct call call = {
         .operation = operation_by_name(SLICE("kv.get")), .arrived_ms = 3000, .last_look = true};
     (void)state;
-    questions_open(&node.questions);
+    read_index_open(&node.questions);
     requests_open(&node);
     requests_again(&node, &call);
     assert_ptr_equal(node.questions.first->call, &call);
     assert_int_equal(call.arrived_ms, 10000);
     assert_int_equal(leader_tasks_next_ms(&node), 0);
-    questions_free(&node.questions);
+    read_index_free(&node.questions);
 }
 
 int main(void)

@@ -69,7 +69,7 @@ static void who_wants_the_first_chunk_gets_it_at_once(void **state)
     assert_int_equal(transfer.next, 0);
     assert_int_equal(turn(&transfer, BEGIN_MS + 2), TRANSFER_WINDOW);
     transfer_wants(&transfer, 4, BEGIN_MS + 3);
-    transfer_anew(&transfer, BEGIN_MS + 4);
+    transfer_restart(&transfer, BEGIN_MS + 4);
     assert_int_equal(transfer.next, 0);
     assert_int_equal(turn(&transfer, BEGIN_MS + 4), TRANSFER_WINDOW);
 }

@@ -23,13 +23,13 @@ uint64_t wallclock_ms(void)
     return NOON + now_ms + ahead_ms;
 }
 
-uint64_t stamps_daytime_ms(const struct node *node)
+uint64_t entry_time_wall_ms(const struct node *node)
 {
     (void)node;
     return NOON + now_ms + set_ms;
 }
 
-const char *members_name(const struct node *node, uint64_t id)
+const char *node_member_name(const struct node *node, uint64_t id)
 {
     (void)node, (void)id;
     return "n";
@@ -48,9 +48,9 @@ const struct raft_member *raft_config_member(const struct raft_config *among, ui
     return NULL;
 }
 
-/* --- for wall_clocks_lead, of which nothing is asked here --- */
+/* --- for succession_check_clock, of which nothing is asked here --- */
 
-uint64_t disk_health_heir(const struct node *node)
+uint64_t succession_pick(const struct node *node)
 {
     (void)node;
     return 0;
@@ -94,17 +94,17 @@ static void add_observers(struct node *node, size_t count)
 /* The word was so long on its way, there and back. */
 static void hear(struct node *node, size_t id, uint64_t its_ahead_ms, uint64_t way_ms)
 {
-    wall_clocks_heard(node, id,
-                      &(struct wire_clock){.wall_ms = NOON + now_ms + its_ahead_ms - way_ms / 2,
-                                           .steady_ms = now_ms,
-                                           .back_ms = now_ms - way_ms});
+    wall_clocks_receive(node, id,
+                        &(struct wire_clock){.wall_ms = NOON + now_ms + its_ahead_ms - way_ms / 2,
+                                             .steady_ms = now_ms,
+                                             .back_ms = now_ms - way_ms});
 }
 
 static void look(struct node *node, uint64_t after_ms)
 {
     now_ms += after_ms;
     node->now_ms = now_ms;
-    wall_clocks_look(node);
+    wall_clocks_refresh(node);
 }
 
 static void the_clock_in_the_middle_is_right(void **state)
