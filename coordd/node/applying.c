@@ -3,13 +3,31 @@
  * A turn ends after some 50 ms of it and goes on in the next, so that heartbeats, votes and what others ask
  * do not wait for a heap of heavy entries. While this node is behind, it answers no question that must see
  * all that was committed, and decides nothing about leases or members that were perhaps renewed. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/applying.h"
 
 #include "api/metrics/figures.h"
 #include "base/check.h"
-#include "coord/level.h"
-#include "coordd/log.h"
+#include "coord/coord.h"
+#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/cluster/cluster_admin.h"
+#include "coordd/node/context.h"
+#include "coordd/node/digests.h"
+#include "coordd/node/leader/contacts.h"
+#include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/request/audit.h"
+#include "coordd/node/request/authorize.h"
+#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/jwt_callers.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/session.h"
+#include "coordd/node/time/entry_time.h"
+#include "coordd/watch/watch.h"
+
+#ifndef APPLY_ENTRIES          /* The simulator defines a limit, because its turns take no time. */
+#define APPLY_ENTRIES SIZE_MAX /* The most entries that one turn applies. */
+#endif
 
 enum {
     APPLY_MS = 50,
@@ -24,19 +42,16 @@ static void watch_commands(struct node *node, const struct apply *apply, const s
         const struct lease_session_args *args = command->args;
         CHECK(apply->answers);
         const struct lease_session_result *result = apply->answers->data;
-        if (args->node == node->identity.node && args->nonce == node->session_nonce) {
-            node->session = result->lease;
-            node->session_renewed_ms = node->session_since_ms = node->now_ms;
-        }
+        if (args->node == node->identity.node) session_opened(node, args->nonce, result->lease);
     } else if (command->operation == operation_wait_cancel) {
         pending_cancelled(node->pending, command->args);
-    } else if (command->operation == operation_deferred && node->deferred_out) {
-        node->deferred_out--;
+    } else if (command->operation == operation_deferred) {
+        deferred_work_applied(node);
     } else if (command->operation == operation_digest) {
         digests_compare(node, command->args);
     }
     for (const struct lease_change *change = apply->lease_changes; change; change = change->next)
-        if (change->ttl_ms == 0 && change->lease == node->session) node->session = node->session_asked_ms = 0;
+        if (change->ttl_ms == 0 && change->lease == node->request.session.id) session_end(node);
 }
 
 static void answer(struct node *node, const struct apply *apply, const struct command *command)
@@ -45,8 +60,8 @@ static void answer(struct node *node, const struct apply *apply, const struct co
     pending_reached(node->pending, command->origin, command->request, apply->index);
     contacts_apply(node, apply->lease_changes);
     jwt_callers_applied(node, apply);
-    if (node->leader_term) {
-        lease_clock_set_backlog(node->leases, node->behind_since_ms);
+    if (node->leader.term) {
+        lease_clock_set_backlog(node->leases, node->apply.behind_since_ms);
         lease_clock_follow(node->leases, apply->lease_changes, node->now_ms);
         heartbeats_follow(node->heartbeats, node->rows, &node->arena, apply->events, apply->lease_changes,
                           node->now_ms);
@@ -72,7 +87,7 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
         bool timed = answers && command.operation == operation_deferred;
         uint64_t began_ms = timed ? boottime_ms() : 0;
         coord_apply(&apply, &command);
-        if (timed) node->deferred_ms += boottime_ms() - began_ms;
+        if (timed) deferred_work_took(node, boottime_ms() - began_ms);
         if (answers) {
             answer(node, &apply, &command);
             watches_expire(node->watches, time_ms);
@@ -92,7 +107,7 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
 static bool is_a_heap(const struct node *node, uint64_t committed)
 {
     size_t bytes = 0;
-    for (uint64_t index = node->applied + 1; index <= committed && bytes <= HEAP_BYTES; index++)
+    for (uint64_t index = node->apply.index + 1; index <= committed && bytes <= HEAP_BYTES; index++)
         bytes += ENTRY_BYTES + raft_entry_at(node->raft, index)->payload.size;
     return bytes > HEAP_BYTES;
 }
@@ -101,7 +116,7 @@ static bool is_a_heap(const struct node *node, uint64_t committed)
  * for good. */
 static uint64_t most_ms(const struct node *node)
 {
-    uint64_t behind_ms = node->behind_since_ms ? node->now_ms - node->behind_since_ms : 0;
+    uint64_t behind_ms = node->apply.behind_since_ms ? node->now_ms - node->apply.behind_since_ms : 0;
     uint64_t wanted_ms = APPLY_MS + behind_ms / 4, cap_ms = node->settings.election_ms / 2;
     return wanted_ms < cap_ms ? wanted_ms : cap_ms;
 }
@@ -109,30 +124,60 @@ static uint64_t most_ms(const struct node *node)
 /* By entries, where turns take no time: who was behind before this turn catches up. */
 static bool is_enough(const struct node *node, uint64_t spent_ms, size_t count)
 {
-    bool was_behind = node->behind_since_ms && node->behind_since_ms != node->now_ms;
+    bool was_behind = node->apply.behind_since_ms && node->apply.behind_since_ms != node->now_ms;
     return spent_ms >= most_ms(node) || (count >= APPLY_ENTRIES && !was_behind);
 }
 
 void applying_committed(struct node *node)
 {
-    uint64_t committed = raft_committed(node->raft), began_ms = boottime_ms(), spent_ms = node->applying_ms;
-    for (size_t count = 0; node->applied < committed; count++) {
+    uint64_t committed = raft_committed(node->raft), began_ms = boottime_ms(),
+             spent_ms = node->apply.spent_ms;
+    for (size_t count = 0; node->apply.index < committed; count++) {
         if (is_enough(node, spent_ms, count) && !is_a_heap(node, committed)) break;
-        const struct raft_entry *entry = raft_entry_at(node->raft, node->applied + 1);
+        const struct raft_entry *entry = raft_entry_at(node->raft, node->apply.index + 1);
         CHECK(entry);
-        if (entry->term > node->applied_term) proposals_term_applied(node, entry->term);
+        if (entry->term > node->apply.term) proposals_term_applied(node, entry->term);
         applying_entry(node, node->contents.state, entry, true);
-        node->applied = entry->index;
-        node->applied_term = entry->term;
-        if (entry->payload.size >= LARGE_BYTES) node->large_bytes += entry->payload.size;
+        node->apply.index = entry->index;
+        node->apply.term = entry->term;
+        if (entry->payload.size >= LARGE_BYTES) node->apply.large_bytes += entry->payload.size;
         digests_take(node, entry->index);
         cluster_admin_applied(node, entry);
         journal_writer_members(node, entry);
-        spent_ms = node->applying_ms + boottime_ms() - began_ms;
+        spent_ms = node->apply.spent_ms + boottime_ms() - began_ms;
     }
-    node->applying_ms = spent_ms;
-    if (node->applied == committed)
-        node->behind_since_ms = 0;
-    else if (!node->behind_since_ms)
-        node->behind_since_ms = node->now_ms;
+    node->apply.spent_ms = spent_ms;
+    if (node->apply.index == committed)
+        node->apply.behind_since_ms = 0;
+    else if (!node->apply.behind_since_ms)
+        node->apply.behind_since_ms = node->now_ms;
+}
+
+/* What this node hears of is applied later, when it is durable here. Where that takes long there is always
+ * more to come: then it is known of an earlier moment. */
+void applying_note_current(struct node *node)
+{
+    const struct raft_status *status = &node->status;
+    for (int i = 0; i < 2 && node->apply.index >= node->apply.next_index; i++) {
+        if (node->apply.next_current_ms > node->apply.current_ms)
+            node->apply.current_ms = node->apply.next_current_ms;
+        node->apply.next_index = status->commit_heard;
+        node->apply.next_current_ms = status->heard_ms;
+    }
+}
+
+void applying_open(struct node *node)
+{
+    node->apply.current_ms = node->opened_ms;
+}
+
+void applying_start_at(struct node *node, uint64_t index, uint64_t term)
+{
+    node->apply.index = index;
+    node->apply.term = term;
+}
+
+void applying_begin_turn(struct node *node)
+{
+    node->apply.spent_ms = 0;
 }

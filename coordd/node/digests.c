@@ -7,11 +7,14 @@
  *
  * Leaders that know no levels put their word into the log instead, and end when another leader's there
  * differs from their own: so nothing goes into the log as long as there may be such nodes. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/digests.h"
 
 #include "base/mutant.h"
+#include "coord/coord.h"
 #include "coord/level.h"
 #include "coordd/log.h"
+#include "coordd/node/context.h"
+#include "coordd/node/wire.h"
 #include "storage/disk.h"
 
 #include <errno.h>
@@ -77,15 +80,15 @@ _Noreturn static void stop(const struct node *node, uint64_t index)
 static const struct digest *word_of(const struct node *node, uint64_t voter, uint64_t index)
 {
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        const struct digest *said = &node->digests.others[i].said[slot(index)];
-        if (node->digests.others[i].node == voter && (said->index == index || MUTANT(150))) return said;
+        const struct digest *said = &node->apply.digests.others[i].reported[slot(index)];
+        if (node->apply.digests.others[i].node == voter && (said->index == index || MUTANT(150))) return said;
     }
     return NULL;
 }
 
 static void complain(struct node *node, uint64_t index, const char *names)
 {
-    struct digests *digests = &node->digests;
+    struct digests *digests = &node->apply.digests;
     if (digests->complained_ms && node->now_ms < digests->complained_ms + COMPLAINT_MS) return;
     digests->complained_ms = node->now_ms;
     LOG(ERROR, "the states of members differ: the data of one of them are damaged",
@@ -108,7 +111,7 @@ static size_t most_alike(const uint64_t *digests, size_t count)
 static void judge(struct node *node, uint64_t index)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct digest *own = &node->digests.own[slot(index)];
+    const struct digest *own = &node->apply.digests.own[slot(index)];
     uint64_t differing[RAFT_MEMBERS_MAX];
     size_t count = 0, voters = 0;
     struct buffer names = {0};
@@ -131,7 +134,7 @@ static void judge(struct node *node, uint64_t index)
 static void hear(struct node *node, uint64_t from, struct digest said)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    struct digests *digests = &node->digests;
+    struct digests *digests = &node->apply.digests;
     size_t place = RAFT_MEMBERS_MAX;
     if (!raft_config_member(config, from)) return;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
@@ -145,7 +148,7 @@ static void hear(struct node *node, uint64_t from, struct digest said)
     if (digests->others[place].node != from)
         memset(&digests->others[place], 0, sizeof digests->others[place]);
     digests->others[place].node = from;
-    digests->others[place].said[slot(said.index)] = said;
+    digests->others[place].reported[slot(said.index)] = said;
     judge(node, said.index);
 }
 
@@ -159,7 +162,7 @@ void digests_receive(struct node *node, uint64_t from, const struct wire_digest 
 void digests_send(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct digest *newest = &node->digests.own[slot(node->applied)];
+    const struct digest *newest = &node->apply.digests.own[slot(node->apply.index)];
     struct wire_digest wire = {newest->index, newest->digest};
     for (size_t i = 0; newest->index && i < config->member_count; i++)
         if (config->members[i].node != node->identity.node)
@@ -168,19 +171,19 @@ void digests_send(struct node *node)
 
 void digests_compare(struct node *node, const struct digest_args *args)
 {
-    node->digests.logged = (struct digest){args->index, args->digest};
-    if (args->index > node->digests.logged_last) node->digests.logged_last = args->index;
+    node->apply.digests.logged = (struct digest){args->index, args->digest};
+    if (args->index > node->apply.digests.logged_last) node->apply.digests.logged_last = args->index;
 }
 
 void digests_take(struct node *node, uint64_t index)
 {
-    struct digest logged = node->digests.logged;
-    bool present = node->status.leader && node->status.term == node->applied_term;
-    node->digests.logged = (struct digest){0};
+    struct digest logged = node->apply.digests.logged;
+    bool present = node->status.leader && node->status.term == node->apply.term;
+    node->apply.digests.logged = (struct digest){0};
     if (logged.index && present && node->status.leader != node->identity.node)
         hear(node, node->status.leader, logged);
     if (index % DIGEST_ENTRIES != 0) return;
-    node->digests.own[slot(index)] = (struct digest){index, state_mark(node->contents.state).digest};
+    node->apply.digests.own[slot(index)] = (struct digest){index, state_mark(node->contents.state).digest};
     digests_send(node);
     judge(node, index);
 }
@@ -188,8 +191,13 @@ void digests_take(struct node *node, uint64_t index)
 /* In the log it also reaches members that are so far behind that the others have forgotten theirs. */
 void digests_propose(struct node *node)
 {
-    const struct digest *newest = &node->digests.own[slot(node->applied)];
-    if (level_of(node->rows) == LEVEL_OLDEST || newest->index <= node->digests.logged_last) return;
+    const struct digest *newest = &node->apply.digests.own[slot(node->apply.index)];
+    if (level_of(node->rows) == LEVEL_OLDEST || newest->index <= node->apply.digests.logged_last) return;
     struct digest_args args = {newest->index, newest->digest};
-    if (node_propose(node, operation_digest, &args, 0, 0)) node->digests.logged_last = newest->index;
+    if (node_propose(node, operation_digest, &args, 0, 0)) node->apply.digests.logged_last = newest->index;
+}
+
+void digests_start_at(struct node *node, uint64_t index)
+{
+    node->apply.digests.logged_last = index;
 }

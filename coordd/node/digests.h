@@ -4,6 +4,10 @@
 
 #include "raft/raft.h"
 
+#ifndef DIGEST_ENTRIES      /* The simulator defines a smaller value. */
+#define DIGEST_ENTRIES 1024 /* The number of entries between two digests. */
+#endif
+
 struct node;
 struct digest_args;
 struct wire_digest;
@@ -17,7 +21,7 @@ struct digests {
     struct digest own[DIGESTS_KEPT];
     struct {
         uint64_t node;
-        struct digest said[DIGESTS_KEPT];
+        struct digest reported[DIGESTS_KEPT];
     } others[RAFT_MEMBERS_MAX];
     struct digest logged;   /* a leader's word in the entry being applied; index 0: none */
     uint64_t logged_last;   /* the newest one proposed or seen in the log */
@@ -29,6 +33,8 @@ void digests_compare(struct node *node, const struct digest_args *args); /* a le
 void digests_propose(struct node *node);
 void digests_send(struct node *node); /* the newest one, to all members */
 void digests_receive(struct node *node, uint64_t from, const struct wire_digest *digest);
+/* At startup: no digest up to the entry `index` is proposed again. */
+void digests_start_at(struct node *node, uint64_t index);
 bool digests_allow(const struct node *node, char *error, size_t error_size); /* to start with these data */
 
 #endif

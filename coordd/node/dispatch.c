@@ -1,9 +1,26 @@
 /* What came from the other nodes: each frame to where it belongs. Whoever has no cluster yet may only ask to
  * be added. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/dispatch.h"
 
 #include "coordd/log.h"
+#include "coordd/node/cluster/addresses.h"
+#include "coordd/node/cluster/cluster_admin.h"
+#include "coordd/node/cluster/incarnation.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/members.h"
+#include "coordd/node/context.h"
+#include "coordd/node/digests.h"
+#include "coordd/node/disk/snapshot_receiver.h"
+#include "coordd/node/disk/snapshot_sender.h"
 #include "coordd/node/disk/space.h"
+#include "coordd/node/leader/contacts.h"
+#include "coordd/node/leader/leadership.h"
+#include "coordd/node/leader/lease_handoff.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/time/wall_clocks.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 #include "raft/message.h"
 
 static void take_raft(struct node *node, const struct peer_frame *frame, struct slice body)
@@ -111,7 +128,7 @@ static void take(struct node *node, const struct peer_frame *frame)
     if (!record_decode(record, data, body, &node->turn)) {
         LOG(WARN, "dropped a frame that cannot be read", {"from", node_member_name(node, frame->from)});
     } else if (kind == WIRE_JOIN) {
-        members_join(node, frame->from, data);
+        if (members_accept_join(node, frame->from, data)) cluster_admin_add_joiner(node, frame->from, data);
     } else if (kind == WIRE_ABOUT) { /* also of a node that wants to join */
         levels_receive(node, frame->from, data);
     } else if (frame->cluster && kind == WIRE_INCARNATION) {

@@ -6,7 +6,9 @@
 #include "coordd/node/readiness.h"
 
 #include "coordd/log.h"
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/authorize.h"
+#include "coordd/node/request/proposals.h"
 
 enum { REQUEST_TIMEOUT_MS = 5000 }; /* HTTP_ANSWER_MS: clients get 504 after this time */
 
@@ -25,7 +27,7 @@ static uint64_t patience_ms(const struct node *node)
 static bool is_stuck(struct node *node, bool has_leader)
 {
     struct readiness *readiness = &node->readiness;
-    const struct proposal *head = &node->proposals.sent, *oldest = head->next;
+    const struct proposal *head = &node->request.proposals.sent, *oldest = head->next;
     if (oldest == head || !has_leader) {
         readiness->oldest_since_ms = 0;
     } else if (!readiness->oldest_since_ms || readiness->oldest != oldest->number) {
@@ -45,16 +47,17 @@ static bool is_lagging(struct node *node, bool follows)
     else if (!readiness->following_since_ms)
         readiness->following_since_ms = node->now_ms;
     return has_lasted(node, readiness->following_since_ms, patience_ms(node)) &&
-           has_lasted(node, node->current_ms, patience_ms(node));
+           has_lasted(node, node->apply.current_ms, patience_ms(node));
 }
 
 static void report_stall(struct node *node, bool stuck, bool lagging)
 {
-    bool stalled = node->session && (stuck || lagging);
+    bool stalled = node->request.session.id && (stuck || lagging);
     if (stalled && !node->readiness.stalled)
         LOG(WARN, "not ready: writes through this node do not complete",
             {"why", lagging ? "it is too far behind the leader" : "its oldest write has not been committed"},
-            {"applied", log_number(node->applied)}, {"leader_commit", log_number(node->status.commit_heard)});
+            {"applied", log_number(node->apply.index)},
+            {"leader_commit", log_number(node->status.commit_heard)});
     node->readiness.stalled = stalled;
 }
 
@@ -63,10 +66,10 @@ bool readiness_check(struct node *node)
     const struct raft_status *status = &node->status;
     bool follows = status->leader && status->leader != node->identity.node &&
                    node->now_ms - status->heard_ms < node->settings.election_ms;
-    bool has_leader = node->leader_term || follows;
+    bool has_leader = node->leader.term || follows;
     bool stuck = is_stuck(node, has_leader), lagging = is_lagging(node, follows);
     report_stall(node, stuck, lagging);
-    return has_leader && node->session && !node->stopping && !node->save_blocked &&
-           !node->readiness.stalled && !has_lasted(node, node->behind_since_ms, node_hold_ms(node)) &&
+    return has_leader && node->request.session.id && !node->stopping && !node->disk.saving.blocked &&
+           !node->readiness.stalled && !has_lasted(node, node->apply.behind_since_ms, node_hold_ms(node)) &&
            authorize_is_ready(node);
 }

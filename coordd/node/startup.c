@@ -1,15 +1,44 @@
 /* Starting: what the data directory holds becomes a node. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/startup.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/level.h"
+#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/lease/lease_clock.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
+#include "coordd/node/applying.h"
+#include "coordd/node/cluster/addresses.h"
+#include "coordd/node/cluster/bootstrap.h"
+#include "coordd/node/cluster/cluster_admin.h"
+#include "coordd/node/cluster/foreign_peers.h"
+#include "coordd/node/cluster/incarnation.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/context.h"
+#include "coordd/node/digests.h"
+#include "coordd/node/disk/backups.h"
+#include "coordd/node/disk/committing.h"
+#include "coordd/node/disk/compacting.h"
+#include "coordd/node/disk/saving.h"
+#include "coordd/node/disk/snapshot_receiver.h"
+#include "coordd/node/disk/snapshot_sender.h"
+#include "coordd/node/leader/contacts.h"
+#include "coordd/node/leader/deferred_work.h"
+#include "coordd/node/leader/leadership.h"
+#include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/client_names.h"
+#include "coordd/node/request/jwt_callers.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/request/requests.h"
+#include "coordd/peers/peers.h"
+#include "coordd/watch/watch.h"
 #include "storage/force_new_cluster.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 /* The core needs the payloads of what is not applied yet; the log gave the entries without. False when this
  * version knows too little for them, or for the state. */
@@ -41,17 +70,17 @@ static void start_raft(struct node *node, const struct raftlog_found *found)
                                      .base_chain = found->base_chain,
                                      .entries = found->entries,
                                      .entry_count = found->entry_count,
-                                     .applied = node->applied};
+                                     .applied = node->apply.index};
     node->raft = raft_new(&settings, &restored, boottime_ms());
-    node->output.hard = found->hard;
-    node->status = raft_status(node->raft);
-    node->view.first_index = found->base_index + 1;
+    saving_start_at(node, found->hard);
+    node_refresh_status(node);
+    node_set_first_index(node, found->base_index + 1);
 }
 
 static bool names_other_nodes(const struct node *node)
 {
     size_t self = addresses_named(node, node->contents.found.identity.name) != NULL;
-    return node->settings.join || node->addresses.named.member_count > self;
+    return node->settings.join || node->cluster.addresses.named.member_count > self;
 }
 
 /* The node stays without a cluster until it knows what the others hold (restored.h). */
@@ -64,8 +93,7 @@ static bool postpone_restored(struct node *node, const struct restore_origin *or
     raftlog_close(node->contents.log);
     node->contents = (struct datadir_contents){0};
     node->rows = NULL;
-    if (fits) node->bootstrap = bootstrap_open(node, origin, error, error_size);
-    return node->bootstrap != NULL;
+    return fits && bootstrap_open(node, origin, error, error_size);
 }
 
 bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, char *error, size_t error_size)
@@ -89,13 +117,11 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     node->identity.node = found->identity.node;
     if (strcmp(node->identity.name, found->identity.name) != 0) /* else others may be reading it: node_name */
         memcpy(node->identity.name, found->identity.name, sizeof node->identity.name);
-    node->applied = mark.applied;
-    node->applied_term = mark.term;
-    node->digests.logged_last = mark.applied;
+    applying_start_at(node, mark.applied, mark.term);
+    digests_start_at(node, mark.applied);
     levels_begin(node);
-    bool fits = incarnation_file_open(&node->running.file, node->settings.data_dir, &node->running.runs,
-                                      error, error_size) &&
-                load_payloads(node, found, node->applied, &arena, error, error_size);
+    bool fits = incarnation_open(node, error, error_size) &&
+                load_payloads(node, found, node->apply.index, &arena, error, error_size);
     state_commit(node->contents.state); /* of nothing: the node's thread is to begin the next transaction */
     if (!fits) {
         arena_free(&arena);
@@ -104,7 +130,7 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     start_raft(node, found);
     LOG(INFO, node->contents.fresh ? "made a new data directory" : "opened the data directory",
         {"name", node->identity.name}, {"cluster", log_hex(node->identity.cluster)},
-        {"node", log_hex(node->identity.node)}, {"applied", log_number(node->applied)},
+        {"node", log_hex(node->identity.node)}, {"applied", log_number(node->apply.index)},
         {"last", log_number(node->status.last_index)}, {"torn_bytes_cut", log_number(found->cut_bytes)});
     found->entries = NULL;
     found->entry_count = 0;
@@ -122,11 +148,12 @@ static bool open_peers(struct node *node, char *error, size_t error_size)
     const struct raft_member *self = config ? raft_config_member(config, node->identity.node) : NULL;
     const char *known = self && self->address[0] ? self->address : NULL;
     const char *named = addresses_named(node, node->identity.name);
-    bool several = node->bootstrap || !config || config->member_count != 1 || known || named;
+    bool several = node->cluster.bootstrap || !config || config->member_count != 1 || known || named;
     const char *listen = settings->peer_listen ? settings->peer_listen : several ? "127.0.0.1:7401" : NULL;
     const char *advertise = settings->advertise_peer;
     if (named) known = named;
-    if (!advertise && (node->bootstrap || !settings->peer_listen)) advertise = known;
+    if (!advertise && (node->cluster.bootstrap || !settings->peer_listen)) advertise = known;
+    const uint64_t *cluster_level = &node->cluster.levels.cluster;
     struct peers_settings peers = {
         .identity = {node->identity.cluster, node->identity.node, node->identity.name},
         .listen = listen,
@@ -140,7 +167,7 @@ static bool open_peers(struct node *node, char *error, size_t error_size)
         .key_file = settings->peer_key,
         .ca_file = settings->peer_ca,
         .level = settings->level,
-        .floor = &node->levels.cluster,
+        .floor = cluster_level,
         .wake = mailbox_descriptor(settings->mailbox),
         .heartbeat_ms = settings->heartbeat_ms};
     node->peers = peers_open(&peers, error, error_size);
@@ -159,8 +186,7 @@ static bool open_all(struct node *node, char *error, size_t error_size)
     if (!node->identity.node || !addresses_read(node, error, error_size)) return false;
     snprintf(node->identity.name, sizeof node->identity.name, "%s", settings->name ? settings->name : "n1");
     if (datadir_fresh(node->directory) && bootstrap_wanted(settings)) {
-        node->bootstrap = bootstrap_open(node, NULL, error, error_size);
-        if (!node->bootstrap) return false;
+        if (!bootstrap_open(node, NULL, error, error_size)) return false;
     } else if (!node_enter(node, NULL, error, error_size)) {
         return false;
     }
@@ -174,20 +200,23 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
     struct node *node = memory_new(sizeof *node);
     node->settings = *settings;
     if (!node->settings.level) node->settings.level = LEVEL_NEWEST;
-    node->now_ms = node->opened_ms = node->committed_ms = node->unable_since_ms = boottime_ms();
-    node->current_ms = node->opened_ms;
+    node->now_ms = node->opened_ms = boottime_ms();
+    applying_open(node);
+    committing_open(node);
+    leadership_open(node);
     node->pending = pending_new();
     pending_rows(node->pending, &node->rows);
     node->leases = lease_clock_new(settings->heartbeat_ms);
     node->heartbeats = heartbeats_new();
     node->watches = watches_new(node->pending, node->leases);
-    proposals_open(&node->proposals);
-    read_index_open(&node->questions);
+    proposals_open(node);
     requests_open(node);
     /* What a leader still tells the process before this one answers no question of this one. */
-    node->questions.last_number = node->cluster_admin.last_number = random_number() >> 16;
+    uint64_t last_number = random_number() >> 16;
+    read_index_open(node, last_number);
+    cluster_admin_open(node, last_number);
     pending_clock(node->pending, node->leases, node->now_ms);
-    node->deferred_burst = 1;
+    deferred_work_reset(node);
     if (open_all(node, error, error_size)) return node;
     node_close(node);
     return NULL;
@@ -198,25 +227,31 @@ bool node_serves_at_once(const struct node *node)
     return node_is_alone(node) && foreign_peers_allow_serving(node);
 }
 
-/* In small commits, as long as there is room and time: each lets the log be shorter by as much as the state
- * grows, where one of all that was applied since finds no room for both. */
-void node_replay(struct node *node)
+/* Whatever of it was opened. */
+void node_close(struct node *node)
 {
-    enum { PAGES = 512, COMMITS_MS = 1000 };
-    struct state *state = node->contents.state;
-    struct arena arena = {0};
-    struct raft_entry entry;
-    uint64_t until_ms = boottime_ms() + COMMITS_MS;
-    bool commits = true;
-    while (state_mark(state).applied < node->applied) {
-        uint64_t index = state_mark(state).applied + 1;
-        if (raftlog_read(node->contents.log, index, &arena, &entry))
-            fatal("entry %llu is gone from the log", (unsigned long long)index);
-        applying_entry(node, state, &entry, false);
-        arena_reset(&arena);
-        if (!commits || state_pages(state) < PAGES || boottime_ms() >= until_ms) continue;
-        commits = state_commit(state) == 0;
-        if (commits) committing_trim_log(node);
-    }
-    arena_free(&arena);
+    snapshot_sender_close(node);
+    snapshot_receiver_close(node);
+    backups_close(node);
+    compacting_close(node);
+    proposals_free(node);
+    if (node->peers) peers_close(node->peers);
+    bootstrap_close(node);
+    watches_free(node->watches);
+    pending_free(node->pending);
+    lease_clock_free(node->leases);
+    if (node->heartbeats) heartbeats_free(node->heartbeats);
+    if (node->raft) raft_free(node->raft);
+    if (node->contents.state) state_close(node->contents.state);
+    if (node->contents.log) raftlog_close(node->contents.log);
+    incarnation_close(node);
+    if (node->directory) datadir_close(node->directory);
+    read_index_free(node);
+    jwt_callers_free(node);
+    arena_free(&node->arena);
+    arena_free(&node->turn);
+    buffer_free(&node->payload);
+    lease_handoff_free(node);
+    contacts_discard(node);
+    free(node);
 }

@@ -50,7 +50,7 @@ static const struct record ask_record = RECORD("wire_ask", wire_read_index, ask_
 static const struct field told_fields[] = {
     FIELD(1, UINT, wire_read_index_reply, number, "number"),
     FIELD(2, UINT, wire_read_index_reply, index, "index"),
-    FIELD(3, LEASES, wire_read_index_reply, lefts, "lefts"),
+    FIELD(3, LEASES, wire_read_index_reply, remaining_ms, "lefts"),
 };
 static const struct record told_record = RECORD("wire_told", wire_read_index_reply, told_fields);
 
@@ -103,10 +103,10 @@ static const struct field removed_fields[] = {
 static const struct record removed_record = RECORD("wire_removed", wire_removed, removed_fields);
 
 static const struct field about_fields[] = {
-    FIELD(1, UINT, wire_about, level, "level"),    FIELD(2, UINT, wire_about, cluster, "cluster"),
-    FIELD(3, UINT, wire_about, tables, "tables"),  FIELD(4, TEXT, wire_about, version, "version"),
-    FIELD(5, BOOL, wire_about, questions, "asks"), FIELD(6, UINT, wire_about, flush_ms, "flush_ms"),
-    FIELD(7, BOOL, wire_about, full, "full"),      FIELD(8, UINT, wire_about, wall_ms, "wall_ms"),
+    FIELD(1, UINT, wire_about, level, "level"),      FIELD(2, UINT, wire_about, cluster, "cluster"),
+    FIELD(3, UINT, wire_about, tables, "tables"),    FIELD(4, TEXT, wire_about, version, "version"),
+    FIELD(5, BOOL, wire_about, wants_reply, "asks"), FIELD(6, UINT, wire_about, flush_ms, "flush_ms"),
+    FIELD(7, BOOL, wire_about, full, "full"),        FIELD(8, UINT, wire_about, wall_ms, "wall_ms"),
 };
 static const struct record about_record = RECORD("wire_about", wire_about, about_fields);
 

@@ -77,10 +77,10 @@ struct wire_read_index {
 };
 
 /* A quorum has confirmed a round that began after the question came; what was committed then is at most
- * index. `lefts` says of each lease how many ms it has left: 0 when it is over, or could not be renewed. */
+ * index. `remaining_ms` says of each lease how many ms it has left: 0 when it is over, or could not be renewed. */
 struct wire_read_index_reply {
     uint64_t number, index;
-    struct list lefts; /* uint64_t */
+    struct list remaining_ms; /* uint64_t */
 };
 
 struct wire_call {
@@ -126,7 +126,7 @@ struct wire_about {
     uint64_t cluster; /* the cluster's, as far as it has applied the log */
     uint64_t tables;  /* level_tables(cluster) */
     struct slice version;
-    bool questions;    /* it does not know this of the receiver */
+    bool wants_reply;  /* it does not know this of the receiver */
     uint64_t flush_ms; /* how long its disk takes for a flush, and 1 ms; 0: not known yet */
     bool full;         /* its disk */
     uint64_t wall_ms;  /* its wall clock, for versions that know no WIRE_CLOCK */

@@ -16,7 +16,7 @@ set(shared_sources arguments rows_memory words)
 list(TRANSFORM shared_sources PREPEND ${CMAKE_SOURCE_DIR}/tests/support/)
 list(TRANSFORM shared_sources APPEND .c)
 add_executable(sim ${sim_sources} ${node_sources} ${kept_sources} ${shared_sources})
-target_compile_definitions(sim PRIVATE DIGEST_ENTRIES=32 KEPT_ENTRIES=3 APPEND_BYTES_MAX=600 RUN_MS=10000 ROWS_HELD_MAX=4000)
+target_compile_definitions(sim PRIVATE DIGEST_ENTRIES=32 KEPT_ENTRIES=3 APPEND_BYTES_MAX=600 APPLY_ENTRIES=2 INCARNATION_MS=10000 ROWS_HELD_MAX=4000)
 target_include_directories(sim PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(sim PRIVATE lib)
 

@@ -119,7 +119,7 @@ void sim_fail(const char *format, ...)
 const struct raft_config *sim_config(void)
 {
     for (size_t n = 1; n <= world.node_count; n++)
-        if (nodes[n].node && nodes[n].node->leader_term) return raft_config_in_force(nodes[n].node->raft);
+        if (nodes[n].node && nodes[n].node->leader.term) return raft_config_in_force(nodes[n].node->raft);
     return NULL;
 }
 
@@ -239,7 +239,8 @@ static void start(struct sim_node *sim)
         if (sim->rotten) mark(MARK_DAMAGE_TRIMMED);
         sim->rotten = false;
         if (sim->seen_applied) mark(MARK_RESTARTED);
-        sim->seen_applied = sim->node->applied < sim->seen_applied ? sim->node->applied : sim->seen_applied;
+        sim->seen_applied =
+            sim->node->apply.index < sim->seen_applied ? sim->node->apply.index : sim->seen_applied;
         sim->run_at_ms = sim->busy_until_ms = sim_local_ms(sim);
         sim->lag_ms = 0;
         judge_node(sim);
@@ -293,7 +294,8 @@ static void nodes_step(void)
         if (sim->present && !sim->node && world.now_ms >= sim->up_at_ms) start(sim);
         if (sim->node && world.now_ms >= runs_at_ms(sim)) turn(sim);
         if (sim->node && sim->node->raft) changes_turn(sim);
-        if (sim->node && sim->seen_leader && sim->node->output.entry_count && chance(world.faults.hunt))
+        if (sim->node && sim->seen_leader && sim->node->disk.saving.output.entry_count &&
+            chance(world.faults.hunt))
             faults_hunt(sim);
     }
 }
@@ -339,8 +341,8 @@ static bool settled(void)
     for (size_t n = 1; n <= world.node_count; n++) {
         const struct node *node = nodes[n].node;
         bool member = node && node->raft && raft_config_member(config, nodes[n].id);
-        if (member && node->applied != judge_last()) return false;
-        if (node && node->bootstrap && !nodes[n].joins)
+        if (member && node->apply.index != judge_last()) return false;
+        if (node && node->cluster.bootstrap && !nodes[n].joins)
             return false; /* its disk was lost: it is to be replaced */
     }
     return true;

@@ -8,7 +8,10 @@
 
 #include "api/call/mailbox.h"
 #include "base/heap.h"
-#include "coordd/node/node_internal.h"
+#include "coord/primitive/group/heartbeats.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/watch/watch.h"
 
 #include <setjmp.h>
 

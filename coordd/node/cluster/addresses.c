@@ -2,10 +2,13 @@
  * too many have come back at other addresses there is no leader. So each node also dials what it knows beside
  * the configuration: what its command line says, what a member said itself when it greeted, and what another
  * one was told so. Only what a member says itself goes into the configuration. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/cluster/addresses.h"
 
 #include "base/json_read.h"
 #include "coordd/log.h"
+#include "coordd/node/context.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 #include <stdio.h>
 
@@ -51,7 +54,8 @@ static bool read_flags(struct node *node, char *error, size_t error_size)
                  settings->join);
         return false;
     }
-    if (!settings->initial_cluster || parse(&node->addresses.named, settings->initial_cluster)) return true;
+    if (!settings->initial_cluster || parse(&node->cluster.addresses.named, settings->initial_cluster))
+        return true;
     snprintf(error, error_size,
              "--initial-cluster must be NAME=HOST:PORT, comma-separated, at most %d, each once, not '%s'",
              RAFT_VOTERS_MAX, settings->initial_cluster);
@@ -64,14 +68,14 @@ bool addresses_read(struct node *node, char *error, size_t error_size)
     if (datadir_fresh(node->directory)) return false;
     /* Version 0.1.0 looked at neither flag once there were data. */
     LOG(WARN, "the node starts with what it has: a flag cannot be read", {"why", error});
-    node->settings.join = node->settings.initial_cluster = NULL;
-    node->addresses.named = (struct raft_config){0};
+    node_ignore_cluster_flags(node);
+    node->cluster.addresses.named = (struct raft_config){0};
     return true;
 }
 
 const char *addresses_named(const struct node *node, const char *name)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     for (size_t i = 0; i < named->member_count; i++)
         if (strcmp(named->members[i].name, name) == 0) return named->members[i].address;
     return NULL;
@@ -82,14 +86,14 @@ const char *addresses_named(const struct node *node, const char *name)
 static const struct known_address *known(const struct node *node, uint64_t member)
 {
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++)
-        if (node->addresses.known[i].node == member) return &node->addresses.known[i];
+        if (node->cluster.addresses.known[i].node == member) return &node->cluster.addresses.known[i];
     return NULL;
 }
 
 const char *addresses_advertised(const struct node *node, uint64_t member)
 {
     const struct known_address *heard = known(node, member);
-    return heard ? heard->said : "";
+    return heard ? heard->advertised : "";
 }
 
 /* The place for what is known of that member; NULL: it is none. */
@@ -99,7 +103,7 @@ static struct known_address *place_of(struct node *node, uint64_t member)
     struct known_address *place = NULL;
     if (member == node->identity.node || !raft_config_member(config, member)) return NULL;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        struct known_address *each = &node->addresses.known[i];
+        struct known_address *each = &node->cluster.addresses.known[i];
         if (each->node == member) return each;
         if (!place && !raft_config_member(config, each->node)) place = each;
     }
@@ -113,13 +117,13 @@ static struct known_address *place_of(struct node *node, uint64_t member)
 static void forget_old(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    if (node->addresses.change_index == node->status.change_index) return;
-    node->addresses.change_index = node->status.change_index;
+    if (node->cluster.addresses.change_index == node->status.change_index) return;
+    node->cluster.addresses.change_index = node->status.change_index;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        struct known_address *each = &node->addresses.known[i];
+        struct known_address *each = &node->cluster.addresses.known[i];
         const struct raft_member *member = raft_config_member(config, each->node);
         if (!member || strcmp(member->address, each->config) == 0) continue;
-        if (strcmp(each->said, each->config) == 0) each->said[0] = 0;
+        if (strcmp(each->advertised, each->config) == 0) each->advertised[0] = 0;
         memcpy(each->config, member->address, RAFT_ADDRESS_SIZE);
     }
 }
@@ -129,21 +133,21 @@ static void note(struct node *node, char text[RAFT_ADDRESS_SIZE], struct slice a
     if (!address.size || address.size >= RAFT_ADDRESS_SIZE || slice_is(address, text)) return;
     memset(text, 0, RAFT_ADDRESS_SIZE);
     memcpy(text, address.data, address.size);
-    node->addresses.changed = true;
+    node->cluster.addresses.changed = true;
 }
 
 void addresses_greeted(struct node *node, uint64_t from, const char *address)
 {
     struct known_address *place = place_of(node, from);
-    if (place) note(node, place->said, slice_text(address));
+    if (place) note(node, place->advertised, slice_text(address));
 }
 
-void addresses_receive(struct node *node, const struct wire_addresses *told)
+void addresses_receive(struct node *node, const struct wire_addresses *moved)
 {
-    const struct wire_address *items = told->members.items;
-    for (size_t i = 0; i < told->members.count; i++) {
+    const struct wire_address *items = moved->members.items;
+    for (size_t i = 0; i < moved->members.count; i++) {
         struct known_address *place = place_of(node, items[i].node);
-        if (place) note(node, place->told, items[i].address);
+        if (place) note(node, place->relayed, items[i].address);
     }
 }
 
@@ -154,8 +158,8 @@ void addresses_broadcast(struct node *node)
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct wire_address items[RAFT_MEMBERS_MAX];
     struct wire_addresses moved = {{items, 0}};
-    if (node->now_ms < node->addresses.told_ms + TELL_MS) return;
-    node->addresses.told_ms = node->now_ms;
+    if (node->now_ms < node->cluster.addresses.broadcast_ms + TELL_MS) return;
+    node->cluster.addresses.broadcast_ms = node->now_ms;
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         const char *said = addresses_advertised(node, member->node);
@@ -182,17 +186,17 @@ static size_t add(struct peers_target *targets, size_t count, uint64_t node, con
 /* Whoever lives at --join may know where the others are, when they are not found where they were. */
 static bool seeks(const struct node *node)
 {
-    return node->settings.join && node->unable_since_ms &&
-           node->now_ms >= node->unable_since_ms + node_hold_ms(node);
+    return node->settings.join && node->leader.unknown_since_ms &&
+           node->now_ms >= node->leader.unknown_since_ms + node_hold_ms(node);
 }
 
 bool addresses_changed(struct node *node)
 {
-    struct addresses *addresses = &node->addresses;
+    struct addresses *addresses = &node->cluster.addresses;
     forget_old(node);
-    bool changed = addresses->changed || addresses->seeks != seeks(node);
+    bool changed = addresses->changed || addresses->dials_join != seeks(node);
     addresses->changed = false;
-    addresses->seeks = seeks(node);
+    addresses->dials_join = seeks(node);
     return changed;
 }
 
@@ -200,7 +204,7 @@ bool addresses_changed(struct node *node)
  * is. */
 static size_t add_named(const struct node *node, struct peers_target *targets)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     size_t count = 0;
     for (size_t i = 0; i < named->member_count; i++)
         if (strcmp(named->members[i].name, node->identity.name) != 0)
@@ -208,10 +212,10 @@ static size_t add_named(const struct node *node, struct peers_target *targets)
     return count;
 }
 
-size_t addresses_all(const struct node *node, struct peers_target targets[PEERS_TARGETS_MAX])
+size_t addresses_all(const struct node *node, bool probes, struct peers_target targets[PEERS_TARGETS_MAX])
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    bool probes = foreign_peers_wanted(node);
+
     size_t count = config->member_count && !probes ? 0 : add_named(node, targets);
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
@@ -220,8 +224,8 @@ size_t addresses_all(const struct node *node, struct peers_target targets[PEERS_
         count = add(targets, count, member->node, member->address);
         count = add(targets, count, member->node, addresses_named(node, member->name));
         if (!heard) continue;
-        count = add(targets, count, member->node, heard->said);
-        count = add(targets, count, member->node, heard->told);
+        count = add(targets, count, member->node, heard->advertised);
+        count = add(targets, count, member->node, heard->relayed);
     }
-    return node->addresses.seeks || probes ? add(targets, count, 0, node->settings.join) : count;
+    return node->cluster.addresses.dials_join || probes ? add(targets, count, 0, node->settings.join) : count;
 }

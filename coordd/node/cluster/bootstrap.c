@@ -18,13 +18,25 @@
  * another id, that one's disk was lost, or it is elsewhere. This node never votes as who it was: the leader
  * removes the old id when it does not hear it any more (cluster_admin.c). Whoever is alive is not replaced.
  */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/cluster/bootstrap.h"
 
 #include "base/memory.h"
 #include "coord/level.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
+#include "coordd/node/cluster/addresses.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/members.h"
 #include "coordd/node/cluster/restored.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/authorize.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/requests.h"
+#include "coordd/node/startup.h"
+#include "coordd/node/view.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -73,8 +85,7 @@ bool bootstrap_wanted(const struct node_settings *settings)
     return settings->initial_cluster || settings->join;
 }
 
-struct bootstrap *bootstrap_open(const struct node *node, const struct restore_origin *origin, char *error,
-                                 size_t error_size)
+bool bootstrap_open(struct node *node, const struct restore_origin *origin, char *error, size_t error_size)
 {
     if (origin && node->settings.join)
         snprintf(
@@ -90,15 +101,18 @@ struct bootstrap *bootstrap_open(const struct node *node, const struct restore_o
     else {
         struct bootstrap *bootstrap = memory_new(sizeof *bootstrap);
         if (origin) bootstrap->restored = restored_new(origin);
-        return bootstrap;
+        node->cluster.bootstrap = bootstrap;
+        return true;
     }
-    return NULL;
+    return false;
 }
 
-void bootstrap_free(struct bootstrap *bootstrap)
+void bootstrap_close(struct node *node)
 {
-    free(bootstrap->restored);
-    free(bootstrap);
+    if (!node->cluster.bootstrap) return;
+    free(node->cluster.bootstrap->restored);
+    free(node->cluster.bootstrap);
+    node->cluster.bootstrap = NULL;
 }
 
 static bool is_self(const struct node *node, const char *name)
@@ -109,7 +123,7 @@ static bool is_self(const struct node *node, const char *name)
 /* The member of this node's name in the cluster that is there, or NULL. */
 static const struct raft_member *namesake(const struct node *node)
 {
-    const struct raft_config *cluster = &node->bootstrap->cluster;
+    const struct raft_config *cluster = &node->cluster.bootstrap->cluster;
     for (size_t i = 0; i < cluster->member_count; i++)
         if (is_self(node, cluster->members[i].name)) return &cluster->members[i];
     return NULL;
@@ -122,8 +136,9 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static void list_names(const struct raft_config *named, char text[NAMES_SIZE])
+static void list_names(const struct node *node, char text[NAMES_SIZE])
 {
+    const struct raft_config *named = &node->cluster.addresses.named;
     const char *names[RAFT_VOTERS_MAX];
     size_t size = 0;
     for (size_t i = 0; i < named->member_count; i++) names[i] = named->members[i].name;
@@ -144,10 +159,10 @@ static const char *least_name(const struct raft_config *named)
 /* NULL: somebody has not greeted. */
 static const char *founder(const struct node *node)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     bool old = node->settings.level < FOUNDING_LEVEL;
     for (size_t i = 0; i < named->member_count; i++) {
-        const struct founder *each = &node->bootstrap->founders[i];
+        const struct founder *each = &node->cluster.bootstrap->founders[i];
         if (is_self(node, named->members[i].name)) continue;
         if (!each->node) return NULL;
         old |= each->level < FOUNDING_LEVEL && !each->said;
@@ -158,7 +173,7 @@ static const char *founder(const struct node *node)
 /* Whom this node lets do it. Who could do it by neither rule lets anybody. */
 static const char *whom(const struct node *node)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     const char *known = founder(node);
     if (!is_self(node, named->members[0].name) && !is_self(node, least_name(named))) return "";
     return known ? known : node->identity.name;
@@ -173,18 +188,18 @@ static bool agrees(const struct node *node, const struct founder *other, const c
 
 static struct founder *founder_named(const struct node *node, const char *name)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     for (size_t i = 0; i < named->member_count; i++)
         if (strcmp(named->members[i].name, name) == 0 && !is_self(node, name))
-            return &node->bootstrap->founders[i];
+            return &node->cluster.bootstrap->founders[i];
     return NULL;
 }
 
 /* Some member has its data, or may have them and come back: all but those that are here without. */
 static bool cluster_lives(const struct node *node)
 {
-    const struct raft_config *cluster = &node->bootstrap->cluster;
-    uint64_t untold = node->bootstrap->untold;
+    const struct raft_config *cluster = &node->cluster.bootstrap->cluster;
+    uint64_t untold = node->cluster.bootstrap->untold;
     bool lives = untold && peers_state(node->peers, untold).up;
     for (size_t i = 0; i < cluster->member_count; i++) {
         const struct founder *other = founder_named(node, cluster->members[i].name);
@@ -195,26 +210,27 @@ static bool cluster_lives(const struct node *node)
 
 static bool is_alone(const struct node *node)
 {
-    return node->bootstrap->listened_ms >= LISTEN_MS && !cluster_lives(node);
+    return node->cluster.bootstrap->listened_ms >= LISTEN_MS && !cluster_lives(node);
 }
 
 static bool may_found(const struct node *node)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     const char *by = named->member_count ? founder(node) : NULL;
     char names[NAMES_SIZE];
     if (!by || !is_self(node, by) || !is_alone(node)) return false;
-    list_names(named, names);
+    list_names(node, names);
     for (size_t i = 0; i < named->member_count; i++)
-        if (!is_self(node, named->members[i].name) && !agrees(node, &node->bootstrap->founders[i], names))
+        if (!is_self(node, named->members[i].name) &&
+            !agrees(node, &node->cluster.bootstrap->founders[i], names))
             return false;
     return true;
 }
 
 static void say_whom(struct node *node)
 {
-    struct bootstrap *bootstrap = node->bootstrap;
-    const struct raft_config *named = &node->addresses.named;
+    struct bootstrap *bootstrap = node->cluster.bootstrap;
+    const struct raft_config *named = &node->cluster.addresses.named;
     char names[NAMES_SIZE];
     if (!named->member_count || node->settings.level < FOUNDING_LEVEL) return;
     const char *now = whom(node);
@@ -223,7 +239,7 @@ static void say_whom(struct node *node)
     bootstrap->said_ms = node->now_ms;
     bootstrap->alone = alone;
     snprintf(bootstrap->whom, sizeof bootstrap->whom, "%s", now);
-    list_names(named, names);
+    list_names(node, names);
     struct wire_founding founding = {slice_text(names), slice_text(now), alone};
     for (size_t i = 0; i < named->member_count; i++)
         if (bootstrap->founders[i].node)
@@ -244,7 +260,8 @@ static size_t add_target(struct peers_target *targets, size_t count, uint64_t no
  * one of this node's name: it may be alive. */
 static void follow(struct node *node)
 {
-    const struct raft_config *named = &node->addresses.named, *cluster = &node->bootstrap->cluster;
+    const struct raft_config *named = &node->cluster.addresses.named,
+                             *cluster = &node->cluster.bootstrap->cluster;
     struct peers_target targets[PEERS_TARGETS_MAX];
     size_t count = 0;
     for (size_t i = 0; i < named->member_count; i++)
@@ -259,13 +276,13 @@ static void follow(struct node *node)
 
 static void say_founders(const struct node *node, struct buffer *text)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     char names[NAMES_SIZE];
     size_t begin = text->size, missing = 0;
-    list_names(named, names);
+    list_names(node, names);
     buffer_add_text(text, "waiting for the other founding members:");
     for (size_t i = 0; i < named->member_count; i++) {
-        const struct founder *each = &node->bootstrap->founders[i];
+        const struct founder *each = &node->cluster.bootstrap->founders[i];
         const struct raft_member *member = &named->members[i];
         if (is_self(node, member->name)) continue;
         if (!each->node)
@@ -288,7 +305,7 @@ static void say_founders(const struct node *node, struct buffer *text)
 
 static void say_missing(const struct node *node, struct buffer *text)
 {
-    const struct bootstrap *bootstrap = node->bootstrap;
+    const struct bootstrap *bootstrap = node->cluster.bootstrap;
     const struct raft_member *old = namesake(node);
     if (bootstrap->restored)
         buffer_printf(text, "this node was restored from a backup: %s", restored_reason(bootstrap->restored));
@@ -329,7 +346,7 @@ static void take_notices(struct node *node, struct notice *notices)
         next = notice->next;
         if (notice->call) call_free(notice->call);
         if (notice->kind == NOTICE_ADMIN) authorize_set_admins(node, &notice->admins);
-        if (notice->kind == NOTICE_STOP) node->stopped = true;
+        if (notice->kind == NOTICE_STOP) node_mark_stopped(node);
         free(notice);
     }
 }
@@ -337,9 +354,9 @@ static void take_notices(struct node *node, struct notice *notices)
 static void log_waiting(struct node *node)
 {
     struct buffer text = {0};
-    if (node->bootstrap->restored) return;
-    if (node->bootstrap->told_ms && node->now_ms < node->bootstrap->told_ms + LOG_MS) return;
-    node->bootstrap->told_ms = node->now_ms;
+    if (node->cluster.bootstrap->restored) return;
+    if (node->cluster.bootstrap->told_ms && node->now_ms < node->cluster.bootstrap->told_ms + LOG_MS) return;
+    node->cluster.bootstrap->told_ms = node->now_ms;
     say_missing(node, &text);
     LOG(INFO, "this node belongs to no cluster yet", {"so", (const char *)text.data},
         {"id", log_hex(node->identity.node)}, {"name", node->identity.name});
@@ -357,29 +374,29 @@ static void enter(struct node *node, uint64_t cluster, const struct raft_config 
         LOG(ERROR, "refused to start", {"why", error});
         _exit(1);
     }
-    bootstrap_free(node->bootstrap);
-    node->bootstrap = NULL;
+    bootstrap_close(node);
     peers_identify(node->peers, node->identity.cluster);
 }
 
 static void found(struct node *node)
 {
     if (!may_found(node)) return;
-    struct raft_config config = node->addresses.named;
+    struct raft_config config = node->cluster.addresses.named;
     for (size_t i = 0; i < config.member_count; i++)
-        config.members[i].node =
-            is_self(node, config.members[i].name) ? node->identity.node : node->bootstrap->founders[i].node;
+        config.members[i].node = is_self(node, config.members[i].name)
+                                     ? node->identity.node
+                                     : node->cluster.bootstrap->founders[i].node;
     uint64_t cluster = random_number();
     LOG(INFO, "founding the cluster", {"cluster", log_hex(cluster)},
         {"members", log_number(config.member_count)});
     enter(node, cluster, &config);
-    node->members.founds = true;
+    members_founded(node);
 }
 
 /* The cluster is there without this node, which asks to be added from now on. */
 static void know_cluster(struct node *node, uint64_t from, const struct raft_config *config)
 {
-    struct bootstrap *bootstrap = node->bootstrap;
+    struct bootstrap *bootstrap = node->cluster.bootstrap;
     bool known = node->settings.join != NULL;
     for (size_t i = 0; i < config->member_count; i++)
         known |= addresses_named(node, config->members[i].name) != NULL;
@@ -395,7 +412,7 @@ static void know_cluster(struct node *node, uint64_t from, const struct raft_con
 
 static void take_founded(struct node *node, uint64_t from, const struct wire_founded *founded)
 {
-    struct bootstrap *bootstrap = node->bootstrap;
+    struct bootstrap *bootstrap = node->cluster.bootstrap;
     struct raft_config now, founding;
     if (!founded->cluster || !raft_config_decode(founded->config, &now)) return;
     bool has_founding = founded->bootstrap.size && raft_config_decode(founded->bootstrap, &founding);
@@ -414,7 +431,7 @@ static void take_founded(struct node *node, uint64_t from, const struct wire_fou
 
 static bool is_named_there(const struct node *node, const char *address)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     for (size_t i = 0; i < named->member_count; i++)
         if (strcmp(named->members[i].address, address) == 0) return true;
     return false;
@@ -422,7 +439,7 @@ static bool is_named_there(const struct node *node, const char *address)
 
 static void take_greeting(struct node *node, const struct peer_frame *frame)
 {
-    struct bootstrap *bootstrap = node->bootstrap;
+    struct bootstrap *bootstrap = node->cluster.bootstrap;
     struct founder *other = founder_named(node, frame->name);
     if (other)
         *other = (struct founder){.node = frame->cluster ? 0 : frame->from,
@@ -437,9 +454,9 @@ static void take_greeting(struct node *node, const struct peer_frame *frame)
 
 static void take_founding(struct node *node, uint64_t from, const struct wire_founding *founding)
 {
-    struct bootstrap *bootstrap = node->bootstrap;
+    struct bootstrap *bootstrap = node->cluster.bootstrap;
     char names[NAMES_SIZE];
-    list_names(&node->addresses.named, names);
+    list_names(node, names);
     for (size_t i = 0; i < RAFT_VOTERS_MAX; i++) {
         struct founder *other = &bootstrap->founders[i];
         if (other->node != from || founding->names.size >= NAMES_SIZE) continue;
@@ -458,9 +475,9 @@ static void take_frame(struct node *node, const struct peer_frame *frame)
     struct slice body = frame->body;
     enum wire_kind kind = wire_take_kind(&body);
     char names[NAMES_SIZE];
-    list_names(&node->addresses.named, names);
-    if (node->bootstrap->restored) {
-        restored_take(node, node->bootstrap->restored, frame, names);
+    list_names(node, names);
+    if (node->cluster.bootstrap->restored) {
+        restored_take(node, node->cluster.bootstrap->restored, frame, names);
     } else if (frame->greeting) {
         take_greeting(node, frame);
     } else if (kind == WIRE_RESTORED) {
@@ -492,7 +509,7 @@ static void check_namesake(const struct node *node)
 /* One member after the other, as far as they are linked. */
 static uint64_t next_member(struct node *node)
 {
-    struct bootstrap *bootstrap = node->bootstrap;
+    struct bootstrap *bootstrap = node->cluster.bootstrap;
     const struct raft_config *cluster = &bootstrap->cluster;
     for (size_t i = 0; i < cluster->member_count; i++) {
         uint64_t member = cluster->members[bootstrap->asked++ % cluster->member_count].node;
@@ -503,7 +520,7 @@ static uint64_t next_member(struct node *node)
 
 static void ask_to_join(struct node *node)
 {
-    struct bootstrap *bootstrap = node->bootstrap;
+    struct bootstrap *bootstrap = node->cluster.bootstrap;
     bool joins = node->settings.join || bootstrap->cluster.member_count;
     if (!joins || !bootstrap->member || node->now_ms < bootstrap->asked_ms + ASK_MS) return;
     bootstrap->asked_ms = node->now_ms;
@@ -517,16 +534,16 @@ static void ask_to_join(struct node *node)
 static void tend_restored(struct node *node, uint64_t elapsed_ms)
 {
     char names[NAMES_SIZE], error[512] = "";
-    list_names(&node->addresses.named, names);
-    enum restored_step step = restored_turn(node, node->bootstrap->restored, names, elapsed_ms);
+    list_names(node, names);
+    enum restored_step step = restored_turn(node, node->cluster.bootstrap->restored, names, elapsed_ms);
     if (step == RESTORED_START) enter(node, 0, NULL);
     if (step != RESTORED_DISCARD) return;
     if (!datadir_discard(node->directory, error, sizeof error)) {
         LOG(ERROR, "refused to start", {"why", error});
         _exit(1);
     }
-    free(node->bootstrap->restored);
-    node->bootstrap->restored = NULL;
+    free(node->cluster.bootstrap->restored);
+    node->cluster.bootstrap->restored = NULL;
     peers_identify(node->peers, 0);
 }
 
@@ -534,8 +551,8 @@ static void tend_restored(struct node *node, uint64_t elapsed_ms)
 static void listen(struct node *node, uint64_t now_ms)
 {
     uint64_t time_ms = now_ms - node->now_ms;
-    node->bootstrap->listened_ms += time_ms < TURN_MS ? time_ms : TURN_MS;
-    node->now_ms = now_ms;
+    node->cluster.bootstrap->listened_ms += time_ms < TURN_MS ? time_ms : TURN_MS;
+    node_set_time(node, now_ms);
 }
 
 /* A turn of a node without a cluster. */
@@ -544,19 +561,19 @@ bool bootstrap_turn(struct node *node)
     follow(node);
     log_waiting(node);
     peers_wait(node->peers, node->now_ms + TURN_MS);
-    uint64_t listened_ms = node->bootstrap->listened_ms;
+    uint64_t listened_ms = node->cluster.bootstrap->listened_ms;
     listen(node, boottime_ms());
     arena_reset(&node->turn);
-    for (const struct peer_frame *frame = peers_take(node->peers); frame && node->bootstrap;
+    for (const struct peer_frame *frame = peers_take(node->peers); frame && node->cluster.bootstrap;
          frame = frame->next)
         take_frame(node, frame);
-    if (node->bootstrap && node->bootstrap->restored)
-        tend_restored(node, node->bootstrap->listened_ms - listened_ms);
-    if (node->bootstrap && node->bootstrap->founded && is_alone(node))
-        enter(node, node->bootstrap->founded, &node->bootstrap->founding);
+    if (node->cluster.bootstrap && node->cluster.bootstrap->restored)
+        tend_restored(node, node->cluster.bootstrap->listened_ms - listened_ms);
+    if (node->cluster.bootstrap && node->cluster.bootstrap->founded && is_alone(node))
+        enter(node, node->cluster.bootstrap->founded, &node->cluster.bootstrap->founding);
     struct mail mail = mailbox_take(node->settings.mailbox, PROPOSED_BYTES_MAX);
     take_notices(node, mail.notices);
-    if (!node->bootstrap) { /* it is a member since a moment ago */
+    if (!node->cluster.bootstrap) { /* it is a member since a moment ago */
         node_publish_state(node);
         requests_calls(node, mail.calls);
         return !node->stopped;
@@ -567,8 +584,6 @@ bool bootstrap_turn(struct node *node)
     say_whom(node);
     found(node);
     peers_flush(node->peers);
-    node->view.turn_ms = node->now_ms;
-    node->view.phase = node->stopped ? NODE_STOPPING : NODE_STARTING;
-    mailbox_show(node->settings.mailbox, &node->view);
+    view_publish_without_cluster(node);
     return !node->stopped;
 }

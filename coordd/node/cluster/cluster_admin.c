@@ -1,31 +1,22 @@
 /* Operations on the cluster itself: the leader does them, other nodes pass them on to it and bring the answer
  * back. A change of members is answered once its entry is applied here. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/cluster/cluster_admin.h"
 
-#include "base/check.h"
 #include "base/memory.h"
 #include "coord/level.h"
+#include "coord/primitive/cluster.h"
 #include "coordd/log.h"
+#include "coordd/node/cluster/cluster_view.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/members.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 #include <stdlib.h>
-
-static const char *const roles[] = {
-    [RAFT_VOTER] = "follower", [RAFT_LEARNER] = "learner", [RAFT_OBSERVER] = "observer"};
-
-static struct slice hex(struct node *node, uint64_t number)
-{
-    return arena_printf(&node->turn, "%016llx", (unsigned long long)number);
-}
-
-static bool parse_id(struct slice text, uint64_t *id)
-{
-    char digits[17] = "", *end;
-    if (text.size > 16) return false;
-    memcpy(digits, text.data, text.size);
-    if (strspn(digits, "0123456789abcdefABCDEF") != text.size) return false;
-    *id = strtoull(digits, &end, 16);
-    return *id != 0;
-}
 
 /* --- answering --- */
 
@@ -37,14 +28,14 @@ static void answer(struct node *node, const struct cluster_request *call, enum o
         struct answer told = {
             .outcome = outcome, .shape = shape, .data = result, .detail = slice_text(detail)};
         if (outcome == OUTCOME_OK) journal_writer_action(node, call->call);
-        pending_reply(node->pending, call->call, &told, node->applied);
+        pending_reply(node->pending, call->call, &told, node->apply.index);
     } else if (call->from) {
         struct buffer data = {0};
         if (shape) record_encode_at(shape, result, peer_info_level(node, call->from), &data);
         struct wire_answer wire = {.number = call->remote_number,
                                    .outcome = outcome,
                                    .shape = shape ? WIRE_RESULT : WIRE_NOTHING,
-                                   .revision = node->applied,
+                                   .revision = node->apply.index,
                                    .data = buffer_slice(&data),
                                    .detail = slice_text(detail)};
         node_send(node, call->from, WIRE_ANSWER, &wire);
@@ -60,123 +51,27 @@ static void keep(struct node *node, struct cluster_request call)
     struct cluster_request *kept = memory_new(sizeof *kept);
     *kept = call;
     kept->since_ms = node->now_ms;
-    kept->next = node->cluster_admin.first;
-    node->cluster_admin.first = kept;
+    kept->next = node->cluster.admin.first;
+    node->cluster.admin.first = kept;
 }
 
 /* --- looking --- */
 
-static const struct raft_peer_status *peer_of(const struct raft_peer_status *peers, size_t count, uint64_t id)
-{
-    for (size_t i = 0; i < count; i++)
-        if (peers[i].node == id) return &peers[i];
-    return NULL;
-}
-
-static bool answers(const struct node *node, const struct raft_peer_status *peer)
-{
-    return peer && peer->heard_ms && node->now_ms - peer->heard_ms < node->settings.election_ms;
-}
-
-static struct slice link_text(struct node *node, uint64_t id)
-{
-    struct peer_link_state link = peers_state(node->peers, id);
-    if (id == node->identity.node || link.up) return SLICE("up");
-    return arena_printf(&node->turn, "%s", link.error[0] ? link.error : "not connected yet");
-}
-
-/* What each can do is known on every node: also where the leader does not tell it. */
-static void add_levels(struct node *node, struct cluster_view *view)
-{
-    struct cluster_member *members = view->members.items;
-    uint64_t id;
-    view->level = level_of(node->rows);
-    view->access_control = node->admission.on;
-    for (size_t i = 0; i < view->members.count && parse_id(members[i].id, &id); i++) {
-        struct peer_info ability = peer_info_of(node, id);
-        members[i].version = arena_copy(&node->turn, slice_text(ability.version));
-        members[i].level = ability.level;
-        int64_t ahead_ms = id == node->identity.node ? node->clock.ahead_ms : ability.clock.ahead_ms;
-        bool wrong = id == node->identity.node ? node->clock.wrong : ability.clock.wrong;
-        members[i].clock_ahead_ms = wrong && ahead_ms > 0 ? (uint64_t)ahead_ms : 0;
-        members[i].clock_behind_ms = wrong && ahead_ms < 0 ? (uint64_t)-ahead_ms : 0;
-    }
-}
-
-static struct cluster_member view_member(struct node *node, const struct raft_member *member,
-                                         const struct raft_peer_status *peer)
-{
-    bool self = member->node == node->identity.node, leads = member->node == node->status.leader;
-    uint64_t last = node->status.last_index, match = self ? last : peer ? peer->match : 0;
-    uint64_t heard_ms = peer && peer->heard_ms ? peer->heard_ms : node->opened_ms;
-    return (struct cluster_member){
-        .name = slice_text(member->name),
-        .id = hex(node, member->node),
-        .role = slice_text(leads ? "leader" : roles[member->membership]),
-        .peer = slice_text(member->address),
-        .healthy =
-            self || (node->leader_term ? answers(node, peer) : peers_state(node->peers, member->node).up),
-        .match_index = match,
-        .lag = last - match,
-        .silent_ms = self ? 0 : node->now_ms - heard_ms,
-        .link = link_text(node, member->node)};
-}
-
 static void view(struct node *node, const struct cluster_request *call)
 {
-    const struct raft_config *config = raft_config_in_force(node->raft);
-    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     struct cluster_member members[RAFT_MEMBERS_MAX];
-    size_t count = raft_peers(node->raft, peers), shown = 0;
-    bool removed = members_removed(node);
-    for (size_t i = 0; i < config->member_count; i++) {
-        const struct raft_member *each = &config->members[i];
-        if (removed && each->node == node->identity.node) continue;
-        members[shown++] = view_member(node, each, peer_of(peers, count, each->node));
-    }
-    struct cluster_view result = {.cluster_id = hex(node, node->identity.cluster),
-                                  .leader = slice_text(node_member_name(node, node->status.leader)),
-                                  .term = node->status.term,
-                                  .commit_index = node->status.commit,
-                                  .change_index = node->status.change_index,
-                                  .members = {members, shown},
-                                  .note = slice_text(removed ? MEMBERS_REMOVED : "")};
-    add_levels(node, &result);
+    struct cluster_view result = cluster_view_build(node, members);
     answer(node, call, OUTCOME_OK, &result, "");
-}
-
-static const struct raft_member *member_named(const struct raft_config *config, struct slice name)
-{
-    for (size_t i = 0; i < config->member_count; i++)
-        if (slice_is(name, config->members[i].name)) return &config->members[i];
-    return NULL;
 }
 
 static void can_stop(struct node *node, const struct cluster_request *call)
 {
     const struct cluster_can_stop_args *args = call->args;
-    const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct raft_member *member = member_named(config, args->node);
-    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-    size_t count = raft_peers(node->raft, peers), voters = 0, left = 0;
-    if (!member) {
+    struct cluster_can_stop result;
+    if (cluster_view_can_stop(node, args->node, &result))
+        answer(node, call, OUTCOME_OK, &result, "");
+    else
         answer(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
-        return;
-    }
-    for (size_t i = 0; i < config->member_count; i++) {
-        const struct raft_member *each = &config->members[i];
-        if (each->membership != RAFT_VOTER) continue;
-        voters++;
-        bool here = each->node == node->identity.node || answers(node, peer_of(peers, count, each->node));
-        left += each != member && here;
-    }
-    size_t quorum = voters / 2 + 1;
-    bool can = member->membership != RAFT_VOTER || left >= quorum;
-    struct slice reason = member->membership != RAFT_VOTER
-                              ? SLICE("it does not vote")
-                              : arena_printf(&node->turn, "%zu of %zu voters would be left, %zu are needed%s",
-                                             left, voters, quorum, voters == 1 ? ": it is the only one" : "");
-    answer(node, call, OUTCOME_OK, &(struct cluster_can_stop){args->node, can, reason}, "");
 }
 
 /* --- changing --- */
@@ -210,8 +105,8 @@ static struct cluster_changed changed(struct node *node, const struct cluster_re
 {
     const struct raft_member *member = &call->member;
     return (struct cluster_changed){.name = arena_printf(&node->turn, "%s", member->name),
-                                    .id = hex(node, member->node),
-                                    .role = slice_text(call->removes ? "removed" : roles[member->membership]),
+                                    .id = cluster_view_format_id(node, member->node),
+                                    .role = slice_text(call->removes ? "removed" : cluster_view_role(member)),
                                     .peer = arena_printf(&node->turn, "%s", member->address),
                                     .change_index = call->index};
 }
@@ -229,14 +124,14 @@ static void change(struct node *node, struct cluster_request call, const struct 
         {"node", log_hex(call.member.node)}, {"index", log_number(call.index)});
     if (call.removes && call.member.node == node->identity.node)
         journal_writer_self_removal(node, &call.member, call.call);
-    node->status = raft_status(node->raft); /* others of this turn look at it */
+    node_refresh_status(node); /* others of this turn look at it */
     keep(node, call);
 }
 
 /* The configuration in force is committed, and its change applied here. */
 static bool is_settled(const struct node *node)
 {
-    return node->status.change_index <= node->applied;
+    return node->status.change_index <= node->apply.index;
 }
 
 /* What is asked for is so already; but nothing is said of what is not committed yet. */
@@ -286,7 +181,7 @@ static bool read_new(const struct cluster_add_args *args, struct raft_member *me
 {
     const char *colon = args->peer.size ? memrchr(args->peer.data, ':', args->peer.size) : NULL;
     *member = (struct raft_member){.membership = args->observer ? RAFT_OBSERVER : RAFT_LEARNER};
-    if (!parse_id(args->id, &member->node) || !colon || !args->name.size ||
+    if (!cluster_view_parse_id(args->id, &member->node) || !colon || !args->name.size ||
         args->name.size >= RAFT_NAME_SIZE || args->peer.size >= RAFT_ADDRESS_SIZE)
         return false;
     copy_text(member->name, sizeof member->name, args->name);
@@ -360,7 +255,7 @@ static void change_named(struct node *node, struct cluster_request call)
 {
     const struct cluster_name_args *args = call.args;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    const struct raft_member *member = member_named(config, args->name);
+    const struct raft_member *member = cluster_view_find_member(config, args->name);
     if (!member && !is_settled(node))
         refuse(node, &call, RAFT_CHANGE_PENDING);
     else if (!member)
@@ -375,7 +270,7 @@ static void transfer(struct node *node, struct cluster_request call)
 {
     const struct cluster_transfer_args *args = call.args;
     const struct raft_member *to =
-        args->to.size ? member_named(raft_config_in_force(node->raft), args->to) : NULL;
+        args->to.size ? cluster_view_find_member(raft_config_in_force(node->raft), args->to) : NULL;
     if (args->to.size && !to) {
         answer(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
         return;
@@ -392,7 +287,7 @@ static void transfer(struct node *node, struct cluster_request call)
                                         : "that node does not vote, or does not answer now");
         return;
     }
-    call.transfers_in = node->status.term;
+    call.transfer_term = node->status.term;
     keep(node, call);
 }
 
@@ -418,10 +313,11 @@ static void forward(struct node *node, struct cluster_request *call)
     record_encode_at(call->operation->args, call->args, level_of(node->rows), &node->payload);
     struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
     struct wire_call wire = {call->number, call->operation->code, args};
-    call->passed_to = node->status.leader;
+    call->forwarded_to = node->status.leader;
     if (call->operation == operation_cluster_remove) {
         const struct cluster_name_args *named = call->args;
-        const struct raft_member *member = member_named(raft_config_in_force(node->raft), named->name);
+        const struct raft_member *member =
+            cluster_view_find_member(raft_config_in_force(node->raft), named->name);
         if (member) call->member = *member;
         call->removes = member != NULL;
     }
@@ -431,12 +327,12 @@ static void forward(struct node *node, struct cluster_request *call)
 static void take(struct node *node, struct cluster_request call)
 {
     bool leader = node_open_term(node) != 0;
-    if (node->leader_term) {
+    if (node->leader.term) {
         perform(node, call);
     } else if (!leader && call.operation == operation_cluster_get) {
         view(node, &call); /* what this node knows by itself */
     } else if (call.call) {
-        call.number = ++node->cluster_admin.last_number;
+        call.number = ++node->cluster.admin.last_number;
         if (leader) forward(node, &call);
         keep(node, call);
     } else if (leader && !call.from) {
@@ -446,14 +342,21 @@ static void take(struct node *node, struct cluster_request call)
     }
 }
 
+void cluster_admin_open(struct node *node, uint64_t last_number)
+{
+    node->cluster.admin.last_number = last_number;
+}
+
 void cluster_admin_take(struct node *node, struct call *call)
 {
     take(node, (struct cluster_request){.operation = call->operation, .call = call, .args = call->args});
 }
 
-void cluster_admin_own(struct node *node, const struct operation *operation, const void *args)
+void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join)
 {
-    take(node, (struct cluster_request){.operation = operation, .args = args});
+    struct cluster_add_args args = {
+        .name = join->name, .id = cluster_view_format_id(node, from), .peer = join->address};
+    take(node, (struct cluster_request){.operation = operation_cluster_add, .args = &args});
 }
 
 void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_call *wire)
@@ -464,7 +367,7 @@ void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_c
     struct cluster_request call = {
         .operation = operation, .from = wire->number ? from : 0, .remote_number = wire->number, .args = args};
     if (!record_decode(operation->args, args, wire->args, &node->turn)) return;
-    if (node->leader_term)
+    if (node->leader.term)
         perform(node, call);
     else
         answer(node, &call, OUTCOME_NO_LEADER, NULL, "");
@@ -481,14 +384,14 @@ static void drop(struct cluster_request **at)
 
 void cluster_admin_receive_response(struct node *node, const struct wire_answer *wire)
 {
-    for (struct cluster_request **at = &node->cluster_admin.first; *at; at = &(*at)->next) {
+    for (struct cluster_request **at = &node->cluster.admin.first; *at; at = &(*at)->next) {
         struct cluster_request *call = *at;
         if (!call->call || !call->number || call->number != wire->number) continue;
         const struct record *shape = wire->shape == WIRE_RESULT ? call->operation->result : NULL;
         void *result = shape ? arena_alloc(&call->call->arena, shape->size) : NULL;
         if (shape && !record_decode(shape, result, wire->data, &call->call->arena)) return;
         if (result && call->operation == operation_cluster_get && !((struct cluster_view *)result)->level)
-            add_levels(node, result);
+            cluster_view_add_peer_info(node, result);
         struct answer told = {
             .outcome = (enum outcome)wire->outcome, .shape = shape, .data = result, .detail = wire->detail};
         if (told.outcome == OUTCOME_OK) journal_writer_action(node, call->call);
@@ -500,7 +403,7 @@ void cluster_admin_receive_response(struct node *node, const struct wire_answer 
 
 void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
 {
-    for (struct cluster_request **at = &node->cluster_admin.first; *at;) {
+    for (struct cluster_request **at = &node->cluster.admin.first; *at;) {
         struct cluster_request *call = *at;
         if (!call->index || call->index > entry->index) {
             at = &call->next;
@@ -520,11 +423,11 @@ void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
 static bool tend_transfer(struct node *node, const struct cluster_request *call)
 {
     uint64_t leader = node->status.leader;
-    bool over = node->status.term > call->transfers_in && leader && leader != node->identity.node;
+    bool over = node->status.term > call->transfer_term && leader && leader != node->identity.node;
     if (over) {
         struct cluster_transferred result = {slice_text(node_member_name(node, leader)), node->status.term};
         answer(node, call, OUTCOME_OK, &result, "");
-    } else if (node->leader_term && !raft_transferring(node->raft)) {
+    } else if (node->leader.term && !raft_transferring(node->raft)) {
         answer(node, call, OUTCOME_TRANSFER_FAILED, NULL, "this node leads on");
         over = true;
     }
@@ -547,9 +450,9 @@ static bool tend_passed(struct node *node, struct cluster_request *call)
 {
     if (was_removed(node, call)) return true;
     bool looks = call->operation == operation_cluster_get || call->operation == operation_cluster_can_stop;
-    bool unsent = call->passed_to == 0;
-    if (node_open_term(node) && (unsent || (looks && call->passed_to != node->status.leader))) {
-        if (node->leader_term) {
+    bool unsent = call->forwarded_to == 0;
+    if (node_open_term(node) && (unsent || (looks && call->forwarded_to != node->status.leader))) {
+        if (node->leader.term) {
             struct cluster_request again = *call;
             again.number = 0;
             perform(node, again);
@@ -557,7 +460,7 @@ static bool tend_passed(struct node *node, struct cluster_request *call)
         }
         forward(node, call);
     }
-    bool hopeless = node->unable_since_ms && members_removed(node);
+    bool hopeless = node->leader.unknown_since_ms && members_removed(node);
     if (node->now_ms < call->since_ms + 2 * node_hold_ms(node) && !hopeless) return false;
     if (unsent || looks)
         answer(node, call, OUTCOME_NO_LEADER, NULL, members_missing(node));
@@ -568,28 +471,28 @@ static bool tend_passed(struct node *node, struct cluster_request *call)
 
 void cluster_admin_tick(struct node *node)
 {
-    struct cluster_request *calls = node->cluster_admin.first;
-    node->cluster_admin.first = NULL;
+    struct cluster_request *calls = node->cluster.admin.first;
+    node->cluster.admin.first = NULL;
     for (struct cluster_request *next; calls; calls = next) {
         next = calls->next;
-        bool over = calls->transfers_in ? tend_transfer(node, calls)
-                    : calls->number     ? tend_passed(node, calls)
-                                        : false;
+        bool over = calls->transfer_term ? tend_transfer(node, calls)
+                    : calls->number      ? tend_passed(node, calls)
+                                         : false;
         if (over) {
             free(calls);
         } else {
-            calls->next = node->cluster_admin.first;
-            node->cluster_admin.first = calls;
+            calls->next = node->cluster.admin.first;
+            node->cluster.admin.first = calls;
         }
     }
 }
 
 void cluster_admin_end(struct node *node, enum outcome outcome)
 {
-    while (node->cluster_admin.first) {
-        struct cluster_request *call = node->cluster_admin.first;
-        bool begun = call->index || call->passed_to || call->transfers_in;
+    while (node->cluster.admin.first) {
+        struct cluster_request *call = node->cluster.admin.first;
+        bool begun = call->index || call->forwarded_to || call->transfer_term;
         answer(node, call, begun ? OUTCOME_OUTCOME_UNKNOWN : outcome, NULL, "");
-        drop(&node->cluster_admin.first);
+        drop(&node->cluster.admin.first);
     }
 }

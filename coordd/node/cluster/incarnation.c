@@ -32,11 +32,15 @@
  *
  * A copied directory beside the one it was made of is no matter of runs: the links refuse the second process
  * (peers.c). A node that is refused somewhere says nothing of Raft anywhere, and ends when that goes on. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/cluster/incarnation.h"
 
 #include "base/mutant.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 #include <unistd.h>
 
@@ -44,9 +48,9 @@ enum { TELL_MS = 1000, TWIN_MS = 4000, RELAY_LEVEL = 5 };
 
 static const struct incarnation_report *word_of(const struct node *node, uint64_t id)
 {
-    const struct incarnation_state *running = &node->running;
+    const struct incarnation_state *state = &node->cluster.incarnation;
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++)
-        if (running->runs.met[i].node == id) return &running->words[i];
+        if (state->incarnations.met[i].node == id) return &state->reports[i];
     return NULL;
 }
 
@@ -55,21 +59,24 @@ static const struct incarnation_report *word_of(const struct node *node, uint64_
 static size_t place_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    struct incarnation_state *running = &node->running;
+    struct incarnation_state *state = &node->cluster.incarnation;
     size_t place = 0;
     unsigned best = 0;
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
-        uint64_t there = running->runs.met[i].node;
+        uint64_t there = state->incarnations.met[i].node;
         if (there == id) return i;
-        unsigned worth = !there ? 3 : raft_config_member(config, there) ? 0 : running->words[i].heard ? 1 : 2;
+        unsigned worth = !there                              ? 3
+                         : raft_config_member(config, there) ? 0
+                         : state->reports[i].vouches         ? 1
+                                                             : 2;
         if (worth > best) {
             best = worth;
             place = i;
         }
     }
-    running->runs.met[place].node = id;
-    running->runs.met[place].newest = (struct incarnation){0};
-    running->words[place] = (struct incarnation_report){0};
+    state->incarnations.met[place].node = id;
+    state->incarnations.met[place].newest = (struct incarnation){0};
+    state->reports[place] = (struct incarnation_report){0};
     return place;
 }
 
@@ -96,14 +103,14 @@ static bool quorum_vouches(const struct node *node, const struct voters *voters)
     size_t count = has(voters, node->identity.node);
     for (size_t i = 0; i < voters->count; i++) {
         const struct incarnation_report *word = word_of(node, voters->ids[i]);
-        count += word && word->heard;
+        count += word && word->vouches;
     }
     return count > voters->count / 2;
 }
 
 bool incarnation_may_request(const struct node *node)
 {
-    return !node->running.refused_ms && quorum_vouches(node, &node->running.voters);
+    return !node->cluster.incarnation.refused_ms && quorum_vouches(node, &node->cluster.incarnation.voters);
 }
 
 bool incarnation_may_send(const struct node *node, const struct raft_message *message)
@@ -112,46 +119,46 @@ bool incarnation_may_send(const struct node *node, const struct raft_message *me
                    message->kind == RAFT_APPEND_REPLY;
     const struct incarnation_report *asker = word_of(node, message->to);
     if (!answers) return incarnation_may_request(node);
-    if (node->running.refused_ms || !asker || !asker->heard) return false;
-    return asker->old || !has(&asker->voters, node->identity.node) || quorum_vouches(node, &asker->voters);
+    if (node->cluster.incarnation.refused_ms || !asker || !asker->vouches) return false;
+    return asker->legacy || !has(&asker->voters, node->identity.node) || quorum_vouches(node, &asker->voters);
 }
 
 /* --- this node's own runs --- */
 
-static struct wire_incarnation word_for(struct incarnation_state *running, size_t place)
+static struct wire_incarnation word_for(struct incarnation_state *state, size_t place)
 {
-    return (struct wire_incarnation){.newest =
-                                         running->began_ms ? running->runs.own[0] : (struct incarnation){0},
-                                     .past = running->words[place].known,
-                                     .known = running->runs.met[place].newest,
-                                     .voters = {running->voters.ids, running->voters.count}};
+    return (struct wire_incarnation){.newest = state->began_ms ? state->incarnations.own[0]
+                                                               : (struct incarnation){0},
+                                     .past = state->reports[place].known,
+                                     .known = state->incarnations.met[place].newest,
+                                     .voters = {state->voters.ids, state->voters.count}};
 }
 
 static void tell(struct node *node, size_t place)
 {
-    struct wire_incarnation wire = word_for(&node->running, place);
-    node_send(node, node->running.runs.met[place].node, WIRE_INCARNATION, &wire);
+    struct wire_incarnation wire = word_for(&node->cluster.incarnation, place);
+    node_send(node, node->cluster.incarnation.incarnations.met[place].node, WIRE_INCARNATION, &wire);
 }
 
 /* An older copy that is started again and again must not come to have so many runs that nobody can tell any
  * more (incarnations_contain). */
 static bool may_begin(const struct node *node)
 {
-    const struct incarnation_state *running = &node->running;
-    bool may = quorum_vouches(node, &running->voters);
-    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) may |= quorum_vouches(node, &running->words[i].voters);
-    return may && !running->refused_ms;
+    const struct incarnation_state *state = &node->cluster.incarnation;
+    bool may = quorum_vouches(node, &state->voters);
+    for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) may |= quorum_vouches(node, &state->reports[i].voters);
+    return may && !state->refused_ms;
 }
 
 static void begin(struct node *node)
 {
-    struct incarnation_state *running = &node->running;
-    struct incarnations next = running->runs;
+    struct incarnation_state *state = &node->cluster.incarnation;
+    struct incarnations next = state->incarnations;
     incarnations_add(&next, random_number());
-    if (!incarnation_file_save(&running->file, &next))
+    if (!incarnation_file_save(&state->file, &next))
         return; /* the disk is full: again when it is looked at next */
-    running->runs = next;
-    running->began_ms = node->now_ms;
+    state->incarnations = next;
+    state->began_ms = node->now_ms;
 }
 
 _Noreturn static void stop_back(const struct node *node, uint64_t from, struct incarnation known)
@@ -159,7 +166,7 @@ _Noreturn static void stop_back(const struct node *node, uint64_t from, struct i
     LOG(ERROR, "this node stops: its data directory is an older copy of its own data",
         {"why", "another member knows a later start of this node, of which these data have nothing"},
         {"member", node_member_name(node, from)}, {"run_there", log_number(known.number)},
-        {"run_here", log_number(node->running.runs.own[0].number)},
+        {"run_here", log_number(node->cluster.incarnation.incarnations.own[0].number)},
         {"so", "it does not vote: it has forgotten what it acknowledged"},
         {"do",
          "if the others have a leader, empty its data directory and start it with its usual command "
@@ -170,44 +177,45 @@ _Noreturn static void stop_back(const struct node *node, uint64_t from, struct i
 /* --- the others' --- */
 
 /* The newest one that it has begun, if it has the one that is known here. */
-static void keep(struct node *node, size_t place, const struct wire_incarnation *said)
+static void keep(struct node *node, size_t place, const struct wire_incarnation *report)
 {
-    struct incarnation_state *running = &node->running;
-    struct incarnations next = running->runs;
+    struct incarnation_state *state = &node->cluster.incarnation;
+    struct incarnations next = state->incarnations;
     struct incarnation *newest = &next.met[place].newest;
-    if (!said->newest.id || said->newest.number <= newest->number || said->past.id != newest->id) return;
-    *newest = said->newest;
-    if (incarnation_file_save(&running->file, &next)) running->runs = next;
+    if (!report->newest.id || report->newest.number <= newest->number || report->past.id != newest->id)
+        return;
+    *newest = report->newest;
+    if (incarnation_file_save(&state->file, &next)) state->incarnations = next;
 }
 
 void incarnation_greeted(struct node *node, const struct peer_frame *frame)
 {
     size_t place = place_of(node, frame->from);
-    struct incarnation_report *word = &node->running.words[place];
+    struct incarnation_report *word = &node->cluster.incarnation.reports[place];
     bool old = !frame->process;
-    if (word->old != old) *word = (struct incarnation_report){.old = old, .heard = old};
+    if (word->legacy != old) *word = (struct incarnation_report){.legacy = old, .vouches = old};
     if (!old) tell(node, place);
 }
 
-static void hear(struct node *node, uint64_t from, const struct wire_incarnation *said)
+static void hear(struct node *node, uint64_t from, const struct wire_incarnation *report)
 {
-    struct incarnation_state *running = &node->running;
+    struct incarnation_state *state = &node->cluster.incarnation;
     size_t place = place_of(node, from);
-    if (!incarnations_contain(&running->runs, said->known) && !MUTANT(160))
-        stop_back(node, from, said->known);
-    struct incarnation_report word = {.heard = true, .known = said->known};
-    for (size_t i = 0; i < said->voters.count && i < RAFT_VOTERS_MAX; i++)
-        word.voters.ids[word.voters.count++] = ((const uint64_t *)said->voters.items)[i];
-    struct incarnation_report *before = &running->words[place];
-    if (!before->heard || before->known.id != word.known.id) running->told_ms = 0;
+    if (!incarnations_contain(&state->incarnations, report->known) && !MUTANT(160))
+        stop_back(node, from, report->known);
+    struct incarnation_report word = {.vouches = true, .known = report->known};
+    for (size_t i = 0; i < report->voters.count && i < RAFT_VOTERS_MAX; i++)
+        word.voters.ids[word.voters.count++] = ((const uint64_t *)report->voters.items)[i];
+    struct incarnation_report *before = &state->reports[place];
+    if (!before->vouches || before->known.id != word.known.id) state->broadcast_ms = 0;
     *before = word;
-    keep(node, place, said);
+    keep(node, place, report);
 }
 
 void incarnation_receive(struct node *node, const struct peer_frame *frame,
-                         const struct wire_incarnation *said)
+                         const struct wire_incarnation *report)
 {
-    hear(node, frame->from, said);
+    hear(node, frame->from, report);
 }
 
 /* --- voters that have no link with each other --- */
@@ -225,16 +233,16 @@ static void relay(struct node *node, uint64_t via, const struct wire_relayed_inc
 /* The node at `place` may become leader, and then needs its voters to vouch for this node. */
 static void ask_through(struct node *node, size_t place)
 {
-    struct incarnation_state *running = &node->running;
-    const struct voters *voters = &running->words[place].voters;
-    uint64_t self = node->identity.node, via = running->runs.met[place].node;
+    struct incarnation_state *state = &node->cluster.incarnation;
+    const struct voters *voters = &state->reports[place].voters;
+    uint64_t self = node->identity.node, via = state->incarnations.met[place].node;
     if (!has(voters, self) || !is_linked(node, via)) return;
     for (size_t i = 0; i < voters->count; i++) {
         uint64_t voter = voters->ids[i];
         if (voter == self || is_linked(node, voter)) continue;
-        if (!running->nonce) running->nonce = random_number() | 1;
+        if (!state->nonce) state->nonce = random_number() | 1;
         relay(node, via,
-              &(struct wire_relayed_incarnation){.from = self, .to = voter, .nonce = running->nonce});
+              &(struct wire_relayed_incarnation){.from = self, .to = voter, .nonce = state->nonce});
     }
 }
 
@@ -252,9 +260,9 @@ void incarnation_receive_relayed(struct node *node, uint64_t via,
     if (!relayed->response) {
         struct wire_relayed_incarnation response = {
             .from = self, .to = from, .nonce = relayed->nonce, .response = true};
-        response.run = word_for(&node->running, place_of(node, from));
+        response.run = word_for(&node->cluster.incarnation, place_of(node, from));
         relay(node, via, &response);
-    } else if (relayed->nonce && relayed->nonce == node->running.nonce) {
+    } else if (relayed->nonce && relayed->nonce == node->cluster.incarnation.nonce) {
         hear(node, from, &relayed->run);
     }
 }
@@ -264,17 +272,17 @@ void incarnation_receive_relayed(struct node *node, uint64_t via,
 /* The one that began earlier is patient for longer: it may have lost but one link to the other. */
 static void look_for_twin(struct node *node)
 {
-    struct incarnation_state *running = &node->running;
+    struct incarnation_state *state = &node->cluster.incarnation;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    uint64_t patience_ms = running->began_ms ? 2 * TWIN_MS : TWIN_MS;
+    uint64_t patience_ms = state->began_ms ? 2 * TWIN_MS : TWIN_MS;
     struct peer_link_state link = {0};
     for (size_t i = 0; !link.twin && i < config->member_count; i++)
         link = peers_state(node->peers, config->members[i].node);
     if (!link.twin) {
-        running->refused_ms = 0;
-    } else if (!running->refused_ms) {
-        running->refused_ms = node->now_ms;
-    } else if (node->now_ms >= running->refused_ms + patience_ms) {
+        state->refused_ms = 0;
+    } else if (!state->refused_ms) {
+        state->refused_ms = node->now_ms;
+    } else if (node->now_ms >= state->refused_ms + patience_ms) {
         LOG(ERROR, "this node stops: another process is this node, by a copy of its data directory",
             {"why", link.error}, {"name", node->identity.name},
             {"do", "stop one of them; a new member begins with an empty directory and a name of its own"});
@@ -284,18 +292,30 @@ static void look_for_twin(struct node *node)
 
 void incarnation_tick(struct node *node)
 {
-    struct incarnation_state *running = &node->running;
+    struct incarnation_state *state = &node->cluster.incarnation;
     struct voters voters = voters_of(raft_config_in_force(node->raft));
-    bool same = memcmp(&voters, &running->voters, sizeof voters) == 0;
-    running->voters = voters;
-    if (same && running->told_ms && node->now_ms < running->told_ms + TELL_MS) return;
-    running->told_ms = node->now_ms;
+    bool same = memcmp(&voters, &state->voters, sizeof voters) == 0;
+    state->voters = voters;
+    if (same && state->broadcast_ms && node->now_ms < state->broadcast_ms + TELL_MS) return;
+    state->broadcast_ms = node->now_ms;
     look_for_twin(node);
-    if ((!running->began_ms || node->now_ms >= running->began_ms + INCARNATION_MS) && may_begin(node))
+    if ((!state->began_ms || node->now_ms >= state->began_ms + INCARNATION_MS) && may_begin(node))
         begin(node);
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
-        if (!running->runs.met[i].node || running->words[i].old) continue;
+        if (!state->incarnations.met[i].node || state->reports[i].legacy) continue;
         tell(node, i);
         ask_through(node, i);
     }
+}
+
+bool incarnation_open(struct node *node, char *error, size_t error_size)
+{
+    struct incarnation_state *state = &node->cluster.incarnation;
+    return incarnation_file_open(&state->file, node->settings.data_dir, &state->incarnations, error,
+                                 error_size);
+}
+
+void incarnation_close(struct node *node)
+{
+    incarnation_file_close(&node->cluster.incarnation.file);
 }

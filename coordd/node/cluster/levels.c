@@ -5,78 +5,43 @@
  * another version by now, but for its clock. Who says nothing is of a version that knows no levels. The
  * leader raises the cluster's level to the least that a member can do, once all are linked and have said so.
  */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/cluster/levels.h"
 
 #include "base/mutant.h"
+#include "coord/coord.h"
 #include "coord/level.h"
+#include "coord/primitive/cluster.h"
 #include "coord/primitive/txn.h"
 #include "coordd/log.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/node/digests.h"
+#include "coordd/node/disk/disk_health.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/postponed.h"
+#include "coordd/node/time/wall_clocks.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-enum {
-    TELL_MS = 1000,
-    SILENT_MS = 3000 /* linked for so long without a word: it knows no levels */
-};
+enum { TELL_MS = 1000 };
 
 #define INSTALL "install the version that the others run"
 
 /* --- what the others can do --- */
 
-static const struct peer_info *heard_of(const struct node *node, uint64_t id)
-{
-    for (size_t i = 0; i < PEER_INFO_MAX; i++)
-        if (node->levels.heard[i].node == id) return &node->levels.heard[i];
-    return NULL;
-}
-
-/* Its place, or that of somebody who is no member. */
-static struct peer_info *place_of(struct node *node, uint64_t id)
-{
-    const struct raft_config *config = raft_config_in_force(node->raft);
-    struct peer_info *oldest = NULL;
-    for (size_t i = 0; i < PEER_INFO_MAX; i++) {
-        struct peer_info *each = &node->levels.heard[i];
-        if (each->node == id) return each;
-        if (each->node && raft_config_member(config, each->node)) continue;
-        if (!oldest || each->greeted_ms < oldest->greeted_ms) oldest = each;
-    }
-    *oldest = (struct peer_info){.node = id, .greeted_ms = node->now_ms};
-    return oldest;
-}
-
-struct peer_info peer_info_of(const struct node *node, uint64_t id)
-{
-    struct peer_info found = {.node = id};
-    if (id == node->identity.node) {
-        found.level = node->settings.level;
-        snprintf(found.version, sizeof found.version, "%s", COORDD_VERSION);
-        return found;
-    }
-    const struct peer_info *heard = heard_of(node, id);
-    if (!heard || !peers_state(node->peers, id).up) return found; /* it may come back as another version */
-    found = *heard;
-    if (!found.level && node->now_ms >= found.greeted_ms + SILENT_MS) found.level = LEVEL_OLDEST;
-    return found;
-}
-
-uint64_t peer_info_level(const struct node *node, uint64_t to)
-{
-    const struct peer_info *heard = heard_of(node, to);
-    return heard && heard->level ? heard->level : LEVEL_OLDEST;
-}
-
 void levels_send(struct node *node, uint64_t to)
 {
-    const struct peer_info *heard = heard_of(node, to);
+    const struct peer_info *heard = peer_info_find(node, to);
     struct wire_about about = {.level = node->settings.level,
-                               .cluster = node->levels.cluster,
-                               .tables = node->levels.tables,
+                               .cluster = node->cluster.levels.cluster,
+                               .tables = node->cluster.levels.tables,
                                .version = SLICE(COORDD_VERSION),
-                               .questions = !heard || !heard->level,
+                               .wants_reply = !heard || !heard->level,
                                .flush_ms = disk_health_flush_ms(node),
-                               .full = node->disk.full};
+                               .full = node->disk.health.full};
     struct wire_clock clock = {0};
     wall_clocks_report(heard, &clock);
     about.wall_ms = clock.wall_ms;
@@ -86,10 +51,7 @@ void levels_send(struct node *node, uint64_t to)
 
 void levels_greeted(struct node *node, uint64_t from)
 {
-    struct peer_info *ability = place_of(node, from);
-    struct peer_clock clock = ability->clock;
-    clock.steady_ms = clock.came_ms = 0; /* of its last word, which is for the old link */
-    *ability = (struct peer_info){.node = from, .greeted_ms = node->now_ms, .clock = clock};
+    peer_info_greeted(node, from);
     levels_send(node, from);
 }
 
@@ -100,35 +62,32 @@ static void check_build(const struct node *node)
     size_t voters = 0, differ = 0;
     for (size_t i = 0; i < config->member_count; i++) {
         if (config->members[i].membership != RAFT_VOTER) continue;
-        const struct peer_info *heard = heard_of(node, config->members[i].node);
+        const struct peer_info *heard = peer_info_find(node, config->members[i].node);
         voters++;
         differ += heard && heard->differs;
     }
     if (differ < voters / 2 + 1) return;
     LOG(ERROR, "this node cannot go on: its build has other operations or fields than the others run",
-        {"version", COORDD_VERSION}, {"level", log_number(node->levels.cluster)}, {"do", INSTALL});
+        {"version", COORDD_VERSION}, {"level", log_number(node->cluster.levels.cluster)}, {"do", INSTALL});
     _exit(1);
 }
 
 void levels_receive(struct node *node, uint64_t from, const struct wire_about *about)
 {
-    struct peer_info *heard = place_of(node, from);
-    heard->level = about->level;
-    heard->cluster = about->cluster;
-    heard->flush_ms = about->flush_ms;
-    heard->full = about->full;
-    heard->differs = about->cluster == node->levels.cluster && about->tables != node->levels.tables;
-    snprintf(heard->version, sizeof heard->version, "%.*s", SLICE_ARGS(about->version));
-    if (about->questions) levels_send(node, from);
-    if (heard->differs) check_build(node);
+    const struct levels *levels = &node->cluster.levels;
+    bool differs = about->cluster == levels->cluster && about->tables != levels->tables;
+    peer_info_update(node, from, about, differs);
+    if (about->wants_reply) levels_send(node, from);
+    if (differs) check_build(node);
 }
 
 static void tell_all(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    if (node->levels.told_ms && node->now_ms < node->levels.told_ms + TELL_MS) return;
-    node->levels.told_ms = node->now_ms;
-    if (!node->levels.began_ms) node->levels.began_ms = node->now_ms;
+    if (node->cluster.levels.broadcast_ms && node->now_ms < node->cluster.levels.broadcast_ms + TELL_MS)
+        return;
+    node->cluster.levels.broadcast_ms = node->now_ms;
+    if (!node->cluster.levels.began_ms) node->cluster.levels.began_ms = node->now_ms;
     for (size_t i = 0; i < config->member_count; i++)
         if (config->members[i].node != node->identity.node) levels_send(node, config->members[i].node);
     digests_send(node); /* a frame may have been lost */
@@ -139,7 +98,7 @@ static void tell_all(struct node *node)
 static bool is_able(const struct node *node, uint64_t id, uint64_t level)
 {
     if (id == node->identity.node) return node->settings.level >= level;
-    const struct peer_info *heard = heard_of(node, id);
+    const struct peer_info *heard = peer_info_find(node, id);
     return heard && heard->level >= level && peers_state(node->peers, id).up;
 }
 
@@ -154,23 +113,23 @@ static bool all_are_able(const struct node *node, uint64_t level)
 /* Who is removed gets the log for a while longer, and may be able to do less than those who stay. */
 static bool is_settled(struct node *node)
 {
-    struct levels *levels = &node->levels;
+    struct levels *levels = &node->cluster.levels;
     if (levels->change_index != node->status.change_index) {
         levels->change_index = node->status.change_index;
-        levels->settles_ms = node->leader_term ? node->now_ms + 3 * node->settings.election_ms : 0;
+        levels->settles_ms = node->leader.term ? node->now_ms + 3 * node->settings.election_ms : 0;
     }
     return node->now_ms >= levels->settles_ms;
 }
 
 static void raise(struct node *node, uint64_t cluster)
 {
-    struct levels *levels = &node->levels;
+    struct levels *levels = &node->cluster.levels;
     struct level_raise_args args = {node->settings.level};
     while (args.level > cluster && !all_are_able(node, args.level)) args.level--;
-    if (args.level <= cluster || (levels->raised_in == node->leader_term && levels->raised_to >= args.level))
+    if (args.level <= cluster || (levels->raised_in == node->leader.term && levels->raised_to >= args.level))
         return;
     if (!node_propose(node, operation_cluster_raise, &args, 0, 0)) return;
-    levels->raised_in = node->leader_term;
+    levels->raised_in = node->leader.term;
     levels->raised_to = args.level;
     LOG(INFO, "all members can do more: raising the cluster's level", {"level", log_number(args.level)});
 }
@@ -194,14 +153,14 @@ bool levels_fit(const struct node *node, const struct raft_entry *entry, char *e
 
 void levels_begin(struct node *node)
 {
-    node->levels.cluster = level_of(node->rows);
-    node->levels.tables = level_tables(node->levels.cluster);
+    node->cluster.levels.cluster = level_of(node->rows);
+    node->cluster.levels.tables = level_tables(node->cluster.levels.cluster);
 }
 
 static void follow(struct node *node, uint64_t cluster)
 {
     char error[512];
-    if (cluster == node->levels.cluster) return;
+    if (cluster == node->cluster.levels.cluster) return;
     if (!levels_fit(node, NULL, error, sizeof error)) {
         LOG(ERROR, "this node cannot go on", {"why", error});
         _exit(1);
@@ -225,16 +184,17 @@ static uint64_t furthest(const struct node *node)
 {
     uint64_t cluster = level_of(node->rows);
     for (size_t i = 0; i < PEER_INFO_MAX; i++)
-        if (node->levels.heard[i].cluster > cluster) cluster = node->levels.heard[i].cluster;
+        if (node->cluster.peer_infos.slots[i].cluster > cluster)
+            cluster = node->cluster.peer_infos.slots[i].cluster;
     return cluster;
 }
 
 /* Of whom nothing was heard yet, as right after the founding. */
 static bool is_unknown(const struct node *node, uint64_t id)
 {
-    const struct peer_info *heard = heard_of(node, id);
-    uint64_t since_ms = heard ? heard->greeted_ms : node->levels.began_ms;
-    return (!heard || !heard->level) && node->now_ms < since_ms + SILENT_MS;
+    const struct peer_info *heard = peer_info_find(node, id);
+    uint64_t since_ms = heard ? heard->greeted_ms : node->cluster.levels.began_ms;
+    return (!heard || !heard->level) && node->now_ms < since_ms + PEER_INFO_SILENT_MS;
 }
 
 bool levels_coming(const struct node *node, uint64_t level)
@@ -286,15 +246,6 @@ static void refuse(struct node *node, struct call *call, uint64_t needed, uint64
                   0);
 }
 
-void postponed_add(struct node *node, struct call *call)
-{
-    struct levels *levels = &node->levels;
-    if (!levels->waiting) levels->waiting_end = &levels->waiting;
-    call->next = NULL;
-    *levels->waiting_end = call;
-    levels->waiting_end = &call->next;
-}
-
 bool levels_hold_or_reject(struct node *node, struct call *call)
 {
     uint64_t needed = needed_by(call), level = level_of(node->rows);
@@ -310,27 +261,22 @@ bool levels_hold_or_reject(struct node *node, struct call *call)
 /* It would get what nobody waits for. */
 void levels_client_gone(struct node *node, uint64_t number)
 {
-    struct levels *levels = &node->levels;
-    struct call **at = &levels->waiting;
-    while (*at && (*at)->number != number) at = &(*at)->next;
-    struct call *call = *at;
-    if (!call) return;
-    *at = call->next;
-    if (!call->next) levels->waiting_end = at;
-    refuse(node, call, needed_by(call), level_of(node->rows));
+    struct call *call = postponed_remove(node, number);
+    if (call) refuse(node, call, needed_by(call), level_of(node->rows));
 }
 
 bool levels_rising(const struct node *node)
 {
-    const struct levels *levels = &node->levels;
-    return levels->raised_in == node->leader_term && levels->raised_to > level_of(node->rows);
+    const struct levels *levels = &node->cluster.levels;
+    return levels->raised_in == node->leader.term && levels->raised_to > level_of(node->rows);
 }
 
 bool levels_may_join(struct node *node, uint64_t from, struct slice name)
 {
-    const struct peer_info *heard = heard_of(node, from);
+    const struct peer_info *heard = peer_info_find(node, from);
     uint64_t cluster = furthest(node);
-    if (!node->session) return false; /* this node may not have heard yet at which level the cluster is */
+    if (!node->request.session.id)
+        return false; /* this node may not have heard yet at which level the cluster is */
     if (cluster == LEVEL_OLDEST || (heard && heard->level >= cluster)) return true;
     if (heard && heard->level)
         LOG(WARN, "a node that wants to join is not added: it can do less than the cluster",
@@ -343,10 +289,8 @@ bool levels_may_join(struct node *node, uint64_t from, struct slice name)
 void levels_tick(struct node *node)
 {
     uint64_t cluster = level_of(node->rows);
-    struct call *waiting = node->levels.waiting;
+
     follow(node, cluster);
     tell_all(node);
-    if (is_settled(node) && node->leader_term) raise(node, cluster);
-    node->levels.waiting = NULL;
-    if (waiting) requests_calls(node, waiting);
+    if (is_settled(node) && node->leader.term) raise(node, cluster);
 }

@@ -1,16 +1,16 @@
 /* The cluster itself: the links follow the configuration, new nodes are told where they belong and old ones
  * that they were removed, members that say another address than the configuration knows are put right,
  * learners that have caught up become voters. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/cluster/members.h"
 
 #include "coordd/log.h"
-
-const char *node_member_name(const struct node *node, uint64_t id)
-{
-    const struct raft_member *member =
-        node->raft ? raft_config_member(raft_config_in_force(node->raft), id) : NULL;
-    return member ? member->name : "";
-}
+#include "coordd/node/cluster/addresses.h"
+#include "coordd/node/cluster/foreign_peers.h"
+#include "coordd/node/cluster/incarnation.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/context.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 /* --- what is missing --- */
 
@@ -61,7 +61,7 @@ static const struct raft_member *self_in(const struct node *node, const struct r
  * configurations the later one tells. A node that catches up goes through configurations without itself. */
 bool members_removed(const struct node *node)
 {
-    const struct members *members = &node->members;
+    const struct members *members = &node->cluster.members;
     uint64_t index = node->status.change_index;
     if (self_in(node, raft_config_in_force(node->raft))) return members->removed_index > index;
     return members->was_member && (index <= node->status.commit || members->removed_index >= index);
@@ -77,24 +77,25 @@ void members_notify_if_removed(struct node *node, uint64_t to)
 
 void members_receive_removed(struct node *node, const struct wire_removed *removed)
 {
-    if (removed->index > node->members.removed_index) node->members.removed_index = removed->index;
+    if (removed->index > node->cluster.members.removed_index)
+        node->cluster.members.removed_index = removed->index;
 }
 
 static void say_removed(struct node *node)
 {
-    struct members *members = &node->members;
+    struct members *members = &node->cluster.members;
     const struct raft_config *config = raft_config_in_force(node->raft);
     uint64_t index = node->status.change_index;
-    if (!members->follows && index)
+    if (!members->links_set && index)
         config = raft_config_at(node->raft, index - 1); /* right after the start */
     members->was_member |= self_in(node, config) != NULL;
     bool removed = members_removed(node);
-    if (removed && !members->says_removed)
+    if (removed && !members->logged_removal)
         LOG(WARN, MEMBERS_REMOVED, {"name", node->identity.name}, {"node", log_hex(node->identity.node)},
             {"index", log_number(members->removed_index > index ? members->removed_index : index)},
             {"so", "it serves nobody; its data are untouched"},
             {"do", "stop it; to have it back, empty its data directory and start it with --join HOST:7401"});
-    members->says_removed = removed;
+    members->logged_removal = removed;
 }
 
 /* --- links --- */
@@ -115,16 +116,16 @@ static void tell_peers_the_members(struct node *node)
 
 static void follow(struct node *node)
 {
-    struct members *members = &node->members;
-    if (!addresses_changed(node) && members->followed_index == node->status.change_index &&
-        members->followed_term == node->status.term && members->follows)
+    struct members *members = &node->cluster.members;
+    if (!addresses_changed(node) && members->links_index == node->status.change_index &&
+        members->links_term == node->status.term && members->links_set)
         return;
     struct peers_target targets[PEERS_TARGETS_MAX];
-    peers_follow(node->peers, targets, addresses_all(node, targets));
+    peers_follow(node->peers, targets, addresses_all(node, foreign_peers_wanted(node), targets));
     tell_peers_the_members(node);
-    members->followed_index = node->status.change_index;
-    members->followed_term = node->status.term;
-    members->follows = true;
+    members->links_index = node->status.change_index;
+    members->links_term = node->status.term;
+    members->links_set = true;
 }
 
 /* --- who greets --- */
@@ -193,13 +194,18 @@ static void tend_members(struct node *node)
 /* The first leader of a new cluster need not wait for the time after which an old one would be given up. */
 static void elect_first(struct node *node)
 {
-    struct members *members = &node->members;
-    members->founds &= !node->status.term && !node->status.leader;
-    if (!members->founds || !incarnation_may_request(node) ||
-        node->now_ms < members->hurried_ms + node->settings.heartbeat_ms)
+    struct members *members = &node->cluster.members;
+    members->founded &= !node->status.term && !node->status.leader;
+    if (!members->founded || !incarnation_may_request(node) ||
+        node->now_ms < members->campaigned_ms + node->settings.heartbeat_ms)
         return;
-    members->hurried_ms = node->now_ms;
+    members->campaigned_ms = node->now_ms;
     raft_hurry(node->raft);
+}
+
+void members_founded(struct node *node)
+{
+    node->cluster.members.founded = true;
 }
 
 void members_tick(struct node *node)
@@ -208,22 +214,16 @@ void members_tick(struct node *node)
     say_removed(node);
     follow(node);
     addresses_broadcast(node);
-    if (node->leader_term && node->status.change_index <= node->status.commit &&
+    if (node->leader.term && node->status.change_index <= node->status.commit &&
         !raft_transferring(node->raft))
         tend_members(node);
-    cluster_admin_tick(node);
 }
 
 /* --- nodes that want to be members --- */
 
-void members_join(struct node *node, uint64_t from, const struct wire_join *join)
+bool members_accept_join(struct node *node, uint64_t from, const struct wire_join *join)
 {
     tell_founded(node, from);
-    if (raft_config_member(raft_config_in_force(node->raft), from) ||
-        !levels_may_join(node, from, join->name))
-        return;
-    struct cluster_add_args args = {.name = join->name,
-                                    .id = arena_printf(&node->turn, "%016llx", (unsigned long long)from),
-                                    .peer = join->address};
-    cluster_admin_own(node, operation_cluster_add, &args);
+    return !raft_config_member(raft_config_in_force(node->raft), from) &&
+           levels_may_join(node, from, join->name);
 }

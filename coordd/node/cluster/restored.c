@@ -2,7 +2,9 @@
 
 #include "base/memory.h"
 #include "coordd/log.h"
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 #include <stdio.h>
 
@@ -148,7 +150,7 @@ static bool has_reported(const struct node *node, const struct restored *restore
 
 static struct survey survey(const struct node *node, const struct restored *restored)
 {
-    const struct raft_config *named = &node->addresses.named;
+    const struct raft_config *named = &node->cluster.addresses.named;
     struct survey found = {0};
     for (size_t i = 0; i < PEERS_MAX; i++) {
         const struct peer *peer = &restored->peers[i], *best = found.better;

@@ -2,12 +2,18 @@
  * snapshot of a committed state that has as much as that read saw, and its file is handed to the api thread.
  * One after the other. The node keeps a descriptor of each file that is being sent: the room is the node's,
  * and it takes it back when the disk runs full. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/disk/backups.h"
 
 #include "base/memory.h"
 #include "coord/primitive/backup.h"
+#include "coord/primitive/journal.h"
 #include "coordd/log.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/snapshot_sender.h"
+#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/pending.h"
 #include "storage/disk.h"
+#include "storage/snapshot.h"
 
 #include <stdlib.h>
 
@@ -20,8 +26,8 @@ enum {
 
 bool backups_take(struct node *node, struct call *call)
 {
-    struct call **end = &node->backups.first;
-    if (call->operation != operation_backup || call->min_revision > node->applied) return false;
+    struct call **end = &node->disk.backups.first;
+    if (call->operation != operation_backup || call->min_revision > node->apply.index) return false;
     if (call->last_look) { /* its client is gone */
         pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
         return true;
@@ -29,31 +35,31 @@ bool backups_take(struct node *node, struct call *call)
     journal_writer_action(node, call);
     while (*end) end = &(*end)->next;
     call->next = NULL;
-    call->revision = node->applied;
+    call->revision = node->apply.index;
     *end = call;
-    node->hurry = true;
+    node_run_again(node);
     return true;
 }
 
 static void end(struct node *node)
 {
-    if (node->backups.snapshot) snapshot_end(node->backups.snapshot);
-    node->backups.snapshot = NULL;
-    node->backups.unwanted = false;
+    if (node->disk.backups.snapshot) snapshot_end(node->disk.backups.snapshot);
+    node->disk.backups.snapshot = NULL;
+    node->disk.backups.unwanted = false;
 }
 
 /* Without waiting for its thread: follow() ends it. */
 static void let_go(struct node *node)
 {
-    if (!node->backups.snapshot) return;
-    snapshot_stop(node->backups.snapshot);
-    node->backups.unwanted = true;
+    if (!node->disk.backups.snapshot) return;
+    snapshot_stop(node->disk.backups.snapshot);
+    node->disk.backups.unwanted = true;
 }
 
 static struct call *take_first(struct node *node)
 {
-    struct call *call = node->backups.first;
-    node->backups.first = call->next;
+    struct call *call = node->disk.backups.first;
+    node->disk.backups.first = call->next;
     let_go(node);
     return call;
 }
@@ -80,7 +86,7 @@ static bool has_room(const struct node *node, uint64_t bytes)
 
 static void write_on(struct node *node)
 {
-    if (snapshot_write(node->backups.snapshot)) return;
+    if (snapshot_write(node->disk.backups.snapshot)) return;
     end(node);
     refuse(node, "the system gives no thread", OUTCOME_OVERLOADED, "the node gets no thread to write it");
 }
@@ -89,11 +95,12 @@ static void begin(struct node *node)
 {
     char error[256] = "";
     struct state_space space = state_space(node->contents.state);
-    if (node->save_blocked || node->commit_blocked || !has_room(node, space.file_bytes - space.free_bytes))
+    if (node->disk.saving.blocked || node->disk.committing.blocked ||
+        !has_room(node, space.file_bytes - space.free_bytes))
         refuse_full(node, "the disk has no room for it beside the log and the state");
-    else if (state_committed(node->contents.state).applied < node->backups.first->revision)
+    else if (state_committed(node->contents.state).applied < node->disk.backups.first->revision)
         return; /* the next commit comes soon */
-    else if ((node->backups.snapshot = snapshot_sender_begin(node, error, sizeof error)))
+    else if ((node->disk.backups.snapshot = snapshot_sender_begin(node, error, sizeof error)))
         write_on(node);
     else if (*error)
         refuse_full(node, error);
@@ -109,9 +116,9 @@ static void drop_given(struct backup_download **place)
 
 static void break_off_given(struct node *node)
 {
-    if (!node->backups.given || has_room(node, 0)) return;
+    if (!node->disk.backups.downloads || has_room(node, 0)) return;
     LOG_FACT(WARN, "the disk runs full: backups that clients are still taking are broken off");
-    while (node->backups.given) drop_given(&node->backups.given);
+    while (node->disk.backups.downloads) drop_given(&node->disk.backups.downloads);
 }
 
 static bool keep_given(struct node *node, const struct call *call)
@@ -119,17 +126,17 @@ static bool keep_given(struct node *node, const struct call *call)
     int file = disk_again(call->file);
     if (file < 0) return false;
     struct backup_download *given = memory_new(sizeof *given);
-    *given = (struct backup_download){node->backups.given, call->number, file};
-    node->backups.given = given;
+    *given = (struct backup_download){node->disk.backups.downloads, call->number, file};
+    node->disk.backups.downloads = given;
     return true;
 }
 
 static void hand_over(struct node *node)
 {
-    struct snapshot *snapshot = node->backups.snapshot;
+    struct snapshot *snapshot = node->disk.backups.snapshot;
     uint64_t index = snapshot_place(snapshot)->index;
-    node->backups.snapshot = NULL;
-    struct call *call = node->backups.first;
+    node->disk.backups.snapshot = NULL;
+    struct call *call = node->disk.backups.first;
     call->file = snapshot_give(snapshot, &call->file_size);
     if (!keep_given(node, call)) {
         disk_drop(call->file);
@@ -147,9 +154,9 @@ static void hand_over(struct node *node)
 
 static void follow(struct node *node)
 {
-    const struct snapshot *snapshot = node->backups.snapshot;
+    const struct snapshot *snapshot = node->disk.backups.snapshot;
     bool complete = snapshot_complete(snapshot), failed = snapshot_failed(snapshot);
-    if (node->backups.unwanted) {
+    if (node->disk.backups.unwanted) {
         if (complete || failed) end(node);
     } else if (failed || !has_room(node, 0)) {
         refuse_full(node, "the disk was filled meanwhile");
@@ -162,9 +169,9 @@ static void follow(struct node *node)
 void backups_write(struct node *node)
 {
     break_off_given(node);
-    if (node->backups.snapshot)
+    if (node->disk.backups.snapshot)
         follow(node);
-    else if (node->backups.first)
+    else if (node->disk.backups.first)
         begin(node);
 }
 
@@ -175,32 +182,32 @@ void backups_restart(struct node *node)
 
 void backups_client_gone(struct node *node, uint64_t number)
 {
-    struct backup_download **given = &node->backups.given;
+    struct backup_download **given = &node->disk.backups.downloads;
     while (*given && (*given)->number != number) given = &(*given)->next;
     if (*given) drop_given(given);
-    struct call **place = &node->backups.first;
+    struct call **place = &node->disk.backups.first;
     while (*place && (*place)->number != number) place = &(*place)->next;
     if (!*place) return;
     struct call *call = *place;
-    if (place == &node->backups.first) let_go(node);
+    if (place == &node->disk.backups.first) let_go(node);
     *place = call->next;
     pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
 }
 
 void backups_refuse(struct node *node, enum outcome outcome)
 {
-    while (node->backups.first) pending_refuse(node->pending, take_first(node), outcome, "");
+    while (node->disk.backups.first) pending_refuse(node->pending, take_first(node), outcome, "");
 }
 
 uint64_t backups_next_ms(const struct node *node)
 {
-    return node->backups.snapshot || node->backups.first ? node->now_ms + LOOK_MS : UINT64_MAX;
+    return node->disk.backups.snapshot || node->disk.backups.first ? node->now_ms + LOOK_MS : UINT64_MAX;
 }
 
 void backups_close(struct node *node)
 {
     end(node);
-    for (struct backup_download *given = node->backups.given, *next; given; given = next) {
+    for (struct backup_download *given = node->disk.backups.downloads, *next; given; given = next) {
         next = given->next;
         disk_close(given->file);
         free(given);

@@ -1,10 +1,14 @@
 /* Giving room back: a state whose file is mostly empty is replaced by a copy of its rows
  * (storage/state_copy.h). What was applied since the copy began is applied to it too, from the log, a little
  * in each turn. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/disk/compacting.h"
 
 #include "base/check.h"
 #include "coordd/log.h"
+#include "coordd/node/applying.h"
+#include "coordd/node/context.h"
+#include "storage/snapshot.h"
+#include "storage/state_copy.h"
 
 enum {
     LOOK_MS = 1000,
@@ -15,13 +19,13 @@ enum {
 
 static void begin(struct node *node)
 {
-    struct compacting *compacting = &node->compacting;
-    if (node->now_ms < compacting->look_ms || node->snapshot_sender.intake) return;
-    compacting->look_ms = node->now_ms + LOOK_MS;
+    struct compacting *compacting = &node->disk.compacting;
+    if (node->now_ms < compacting->next_check_ms || node->disk.snapshot_receiver.intake) return;
+    compacting->next_check_ms = node->now_ms + LOOK_MS;
     if (!state_copy_is_worth_it(node->directory, node->contents.state)) return;
     struct state_space space = state_space(node->contents.state);
     compacting->copy = state_copy_begin(node->directory, node->contents.state);
-    compacting->look_ms = node->now_ms + AGAIN_MS;
+    compacting->next_check_ms = node->now_ms + AGAIN_MS;
     if (compacting->copy)
         LOG(INFO, "the state's file is mostly empty: copying what is in it",
             {"bytes", log_number(space.file_bytes)}, {"free", log_number(space.free_bytes)});
@@ -29,8 +33,8 @@ static void begin(struct node *node)
 
 static void end(struct node *node)
 {
-    state_copy_end(node->compacting.copy);
-    node->compacting.copy = NULL;
+    state_copy_end(node->disk.compacting.copy);
+    node->disk.compacting.copy = NULL;
 }
 
 static void catch_up(struct node *node, struct state *copy)
@@ -38,13 +42,13 @@ static void catch_up(struct node *node, struct state *copy)
     struct arena arena = {0};
     struct raft_entry entry;
     uint64_t began_ms = boottime_ms(), next = state_mark(copy).applied + 1;
-    while (next <= node->applied && state_pages(copy) < PAGES && boottime_ms() - began_ms < TURN_MS) {
+    while (next <= node->apply.index && state_pages(copy) < PAGES && boottime_ms() - began_ms < TURN_MS) {
         CHECK(raftlog_read(node->contents.log, next++, &arena, &entry) == 0);
         applying_entry(node, copy, &entry, false);
         arena_reset(&arena);
     }
     arena_free(&arena);
-    if (next <= node->applied) node->hurry = true;
+    if (next <= node->apply.index) node_run_again(node);
     if (state_pages(copy) >= PAGES && (state_commit(copy) || state_space(copy).map_exhausted)) {
         LOG_FACT(WARN, "the disk is full: the state keeps its file for now");
         end(node);
@@ -54,8 +58,8 @@ static void catch_up(struct node *node, struct state *copy)
 static void take_over(struct node *node)
 {
     uint64_t before = state_space(node->contents.state).file_bytes;
-    if (state_copy_switch(node->compacting.copy, &node->contents)) return;
-    node->rows = state_rows(node->contents.state);
+    if (state_copy_switch(node->disk.compacting.copy, &node->contents)) return;
+    node_state_replaced(node);
     node_publish_state(node);
     LOG(INFO, "the state has a new file: the disk has its room back", {"bytes_before", log_number(before)},
         {"bytes", log_number(state_space(node->contents.state).file_bytes)});
@@ -69,12 +73,12 @@ static bool reads(const struct snapshot *snapshot)
 
 static bool is_read(const struct node *node)
 {
-    return reads(node->snapshot_sender.snapshot) || reads(node->backups.snapshot);
+    return reads(node->disk.snapshot_sender.snapshot) || reads(node->disk.backups.snapshot);
 }
 
 void compacting_turn(struct node *node)
 {
-    struct state_copy *copy = node->compacting.copy;
+    struct state_copy *copy = node->disk.compacting.copy;
     if (!copy) {
         begin(node);
         return;
@@ -84,8 +88,8 @@ void compacting_turn(struct node *node)
         break;
     case COPY_READY:
         catch_up(node, state_copy_state(copy));
-        if (node->compacting.copy && state_mark(state_copy_state(copy)).applied == node->applied &&
-            !is_read(node) && !node->saving.beside)
+        if (node->disk.compacting.copy && state_mark(state_copy_state(copy)).applied == node->apply.index &&
+            !is_read(node) && !node->disk.saving.flushing)
             take_over(node);
         break;
     case COPY_FAILED:
@@ -100,7 +104,7 @@ void compacting_turn(struct node *node)
 
 bool compacting_stop(struct node *node)
 {
-    struct state_copy *copy = node->compacting.copy;
+    struct state_copy *copy = node->disk.compacting.copy;
     if (!copy) return true;
     state_copy_give_up(copy);
     if (state_copy_stage(copy) == COPY_UNDER_WAY) return false;
@@ -110,11 +114,11 @@ bool compacting_stop(struct node *node)
 
 uint64_t compacting_keep(const struct node *node, uint64_t index)
 {
-    uint64_t from = node->compacting.copy ? state_copy_from(node->compacting.copy) : UINT64_MAX;
+    uint64_t from = node->disk.compacting.copy ? state_copy_from(node->disk.compacting.copy) : UINT64_MAX;
     return from < index ? from : index;
 }
 
 void compacting_close(struct node *node)
 {
-    if (node->compacting.copy) end(node);
+    if (node->disk.compacting.copy) end(node);
 }

@@ -4,11 +4,12 @@
  * millisecond or more a thread makes the next one, and turns go on beside it: they answer reads and renewals,
  * and gather and send what the next write takes along. The Raft core keeps back what claims to be durable
  * (raft_flushing). A flush that takes very long is waited for: a node whose disk hangs is to fall silent. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/disk/saving.h"
 
-#include "base/check.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/disk_health.h"
 
 #include <errno.h>
 
@@ -29,9 +30,9 @@ static size_t bytes_of(const struct raft_output *output)
 static void saved(struct node *node, uint64_t took_us)
 {
     enum { BYTES_EACH_US = 200 };
-    uint64_t writing_us = node->saving.bytes / BYTES_EACH_US;
+    uint64_t writing_us = node->disk.saving.bytes / BYTES_EACH_US;
     disk_health_flushed(node, took_us);
-    node->flush_us = took_us > writing_us ? took_us - writing_us : 0;
+    node->disk.saving.flush_us = took_us > writing_us ? took_us - writing_us : 0;
     raft_saved(node->raft);
 }
 
@@ -43,18 +44,18 @@ static void wake(void *mailbox)
 /* False when the disk has no room. */
 static bool write_log(struct node *node)
 {
-    const struct raft_output *output = &node->output;
-    struct saving *saving = &node->saving;
+    const struct raft_output *output = &node->disk.saving.output;
+    struct saving *saving = &node->disk.saving;
     struct raftlog *log = node->contents.log;
     struct raftlog_write write = {output->save_hard ? &output->hard : NULL, output->entries,
                                   output->entry_count};
     uint64_t began_us = steady_us();
-    bool slow = node->flush_us >= IN_PLACE_US;
-    int error = slow ? raftlog_append_beside(log, &write, &saving->beside, wake, node->settings.mailbox)
+    bool slow = node->disk.saving.flush_us >= IN_PLACE_US;
+    int error = slow ? raftlog_append_beside(log, &write, &saving->flushing, wake, node->settings.mailbox)
                      : raftlog_append(log, &write);
     if (error == -ENOSPC) return false;
     saving->bytes = bytes_of(output);
-    saving->proposed = 0;
+    saving->proposed_bytes_seen = node->request.proposals.proposed_bytes;
     saving->write_us = steady_us() - began_us;
     node->view.syncs++;
     node->view.entries_saved += output->entry_count;
@@ -64,19 +65,19 @@ static bool write_log(struct node *node)
 /* False when the disk has no room: the same write is tried again until it has. */
 bool saving_turn(struct node *node)
 {
-    struct saving *saving = &node->saving;
-    bool writes = node->output.save_hard || node->output.entry_count;
+    struct saving *saving = &node->disk.saving;
+    bool writes = node->disk.saving.output.save_hard || node->disk.saving.output.entry_count;
     if (writes && !write_log(node)) {
-        if (!node->save_blocked)
+        if (!node->disk.saving.blocked)
             LOG_FACT(ERROR, "the disk is full: nothing can be committed here until there is room");
-        node->save_blocked = true;
+        node->disk.saving.blocked = true;
         return false;
     }
-    if (node->save_blocked) LOG_FACT(INFO, "there is room on the disk again: going on");
-    node->save_blocked = false;
+    if (node->disk.saving.blocked) LOG_FACT(INFO, "there is room on the disk again: going on");
+    node->disk.saving.blocked = false;
     if (writes) saving->since_ms = boottime_ms();
-    if (saving->beside) {
-        node->output.after_count = 0; /* they are the core's until then */
+    if (saving->flushing) {
+        node->disk.saving.output.after_count = 0; /* they are the core's until then */
         raft_flushing(node->raft);
     } else if (writes) {
         saved(node, saving->write_us);
@@ -89,9 +90,9 @@ bool saving_turn(struct node *node)
 static void flushed(struct node *node)
 {
     uint64_t took_us = raftlog_flushed(node->contents.log);
-    node->saving.beside = false;
-    saved(node, node->saving.write_us + took_us);
-    node->hurry = true; /* what had to wait for it is to be said, and large commands are to be taken */
+    node->disk.saving.flushing = false;
+    saved(node, node->disk.saving.write_us + took_us);
+    node_run_again(node); /* what had to wait for it is to be said, and large commands are to be taken */
 }
 
 void saving_wait(struct node *node)
@@ -101,10 +102,20 @@ void saving_wait(struct node *node)
 
 void saving_poll(struct node *node)
 {
-    if (node->saving.beside && raftlog_flush_is_over(node->contents.log)) flushed(node);
+    if (node->disk.saving.flushing && raftlog_flush_is_over(node->contents.log)) flushed(node);
 }
 
 uint64_t saving_next_ms(const struct node *node)
 {
-    return node->saving.beside ? node->saving.since_ms + patience_ms(node) : UINT64_MAX;
+    return node->disk.saving.flushing ? node->disk.saving.since_ms + patience_ms(node) : UINT64_MAX;
+}
+
+void saving_start_at(struct node *node, struct raft_hard hard)
+{
+    node->disk.saving.output.hard = hard;
+}
+
+void saving_take_output(struct node *node)
+{
+    raft_output(node->raft, &node->disk.saving.output);
 }

@@ -1,26 +1,32 @@
-/* What a turn has to save, and the flush of it: a part of the node. */
+/* Writes a turn's Raft output to the log, and flushes it in place or on a background thread. */
 #ifndef COORDD_NODE_DISK_SAVING_H
 #define COORDD_NODE_DISK_SAVING_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
+#include "raft/raft.h"
 
 struct node;
 
 struct saving {
-    bool beside;       /* a flush of the log is under way beside the turns */
-    uint64_t since_ms; /* the newest write */
-    uint64_t write_us; /* which took so long, without a flush that is made beside */
-    size_t bytes;      /* of its entries */
-    size_t proposed;   /* bytes, for clients of this node, since then */
+    struct raft_output output;    /* What Raft wants saved and sent in this turn. */
+    bool blocked;                 /* The disk was full, and `output` is still to be saved. */
+    bool flushing;                /* A background flush is in progress. */
+    uint64_t since_ms;            /* When the newest write ended. */
+    uint64_t write_us;            /* The duration of that write, without a background flush. */
+    size_t bytes;                 /* The size of its entries. */
+    uint64_t proposed_bytes_seen; /* proposals.proposed_bytes at that write. */
+    uint64_t flush_us;            /* The duration of the last flush, minus the time for writing its bytes. */
 };
 
-bool saving_turn(struct node *node); /* what the output says; false when the disk has no room */
-/* For a flush beside the turns that takes very long: before the turn looks at the world, or it would answer
- * by times that have passed. */
+/* Sets the term and the vote that the log held at startup. */
+void saving_start_at(struct node *node, struct raft_hard hard);
+void saving_take_output(struct node *node);
+/* Saves the output. Returns false if the disk is full. */
+bool saving_turn(struct node *node);
+/* Blocks on a background flush that has taken too long. Call it before the turn reads the clock, or the turn
+ * would respond with times that have passed. */
 void saving_wait(struct node *node);
-void saving_poll(struct node *node); /* whether a flush beside the turns is over */
+/* Checks whether the background flush has finished. */
+void saving_poll(struct node *node);
 uint64_t saving_next_ms(const struct node *node);
 
 #endif

@@ -1,12 +1,13 @@
 #include "coordd/node/disk/space.h"
 
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
 #include "storage/raftlog.h"
 
 enum space space_of(struct node *node)
 {
-    if (node->commit_blocked || raftlog_full(node->contents.log, node->now_ms)) return SPACE_DISK_FULL;
-    return node->disk.map_full ? SPACE_MAP_FULL : SPACE_AVAILABLE;
+    if (node->disk.committing.blocked || raftlog_full(node->contents.log, node->now_ms))
+        return SPACE_DISK_FULL;
+    return node->disk.health.map_full ? SPACE_MAP_FULL : SPACE_AVAILABLE;
 }
 
 const char *space_detail(enum space space)
@@ -21,7 +22,7 @@ const char *space_detail(enum space space)
  * survives the end of its disk but not the end of its map, so it stops dispatching tasks before that. */
 const char *space_refusal(struct node *node, const struct operation *operation)
 {
-    if ((operation->flags & OPERATION_STARTS_WORK) && node->disk.map_critical)
+    if ((operation->flags & OPERATION_STARTS_WORK) && node->disk.health.map_critical)
         return space_detail(SPACE_MAP_FULL);
     if (!(operation->flags & OPERATION_GROWS)) return NULL;
     enum space space = space_of(node);

@@ -1,8 +1,10 @@
 #include "coordd/node/leader/contacts.h"
 
 #include "base/mutant.h"
+#include "coord/primitive/lease/lease_clock.h"
 #include "coordd/clock.h"
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/wire.h"
 
 enum {
     REQUEST_HEARTBEATS = 2, /* The pause between two requests for a copy. */
@@ -44,11 +46,11 @@ static void advance_heard(const struct node *node, uint64_t *heard_ms, uint64_t 
  */
 static void record_unless_ended(struct node *node, uint64_t lease, int64_t at_ms)
 {
-    if (lease >> LEASE_ENTRY_BITS > node->applied || map_get(&node->contacts.times, lease))
-        record(&node->contacts, lease, at_ms);
+    if (lease >> LEASE_ENTRY_BITS > node->apply.index || map_get(&node->leader.contacts.times, lease))
+        record(&node->leader.contacts, lease, at_ms);
 }
 
-void contacts_discard(struct contacts *contacts)
+static void discard(struct contacts *contacts)
 {
     map_free(&contacts->times);
     buffer_free(&contacts->renewed);
@@ -57,13 +59,20 @@ void contacts_discard(struct contacts *contacts)
     contacts->election.term = 0;
 }
 
+void contacts_discard(struct node *node)
+{
+    discard(&node->leader.contacts);
+}
+
 void contacts_apply(struct node *node, const struct lease_change *changes)
 {
-    for (; changes && (node->contacts.complete || node->contacts.previous); changes = changes->next) {
+    for (; changes && (node->leader.contacts.complete || node->leader.contacts.previous);
+         changes = changes->next) {
         if (!changes->ttl_ms)
-            map_remove(&node->contacts.times, changes->lease);
-        else if (changes->generation > node->contacts.applied) /* The generation is the entry's index. */
-            record(&node->contacts, changes->lease, (int64_t)node->now_ms);
+            map_remove(&node->leader.contacts.times, changes->lease);
+        else if (changes->generation >
+                 node->leader.contacts.applied) /* The generation is the entry's index. */
+            record(&node->leader.contacts, changes->lease, (int64_t)node->now_ms);
     }
 }
 
@@ -73,7 +82,7 @@ void contacts_apply(struct node *node, const struct lease_change *changes)
  * receiver's growing hash table. */
 static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t nonce)
 {
-    const struct contacts *contacts = &node->contacts;
+    const struct contacts *contacts = &node->leader.contacts;
     if (contacts->times.count > CONTACTS_MAX) return;
     struct wire_contact *items = arena_alloc(&node->turn, contacts->times.count * sizeof *items);
     size_t count = 0;
@@ -86,7 +95,7 @@ static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t no
     struct wire_contacts copy = {.term = term,
                                  .nonce = nonce,
                                  .round = contacts->round,
-                                 .applied = node->applied,
+                                 .applied = node->apply.index,
                                  .leaderless_ms = node->now_ms - contacts->heard_ms,
                                  .items = {items, count}};
     node_send(node, to, WIRE_CONTACTS, &copy);
@@ -95,8 +104,8 @@ static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t no
 bool contacts_add_renewal(struct node *node, uint64_t lease)
 {
     if (lease_clock_standing(node->leases, lease) == LEASE_GONE) return false;
-    record(&node->contacts, lease, (int64_t)node->now_ms);
-    if (!node_is_alone(node)) buffer_add(&node->contacts.renewed, &lease, sizeof lease);
+    record(&node->leader.contacts, lease, (int64_t)node->now_ms);
+    if (!node_is_alone(node)) buffer_add(&node->leader.contacts.renewed, &lease, sizeof lease);
     return true;
 }
 
@@ -104,7 +113,7 @@ bool contacts_add_renewal(struct node *node, uint64_t lease)
  * when it could confirm renewals. If the renewals do not fit into a frame, the followers notice the gap. */
 static void announce(struct node *node, uint64_t round)
 {
-    struct contacts *contacts = &node->contacts;
+    struct contacts *contacts = &node->leader.contacts;
     const struct raft_config *config = raft_config_in_force(node->raft);
     size_t count = round > contacts->round ? contacts->renewed.size / sizeof(uint64_t) : 0;
     contacts->heard_ms = node->status.heard_ms < node->now_ms ? node->status.heard_ms : node->now_ms;
@@ -123,8 +132,8 @@ static void announce(struct node *node, uint64_t round)
 
 void contacts_send_message(struct node *node, const struct raft_message *message)
 {
-    const struct contacts *contacts = &node->contacts;
-    bool leads = message->term == node->leader_term;
+    const struct contacts *contacts = &node->leader.contacts;
+    bool leads = message->term == node->leader.term;
     bool is_new = message->round > contacts->round;
     bool is_due = node->now_ms >= contacts->announced_ms + node->settings.heartbeat_ms / 2;
     if (message->kind == RAFT_APPEND && leads && (is_new || is_due))
@@ -137,11 +146,11 @@ void contacts_send_message(struct node *node, const struct raft_message *message
 
 void contacts_receive_request(struct node *node, uint64_t from, const struct wire_contacts_request *request)
 {
-    struct contacts *contacts = &node->contacts;
-    if (!node->leader_term || !contacts->complete || !request->nonce || node->now_ms < contacts->next_ms)
+    struct contacts *contacts = &node->leader.contacts;
+    if (!node->leader.term || !contacts->complete || !request->nonce || node->now_ms < contacts->next_ms)
         return;
     contacts->next_ms = node->now_ms + contacts->times.count / LEASES_PER_MS;
-    send_copy(node, from, node->leader_term, request->nonce);
+    send_copy(node, from, node->leader.term, request->nonce);
 }
 
 /* --- following --- */
@@ -156,7 +165,7 @@ static void reach(struct contacts *contacts, uint64_t term, uint64_t round)
         contacts->previous = true;
         contacts->complete = MUTANT(184);
     } else if (!MUTANT(184)) {
-        contacts_discard(contacts);
+        discard(contacts);
     }
     if (term != contacts->term) contacts->next_ms = 0;
     contacts->term = term;
@@ -165,7 +174,7 @@ static void reach(struct contacts *contacts, uint64_t term, uint64_t round)
 
 void contacts_receive_message(struct node *node, const struct raft_message *message)
 {
-    struct contacts *contacts = &node->contacts;
+    struct contacts *contacts = &node->leader.contacts;
     if (message->kind != RAFT_APPEND || message->term < raft_status(node->raft).term) return;
     reach(contacts, message->term, message->round);
     if (contacts->complete || node->now_ms < contacts->next_ms) return;
@@ -176,7 +185,7 @@ void contacts_receive_message(struct node *node, const struct raft_message *mess
 
 void contacts_receive_renewals(struct node *node, const struct wire_renewals *renewals)
 {
-    struct contacts *contacts = &node->contacts;
+    struct contacts *contacts = &node->leader.contacts;
     const uint64_t *leases = renewals->leases.items;
     if (!contacts->complete || renewals->term != contacts->term || renewals->previous != contacts->round ||
         renewals->round < contacts->round)
@@ -190,12 +199,12 @@ void contacts_receive_renewals(struct node *node, const struct wire_renewals *re
 /* The copy must be made for this process, and cover every round and every entry that this node has seen. */
 static void adopt_leader_copy(struct node *node, const struct wire_contacts *copy)
 {
-    struct contacts *contacts = &node->contacts;
+    struct contacts *contacts = &node->leader.contacts;
     const struct wire_contact *items = copy->items.items;
     if (contacts->complete || copy->nonce != contacts->nonce || copy->term != contacts->term ||
-        copy->round < contacts->round || copy->applied < node->applied)
+        copy->round < contacts->round || copy->applied < node->apply.index)
         return;
-    contacts_discard(contacts);
+    discard(contacts);
     for (size_t i = 0; i < copy->items.count; i++)
         if (items[i].lease) record(contacts, items[i].lease, time_before(node, items[i].age_ms));
     advance_heard(node, &contacts->heard_ms, copy->leaderless_ms);
@@ -208,11 +217,11 @@ static void adopt_leader_copy(struct node *node, const struct wire_contacts *cop
 
 static void merge_voter_copy(struct node *node, uint64_t from, const struct wire_contacts *copy)
 {
-    struct contacts *contacts = &node->contacts;
+    struct contacts *contacts = &node->leader.contacts;
     const struct wire_contact *items = copy->items.items;
     if (copy->term <= contacts->term || copy->term != raft_status(node->raft).term) return;
     if (contacts->election.term != copy->term) {
-        if (!contacts->complete) contacts_discard(contacts);
+        if (!contacts->complete) discard(contacts);
         contacts->election.term = copy->term;
         contacts->election.heard_ms = contacts->heard_ms;
         contacts->election.applied = contacts->election.count = 0;
@@ -241,10 +250,10 @@ void contacts_receive_copy(struct node *node, uint64_t from, const struct wire_c
 
 static bool has_quorum(const struct node *node)
 {
-    const struct contacts *contacts = &node->contacts;
+    const struct contacts *contacts = &node->leader.contacts;
     const struct raft_config *config = raft_config_in_force(node->raft);
     size_t copies = 0;
-    if (contacts->election.term != node->leader_term) return false;
+    if (contacts->election.term != node->leader.term) return false;
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
         if (member->membership != RAFT_VOTER) continue;
@@ -265,7 +274,7 @@ static void record_from_clock(void *contacts, uint64_t lease, int64_t at_ms)
  * that was touched by an entry which no voter's copy covers. */
 bool contacts_start_leading(struct node *node)
 {
-    struct contacts *contacts = &node->contacts;
+    struct contacts *contacts = &node->leader.contacts;
     bool known = has_quorum(node) && !MUTANT(186);
     int64_t leaderless_ms = (int64_t)(node->now_ms - contacts->election.heard_ms);
     uint64_t covered = contacts->complete ? UINT64_MAX : contacts->election.applied;
@@ -275,10 +284,10 @@ bool contacts_start_leading(struct node *node)
             lease_clock_set_last_contact(node->leases, slot->key, time_of(slot) + leaderless_ms,
                                          node->now_ms);
     }
-    contacts_discard(contacts);
+    discard(contacts);
     lease_clock_each_contact(node->leases, record_from_clock, contacts);
     contacts->complete = true;
-    contacts->term = node->leader_term;
+    contacts->term = node->leader.term;
     contacts->round = contacts->next_ms = 0;
     contacts->heard_ms = node->now_ms;
     return known;

@@ -53,6 +53,6 @@ void contacts_apply(struct node *node, const struct lease_change *changes);
 /* Shortens the leases of a new leader's clock if a quorum has complete copies, and makes the clock the new
  * copy. Returns whether there was such a quorum. */
 bool contacts_start_leading(struct node *node);
-void contacts_discard(struct contacts *contacts);
+void contacts_discard(struct node *node);
 
 #endif

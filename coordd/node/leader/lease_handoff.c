@@ -5,9 +5,13 @@
  * here until an entry behind the last one of then is applied: one of another leader, or of this one when it
  * goes on after all. Whoever leads next uses it only if its own term began right behind that last entry, and
  * for leases of the same generation. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/leader/lease_handoff.h"
 
 #include "base/mutant.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+#include "coordd/node/leader/deferred_work.h"
+#include "coordd/node/wire.h"
 
 /* Of very many leases only some are told: all wait for it. The others begin anew. */
 enum { FRAMES_MAX = 16, ITEMS_MAX = 4096 /* in one */ };
@@ -16,63 +20,68 @@ static void tell(struct node *node, const struct raft_status *status)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct lease_silent_item *items = arena_alloc(&node->turn, ITEMS_MAX * sizeof *items);
-    struct wire_remaining_ttls lefts = {status->last_index, status->last_term, {items, 0}};
+    struct wire_remaining_ttls ttls = {status->last_index, status->last_term, {items, 0}};
     size_t place = 0;
     for (int frame = 0; frame < FRAMES_MAX; frame++) {
-        lefts.items.count = lease_clock_lefts(node->leases, &place, node->now_ms, items, ITEMS_MAX);
-        for (size_t i = 0; lefts.items.count && i < config->member_count; i++)
+        ttls.items.count = lease_clock_lefts(node->leases, &place, node->now_ms, items, ITEMS_MAX);
+        for (size_t i = 0; ttls.items.count && i < config->member_count; i++)
             if (config->members[i].node != node->identity.node)
-                node_send(node, config->members[i].node, WIRE_REMAINING_TTLS, &lefts);
+                node_send(node, config->members[i].node, WIRE_REMAINING_TTLS, &ttls);
     }
 }
 
 void lease_handoff_tick(struct node *node)
 {
-    struct lease_handoff *over = &node->handing_over;
+    struct lease_handoff *over = &node->leader.lease_handoff;
     struct raft_status status = raft_status(node->raft);
     bool transfers = raft_transferring(node->raft);
-    if (!node->leader_term || (!transfers && node->applied > over->told_last)) {
-        over->told_last = 0;
-    } else if (transfers && !over->told_last) {
-        over->told_last = status.last_index;
+    if (!node->leader.term || (!transfers && node->apply.index > over->sent_at_index)) {
+        over->sent_at_index = 0;
+    } else if (transfers && !over->sent_at_index) {
+        over->sent_at_index = status.last_index;
         tell(node, &status);
-    } else if (!transfers && over->told_last == status.last_index) {
-        if (node_propose(node, operation_deferred, &(struct deferred_args){0}, 0, 0)) node->deferred_out++;
+    } else if (!transfers && over->sent_at_index == status.last_index) {
+        deferred_work_propose_one(node);
     }
 }
 
-void lease_handoff_receive(struct node *node, const struct wire_remaining_ttls *lefts)
+void lease_handoff_receive(struct node *node, const struct wire_remaining_ttls *ttls)
 {
-    struct lease_handoff *over = &node->handing_over;
-    const struct lease_silent_item *items = lefts->items.items;
-    if (over->last != lefts->last || over->last_term != lefts->last_term) over->lefts.size = 0;
-    over->last = lefts->last;
-    over->last_term = lefts->last_term;
-    for (size_t i = 0; i < lefts->items.count; i++) {
+    struct lease_handoff *over = &node->leader.lease_handoff;
+    const struct lease_silent_item *items = ttls->items.items;
+    if (over->last != ttls->last || over->last_term != ttls->last_term) over->deadlines.size = 0;
+    over->last = ttls->last;
+    over->last_term = ttls->last_term;
+    for (size_t i = 0; i < ttls->items.count; i++) {
         struct lease_silent_item item = items[i];
         item.left_ms += node->now_ms; /* when it is over, by this node's clock */
-        buffer_add(&over->lefts, &item, sizeof item);
+        buffer_add(&over->deadlines, &item, sizeof item);
     }
 }
 
 void lease_handoff_start_leading(struct node *node)
 {
-    struct lease_handoff *over = &node->handing_over;
+    struct lease_handoff *over = &node->leader.lease_handoff;
     const struct raft_entry *before = raft_entry_at(node->raft, node->status.ready_index - 1);
-    const struct lease_silent_item *items = (const void *)over->lefts.data;
+    const struct lease_silent_item *items = (const void *)over->deadlines.data;
     bool holds = MUTANT(181) || (before && before->index == over->last && before->term == over->last_term);
-    for (size_t i = 0; holds && i < over->lefts.size / sizeof *items; i++)
+    for (size_t i = 0; holds && i < over->deadlines.size / sizeof *items; i++)
         lease_clock_is_over(node->leases, items[i].lease, items[i].generation, items[i].left_ms);
-    buffer_free(&over->lefts);
+    buffer_free(&over->deadlines);
     over->last = 0;
 }
 
 /* An expiry is in the log (2a); that it was renewed is to be written down first (7); or the next leader was
  * told how long leases hold (8). */
-bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t came_ms)
+bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t arrived_ms)
 {
-    if (node->applied <= node->handing_over.told_last && !MUTANT(183)) return true;
-    bool heard = !MUTANT(180) && lease_clock_hear(node->leases, lease, came_ms);
-    node->hurry |= heard && lease_clock_any_heard(node->leases);
+    if (node->apply.index <= node->leader.lease_handoff.sent_at_index && !MUTANT(183)) return true;
+    bool heard = !MUTANT(180) && lease_clock_hear(node->leases, lease, arrived_ms);
+    if (heard && lease_clock_any_heard(node->leases)) node_run_again(node);
     return heard || lease_clock_standing(node->leases, lease) == LEASE_EXPIRING;
+}
+
+void lease_handoff_free(struct node *node)
+{
+    buffer_free(&node->leader.lease_handoff.deadlines);
 }

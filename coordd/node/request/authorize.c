@@ -1,19 +1,26 @@
 /* Access control (coord/access.h) at the node that has the client: it puts who asks into the entry, which
  * checks it, and checks by itself what goes through no entry. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/request/authorize.h"
 
 #include "coord/access.h"
-#include "coord/coord.h"
 #include "coord/metrics_access.h"
 #include "coord/primitive/auth.h"
 #include "coord/primitive/backup.h"
 #include "coordd/log.h"
+#include "coordd/node/cluster/foreign_peers.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/members.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/postponed.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/watch/watch.h"
 
 void authorize_identify(struct node *node, struct call *call)
 {
     struct apply apply;
     if (!call->caller || !call->caller->request.size) return;
-    apply_begin(&apply, node->rows, &call->arena, node->applied, 0, 0);
+    apply_begin(&apply, node->rows, &call->arena, node->apply.index, 0, 0);
     apply.caller = call->caller;
     call->by = access_identity(&apply)->name;
 }
@@ -21,7 +28,7 @@ void authorize_identify(struct node *node, struct call *call)
 /* This node has an admin token, and the cluster is about to hear of it: nobody is served before. */
 static bool is_coming(const struct node *node)
 {
-    return node->settings.admin && !node->admission.begun && levels_coming(node, ACCESS_LEVEL);
+    return node->settings.admin && !node->request.authorization.begun && levels_coming(node, ACCESS_LEVEL);
 }
 
 bool authorize_is_ready(const struct node *node)
@@ -64,8 +71,8 @@ static bool is_grave(const struct call *call)
 bool authorize_needs_read_index(struct node *node, const struct call *call)
 {
     struct apply apply;
-    if (!node->admission.on || call->admitted || is_checked_later(call)) return false;
-    apply_begin(&apply, node->rows, &node->arena, node->applied, 0, node_read_time_ms(node));
+    if (!node->request.authorization.on || call->admitted || is_checked_later(call)) return false;
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
     apply.caller = call->caller;
     bool admits = access_admits(&apply, call->operation, call->args);
     arena_reset(&node->arena);
@@ -76,13 +83,13 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
 static void begin(struct node *node)
 {
     static const struct auth_begin_args args;
-    struct authorization *admission = &node->admission;
-    if (!node->settings.admin || admission->begun || !node->session) return;
+    struct authorization *admission = &node->request.authorization;
+    if (!node->settings.admin || admission->begun || !node->request.session.id) return;
     admission->begun = admission->on;
-    if (node->levels.cluster < ACCESS_LEVEL) {
+    if (node->cluster.levels.cluster < ACCESS_LEVEL) {
         if (!admission->warned && !levels_coming(node, ACCESS_LEVEL))
             LOG(WARN, "access control begins when all members of the cluster run this version",
-                {"level", log_number(node->levels.cluster)});
+                {"level", log_number(node->cluster.levels.cluster)});
         admission->warned = true;
     } else if (!admission->proposed) {
         proposals_add_own(node, operation_auth_begin, &args);
@@ -92,24 +99,24 @@ static void begin(struct node *node)
 
 void authorize_set_admins(struct node *node, const struct admin_ids *admins)
 {
-    node->admission.admins = *admins;
-    node->admission.compared_session = 0;
+    node->request.authorization.admins = *admins;
+    node->request.authorization.compared_session = 0;
     watches_admins(node->watches, admins);
 }
 
 /* Keeps the state informed of this node's admin tokens (coord/access_admins.h). */
 static void report_admins(struct node *node)
 {
-    struct authorization *admission = &node->admission;
+    struct authorization *admission = &node->request.authorization;
     struct node_admins report = {node->identity.node,
                                  slice_of(admission->admins.bytes, admission->admins.size)};
     struct apply apply;
     bool loaded = !node->settings.admin || report.ids.size;
-    if (!loaded || !node->session || node->session == admission->compared_session ||
-        node->levels.cluster < ACCESS_ADMINS_LEVEL)
+    if (!loaded || !node->request.session.id || node->request.session.id == admission->compared_session ||
+        node->cluster.levels.cluster < ACCESS_ADMINS_LEVEL)
         return;
-    admission->compared_session = node->session;
-    apply_begin(&apply, node->rows, &node->arena, node->applied, 0, 0);
+    admission->compared_session = node->request.session.id;
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, 0);
     bool reported = access_admins_reported(&apply, &report);
     arena_reset(&node->arena);
     if (!reported) proposals_add_own(node, operation_by_code(AUTH_ADMINS_CODE), &report);
@@ -117,7 +124,7 @@ static void report_admins(struct node *node)
 
 void authorize_refresh(struct node *node)
 {
-    struct authorization *admission = &node->admission;
+    struct authorization *admission = &node->request.authorization;
     uint64_t changed = access_revision(node->rows);
     if (changed == admission->changed) return;
     bool on = access_is_on(node->rows);

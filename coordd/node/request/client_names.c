@@ -1,7 +1,7 @@
 #include "coordd/node/request/client_names.h"
 
 #include "coord/access.h"
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
 
 bool client_names_has(void *context, const char *name)
 {
@@ -10,7 +10,7 @@ bool client_names_has(void *context, const char *name)
     struct arena arena = {0};
     struct apply apply;
     struct caller caller = {.kind = CALLER_CERTIFICATE, .key = slice_text(name)};
-    apply_begin(&apply, node->rows, &arena, node->applied, 0, 0);
+    apply_begin(&apply, node->rows, &arena, node->apply.index, 0, 0);
     apply.caller = &caller;
     const struct identity *identity = access_identity(&apply);
     bool restricted =

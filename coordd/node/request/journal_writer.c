@@ -1,16 +1,18 @@
 /* What this node tells the journal (coord/primitive/journal.h): of its disk and its leadership; as leader, of
  * the members. What came while no leader was known is told when one is. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/request/journal_writer.h"
 
 #include "coord/access.h"
 #include "coord/level.h"
 #include "coord/primitive/journal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/proposals.h"
 
 enum { NOTES_A_SECOND = 4 };
 
 static void tell(struct node *node, const struct journal_entry *entry)
 {
-    if (node->notes.leaving)
+    if (node->request.journal_writer.removing_self)
         node_propose(node, operation_journal_note, entry, 0, 0);
     else
         proposals_add_own(node, operation_journal_note, entry);
@@ -19,7 +21,7 @@ static void tell(struct node *node, const struct journal_entry *entry)
 static void add(struct node *node, enum journal_kind kind, struct slice member, const char *reason,
                 struct slice detail)
 {
-    struct journal_writer *notes = &node->notes;
+    struct journal_writer *notes = &node->request.journal_writer;
     struct journal_entry entry = {.kind = kind,
                                   .path =
                                       arena_printf(&node->turn, "/cluster/members/%.*s", SLICE_ARGS(member)),
@@ -64,15 +66,15 @@ static void note_removed(struct node *node, const struct raft_member *member)
 
 void journal_writer_self_removal(struct node *node, const struct raft_member *self, const struct call *call)
 {
-    node->notes.leaving = true;
+    node->request.journal_writer.removing_self = true;
     note_removed(node, self);
     if (call) journal_writer_action(node, call);
-    node->notes.leaving = false;
+    node->request.journal_writer.removing_self = false;
 }
 
 void journal_writer_members(struct node *node, const struct raft_entry *entry)
 {
-    if (entry->kind != RAFT_CONFIG || !node->leader_term) return;
+    if (entry->kind != RAFT_CONFIG || !node->leader.term) return;
     const struct raft_config *before = raft_config_at(node->raft, entry->index - 1),
                              *now = raft_config_at(node->raft, entry->index);
     for (size_t i = 0; i < now->member_count; i++)

@@ -1,4 +1,4 @@
-#include "coordd/node/node_internal.h"
+#include "coordd/node/request/jwt_callers.h"
 
 #include "base/check.h"
 #include "base/memory.h"
@@ -6,6 +6,11 @@
 #include "coord/primitive/issuer/issuer.h"
 #include "coordd/clock.h"
 #include "coordd/jwt_signature.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/postponed.h"
+
+#include <stdlib.h>
 
 enum { GENERATION_MAX = 32768, QUEUE_MAX = 4096, TURN_BUDGET_US = 2000 };
 
@@ -73,7 +78,7 @@ static void set_caller(struct node *node, struct call *call, struct slice proof,
 /* The proof carries the expiry time, so a cached JWT expires like any other. */
 static bool verify_from_cache(struct node *node, struct call *call)
 {
-    const struct cached *entry = cache_get(&node->jwt_callers, call->bearer->key);
+    const struct cached *entry = cache_get(&node->request.jwt_callers, call->bearer->key);
     if (!entry || entry->revision != issuers_revision(node->rows)) return false;
     set_caller(node, call, slice_of(entry->proof, entry->proof_size), NULL);
     return true;
@@ -81,9 +86,9 @@ static bool verify_from_cache(struct node *node, struct call *call)
 
 static void verify(struct node *node, struct call *call)
 {
-    const struct cached *outdated = cache_get(&node->jwt_callers, call->bearer->key);
+    const struct cached *outdated = cache_get(&node->request.jwt_callers, call->bearer->key);
     struct apply apply;
-    apply_begin(&apply, node->rows, &node->arena, node->applied, 0, node_read_time_ms(node));
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
     struct issuer_verdict verdict =
         issuer_verify(&apply, call->bearer->jwt, outdated ? outdated->key_id : 0, jwt_signature_is_valid);
     set_caller(node, call, verdict.proof, verdict.refusal);
@@ -94,7 +99,7 @@ static void verify(struct node *node, struct call *call)
         entry->key_id = verdict.key_id;
         entry->proof_size = verdict.proof.size;
         memcpy(entry->proof, verdict.proof.data, verdict.proof.size);
-        cache_put(&node->jwt_callers, entry);
+        cache_put(&node->request.jwt_callers, entry);
     }
     arena_reset(&node->arena);
 }
@@ -103,7 +108,7 @@ static void verify(struct node *node, struct call *call)
 
 static void enqueue(struct node *node, struct call *call)
 {
-    struct jwt_callers *callers = &node->jwt_callers;
+    struct jwt_callers *callers = &node->request.jwt_callers;
     if (callers->queued == QUEUE_MAX) {
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many JWTs are waiting to be verified");
         return;
@@ -131,7 +136,7 @@ static bool is_verified(struct node *node, struct call *call)
 
 struct call *jwt_callers_admit(struct node *node, struct call *calls)
 {
-    struct jwt_callers *callers = &node->jwt_callers;
+    struct jwt_callers *callers = &node->request.jwt_callers;
     struct call *ready = NULL, **end = &ready;
     for (struct call *call = calls, *next; call; call = next) {
         next = call->next;
@@ -153,7 +158,7 @@ struct call *jwt_callers_admit(struct node *node, struct call *calls)
         end = &call->next;
     }
     *end = NULL;
-    if (callers->queued) node->hurry = true;
+    if (callers->queued) node_run_again(node);
     return ready;
 }
 
@@ -161,7 +166,7 @@ bool jwt_callers_retry(struct node *node, struct call *call)
 {
     if (!call->bearer || call->issuers_revision == issuers_revision(node->rows)) return false;
     call->doubted = false;
-    node->hurry = true;
+    node_run_again(node);
     postponed_add(node, call);
     return true;
 }
@@ -178,7 +183,7 @@ void jwt_callers_applied(struct node *node, const struct apply *apply)
 
 void jwt_callers_gone(struct node *node, uint64_t number)
 {
-    struct jwt_callers *callers = &node->jwt_callers;
+    struct jwt_callers *callers = &node->request.jwt_callers;
     struct call *previous = NULL, *call = callers->first;
     for (; call && call->number != number; call = call->next) previous = call;
     if (!call) return;
@@ -190,12 +195,13 @@ void jwt_callers_gone(struct node *node, uint64_t number)
 
 void jwt_callers_refuse(struct node *node, enum outcome outcome, const char *detail)
 {
-    while (node->jwt_callers.queued)
-        pending_refuse(node->pending, dequeue(&node->jwt_callers), outcome, detail);
+    while (node->request.jwt_callers.queued)
+        pending_refuse(node->pending, dequeue(&node->request.jwt_callers), outcome, detail);
 }
 
-void jwt_callers_free(struct jwt_callers *callers)
+void jwt_callers_free(struct node *node)
 {
+    struct jwt_callers *callers = &node->request.jwt_callers;
     free_generation(&callers->recent);
     free_generation(&callers->older);
 }

@@ -33,6 +33,6 @@ void jwt_callers_applied(struct node *node, const struct apply *apply);
 /* Ends the queued call of a client that has disconnected. */
 void jwt_callers_gone(struct node *node, uint64_t number);
 void jwt_callers_refuse(struct node *node, enum outcome outcome, const char *detail);
-void jwt_callers_free(struct jwt_callers *callers);
+void jwt_callers_free(struct node *node);
 
 #endif

@@ -10,17 +10,24 @@
  *
  * Streams go into the log in order. So of what was sent before a command that is applied here, whatever is
  * not applied was refused: it makes no difference whether the leader's word of that arrived. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/request/proposals.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/mutant.h"
 #include "coord/access.h"
+#include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"
-#include "coordd/clock.h"
+#include "coordd/node/context.h"
 #include "coordd/node/disk/space.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/session.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
+
+#include <stdlib.h>
 
 enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, REST_MS = 2 };
 
@@ -52,8 +59,9 @@ static void ring_remove(struct proposal *proposal)
     proposal->next->previous = proposal->previous;
 }
 
-void proposals_open(struct proposals *proposals)
+void proposals_open(struct node *node)
 {
+    struct proposals *proposals = &node->request.proposals;
     ring_open(&proposals->queued);
     ring_open(&proposals->sent);
     proposals->own_number = COMMAND_OWN;
@@ -61,14 +69,14 @@ void proposals_open(struct proposals *proposals)
 
 static void add(struct node *node, struct proposal *proposal)
 {
-    node->proposals.count++;
-    ring_add(&node->proposals.queued, proposal);
+    node->request.proposals.count++;
+    ring_add(&node->request.proposals.queued, proposal);
 }
 
 /* With who asks, where access control or the journal wants to know. NULL: none. */
 static const void *guard_of(const struct node *node, struct call *call)
 {
-    bool wanted = call->caller && (node->admission.on || call->caller->request.size);
+    bool wanted = call->caller && (node->request.authorization.on || call->caller->request.size);
     if (!wanted || level_of(node->rows) < ACCESS_LEVEL) return call->guard;
     struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
     struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
@@ -103,7 +111,7 @@ void proposals_add_own(struct node *node, const struct operation *operation, con
     struct proposal *proposal = memory_new(sizeof *proposal);
     proposal->operation = operation;
     proposal->args = record_copy(operation->args, args, &proposal->arena, NULL, NULL);
-    proposal->number = ++node->proposals.own_number;
+    proposal->number = ++node->request.proposals.own_number;
     add(node, proposal);
 }
 
@@ -111,9 +119,9 @@ void proposals_add_own(struct node *node, const struct operation *operation, con
 static void drop(struct node *node, struct proposal *proposal)
 {
     ring_remove(proposal);
-    node->proposals.count--;
-    node->proposals.stream_bytes -= proposal->bytes;
-    if (proposal->term) map_remove(&node->proposals.by_number, proposal->number);
+    node->request.proposals.count--;
+    node->request.proposals.stream_bytes -= proposal->bytes;
+    if (proposal->term) map_remove(&node->request.proposals.by_number, proposal->number);
     if (proposal->call) return;
     arena_free(&proposal->arena);
     free(proposal);
@@ -122,8 +130,8 @@ static void drop(struct node *node, struct proposal *proposal)
 static void queue_again(struct node *node, struct proposal *proposal, struct proposal *before)
 {
     ring_remove(proposal);
-    map_remove(&node->proposals.by_number, proposal->number);
-    node->proposals.stream_bytes -= proposal->bytes;
+    map_remove(&node->request.proposals.by_number, proposal->number);
+    node->request.proposals.stream_bytes -= proposal->bytes;
     proposal->term = proposal->bytes = 0;
     ring_add(before, proposal);
 }
@@ -133,7 +141,7 @@ static void end(struct node *node, struct proposal *proposal, enum outcome outco
 {
     uint64_t number = proposal->number;
     if (!proposal->call && !MUTANT(128)) {
-        queue_again(node, proposal, &node->proposals.queued);
+        queue_again(node, proposal, &node->request.proposals.queued);
         return;
     }
     bool call = proposal->call != NULL;
@@ -148,10 +156,10 @@ static void mark_sent(struct node *node, struct proposal *proposal, uint64_t ter
     ring_remove(proposal);
     proposal->term = term;
     proposal->place = place;
-    proposal->session = node->session;
-    ring_add(&node->proposals.sent, proposal);
-    map_put(&node->proposals.by_number, proposal->number, proposal);
-    if (proposal->call) pending_sent(node->pending, proposal->number, node->session);
+    proposal->session = node->request.session.id;
+    ring_add(&node->request.proposals.sent, proposal);
+    map_put(&node->request.proposals.by_number, proposal->number, proposal);
+    if (proposal->call) pending_sent(node->pending, proposal->number, node->request.session.id);
 }
 
 static const char *no_room(struct node *node, const struct operation *operation, const void *args)
@@ -163,7 +171,7 @@ static bool queues_up(struct node *node, const struct call *call)
 {
     if (!call || !call->operation->queues || call->wait_ms < REST_MS) return false;
     struct apply apply;
-    apply_begin(&apply, node->rows, &node->arena, node->applied, node->applied_term, 0);
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, node->apply.term, 0);
     bool queues = call->operation->queues(&apply, call->args);
     arena_reset(&node->arena);
     return queues;
@@ -172,7 +180,7 @@ static bool queues_up(struct node *node, const struct call *call)
 static bool only_queue(struct node *node)
 {
     enum { LOOKED_AT = 8 }; /* of more a flush is worth it */
-    const struct proposal *head = &node->proposals.queued;
+    const struct proposal *head = &node->request.proposals.queued;
     int count = 0;
     for (const struct proposal *at = head->next; at != head; at = at->next)
         if (++count > LOOKED_AT || !queues_up(node, at->call)) return false;
@@ -184,22 +192,23 @@ static bool only_queue(struct node *node)
  * next. */
 static bool rests(struct node *node)
 {
-    uint64_t until_ms = node->proposals.rest_until_ms;
+    uint64_t until_ms = node->request.proposals.rest_until_ms;
     if (!until_ms) until_ms = node->now_ms + REST_MS;
-    bool rest = node->leader_term && node->now_ms < until_ms && only_queue(node);
-    node->proposals.rest_until_ms = rest ? until_ms : 0;
+    bool rest = node->leader.term && node->now_ms < until_ms && only_queue(node);
+    node->request.proposals.rest_until_ms = rest ? until_ms : 0;
     return rest;
 }
 
 /* What is proposed between two writes fits one frame of the log; the rest stays queued. */
 static bool is_enough(const struct node *node)
 {
-    return node->saving.proposed >= PROPOSED_BYTES_MAX;
+    return node->request.proposals.proposed_bytes - node->disk.saving.proposed_bytes_seen >=
+           PROPOSED_BYTES_MAX;
 }
 
 static void propose_here(struct node *node)
 {
-    struct proposal *head = &node->proposals.queued;
+    struct proposal *head = &node->request.proposals.queued;
     while (head->next != head && !is_enough(node) && !raft_transferring(node->raft)) {
         struct proposal *proposal = head->next;
         const char *refusal = proposal->call ? no_room(node, proposal->operation, proposal->args) : NULL;
@@ -207,9 +216,10 @@ static void propose_here(struct node *node)
             end(node, proposal, OUTCOME_STORAGE_FULL, refusal);
             continue;
         }
-        mark_sent(node, proposal, node->leader_term, 0);
-        CHECK(node_propose(node, proposal->operation, proposal->args, node->session, proposal->number));
-        node->saving.proposed += node->payload.size + PROPOSAL_OVERHEAD;
+        mark_sent(node, proposal, node->leader.term, 0);
+        CHECK(node_propose(node, proposal->operation, proposal->args, node->request.session.id,
+                           proposal->number));
+        node->request.proposals.proposed_bytes += node->payload.size + PROPOSAL_OVERHEAD;
     }
 }
 
@@ -224,7 +234,7 @@ static bool stream_takes_next(const struct proposals *proposals)
  */
 static struct proposal *extend_stream(struct node *node)
 {
-    struct proposals *proposals = &node->proposals;
+    struct proposals *proposals = &node->request.proposals;
     if (!stream_takes_next(proposals)) return &proposals->sent;
     mark_sent(node, proposals->queued.next, proposals->term, proposals->next++);
     return proposals->sent.previous;
@@ -234,7 +244,7 @@ static struct proposal *extend_stream(struct node *node)
  * the one after the last. With `first_time`, queued proposals join the stream as they are needed. */
 static struct proposal *tell(struct node *node, struct proposal *from, bool first_time)
 {
-    struct proposals *proposals = &node->proposals;
+    struct proposals *proposals = &node->request.proposals;
     struct wire_proposal items[FRAME_PROPOSALS];
     struct wire_propose propose = {.term = proposals->term,
                                    .session = proposals->session,
@@ -260,7 +270,7 @@ static struct proposal *tell(struct node *node, struct proposal *from, bool firs
 
 static void tell_from(struct node *node, uint64_t place)
 {
-    struct proposals *proposals = &node->proposals;
+    struct proposals *proposals = &node->request.proposals;
     struct proposal *at = proposals->sent.next;
     while (at != &proposals->sent &&
            (at->term != proposals->term || at->session != proposals->session || at->place < place))
@@ -278,9 +288,9 @@ static bool stream_has_open_ones(const struct proposals *proposals)
 /* Something that changes nothing, for the log to tell by it what became of those before it. */
 static void add_marker(struct node *node)
 {
-    struct wait_cancel_args nothing = {node->session >> LEASE_ENTRY_BITS, END_TIMEOUT, false};
+    struct wait_cancel_args nothing = {node->request.session.id >> LEASE_ENTRY_BITS, END_TIMEOUT, false};
     proposals_add_own(node, operation_wait_cancel, &nothing);
-    struct proposal *queued = &node->proposals.queued, *marker = queued->previous;
+    struct proposal *queued = &node->request.proposals.queued, *marker = queued->previous;
     ring_remove(marker);
     ring_add(queued->next, marker); /* before the commands that wait for room in the stream */
 }
@@ -289,7 +299,7 @@ static void add_marker(struct node *node)
  * again. */
 static void ask_again(struct node *node)
 {
-    struct proposals *proposals = &node->proposals;
+    struct proposals *proposals = &node->request.proposals;
     const struct call *last = proposals->sent.previous->call;
     if (!stream_has_open_ones(proposals) || proposals->term != node->status.term ||
         node->now_ms < proposals->moved_ms + 2 * node->settings.heartbeat_ms)
@@ -303,10 +313,10 @@ static void ask_again(struct node *node)
 
 static void send_to_leader(struct node *node)
 {
-    struct proposals *proposals = &node->proposals;
-    if (proposals->term != node->status.term || proposals->session != node->session) {
+    struct proposals *proposals = &node->request.proposals;
+    if (proposals->term != node->status.term || proposals->session != node->request.session.id) {
         proposals->term = node->status.term;
-        proposals->session = node->session;
+        proposals->session = node->request.session.id;
         proposals->next = 1;
     }
     if (stream_takes_next(proposals)) proposals->moved_ms = node->now_ms;
@@ -317,9 +327,9 @@ static void send_to_leader(struct node *node)
  * still be on its way here. When nothing has come for a while, nobody can tell. */
 static void give_up_former(struct node *node)
 {
-    struct proposal *head = &node->proposals.sent;
-    if (node->now_ms < node->session_since_ms + node_hold_ms(node)) return;
-    while (head->next != head && head->next->session != node->session)
+    struct proposal *head = &node->request.proposals.sent;
+    if (node->now_ms < node->request.session.since_ms + node_hold_ms(node)) return;
+    while (head->next != head && head->next->session != node->request.session.id)
         end(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
 }
 
@@ -327,12 +337,12 @@ void proposals_send(struct node *node)
 {
     if (rests(node)) return;
     if (!node_open_term(node)) return;
-    if (!node->session) {
+    if (!node->request.session.id) {
         if (session_is_late(node)) proposals_refuse(node, OUTCOME_STARTING, NO_SESSION_DETAIL, false);
         return;
     }
     give_up_former(node);
-    if (node->leader_term) {
+    if (node->leader.term) {
         propose_here(node);
         return;
     }
@@ -342,17 +352,17 @@ void proposals_send(struct node *node)
 
 bool proposals_idle(const struct node *node)
 {
-    bool has_next = node->leader_term ? node->proposals.queued.next != &node->proposals.queued
-                                      : stream_takes_next(&node->proposals);
-    return !has_next || !node->session || !node_open_term(node) || raft_transferring(node->raft) ||
-           node->proposals.rest_until_ms || is_enough(node);
+    bool has_next = node->leader.term ? node->request.proposals.queued.next != &node->request.proposals.queued
+                                      : stream_takes_next(&node->request.proposals);
+    return !has_next || !node->request.session.id || !node_open_term(node) || raft_transferring(node->raft) ||
+           node->request.proposals.rest_until_ms || is_enough(node);
 }
 
 uint64_t proposals_next_ms(const struct node *node)
 {
-    const struct proposals *proposals = &node->proposals;
+    const struct proposals *proposals = &node->request.proposals;
     if (proposals->rest_until_ms) return proposals->rest_until_ms;
-    bool questions = !node->leader_term && node_open_term(node) && stream_has_open_ones(proposals);
+    bool questions = !node->leader.term && node_open_term(node) && stream_has_open_ones(proposals);
     return questions ? proposals->moved_ms + 2 * node->settings.heartbeat_ms : UINT64_MAX;
 }
 
@@ -369,9 +379,9 @@ static void end_refused_before(struct node *node, const struct proposal *applied
 
 void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
 {
-    struct proposal *proposal = number ? map_get(&node->proposals.by_number, number) : NULL;
+    struct proposal *proposal = number ? map_get(&node->request.proposals.by_number, number) : NULL;
     if (!proposal || proposal->session != origin) return;
-    node->proposals.moved_ms = node->now_ms;
+    node->request.proposals.moved_ms = node->now_ms;
     if (proposal->place && !MUTANT(145)) end_refused_before(node, proposal);
     drop(node, proposal);
 }
@@ -380,7 +390,7 @@ void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
  * what is queued. */
 void proposals_term_applied(struct node *node, uint64_t term)
 {
-    struct proposals *proposals = &node->proposals;
+    struct proposals *proposals = &node->request.proposals;
     struct proposal *before = proposals->queued.next;
     while (proposals->sent.next != &proposals->sent && proposals->sent.next->term < term)
         queue_again(node, proposals->sent.next, before);
@@ -388,7 +398,7 @@ void proposals_term_applied(struct node *node, uint64_t term)
 
 void proposals_refuse(struct node *node, enum outcome outcome, const char *detail, bool all)
 {
-    struct proposal *head = MUTANT(72) ? &node->proposals.sent : &node->proposals.queued;
+    struct proposal *head = MUTANT(72) ? &node->request.proposals.sent : &node->request.proposals.queued;
     for (struct proposal *at = head->next, *next; at != head; at = next) {
         next = at->next;
         if (at->call && (all || node->now_ms >= at->call->arrived_ms + node_hold_ms(node)))
@@ -398,23 +408,23 @@ void proposals_refuse(struct node *node, enum outcome outcome, const char *detai
 
 void proposals_forget_sent(struct node *node)
 {
-    struct proposal *head = &node->proposals.sent;
+    struct proposal *head = &node->request.proposals.sent;
     while (head->next != head) end(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
 }
 
 void proposals_free(struct node *node)
 {
-    struct proposal *heads[] = {&node->proposals.queued, &node->proposals.sent};
+    struct proposal *heads[] = {&node->request.proposals.queued, &node->request.proposals.sent};
     for (size_t i = 0; i < 2; i++)
         while (heads[i]->next && heads[i]->next != heads[i]) drop(node, heads[i]->next);
-    map_free(&node->proposals.by_number);
+    map_free(&node->request.proposals.by_number);
 }
 
 /* --- the leader's side --- */
 
 static struct follower_stream *stream_of(struct node *node, uint64_t from)
 {
-    struct proposals *proposals = &node->proposals;
+    struct proposals *proposals = &node->request.proposals;
     for (size_t i = 0; i < proposals->stream_count; i++)
         if (proposals->streams[i].node == from) return &proposals->streams[i];
     if (!raft_config_member(raft_config_in_force(node->raft), from)) return NULL;
@@ -430,7 +440,7 @@ static struct follower_stream *stream_of(struct node *node, uint64_t from)
 
 static void expect(struct node *node, const struct follower_stream *stream)
 {
-    struct wire_expect expect = {node->leader_term, stream->session, stream->next};
+    struct wire_expect expect = {node->leader.term, stream->session, stream->next};
     node_send(node, stream->node, WIRE_EXPECT, &expect);
 }
 
@@ -456,9 +466,9 @@ static bool is_answered(struct node *node, const struct follower_stream *stream,
  * end the session by which it holds something by then. */
 void proposals_session(struct node *node, uint64_t from, const struct wire_session *session)
 {
-    struct follower_stream *stream = node->leader_term ? stream_of(node, from) : NULL;
+    struct follower_stream *stream = node->leader.term ? stream_of(node, from) : NULL;
     if (!stream || is_answered(node, stream, session->nonce)) return;
-    if (stream->opens_at > node->applied && !MUTANT(76)) return; /* it is under way */
+    if (stream->opens_at > node->apply.index && !MUTANT(76)) return; /* it is under way */
     struct lease_session_args args = {from, session->nonce, SESSION_TTL_MS};
     stream->nonce = session->nonce;
     stream->opens_at = node_propose(node, operation_lease_session, &args, 0, 0);
@@ -474,7 +484,7 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
     if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
     /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
     if (too_large || no_room(node, operation, args)) {
-        struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader_term};
+        struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader.term};
         node_send(node, stream->node, WIRE_REFUSE, &refuse);
         return true;
     }
@@ -483,7 +493,7 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
 
 void proposals_receive(struct node *node, uint64_t from, const struct wire_propose *propose)
 {
-    if (!node->leader_term || propose->term != node->leader_term) return;
+    if (!node->leader.term || propose->term != node->leader.term) return;
     struct follower_stream *stream = stream_of(node, from);
     bool current = MUTANT(70) || lease_session_of(node->rows, from) == propose->session;
     if (!stream || !current || propose->session < stream->session) return;
@@ -506,8 +516,8 @@ void proposals_receive(struct node *node, uint64_t from, const struct wire_propo
 void proposals_leadership(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    struct wire_expect expect = {.term = node->leader_term, .next = 1};
-    node->proposals.stream_count = 0;
+    struct wire_expect expect = {.term = node->leader.term, .next = 1};
+    node->request.proposals.stream_count = 0;
     for (size_t i = 0; i < config->member_count; i++)
         if (config->members[i].node != node->identity.node)
             node_send(node, config->members[i].node, WIRE_EXPECT, &expect);
@@ -517,16 +527,16 @@ void proposals_leadership(struct node *node)
 
 void proposals_expected(struct node *node, const struct wire_expect *expect)
 {
-    const struct proposals *proposals = &node->proposals;
+    const struct proposals *proposals = &node->request.proposals;
     bool mine = expect->session == proposals->session || expect->session == 0;
-    if (node->leader_term || expect->term != proposals->term || expect->term != node->status.term || !mine)
+    if (node->leader.term || expect->term != proposals->term || expect->term != node->status.term || !mine)
         return;
     if (expect->next < proposals->next) tell_from(node, expect->next);
 }
 
 void proposals_refused(struct node *node, const struct wire_refuse *refuse)
 {
-    struct proposal *proposal = map_get(&node->proposals.by_number, refuse->number);
+    struct proposal *proposal = map_get(&node->request.proposals.by_number, refuse->number);
     if (!proposal || proposal->session != refuse->session || refuse->outcome != OUTCOME_STORAGE_FULL) return;
     if (proposal->term != refuse->term && !MUTANT(74)) return;
     end(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);

@@ -7,6 +7,11 @@
 #include "coordd/node/wire.h"
 #include "raft/raft.h"
 
+enum {
+    PROPOSED_BYTES_MAX = 2 * 1024 * 1024, /* The most that is proposed between two writes of the log. */
+    HELD_MAX = 65536                      /* The most commands that may wait to be committed. */
+};
+
 /* A command of this node's clients, or of the node itself, until its entry is applied here.
  *
  * On a follower it goes to the leader in a stream: (term, session) and its place in it. The leader takes a
@@ -40,11 +45,12 @@ struct proposals {
     size_t stream_bytes;          /* of the proposals that were sent to a leader and are still in `sent` */
     uint64_t moved_ms;            /* when it was last heard to move, or asked about */
     uint64_t rest_until_ms;       /* what is queued waits for more until then; 0: it does not */
+    uint64_t proposed_bytes;      /* The total that this node has appended to the log for its own clients. */
     struct follower_stream streams[RAFT_MEMBERS_MAX];
     size_t stream_count;
 };
 
-void proposals_open(struct proposals *proposals);
+void proposals_open(struct node *node);
 void proposals_add_call(struct node *node, struct call *call);
 void proposals_add_own(struct node *node, const struct operation *operation, const void *args);
 void proposals_send(struct node *node); /* into the log or to the leader, as far as can be now */

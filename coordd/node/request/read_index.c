@@ -4,21 +4,39 @@
  *
  * lib/coord/primitive/lease/README.md: steps 2 and 3. The conditions of a renewal are looked at again after
  * the round. */
-#include "coordd/node/request/renewals.h"
+#include "coordd/node/request/read_index.h"
 
 #include "base/check.h"
 #include "base/memory.h"
 #include "base/mutant.h"
 #include "coord/access.h"
+#include "coord/coord.h"
 #include "coord/level.h"
+#include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/lease/lease.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/backups.h"
+#include "coordd/node/leader/lease_handoff.h"
+#include "coordd/node/request/jwt_callers.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/postponed.h"
+#include "coordd/node/request/renewals.h"
+#include "coordd/node/request/session.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
+#include "coordd/watch/watch.h"
+
+#include <stdlib.h>
 
 _Static_assert(FORWARDED_RESULT_MAX + 64 * 1024 <= PEERS_FRAME_MAX, "a result must fit into a frame");
 #define PASSED_ON (UINT64_C(1) << 62) /* in the numbers of calls, apart from those of cluster_admin.c */
 
-void read_index_open(struct read_index *read_index)
+void read_index_open(struct node *node, uint64_t last_number)
 {
+    struct read_index *read_index = &node->request.read_index;
     read_index->end = &read_index->first;
+    read_index->last_number = last_number;
 }
 
 /* What is still said to the question as it was answers it no more: it was about other leases or times. */
@@ -27,7 +45,7 @@ static void begin_anew(struct read_index *read_index, struct read_request *reque
     map_remove(&read_index->by_number, request->number);
     if (!MUTANT(143)) request->number = ++read_index->last_number;
     request->round = request->sent_ms = 0;
-    request->told = false;
+    request->confirmed = false;
     request->answer = NULL;
 }
 
@@ -42,15 +60,15 @@ static struct read_request *add(struct node *node, enum read_request_kind kind)
 {
     struct read_request *request = memory_new(sizeof *request);
     request->kind = kind;
-    request->number = ++node->questions.last_number;
-    request->came_ms = node->now_ms;
-    append(&node->questions, request);
+    request->number = ++node->request.read_index.last_number;
+    request->arrived_ms = node->now_ms;
+    append(&node->request.read_index, request);
     return request;
 }
 
 static void discard(struct node *node, struct read_request *request)
 {
-    map_remove(&node->questions.by_number, request->number);
+    map_remove(&node->request.read_index.by_number, request->number);
     arena_free(&request->arena);
     free(request);
 }
@@ -59,7 +77,7 @@ void read_index_add_call(struct node *node, struct call *call)
 {
     struct read_request *request = add(node, READ_CALL);
     request->call = call;
-    request->came_ms = call->arrived_ms;
+    request->arrived_ms = call->arrived_ms;
 }
 
 void read_index_renew_session(struct node *node)
@@ -70,12 +88,12 @@ void read_index_renew_session(struct node *node)
 static void begin_apply(struct node *node, struct apply *apply)
 {
     struct state_mark mark = state_mark(node->contents.state);
-    apply_begin(apply, node->rows, &node->arena, node->applied, mark.term, node_read_time_ms(node));
+    apply_begin(apply, node->rows, &node->arena, node->apply.index, mark.term, node_read_time_ms(node));
 }
 
 static void query(struct node *node, struct apply *apply, const struct operation *operation, const void *args)
 {
-    if ((operation->flags & OPERATION_AT_LEADER) && node->leader_term)
+    if ((operation->flags & OPERATION_AT_LEADER) && node->leader.term)
         apply->heartbeats = apply->heartbeats_told = node->heartbeats;
     coord_query(apply, operation, args);
 }
@@ -96,7 +114,7 @@ static void want(struct read_request *request, const uint64_t *leases, size_t co
     request->count = count;
     request->notes = NULL;
     request->leases = arena_alloc(&request->arena, count * sizeof *request->leases);
-    request->lefts_ms = arena_alloc(&request->arena, count * sizeof *request->lefts_ms);
+    request->remaining_ms = arena_alloc(&request->arena, count * sizeof *request->remaining_ms);
     if (count) memcpy(request->leases, leases, count * sizeof *leases);
 }
 
@@ -126,7 +144,7 @@ static void prepare(struct node *node, struct read_request *request)
     struct apply apply;
     switch (request->kind) {
     case READ_SESSION:
-        want(request, &node->session, 1, true);
+        want(request, &(uint64_t){node->request.session.id}, 1, true);
         break;
     case READ_UNRESOLVED:
         want(request, request->unresolved->leases, request->unresolved->count, false);
@@ -161,7 +179,7 @@ static void send_to_leader(struct node *node, struct read_request *request)
                                    request->renews,
                                    {request->leases, request->count},
                                    {request->notes, request->notes ? request->count : 0}};
-    map_put(&node->questions.by_number, request->number, request);
+    map_put(&node->request.read_index.by_number, request->number, request);
     if (!request->sent_ms || MUTANT(67)) request->first_sent_ms = node->now_ms;
     request->sent_ms = node->now_ms;
     if (is_for_leader(request))
@@ -187,10 +205,10 @@ static void open_round(struct node *node, struct read_request *request)
 void read_index_send(struct node *node)
 {
     if (!node_open_term(node)) return;
-    for (struct read_request *request = node->questions.first; request; request = request->next) {
-        if (node->leader_term) {
+    for (struct read_request *request = node->request.read_index.first; request; request = request->next) {
+        if (node->leader.term) {
             if (!request->round) open_round(node, request);
-        } else if (!request->told && request->kind != READ_REMOTE && request->kind != READ_REMOTE_CALL) {
+        } else if (!request->confirmed && request->kind != READ_REMOTE && request->kind != READ_REMOTE_CALL) {
             if (!request->sent_ms) prepare(node, request);
             if (!request->sent_ms || node->now_ms >= request->sent_ms + resend_ms(node))
                 send_to_leader(node, request);
@@ -200,36 +218,38 @@ void read_index_send(struct node *node)
 
 void read_index_restart(struct node *node)
 {
-    struct read_request *request = node->questions.first;
-    node->questions.first = NULL;
-    node->questions.end = &node->questions.first;
+    struct read_request *request = node->request.read_index.first;
+    node->request.read_index.first = NULL;
+    node->request.read_index.end = &node->request.read_index.first;
     for (struct read_request *next; request; request = next) {
         next = request->next;
-        begin_anew(&node->questions, request);
+        begin_anew(&node->request.read_index, request);
         if (request->kind == READ_REMOTE || request->kind == READ_REMOTE_CALL)
             discard(node, request); /* whoever asked asks the next leader */
         else
-            append(&node->questions, request);
+            append(&node->request.read_index, request);
     }
 }
 
-void read_index_receive_reply(struct node *node, const struct wire_read_index_reply *told)
+void read_index_receive_reply(struct node *node, const struct wire_read_index_reply *reply)
 {
-    struct read_request *request = map_get(&node->questions.by_number, told->number);
-    if (!request || is_for_leader(request) || node->leader_term || told->lefts.count != request->count)
+    struct read_request *request = map_get(&node->request.read_index.by_number, reply->number);
+    if (!request || is_for_leader(request) || node->leader.term ||
+        reply->remaining_ms.count != request->count)
         return;
-    map_remove(&node->questions.by_number, request->number);
-    request->told = true;
-    request->index = told->index;
+    map_remove(&node->request.read_index.by_number, request->number);
+    request->confirmed = true;
+    request->index = reply->index;
     if (request->count)
-        memcpy(request->lefts_ms, told->lefts.items, request->count * sizeof *request->lefts_ms);
+        memcpy(request->remaining_ms, reply->remaining_ms.items,
+               request->count * sizeof *request->remaining_ms);
 }
 
 bool read_index_receive_response(struct node *node, const struct wire_answer *wire)
 {
     if (!(wire->number & PASSED_ON)) return false;
-    struct read_request *request = map_get(&node->questions.by_number, wire->number & ~PASSED_ON);
-    if (!request || !is_for_leader(request) || node->leader_term || !outcome_exists(wire->outcome))
+    struct read_request *request = map_get(&node->request.read_index.by_number, wire->number & ~PASSED_ON);
+    if (!request || !is_for_leader(request) || node->leader.term || !outcome_exists(wire->outcome))
         return true;
     struct call *call = request->call;
     const struct record *shape = wire->shape == WIRE_RESULT    ? call->operation->result
@@ -238,13 +258,13 @@ bool read_index_receive_response(struct node *node, const struct wire_answer *wi
     void *data = shape ? arena_alloc(&call->arena, shape->size) : NULL;
     struct slice bytes = arena_copy(&call->arena, wire->data);
     if (shape && !record_decode(shape, data, bytes, &call->arena)) return true;
-    map_remove(&node->questions.by_number, request->number);
+    map_remove(&node->request.read_index.by_number, request->number);
     request->answer = arena_alloc(&call->arena, sizeof *request->answer);
     *request->answer = (struct answer){.outcome = (enum outcome)wire->outcome,
                                        .shape = shape,
                                        .data = data,
                                        .detail = arena_copy(&call->arena, wire->detail)};
-    request->told = true;
+    request->confirmed = true;
     request->index = wire->revision;
     return true;
 }
@@ -255,8 +275,8 @@ static void age_lefts(const struct node *node, struct read_request *request)
 {
     uint64_t since_ms = node->saved_ms - request->first_sent_ms;
     for (size_t i = 0; i < request->count; i++) {
-        uint64_t left_ms = request->lefts_ms[i];
-        request->lefts_ms[i] = left_ms == 0 ? 0 : left_ms > since_ms + 1 ? left_ms - since_ms : 1;
+        uint64_t left_ms = request->remaining_ms[i];
+        request->remaining_ms[i] = left_ms == 0 ? 0 : left_ms > since_ms + 1 ? left_ms - since_ms : 1;
     }
     request->first_sent_ms = node->saved_ms;
 }
@@ -267,7 +287,7 @@ static void age_lefts(const struct node *node, struct read_request *request)
  * room in the question than in that response, so the question fits into a frame. */
 void read_index_receive(struct node *node, uint64_t from, const struct wire_read_index *wire)
 {
-    if (!node->leader_term) return;
+    if (!node->leader.term) return;
     struct read_request *request = add(node, READ_REMOTE);
     request->from = from;
     request->remote_number = wire->number;
@@ -278,8 +298,9 @@ void read_index_receive(struct node *node, uint64_t from, const struct wire_read
 void read_index_receive_call(struct node *node, uint64_t from, const struct operation *operation,
                              const struct wire_call *wire)
 {
-    if (!node->leader_term || operation->kind != OPERATION_QUERY) return;
-    for (const struct read_request *request = node->questions.first; request; request = request->next)
+    if (!node->leader.term || operation->kind != OPERATION_QUERY) return;
+    for (const struct read_request *request = node->request.read_index.first; request;
+         request = request->next)
         if (request->kind == READ_REMOTE_CALL && request->from == from &&
             request->remote_number == wire->number)
             return;
@@ -303,7 +324,7 @@ static void answer_remote_call(struct node *node, struct read_request *request)
     const struct answer *answer = apply.answers;
     struct wire_answer wire = {.number = request->remote_number,
                                .outcome = answer->outcome,
-                               .revision = node->applied,
+                               .revision = node->apply.index,
                                .detail = answer->detail};
     if (answer->shape) {
         wire.shape = answer->shape == request->operation->result ? WIRE_RESULT : WIRE_REFUSAL;
@@ -316,38 +337,12 @@ static void answer_remote_call(struct node *node, struct read_request *request)
     arena_reset(&node->arena);
 }
 
-/* Step 3 for another node's question; false while its leases wait for the log. */
-static bool answer_remote(struct node *node, struct read_request *request)
-{
-    bool waits = false;
-    for (size_t i = 0; request->renews && i < request->count; i++)
-        if (!renewals_may_renew(node, request, i, request->leases[i])) return false;
-    for (size_t i = 0; request->renews && i < request->count; i++)
-        waits |= lease_handoff_delays_renewal(node, request->leases[i], request->came_ms);
-    if (waits) return false;
-    for (size_t i = 0; i < request->count; i++) {
-        bool holds =
-            !request->renews || lease_clock_renew(node->leases, request->leases[i], request->came_ms);
-        node->view.renewals += request->renews && holds;
-        node->view.heartbeats += request->renews && holds && request->notes && request->notes[i].size;
-        if (request->renews && holds)
-            heartbeats_hear(node->heartbeats, request->leases[i], request->came_ms,
-                            request->notes ? request->notes[i] : slice_of(NULL, 0));
-        request->lefts_ms[i] =
-            holds ? lease_clock_remaining(node->leases, request->leases[i], node->saved_ms) : 0;
-    }
-    struct wire_read_index_reply told = {
-        request->remote_number, node->applied, {request->lefts_ms, request->count}};
-    node_send(node, request->from, WIRE_READ_INDEX_REPLY, &told);
-    return true;
-}
-
 /* --- answering the clients --- */
 
 /* A revision that the leader has not reached either is nothing to wait for. */
 static bool refuse_revision(const struct node *node, const struct read_request *request, struct apply *apply)
 {
-    uint64_t reached = node->leader_term ? node->status.last_index : request->index;
+    uint64_t reached = node->leader.term ? node->status.last_index : request->index;
     if (request->call->min_revision <= reached) return false;
     apply_answer(apply, OUTCOME_MIN_REVISION_AHEAD, NULL, NULL);
     return true;
@@ -359,11 +354,12 @@ static void answer_doubted(struct node *node, struct call *call)
     begin_apply(node, &apply);
     apply.caller = call->caller;
     bool admits = access_admits(&apply, call->operation, call->args);
-    if (!admits) pending_reply(node->pending, call, apply.answers, node->applied);
+    if (!admits) pending_reply(node->pending, call, apply.answers, node->apply.index);
     arena_reset(&node->arena);
     if (!admits) return;
     call->doubted = false;
-    call->admitted = node->hurry = true;
+    call->admitted = true;
+    node_run_again(node);
     postponed_add(node, call); /* it comes again with the next turn's */
 }
 
@@ -384,25 +380,25 @@ static bool answer_call(struct node *node, struct read_request *request)
     bool done = true, kept = false;
     if (renewal) {
         done = renewals_done(node, request, &apply);
-        if (!done && !node->leader_term) {
-            begin_anew(&node->questions, request);
-            node->hurry = true;
+        if (!done && !node->leader.term) {
+            begin_anew(&node->request.read_index, request);
+            node_run_again(node);
         }
-    } else if (call->min_revision > node->applied)
+    } else if (call->min_revision > node->apply.index)
         done = refuse_revision(node, request, &apply);
     else
         query(node, &apply, call->operation, call->args);
     if (done) {
         CHECK(apply.answers);
         answer = *apply.answers;
-        bool read = !renewal && call->min_revision <= node->applied;
+        bool read = !renewal && call->min_revision <= node->apply.index;
         kept = read && watches_keep(node->watches, call, &apply, &answer);
     }
     if (done && !kept) {
-        if (renewal && !node->leader_term)
+        if (renewal && !node->leader.term)
             renewals_reply(node, request, &answer);
         else
-            pending_reply(node->pending, call, &answer, node->applied);
+            pending_reply(node->pending, call, &answer, node->apply.index);
     }
     arena_reset(&node->arena);
     return done;
@@ -419,7 +415,7 @@ static void answer_passed_on(struct node *node, struct read_request *request)
         access_admits(&apply, call->operation, call->args); /* the leader does not know who asks */
     if (admitted) apply.answers = request->answer;
     if (!admitted)
-        pending_reply(node->pending, call, apply.answers, node->applied);
+        pending_reply(node->pending, call, apply.answers, node->apply.index);
     else if (call->min_revision > request->index)
         pending_refuse(node->pending, call, OUTCOME_MIN_REVISION_AHEAD, "");
     else if (!watches_keep(node->watches, call, &apply, &answer))
@@ -429,7 +425,7 @@ static void answer_passed_on(struct node *node, struct read_request *request)
 
 static bool answer_one(struct node *node, struct read_request *request)
 {
-    if (!node->leader_term && request->told) age_lefts(node, request);
+    if (!node->leader.term && request->confirmed) age_lefts(node, request);
     if (request->answer) {
         answer_passed_on(node, request);
         return true;
@@ -438,23 +434,27 @@ static bool answer_one(struct node *node, struct read_request *request)
     case READ_CALL:
         return answer_call(node, request);
     case READ_REMOTE:
-        return answer_remote(node, request);
+        return renewals_serve_remote(node, request);
     case READ_REMOTE_CALL:
         answer_remote_call(node, request);
         return true;
     case READ_SESSION:
-        if (node->leader_term && !renewals_may_renew(node, request, 0, node->session)) return false;
-        if (node->leader_term && lease_handoff_delays_renewal(node, node->session, request->came_ms))
+        if (node->leader.term && !renewals_may_renew(node, request, 0, node->request.session.id))
             return false;
-        if (node->leader_term && lease_clock_renew(node->leases, node->session, request->came_ms))
-            session_renewed(node, node->session, request->came_ms + SESSION_TTL_MS);
-        if (!node->leader_term && request->lefts_ms[0])
-            session_renewed(node, request->leases[0], node->saved_ms + request->lefts_ms[0]);
+        if (node->leader.term &&
+            lease_handoff_delays_renewal(node, node->request.session.id, request->arrived_ms))
+            return false;
+        if (node->leader.term &&
+            lease_clock_renew(node->leases, node->request.session.id, request->arrived_ms))
+            session_renewed(node, node->request.session.id, request->arrived_ms + SESSION_TTL_MS);
+        if (!node->leader.term && request->remaining_ms[0])
+            session_renewed(node, request->leases[0], node->saved_ms + request->remaining_ms[0]);
         return true;
     case READ_UNRESOLVED:
-        for (size_t i = 0; node->leader_term && i < request->count; i++)
-            request->lefts_ms[i] = lease_clock_remaining(node->leases, request->leases[i], node->saved_ms);
-        pending_resolve(node->pending, request->unresolved, request->lefts_ms);
+        for (size_t i = 0; node->leader.term && i < request->count; i++)
+            request->remaining_ms[i] =
+                lease_clock_remaining(node->leases, request->leases[i], node->saved_ms);
+        pending_resolve(node->pending, request->unresolved, request->remaining_ms);
         return true;
     }
     return true;
@@ -464,12 +464,12 @@ static bool is_ready(struct node *node, const struct read_request *request)
 {
     bool reads = request->kind == READ_CALL && request->call->operation->kind == OPERATION_QUERY;
     if (reads && node_is_crowded(node)) return false; /* its answer may be one more large one */
-    if (MUTANT(60) && node->leader_term) return true;
+    if (MUTANT(60) && node->leader.term) return true;
     /* Whether something has changed since then, this node's own events tell. */
-    if (request->answer && !node->admission.on && !request->call->since_given) return true;
-    if (node->leader_term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
-    if (node->leader_term) return request->round && request->round <= raft_round_confirmed(node->raft);
-    return request->told && (MUTANT(64) || node->applied >= request->index);
+    if (request->answer && !node->request.authorization.on && !request->call->since_given) return true;
+    if (node->leader.term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
+    if (node->leader.term) return request->round && request->round <= raft_round_confirmed(node->raft);
+    return request->confirmed && (MUTANT(64) || node->apply.index >= request->index);
 }
 
 static void take_unresolved(struct node *node)
@@ -480,22 +480,22 @@ static void take_unresolved(struct node *node)
         struct read_request *request = add(node, READ_UNRESOLVED);
         request->unresolved = unresolved;
         want(request, unresolved->leases, unresolved->count, false);
-        node->hurry = true;
+        node_run_again(node);
     }
 }
 
 void read_index_respond(struct node *node)
 {
     take_unresolved(node);
-    struct read_request *request = node->questions.first;
-    node->questions.first = NULL;
-    node->questions.end = &node->questions.first;
+    struct read_request *request = node->request.read_index.first;
+    node->request.read_index.first = NULL;
+    node->request.read_index.end = &node->request.read_index.first;
     for (struct read_request *next; request; request = next) {
         next = request->next;
         if (is_ready(node, request) && answer_one(node, request))
             discard(node, request);
         else
-            append(&node->questions, request);
+            append(&node->request.read_index, request);
     }
     take_unresolved(node);
 }
@@ -504,7 +504,7 @@ void read_index_respond(struct node *node)
 
 void read_index_client_gone(struct node *node, uint64_t number)
 {
-    for (struct read_request *request = node->questions.first; request; request = request->next)
+    for (struct read_request *request = node->request.read_index.first; request; request = request->next)
         if (request->kind == READ_CALL && request->call->number == number) request->call->last_look = true;
 }
 
@@ -520,31 +520,31 @@ static uint64_t give_up_ms(struct node *node, struct read_request *request)
         if (lease_get(&apply, apply.renewals[i].lease, &row) && row.ttl_ms / 3 < wait_ms)
             wait_ms = row.ttl_ms / 3;
     arena_reset(&node->arena);
-    return request->came_ms + wait_ms;
+    return request->arrived_ms + wait_ms;
 }
 
 static bool gives_up(struct node *node, struct read_request *request)
 {
     if (request->kind != READ_CALL) return false;
-    if (node->now_ms < request->came_ms + node->settings.heartbeat_ms) return false;
+    if (node->now_ms < request->arrived_ms + node->settings.heartbeat_ms) return false;
     if (request->call->operation->kind == OPERATION_RENEWAL) {
         if (!request->give_up_ms) request->give_up_ms = give_up_ms(node, request);
         return node->now_ms >= request->give_up_ms;
     }
-    bool able = !node->unable_since_ms && !session_is_late(node);
-    return !able && node->now_ms >= request->came_ms + node_hold_ms(node);
+    bool able = !node->leader.unknown_since_ms && !session_is_late(node);
+    return !able && node->now_ms >= request->arrived_ms + node_hold_ms(node);
 }
 
 void read_index_reject(struct node *node, enum outcome outcome, const char *detail, bool all)
 {
-    struct read_request *request = node->questions.first;
-    node->questions.first = NULL;
-    node->questions.end = &node->questions.first;
+    struct read_request *request = node->request.read_index.first;
+    node->request.read_index.first = NULL;
+    node->request.read_index.end = &node->request.read_index.first;
     for (struct read_request *next; request; request = next) {
         next = request->next;
         bool calls = request->kind == READ_CALL || (all && request->kind == READ_UNRESOLVED);
         if (!calls || !(all || gives_up(node, request))) {
-            append(&node->questions, request);
+            append(&node->request.read_index, request);
             continue;
         }
         struct call *call = request->kind == READ_CALL ? request->call : request->unresolved->call;
@@ -563,22 +563,24 @@ static void earliest(uint64_t *until_ms, uint64_t at_ms)
 uint64_t read_index_next_ms(const struct node *node)
 {
     uint64_t until_ms = UINT64_MAX;
-    for (const struct read_request *request = node->questions.first; request; request = request->next) {
-        if (!node->leader_term && request->sent_ms && !request->told)
+    for (const struct read_request *request = node->request.read_index.first; request;
+         request = request->next) {
+        if (!node->leader.term && request->sent_ms && !request->confirmed)
             earliest(&until_ms, request->sent_ms + resend_ms(node));
         if (request->kind != READ_CALL) continue;
-        uint64_t look_ms = request->came_ms + node->settings.heartbeat_ms;
+        uint64_t look_ms = request->arrived_ms + node->settings.heartbeat_ms;
         if (node->now_ms < look_ms)
             earliest(&until_ms, look_ms);
         else
             earliest(&until_ms,
-                     request->give_up_ms ? request->give_up_ms : request->came_ms + node_hold_ms(node));
+                     request->give_up_ms ? request->give_up_ms : request->arrived_ms + node_hold_ms(node));
     }
     return until_ms > node->now_ms ? until_ms : node->now_ms + 1;
 }
 
-void read_index_free(struct read_index *read_index)
+void read_index_free(struct node *node)
 {
+    struct read_index *read_index = &node->request.read_index;
     while (read_index->first) {
         struct read_request *request = read_index->first;
         read_index->first = request->next;

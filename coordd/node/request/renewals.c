@@ -3,12 +3,20 @@
 #include "coordd/node/request/renewals.h"
 
 #include "coord/access.h"
+#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+#include "coordd/node/leader/contacts.h"
+#include "coordd/node/leader/lease_handoff.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/wire.h"
 
 /* Which leases the call renews, if it may; else it is answered. */
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply)
 {
     apply->caller = call->caller;
-    if (!node->admission.on || access_admits(apply, call->operation, call->args))
+    if (!node->request.authorization.on || access_admits(apply, call->operation, call->args))
         call->operation->renews(apply, call->args);
 }
 
@@ -26,7 +34,7 @@ bool renewals_may_renew(struct node *node, struct read_request *request, size_t 
     if (lease_clock_standing(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
     if (node_is_alone(node)) return contacts_add_renewal(node, lease);
     request->round = 0;
-    node->hurry = true;
+    node_run_again(node);
     return false;
 }
 
@@ -69,7 +77,7 @@ static bool renewed_there(struct node *node, struct read_request *request, struc
     bool same = request->renews && apply->renewal_count == request->count;
     for (size_t i = 0; same && i < request->count; i++) {
         same = apply->renewals[i].lease == request->leases[i];
-        apply->renewals[i].renewed = request->lefts_ms[i] != 0;
+        apply->renewals[i].renewed = request->remaining_ms[i] != 0;
     }
     if (same) {
         call->operation->renewed(apply, call->args, apply->renewals, apply->renewal_count);
@@ -85,12 +93,38 @@ void renewals_reply(struct node *node, struct read_request *request, const struc
     for (size_t i = 0; i < request->count; i++)
         changes[i] = (struct lease_change){.next = i + 1 < request->count ? &changes[i + 1] : NULL,
                                            .lease = request->leases[i],
-                                           .ttl_ms = request->lefts_ms[i]};
-    pending_reply_knowing(node->pending, request->call, answer, node->applied,
+                                           .ttl_ms = request->remaining_ms[i]};
+    pending_reply_knowing(node->pending, request->call, answer, node->apply.index,
                           request->count ? changes : NULL);
 }
 
 bool renewals_done(struct node *node, struct read_request *request, struct apply *apply)
 {
-    return node->leader_term ? renew_here(node, request, apply) : renewed_there(node, request, apply);
+    return node->leader.term ? renew_here(node, request, apply) : renewed_there(node, request, apply);
+}
+
+/* Step 3 for another node's question; false while its leases wait for the log. */
+bool renewals_serve_remote(struct node *node, struct read_request *request)
+{
+    bool waits = false;
+    for (size_t i = 0; request->renews && i < request->count; i++)
+        if (!renewals_may_renew(node, request, i, request->leases[i])) return false;
+    for (size_t i = 0; request->renews && i < request->count; i++)
+        waits |= lease_handoff_delays_renewal(node, request->leases[i], request->arrived_ms);
+    if (waits) return false;
+    for (size_t i = 0; i < request->count; i++) {
+        bool holds =
+            !request->renews || lease_clock_renew(node->leases, request->leases[i], request->arrived_ms);
+        node->view.renewals += request->renews && holds;
+        node->view.heartbeats += request->renews && holds && request->notes && request->notes[i].size;
+        if (request->renews && holds)
+            heartbeats_hear(node->heartbeats, request->leases[i], request->arrived_ms,
+                            request->notes ? request->notes[i] : slice_of(NULL, 0));
+        request->remaining_ms[i] =
+            holds ? lease_clock_remaining(node->leases, request->leases[i], node->saved_ms) : 0;
+    }
+    struct wire_read_index_reply told = {
+        request->remote_number, node->apply.index, {request->remaining_ms, request->count}};
+    node_send(node, request->from, WIRE_READ_INDEX_REPLY, &told);
+    return true;
 }

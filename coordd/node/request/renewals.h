@@ -1,19 +1,27 @@
+/* Lease renewals: which leases a request renews, and with what result. read_index.c carries the requests. */
 #ifndef COORDD_NODE_REQUEST_RENEWALS_H
 #define COORDD_NODE_REQUEST_RENEWALS_H
 
-#include "coordd/node/node_internal.h"
+#include "coord/apply.h"
+#include "coordd/node/request/read_index.h"
 
-/* Which leases the call renews, if it may; else it is answered. */
+struct node;
+
+/* Puts the leases that the call renews into `apply`, or an error response if the call may not renew them. */
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply);
-/* The leader announces the question's leases with the read round that it has just opened. */
+/* The leader announces the request's leases with the read round that it has just opened. */
 void renewals_announce(struct node *node, struct read_request *request);
-/* Whether the question's round allows the leader to renew `lease`, which is at `position` among its leases.
- * If not, the question gets another round. That happens when an entry has changed the leases since the round
+/* Whether the request's round allows the leader to renew `lease`, which is at `position` among its leases.
+ * If not, the request gets another round. That happens when an entry has changed the leases since the round
  * began. A single node needs no announcement. */
 bool renewals_may_renew(struct node *node, struct read_request *request, size_t position, uint64_t lease);
-/* Here, or by the leader's word. False: it waits for the log, or the leader is to be asked anew. */
+/* Completes a client's renewal, on the leader or with the leader's reply. Returns false if the renewal must wait
+ * for a log entry or for another round, or must be sent to the leader again. */
 bool renewals_done(struct node *node, struct read_request *request, struct apply *apply);
-/* How long the leases hold that the answer names: the leader has just told of them. */
+/* Responds to the client of a follower with the TTLs that the leader has just reported. */
 void renewals_reply(struct node *node, struct read_request *request, const struct answer *answer);
+/* The leader renews the leases of a follower's request, if it is a renewal, and replies with their TTLs.
+ * Returns false while the request must wait. */
+bool renewals_serve_remote(struct node *node, struct read_request *request);
 
 #endif

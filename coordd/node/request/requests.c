@@ -1,22 +1,41 @@
 /* Requests on their way in: commands to the log, queries and renewals to the leader's round, and notices. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/request/requests.h"
 
 #include "base/check.h"
-#include "base/memory.h"
+#include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/offer.h"
-#include "coord/primitive/txn.h"
 #include "coord/primitive/issuer/issuer.h"
+#include "coord/primitive/journal.h"
+#include "coord/primitive/txn.h"
 #include "coordd/log.h"
+#include "coordd/node/cluster/cluster_admin.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/members.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/backups.h"
 #include "coordd/node/disk/space.h"
+#include "coordd/node/leader/expiry.h"
+#include "coordd/node/request/authorize.h"
+#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/jwt_callers.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/postponed.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/request/session.h"
+#include "coordd/node/wire.h"
+#include "coordd/watch/watch.h"
+
+#include <stdlib.h>
 
 /* --- stale reads --- */
 
 /* How old the state may be. */
 static uint64_t age_ms(const struct node *node)
 {
-    if (node->leader_term && raft_config_in_force(node->raft)->member_count == 1) return 0;
-    return node->now_ms > node->current_ms ? node->now_ms - node->current_ms : 0;
+    if (node->leader.term && raft_config_in_force(node->raft)->member_count == 1) return 0;
+    return node->now_ms > node->apply.current_ms ? node->now_ms - node->apply.current_ms : 0;
 }
 
 static void answer_stale(struct node *node, struct call *call)
@@ -25,28 +44,29 @@ static void answer_stale(struct node *node, struct call *call)
     struct apply apply;
     struct state_mark mark = state_mark(node->contents.state);
     call->age_ms = age_ms(node);
-    apply_begin(&apply, node->rows, &node->arena, node->applied, mark.term, node_read_time_ms(node));
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, mark.term, node_read_time_ms(node));
     apply.caller = call->caller;
     coord_query(&apply, call->operation, call->args);
     struct answer answer;
     if (!watches_keep(node->watches, call, &apply, &answer))
-        pending_reply_stale(node->pending, call, &answer, node->applied);
+        pending_reply_stale(node->pending, call, &answer, node->apply.index);
     arena_reset(&node->arena);
 }
 
 static void answer_stale_ones(struct node *node)
 {
-    while (node->stale && !node_is_crowded(node)) {
-        struct call *call = node->stale;
-        node->stale = call->next;
-        if (!node->stale) node->stale_end = &node->stale;
+    while (node->request.stale_reads.first && !node_is_crowded(node)) {
+        struct call *call = node->request.stale_reads.first;
+        node->request.stale_reads.first = call->next;
+        if (!node->request.stale_reads.first)
+            node->request.stale_reads.end = &node->request.stale_reads.first;
         answer_stale(node, call);
     }
 }
 
 static void refuse_stale_ones(struct node *node, enum outcome outcome, const char *detail)
 {
-    for (struct call *call = node->stale, *next; call; call = next) {
+    for (struct call *call = node->request.stale_reads.first, *next; call; call = next) {
         next = call->next;
         pending_refuse(node->pending, call, outcome, detail);
     }
@@ -55,16 +75,16 @@ static void refuse_stale_ones(struct node *node, enum outcome outcome, const cha
 
 void requests_open(struct node *node)
 {
-    node->stale = NULL;
-    node->stale_end = &node->stale;
+    node->request.stale_reads.first = NULL;
+    node->request.stale_reads.end = &node->request.stale_reads.first;
 }
 
 /* --- calls --- */
 
 static bool is_held_too_long(const struct node *node)
 {
-    return node->unable_since_ms &&
-           (node->now_ms >= node->unable_since_ms + node_hold_ms(node) || members_removed(node));
+    return node->leader.unknown_since_ms &&
+           (node->now_ms >= node->leader.unknown_since_ms + node_hold_ms(node) || members_removed(node));
 }
 
 static void take_command(struct node *node, struct call *call)
@@ -74,7 +94,7 @@ static void take_command(struct node *node, struct call *call)
         pending_refuse(node->pending, call, OUTCOME_SENSELESS, keys_error);
     else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
-    else if (node->proposals.count >= HELD_MAX)
+    else if (node->request.proposals.count >= HELD_MAX)
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many requests wait to be committed");
     else
         proposals_add_call(node, call);
@@ -82,10 +102,10 @@ static void take_command(struct node *node, struct call *call)
 
 static void take_read(struct node *node, struct call *call)
 {
-    if (call->stale && call->min_revision <= node->applied) {
+    if (call->stale && call->min_revision <= node->apply.index) {
         call->next = NULL;
-        *node->stale_end = call;
-        node->stale_end = &call->next;
+        *node->request.stale_reads.end = call;
+        node->request.stale_reads.end = &call->next;
     } else if (is_held_too_long(node)) /* what is missing comes with the leader's word */
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
     else
@@ -96,7 +116,8 @@ static bool is_blocked(const struct node *node, const struct call *call)
 {
     bool command = call->operation->kind == OPERATION_COMMAND;
     if (call->operation->kind == OPERATION_STREAM) return false; /* from what is applied */
-    return node->save_blocked && (command ? (call->operation->flags & OPERATION_GROWS) != 0 : !call->stale);
+    return node->disk.saving.blocked &&
+           (command ? (call->operation->flags & OPERATION_GROWS) != 0 : !call->stale);
 }
 
 void requests_calls(struct node *node, struct call *calls)
@@ -131,7 +152,7 @@ void requests_calls(struct node *node, struct call *calls)
  * leader's word on it is asked for in the next turn, which is not to wait for anything. */
 void requests_again(struct node *node, struct call *calls)
 {
-    node->hurry |= calls != NULL;
+    if (calls) node_run_again(node);
     for (struct call *call = calls, *next; call; call = next) {
         next = call->next;
         call->arrived_ms = node->now_ms;
@@ -161,6 +182,42 @@ void requests_hold(struct node *node)
     } else {
         read_index_reject(node, OUTCOME_NO_QUORUM, "the lease was not renewed", false);
     }
+}
+
+void requests_retry_postponed(struct node *node)
+{
+    struct call *calls = postponed_take_all(node);
+    if (calls) requests_calls(node, calls);
+}
+
+/* --- the node's own requests --- */
+
+static void request_session(struct node *node)
+{
+    struct wire_session request = {node->request.session.nonce};
+    if (node->leader.term)
+        proposals_session(node, node->identity.node, &request);
+    else
+        node_send(node, node->status.leader, WIRE_SESSION, &request);
+}
+
+void requests_keep_session(struct node *node)
+{
+    if (!node_open_term(node)) return;
+    if (!node->request.session.id) {
+        if (session_begin_request(node)) request_session(node);
+    } else if (session_begin_renewal(node)) {
+        read_index_renew_session(node);
+    }
+}
+
+/* The end of a wait goes the way of the wait itself. */
+void requests_propose_cancels(struct node *node)
+{
+    enum { CANCEL_BATCH = 1024 };
+    struct wait_cancel_args cancel;
+    for (size_t i = 0; i < CANCEL_BATCH && pending_next_cancel(node->pending, node->now_ms, &cancel); i++)
+        proposals_add_own(node, operation_wait_cancel, &cancel);
 }
 
 /* --- notices --- */
@@ -216,12 +273,11 @@ static void stop(struct node *node)
 {
     LOG(INFO, "stopping: waiting requests are answered 503",
         {"waiting", log_number(pending_waiting(node->pending))});
-    if (node->leader_term && raft_config_in_force(node->raft)->member_count > 1)
+    if (node->leader.term && raft_config_in_force(node->raft)->member_count > 1)
         journal_writer_add(node, JOURNAL_LEADER, "stopping", SLICE("stops, and hands leadership over"));
-    node->stopping = true;
+    node_begin_stopping(node);
     watches_stop(node->watches);
     pending_break(node->pending);
-    node->stopping_ms = node->now_ms;
 }
 
 /* What streams held that have ended is given back. */
@@ -252,7 +308,7 @@ void requests_gone(struct node *node, struct notice *gone)
         levels_client_gone(node, notice->number);
         jwt_callers_gone(node, notice->number);
         backups_client_gone(node, notice->number);
-        for (struct call *call = node->stale; call; call = call->next)
+        for (struct call *call = node->request.stale_reads.first; call; call = call->next)
             call->last_look |= call->number == notice->number;
         free(notice);
     }
@@ -279,7 +335,7 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
             call_free(notice->call);
             break;
         case NOTICE_BARRIER:
-            if (notice->number == node->expiry.number && node->expiry.awaited) node->expiry.awaited--;
+            expiry_barrier_passed(node, notice->number);
             break;
         case NOTICE_ADMIN:
             authorize_set_admins(node, &notice->admins);

@@ -10,10 +10,12 @@
  *    expires (open_session in lease_operations.c).
  * 3. Each session follows a certain one, which the nonce names. So a question for one that comes late, twice,
  *    or to the next leader ends no session that was opened since (proposals_session). */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/request/session.h"
 
 #include "base/mutant.h"
 #include "coordd/clock.h"
+#include "coordd/node/context.h"
+#include "coordd/watch/watch.h"
 
 enum {
     TELL_MS = 250, /* for the api threads to tell clients of an end */
@@ -33,57 +35,65 @@ bool session_follows(uint64_t nonce, uint64_t session)
 }
 
 /* Whenever the leader opens it, that is later than the first asking. */
-static void question(struct node *node)
+bool session_begin_request(struct node *node)
 {
     uint64_t last = lease_session_of(node->rows, node->identity.node);
-    if (node->session_asked_ms &&
-        node->now_ms < node->session_asked_ms + 5 * (uint64_t)node->settings.heartbeat_ms)
-        return;
-    bool first = !node->session_nonce || !session_follows(node->session_nonce, last);
-    if (first) node->session_nonce = nonce_after(last);
-    if (first || MUTANT(142)) node->session_until_ms = node->now_ms + SESSION_TTL_MS;
-    node->session_asked_ms = node->now_ms;
-    struct wire_session question = {node->session_nonce};
-    if (node->leader_term)
-        proposals_session(node, node->identity.node, &question);
-    else
-        node_send(node, node->status.leader, WIRE_SESSION, &question);
+    if (node->request.session.requested_ms &&
+        node->now_ms < node->request.session.requested_ms + 5 * (uint64_t)node->settings.heartbeat_ms)
+        return false;
+    bool first = !node->request.session.nonce || !session_follows(node->request.session.nonce, last);
+    if (first) node->request.session.nonce = nonce_after(last);
+    if (first || MUTANT(142)) node->request.session.until_ms = node->now_ms + SESSION_TTL_MS;
+    node->request.session.requested_ms = node->now_ms;
+    return true;
 }
 
-void requests_keep_session(struct node *node)
+bool session_begin_renewal(struct node *node)
 {
-    if (!node_open_term(node)) return;
-    if (!node->session) {
-        question(node);
-    } else if (node->now_ms >= node->session_renewed_ms + SESSION_TTL_MS / 4) {
-        node->session_renewed_ms = node->now_ms;
-        read_index_renew_session(node);
-    }
+    if (node->now_ms < node->request.session.renewed_ms + SESSION_TTL_MS / 4) return false;
+    node->request.session.renewed_ms = node->now_ms;
+    return true;
+}
+
+void session_opened(struct node *node, uint64_t nonce, uint64_t lease)
+{
+    struct session *session = &node->request.session;
+    if (nonce != session->nonce) return;
+    session->id = lease;
+    session->renewed_ms = session->since_ms = node->now_ms;
+}
+
+void session_end(struct node *node)
+{
+    node->request.session.id = node->request.session.requested_ms = 0;
 }
 
 bool session_is_late(const struct node *node)
 {
-    if (node->session || !node->session_asked_ms) return false;
+    if (node->request.session.id || !node->request.session.requested_ms) return false;
     uint64_t last = lease_session_of(node->rows, node->identity.node),
-             since_ms = node->session_until_ms - SESSION_TTL_MS;
-    return session_follows(node->session_nonce, last) && node->now_ms >= since_ms + node_hold_ms(node);
+             since_ms = node->request.session.until_ms - SESSION_TTL_MS;
+    return session_follows(node->request.session.nonce, last) &&
+           node->now_ms >= since_ms + node_hold_ms(node);
 }
 
 void session_renewed(struct node *node, uint64_t session, uint64_t until_ms)
 {
-    if (session == node->session && until_ms > node->session_until_ms) node->session_until_ms = until_ms;
+    if (session == node->request.session.id && until_ms > node->request.session.until_ms)
+        node->request.session.until_ms = until_ms;
 }
 
 /* The node ends such streams first, the api threads a little later. */
 void session_publish(struct node *node)
 {
-    uint64_t until_ms = node->session ? node->session_until_ms - NODE_TELLS_MS : 0;
+    uint64_t until_ms = node->request.session.id ? node->request.session.until_ms - NODE_TELLS_MS : 0;
     uint64_t held_until_ms = MUTANT(146) ? UINT64_MAX : until_ms ? until_ms + TELL_MS : 0;
-    bool sure = node->saved_ms < until_ms;                                  /* a save may have taken long */
-    if (node->session != node->session_shown) node->session_renewed_ms = 0; /* it may be open since long */
-    node->session_shown = node->session;
-    if (watches_session(node->watches, sure ? node->session : 0, until_ms))
-        node->session_asked_ms = node->saved_ms; /* the next one: they are told before */
+    bool sure = node->saved_ms < until_ms; /* a save may have taken long */
+    if (node->request.session.id != node->request.session.published)
+        node->request.session.renewed_ms = 0; /* it may be open since long */
+    node->request.session.published = node->request.session.id;
+    if (watches_session(node->watches, sure ? node->request.session.id : 0, until_ms))
+        node->request.session.requested_ms = node->saved_ms; /* the next one: they are told before */
     if (node->view.held_until_ms == held_until_ms) return;
     node->view.held_until_ms = held_until_ms;
     mailbox_show(node->settings.mailbox, &node->view);

@@ -9,30 +9,32 @@
  * When that clock says something else than the time of day, the leader sets the time of day. What is less
  * than STEP_MS, and all that it is below level 3, the time of entries makes up for, at most an eighth faster
  * or slower. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/time/entry_time.h"
 
 #include "base/mutant.h"
-#include "coord/wall_time.h"
 #include "coord/level.h"
+#include "coord/wall_time.h"
 #include "coordd/log.h"
+#include "coordd/node/context.h"
+#include "coordd/node/time/wall_clocks.h"
 
 enum { STEP_MS = 1000, SET_AGAIN_MS = 1000 };
 
 static void set(struct node *node, uint64_t time_ms)
 {
-    node->paced_ms = time_ms;
-    node->paced_at_ms = node->now_ms;
+    node->time.entries.paced_ms = time_ms;
+    node->time.entries.paced_at_ms = node->now_ms;
 }
 
 static uint64_t even_ms(const struct node *node)
 {
-    return node->paced_ms + node->now_ms - node->paced_at_ms;
+    return node->time.entries.paced_ms + node->now_ms - node->time.entries.paced_at_ms;
 }
 
 uint64_t entry_time_wall_ms(const struct node *node)
 {
     uint64_t time_ms = node->contents.state ? state_mark(node->contents.state).time_ms : 0;
-    if (node->paced_at_ms && even_ms(node) > time_ms) time_ms = even_ms(node);
+    if (node->time.entries.paced_at_ms && even_ms(node) > time_ms) time_ms = even_ms(node);
     return time_ms + wall_time_ahead_ms(node->rows);
 }
 
@@ -55,15 +57,16 @@ static bool sets_the_clock(const struct node *node)
 uint64_t entry_time_now_ms(struct node *node)
 {
     enum { LOOK_MS = 64 };
-    if (!node->paced_at_ms) {
-        if (!node->clock.known && node->stamped_ms) return node->stamped_ms;
+    if (!node->time.entries.paced_at_ms) {
+        if (!node->time.clock.known && node->time.entries.stamped_ms) return node->time.entries.stamped_ms;
         set(node, wanted_ms(node));
-        node->paced_by_wall = true;
+        node->time.entries.paced_by_wall = true;
     }
-    if (even_ms(node) < node->stamped_ms) set(node, node->stamped_ms);
+    if (even_ms(node) < node->time.entries.stamped_ms) set(node, node->time.entries.stamped_ms);
     uint64_t time_ms = even_ms(node), right_ms = wanted_ms(node);
-    uint64_t by_ms = (node->now_ms - node->paced_at_ms) / 8, off_ms = apart_ms(right_ms, time_ms);
-    if (node->now_ms - node->paced_at_ms < LOOK_MS || !node->clock.known) return time_ms;
+    uint64_t by_ms = (node->now_ms - node->time.entries.paced_at_ms) / 8,
+             off_ms = apart_ms(right_ms, time_ms);
+    if (node->now_ms - node->time.entries.paced_at_ms < LOOK_MS || !node->time.clock.known) return time_ms;
     if (off_ms >= STEP_MS && sets_the_clock(node)) return time_ms;
     if (off_ms < by_ms) by_ms = off_ms;
     time_ms = right_ms > time_ms ? time_ms + by_ms : time_ms - by_ms;
@@ -74,14 +77,14 @@ uint64_t entry_time_now_ms(struct node *node)
 uint64_t entry_time_next(struct node *node)
 {
     uint64_t time_ms = entry_time_now_ms(node);
-    if (time_ms > node->stamped_ms) node->stamped_ms = time_ms;
-    return node->stamped_ms;
+    if (time_ms > node->time.entries.stamped_ms) node->time.entries.stamped_ms = time_ms;
+    return node->time.entries.stamped_ms;
 }
 
 /* What this node stamped before on entries that nobody committed is gone with them. */
 void entry_time_start_leading(struct node *node, uint64_t committed_ms)
 {
-    node->stamped_ms = committed_ms;
+    node->time.entries.stamped_ms = committed_ms;
 }
 
 /* The entry may have been long on its way: the leader's time is at least what it says, and what has passed
@@ -89,23 +92,25 @@ void entry_time_start_leading(struct node *node, uint64_t committed_ms)
  * first that cannot be old, or whatever came after this process led. */
 void entry_time_follow(struct node *node, uint64_t stamp_ms)
 {
-    if (node->leader_term || (!node->session && !node->paced_at_ms)) return;
-    bool kept = node->paced_at_ms && !node->paced_by_wall;
+    if (node->leader.term || (!node->request.session.id && !node->time.entries.paced_at_ms)) return;
+    bool kept = node->time.entries.paced_at_ms && !node->time.entries.paced_by_wall;
     uint64_t right_ms = wanted_ms(node), most_ms = kept ? even_ms(node) : stamp_ms;
     uint64_t time_ms = right_ms < most_ms ? right_ms : most_ms;
     set(node, time_ms > stamp_ms ? time_ms : stamp_ms);
-    node->paced_by_wall = false;
-    if (MUTANT(127)) node->paced_at_ms = 0;
+    node->time.entries.paced_by_wall = false;
+    if (MUTANT(127)) node->time.entries.paced_at_ms = 0;
 }
 
 void entry_time_propose_wall_time(struct node *node)
 {
     uint64_t time_ms = entry_time_now_ms(node), off_ms = apart_ms(wanted_ms(node), time_ms);
-    if (!node->clock.known || off_ms < STEP_MS || !sets_the_clock(node)) return;
-    if (node->clock.set_ms && node->now_ms < node->clock.set_ms + SET_AGAIN_MS) return;
+    if (!node->time.clock.known || off_ms < STEP_MS || !sets_the_clock(node)) return;
+    if (node->time.entries.wall_time_set_ms &&
+        node->now_ms < node->time.entries.wall_time_set_ms + SET_AGAIN_MS)
+        return;
     struct clock_set_args args = {wall_clocks_right_ms(node)};
     if (!node_propose(node, operation_clock_set, &args, 0, 0)) return;
-    node->clock.set_ms = node->now_ms;
+    node->time.entries.wall_time_set_ms = node->now_ms;
     LOG(INFO, "the time of day is set as the right clock says",
         {wanted_ms(node) > time_ms ? "forward_ms" : "back_ms", log_number(off_ms)});
 }

@@ -7,49 +7,55 @@
  * nobody else's time, when most are corrected all follow, and where all differ it stays, whoever is heard.
  *
  * A node whose clock is wrong reckons with the right one (stamps.c), says so, and hands leadership over. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/time/wall_clocks.h"
 
 #include "coordd/clock.h"
 #include "coordd/log.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/node/time/entry_time.h"
+#include "coordd/node/wire.h"
 
 enum {
     WRONG_MS = 1000,
-    WAY_MS = 500,     /* there and back, at most */
-    HEARD_MS = 5000,  /* a word is that old at most */
-    LEADS_MS = 3000,  /* with a wrong clock, before it hands over */
-    AGAIN_MS = 10000, /* until it tries again */
+    WAY_MS = 500,    /* there and back, at most */
+    HEARD_MS = 5000, /* a word is that old at most */
 };
 
-void wall_clocks_report(const struct peer_info *other, struct wire_clock *told)
+void wall_clocks_report(const struct peer_info *other, struct wire_clock *report)
 {
-    *told = (struct wire_clock){.wall_ms = wallclock_ms(), .steady_ms = boottime_ms()};
+    *report = (struct wire_clock){.wall_ms = wallclock_ms(), .steady_ms = boottime_ms()};
     if (!other || !other->clock.steady_ms) return;
-    told->back_ms = other->clock.steady_ms;
-    told->kept_ms = told->steady_ms - other->clock.came_ms;
+    report->back_ms = other->clock.steady_ms;
+    report->kept_ms = report->steady_ms - other->clock.received_ms;
 }
 
-static void take(struct peer_clock *clock, const struct wire_clock *told)
+static void take(struct peer_clock *clock, const struct wire_clock *report)
 {
     uint64_t now_ms = boottime_ms();
-    int64_t way_ms = (int64_t)(now_ms - told->back_ms - told->kept_ms);
-    clock->steady_ms = told->steady_ms;
-    clock->came_ms = now_ms;
-    if (!told->back_ms || way_ms > WAY_MS || way_ms < -WAY_MS) return;
-    clock->wall_ms = told->wall_ms + (uint64_t)(way_ms > 0 ? way_ms / 2 : 0);
+    int64_t way_ms = (int64_t)(now_ms - report->back_ms - report->kept_ms);
+    clock->steady_ms = report->steady_ms;
+    clock->received_ms = now_ms;
+    if (!report->back_ms || way_ms > WAY_MS || way_ms < -WAY_MS) return;
+    clock->wall_ms = report->wall_ms + (uint64_t)(way_ms > 0 ? way_ms / 2 : 0);
     clock->read_ms = now_ms;
 }
 
 /* Its greeting has come before. */
-void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clock *told)
+void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clock *report)
 {
-    for (size_t i = 0; i < PEER_INFO_MAX; i++)
-        if (node->levels.heard[i].node == from) take(&node->levels.heard[i].clock, told);
+    for (size_t i = 0; i < PEER_INFO_MAX; i++) {
+        if (node->cluster.peer_infos.slots[i].node != from) continue;
+        struct peer_clock clock = node->cluster.peer_infos.slots[i].clock;
+        take(&clock, report);
+        peer_info_set_clock(node, i, &clock);
+    }
 }
 
 /* As this turn began: its clock may have jumped since. */
 uint64_t wall_clocks_right_ms(const struct node *node)
 {
-    return node->clock.right_ms;
+    return node->time.clock.right_ms;
 }
 
 /* --- which one is right --- */
@@ -102,32 +108,32 @@ static bool is_voter(const struct raft_config *config, uint64_t id)
 static bool is_known(struct node *node, size_t voters, size_t heard)
 {
     bool most = 2 * heard > voters;
-    node->clock.heard_most |= most;
-    return most || (!node->clock.heard_most && boottime_ms() >= node->opened_ms + HEARD_MS);
+    node->time.clock.heard_most |= most;
+    return most || (!node->time.clock.heard_most && boottime_ms() >= node->opened_ms + HEARD_MS);
 }
 
 /* Voters that were not heard, where the cluster's time so far is worth something: not while this process has
  * seen none that was new, nor where nobody tells of clocks. */
 static size_t silent_of(const struct node *node, size_t voters, size_t heard)
 {
-    return node->paced_at_ms && node->clock.heard_most ? voters - heard : 0;
+    return node->time.entries.paced_at_ms && node->time.clock.heard_most ? voters - heard : 0;
 }
 
 void wall_clocks_refresh(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    struct own_clock *clock = &node->clock;
-    struct peer_info *others[RAFT_MEMBERS_MAX];
+    struct own_clock *clock = &node->time.clock;
+    size_t slots[RAFT_MEMBERS_MAX];
     int64_t clocks_ms[RAFT_MEMBERS_MAX], voting_ms[RAFT_MEMBERS_MAX + 1] = {0};
     uint64_t now_ms = boottime_ms(), wall_ms = wallclock_ms();
     size_t count = 0, voters = 0, heard = is_voter(config, node->identity.node);
     for (size_t i = 0; i < config->member_count; i++) voters += config->members[i].membership == RAFT_VOTER;
     for (size_t i = 0; i < PEER_INFO_MAX; i++) {
-        struct peer_info *other = &node->levels.heard[i];
+        const struct peer_info *other = &node->cluster.peer_infos.slots[i];
         bool counts = other->clock.read_ms && now_ms < other->clock.read_ms + HEARD_MS &&
                       raft_config_member(config, other->node);
         if (!counts || count == RAFT_MEMBERS_MAX) continue;
-        others[count] = other;
+        slots[count] = i;
         clocks_ms[count] = (int64_t)(other->clock.wall_ms + now_ms - other->clock.read_ms - wall_ms);
         if (is_voter(config, other->node)) voting_ms[heard++] = clocks_ms[count];
         count++;
@@ -137,30 +143,14 @@ void wall_clocks_refresh(struct node *node)
     if (!heard) heard = 1; /* no voter's: its own, which is 0 ahead of itself */
     int64_t right_ms = clock->known ? right_of(node, voting_ms, heard, silent, wall_ms) : -clock->ahead_ms;
     for (size_t i = 0; clock->known && i < count; i++) {
-        others[i]->clock.ahead_ms = clocks_ms[i] - right_ms;
-        judge(node, others[i]->node, others[i]->clock.ahead_ms, &others[i]->clock.wrong);
+        const struct peer_info *other = &node->cluster.peer_infos.slots[slots[i]];
+        struct peer_clock judged = other->clock;
+        judged.ahead_ms = clocks_ms[i] - right_ms;
+        judge(node, other->node, judged.ahead_ms, &judged.wrong);
+        peer_info_set_clock(node, slots[i], &judged);
     }
     clock->ahead_ms = -right_ms;
     clock->right_ms = wall_ms + (uint64_t)right_ms;
     judge(node, node->identity.node, clock->ahead_ms, &clock->wrong);
     node->view.clock_ahead_ms = clock->ahead_ms;
-}
-
-/* --- who leads --- */
-
-/* Whoever asked for this leader, or for want of a better one at first, sees it lead for a moment. */
-void succession_check_clock(struct node *node)
-{
-    struct own_clock *clock = &node->clock;
-    if (!clock->wrong || clock->leads_in != node->leader_term) {
-        clock->leads_in = node->leader_term;
-        clock->leave_ms = node->now_ms + LEADS_MS;
-    }
-    if (!clock->wrong || node->now_ms < clock->leave_ms || raft_transferring(node->raft)) return;
-    clock->leave_ms = node->now_ms + AGAIN_MS;
-    uint64_t heir = succession_pick(node);
-    if (!heir || raft_transfer(node->raft, heir) != RAFT_ACCEPTED) return;
-    node->hands_over = "clock_wrong";
-    LOG(WARN, "the clock is wrong: handing leadership to a node whose clock is right",
-        {"to", node_member_name(node, heir)});
 }

@@ -194,7 +194,7 @@ static void use(struct holder *holder)
     holder->next_ms = world.now_ms + 100;
     if (!connection_ask(&holder->uses, call)) return;
     const struct node *node = holder->uses.at->node;
-    holder->checks = node && node->admission.on;
+    holder->checks = node && node->request.authorization.on;
 }
 
 static void used(struct connection *connection, const struct call *call)

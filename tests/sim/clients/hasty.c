@@ -40,7 +40,7 @@ static struct connection dead = {.who = CLIENTS_MAX, .told = told, .lost = lost}
 static struct sim_node *leader(void)
 {
     for (size_t n = 1; n <= world.node_count; n++)
-        if (nodes[n].node && nodes[n].node->leader_term) return &nodes[n];
+        if (nodes[n].node && nodes[n].node->leader.term) return &nodes[n];
     return NULL;
 }
 
@@ -71,7 +71,7 @@ static void note_restarts(const struct sim_node *sim, bool changed)
     for (size_t n = 1; n <= world.node_count; n++) {
         if (!nodes[n].node) continue;
         if (changed && following[n] != nodes[n].process) forgotten_ms = world.now_ms;
-        if (sim && nodes[n].node->session) following[n] = nodes[n].process;
+        if (sim && nodes[n].node->request.session.id) following[n] = nodes[n].process;
     }
 }
 
@@ -140,11 +140,11 @@ void hasty_step(void)
     struct sim_node *sim = leader();
     if (world.now_ms > led_ms + ALONE_MS) since_ms = world.now_ms;
     if (sim && sim->busy_until_ms < world.now_ms + ALONE_MS) led_ms = world.now_ms; /* its disk may hang */
-    bool changed = sim && sim->node->leader_term != term;
+    bool changed = sim && sim->node->leader.term != term;
     if (world.now_ms <= UNTIL_MS) count_leaderless_time(sim, changed);
     note_restarts(sim, changed);
     if (changed) {
-        term = sim->node->leader_term;
+        term = sim->node->leader.term;
         next_ms = world.now_ms + 600 + draw(900);
     }
     world.fault_at_ms = world.now_ms + 1000;

@@ -95,7 +95,7 @@ void holders_judge(const struct listener *listener, struct slice line)
         snprintf(path, sizeof path, "%s%.*s", believers_root(listener->asked->operation),
                  SLICE_ARGS(view_text(listener->asked->operation->args, listener->asked->args, "name")));
     const struct grant *grant = ledger_grant(ledger_thing(slice_of(path, (size_t)size)), token_in(line));
-    bool known = grant && (grant->over_index <= sim_current->node->applied || !world.faults.wild_clocks);
+    bool known = grant && (grant->over_index <= sim_current->node->apply.index || !world.faults.wild_clocks);
     if (known && grant->over && !grant->ordered && ledger_lease_over(grant->lease))
         sim_fail("c%u is told that it holds %s, by a session of %s that is over", listener->who, path,
                  sim_current->name);

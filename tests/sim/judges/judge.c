@@ -297,20 +297,23 @@ static void check_leader(struct sim_node *sim, const struct raft_status *status)
 
 static void note_situations(struct sim_node *sim, const struct node *node)
 {
-    bool expiring = node->expiry.stage != EXPIRY_IDLE;
-    if (node->leader_gone && node->role_seen != RAFT_FOLLOWER) mark(MARK_LEADER_GONE);
-    if (node->output.truncates && node->output.entry_count) mark(MARK_LOG_SUFFIX_REPLACED);
-    if (sim->seen_expiring && sim->seen_leadership && !node->leader_term) mark(MARK_EXPIRY_ABORTED);
-    if (sim->seen_session && !node->session) mark(MARK_SESSION_LOST);
-    if (sim->seen_session != node->session)
-        sim_trace("%s: session L%llx", sim->name, (unsigned long long)node->session);
-    for (const struct read_request *question = node->questions.first; question; question = question->next)
+    bool expiring = node->leader.expiry.stage != EXPIRY_IDLE;
+    if (node->leader.exited_leader && node->leader.seen_role != RAFT_FOLLOWER) mark(MARK_LEADER_GONE);
+    if (node->disk.saving.output.truncates && node->disk.saving.output.entry_count)
+        mark(MARK_LOG_SUFFIX_REPLACED);
+    if (sim->seen_expiring && sim->seen_leadership && !node->leader.term) mark(MARK_EXPIRY_ABORTED);
+    if (sim->seen_session && !node->request.session.id) mark(MARK_SESSION_LOST);
+    if (sim->seen_session != node->request.session.id)
+        sim_trace("%s: session L%llx", sim->name, (unsigned long long)node->request.session.id);
+    for (const struct read_request *question = node->request.read_index.first; question;
+         question = question->next)
         if (question->kind == READ_UNRESOLVED) mark(MARK_ANSWER_ASKED_FOR_LEASE);
-    const struct proposal *queued = node->proposals.queued.next;
-    if (queued != &node->proposals.queued && queued->session && !queued->term) mark(MARK_PROPOSAL_SENT_AGAIN);
+    const struct proposal *queued = node->request.proposals.queued.next;
+    if (queued != &node->request.proposals.queued && queued->session && !queued->term)
+        mark(MARK_PROPOSAL_SENT_AGAIN);
     sim->seen_expiring = expiring;
-    sim->seen_session = node->session;
-    sim->seen_leadership = node->leader_term;
+    sim->seen_session = node->request.session.id;
+    sim->seen_leadership = node->leader.term;
 }
 
 static bool change_is_open(void)
@@ -332,8 +335,8 @@ void judge_applied(struct sim_node *sim)
         if (change_is_open()) mark(MARK_SNAPSHOT_DURING_CHANGE);
         first = node->view.first_index;
     }
-    for (uint64_t index = first; index <= node->applied; index++) judge_entry(sim, index);
-    sim->seen_applied = node->applied;
+    for (uint64_t index = first; index <= node->apply.index; index++) judge_entry(sim, index);
+    sim->seen_applied = node->apply.index;
 }
 
 void judge_node(struct sim_node *sim)
@@ -353,11 +356,13 @@ void judge_node(struct sim_node *sim)
     judge_unanswered(sim);
     sim->seen_leader = status.role == RAFT_LEADER;
     if (status.term < sim->seen_term) sim_fail("%s: the term fell", sim->name);
-    bool saved = !node->save_blocked && !node->saving.beside; /* else it was never said to anybody */
+    bool saved =
+        !node->disk.saving.blocked && !node->disk.saving.flushing; /* else it was never said to anybody */
     if (saved) sim->seen_term = status.term;
-    if (node->applied > status.commit || status.commit > status.last_index)
-        sim_fail("%s: applied %llu, committed %llu, last %llu", sim->name, (unsigned long long)node->applied,
-                 (unsigned long long)status.commit, (unsigned long long)status.last_index);
+    if (node->apply.index > status.commit || status.commit > status.last_index)
+        sim_fail("%s: applied %llu, committed %llu, last %llu", sim->name,
+                 (unsigned long long)node->apply.index, (unsigned long long)status.commit,
+                 (unsigned long long)status.last_index);
     if (node->view.first_index > sim->seen_base + 1) {
         mark(MARK_LOG_TRIMMED);
         sim->seen_base = node->view.first_index - 1;
@@ -368,8 +373,8 @@ void judge_node(struct sim_node *sim)
         if (status.change_index < sim->seen_change) mark(MARK_CHANGE_UNDONE);
         sim->seen_change = status.change_index;
     }
-    if (node->applied && rows_digest(node->rows) != judge.entries[node->applied - 1].digest)
-        sim_fail("%s: another state after entry %llu", sim->name, (unsigned long long)node->applied);
+    if (node->apply.index && rows_digest(node->rows) != judge.entries[node->apply.index - 1].digest)
+        sim_fail("%s: another state after entry %llu", sim->name, (unsigned long long)node->apply.index);
     schemes_turn(sim);
 }
 

@@ -20,8 +20,8 @@ void judge_time_turn(const struct sim_node *sim)
         seen[sim->number].process = node;
         seen[sim->number].keeps_time = false;
     }
-    if (node->leader_term && seen[sim->number].keeps_time) map_put(&terms, node->leader_term, &terms);
-    seen[sim->number].keeps_time |= !node->leader_term && node->session;
+    if (node->leader.term && seen[sim->number].keeps_time) map_put(&terms, node->leader.term, &terms);
+    seen[sim->number].keeps_time |= !node->leader.term && node->request.session.id;
 }
 
 void judge_time_entry(const struct raft_entry *entry, uint64_t time_ms)

@@ -7,7 +7,7 @@ enum { DARK_MS = 8000 };
 void judge_unanswered(const struct sim_node *sim)
 {
     const struct node *node = sim->node;
-    const struct proposal *sent = &node->proposals.sent;
+    const struct proposal *sent = &node->request.proposals.sent;
     if (!world.calm || world.now_ms < world.answers_from_ms + DARK_MS || !sim_is_member(sim)) return;
     for (const struct proposal *at = sent->next; at != sent; at = at->next)
         if (at->call && node->now_ms > at->call->arrived_ms + DARK_MS)

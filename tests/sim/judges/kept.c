@@ -28,7 +28,7 @@ static bool stands_still(const struct sim_node *sim)
 static bool leads(const struct sim_node *sim)
 {
     const struct node *node = sim->node;
-    if (!node || !node->leader_term || node->save_blocked || stands_still(sim)) return false;
+    if (!node || !node->leader.term || node->disk.saving.blocked || stands_still(sim)) return false;
     return node->now_ms - raft_quorum_heard_ms(node->raft) < ALONE_MS;
 }
 
@@ -56,11 +56,11 @@ static void note_leader(void)
     static uint64_t office;
     const struct node *leader = NULL;
     for (size_t n = 1; n <= world.node_count; n++)
-        if (leads(&nodes[n]) && (!leader || nodes[n].node->leader_term > leader->leader_term))
+        if (leads(&nodes[n]) && (!leader || nodes[n].node->leader.term > leader->leader.term))
             leader = nodes[n].node;
-    if (any_stands_still() || !leader || leader->leader_term != office || !commits(&leader->status))
+    if (any_stands_still() || !leader || leader->leader.term != office || !commits(&leader->status))
         steady_ms = world.now_ms;
-    office = leader ? leader->leader_term : 0;
+    office = leader ? leader->leader.term : 0;
 }
 
 /* It takes a few entries, each of which waits for disks. */
@@ -87,7 +87,7 @@ static void note_nodes_behind(void)
 {
     static uint64_t last_index;
     for (size_t n = 1; n <= world.node_count; n++)
-        if (nodes[n].node && nodes[n].node->applied < last_index) behind_ms[n] = world.now_ms;
+        if (nodes[n].node && nodes[n].node->apply.index < last_index) behind_ms[n] = world.now_ms;
     last_index = judge_last();
 }
 

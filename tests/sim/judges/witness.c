@@ -362,16 +362,16 @@ void witness_turn(struct sim_node *sim)
     struct watched *watch = watched_by(sim);
     const struct node *node = sim->node;
     const struct raft *raft = node->raft;
-    const struct raft_output *output = &node->output;
+    const struct raft_output *output = &node->disk.saving.output;
     if (!watch->running) {
         begin(sim, raft);
         return;
     }
     disk_flushed(sim);
     bool blocked = watch->blocked;
-    watch->blocked = node->save_blocked;
+    watch->blocked = node->disk.saving.blocked;
     if (!blocked) check_said(sim, output->now, output->now_count);
-    if (node->save_blocked) return;
+    if (node->disk.saving.blocked) return;
     disk_written(sim, raft);
     check_said(sim, output->after, output->after_count);
     if (raft_is_saved(raft)) check_config(sim, raft);
@@ -394,7 +394,8 @@ void witness_died(struct sim_node *sim)
     struct watched *watch = watched_by(sim);
     const struct raft *raft = sim->node ? sim->node->raft : NULL;
     if (raft && watch->running) disk_flushed(sim);
-    bool saved = raft && watch->running && !raft->saving && !raft->flushing && !sim->node->save_blocked;
+    bool saved =
+        raft && watch->running && !raft->saving && !raft->flushing && !sim->node->disk.saving.blocked;
     if (saved) disk_written(sim, raft);
     watch->written.flushing = false;
     watch->running = false;

@@ -114,13 +114,13 @@ static uint64_t newest_config(const struct watched *watch, uint64_t index)
 static void note_written(struct sim_node *sim, const struct raft *raft)
 {
     struct written *written = &watched_by(sim)->written;
-    const struct raft_output *output = &sim->node->output;
+    const struct raft_output *output = &sim->node->disk.saving.output;
     written->save_hard = output->save_hard;
     written->hard = output->hard;
     written->count = output->entry_count;
     written->first = raft->written - output->entry_count + 1;
     written->number = sim->node->view.syncs;
-    written->flushing = sim->node->saving.beside;
+    written->flushing = sim->node->disk.saving.flushing;
     if (written->count > written->capacity) {
         written->capacity = written->count * 2;
         written->entries = memory_resize(written->entries, written->capacity * sizeof *written->entries);
@@ -149,13 +149,14 @@ void disk_flushed(const struct sim_node *sim)
 {
     const struct written *written = &watched_by(sim)->written;
     const struct node *node = sim->node;
-    if (written->flushing && (!node->saving.beside || node->view.syncs != written->number)) keep_written(sim);
+    if (written->flushing && (!node->disk.saving.flushing || node->view.syncs != written->number))
+        keep_written(sim);
 }
 
 void disk_written(struct sim_node *sim, const struct raft *raft)
 {
     struct watched *watch = watched_by(sim);
-    const struct raft_output *output = &sim->node->output;
+    const struct raft_output *output = &sim->node->disk.saving.output;
     uint64_t first = raft->written - output->entry_count + 1;
     if (raft->log.base_index > watch->last) watch->installed = raft->log.base_index;
     if (raft->log.base_index > watch->last || first > watch->last + 1) take_over_log(sim, raft);

@@ -363,7 +363,7 @@ static void look_at_state(struct sim_node *sim)
         snprintf(line, sizeof line, "name=%s token=%llu", holder->lock, (unsigned long long)holder->token);
         struct call *check = make_call("lock.check", line);
         struct apply apply;
-        apply_begin(&apply, node->rows, &check->arena, node->applied, node->applied_term, 0);
+        apply_begin(&apply, node->rows, &check->arena, node->apply.index, node->apply.term, 0);
         coord_query(&apply, check->operation, check->args);
         holder->holds = apply.answers->outcome == OUTCOME_OK;
         call_free(check);

@@ -27,7 +27,7 @@ static struct sim_node *promoted(const struct node *node)
 {
     const struct raft_status status = raft_status(node->raft);
     const struct raft_config *config = raft_config_in_force(node->raft);
-    if (!node->leader_term || status.change_index <= status.commit) return NULL;
+    if (!node->leader.term || status.change_index <= status.commit) return NULL;
     const struct raft_config *before = raft_config_at(node->raft, status.change_index - 1);
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *was = raft_config_member(before, config->members[i].node);
@@ -65,7 +65,7 @@ static void send_away(const struct sim_node *leader)
 
 void changes_turn(struct sim_node *sim)
 {
-    if (world.calm || !sim->node->leader_term) return;
+    if (world.calm || !sim->node->leader.term) return;
     if (changes_shrink() && !away && world.now_ms >= AWAY_FROM_MS) send_away(sim);
     struct sim_node *learner = promoted(sim->node);
     if (learner) kill_both(sim, learner);
@@ -91,11 +91,11 @@ void changes_calm(void)
     if (!away || !away->id || !config || config->member_count != LEFT) return; /* no id: its disk is lost */
     for (size_t i = 0; i < LEFT; i++) {
         struct sim_node *sim = voter_of(&config->members[i]);
-        if (sim && sim != away && sim->present && sim->node && !sim->rotten && !sim->node->bootstrap)
+        if (sim && sim != away && sim->present && sim->node && !sim->rotten && !sim->node->cluster.bootstrap)
             there[count++] = sim;
     }
     if (count != LEFT - 1) return; /* it is not one of the three, or another one is away, too */
-    struct sim_node *leader = there[0]->node->leader_term ? there[0] : there[1];
+    struct sim_node *leader = there[0]->node->leader.term ? there[0] : there[1];
     struct sim_node *lost = leader == there[0] ? there[1] : there[0];
     const struct raft_status status = raft_status(leader->node->raft);
     if (status.change_index > status.commit) return;

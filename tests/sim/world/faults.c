@@ -15,7 +15,7 @@ static bool is_changing(void)
     bool changing = false;
     for (size_t n = 1; n <= world.node_count; n++) {
         const struct node *node = nodes[n].node;
-        changing |= node && node->leader_term && node->status.change_index > node->status.commit;
+        changing |= node && node->leader.term && node->status.change_index > node->status.commit;
     }
     return changing;
 }
@@ -199,7 +199,8 @@ void faults_calm_down(void)
     heal();
     for (size_t n = 1; n <= world.node_count; n++) {
         nodes[n].paused_until_ms = nodes[n].full_until_ms = 0;
-        bool lost = nodes[n].node && nodes[n].node->bootstrap; /* perhaps: its command line is put right */
+        bool lost =
+            nodes[n].node && nodes[n].node->cluster.bootstrap; /* perhaps: its command line is put right */
         if (nodes[n].node && (nodes[n].rotten || lost)) sim_died(&nodes[n], DEATH_CRASH);
         if (nodes[n].up_at_ms > world.now_ms + 500) nodes[n].up_at_ms = world.now_ms + 500;
     }

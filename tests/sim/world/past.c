@@ -32,7 +32,7 @@ void past_copy(struct sim_node *sim)
         return;
     store_copy(sim->images, copy.images);
     copy.of = sim;
-    copy.runs = sim->node->running.runs;
+    copy.runs = sim->node->cluster.incarnation.incarnations;
     copy.made_ms = world.now_ms;
     copy.voters = voters_of(sim);
     sim_trace("-- a copy of the disk of %s is made", sim->name);
@@ -40,7 +40,7 @@ void past_copy(struct sim_node *sim)
 
 static bool knows_later(const struct sim_node *sim)
 {
-    const struct incarnations *runs = &sim->node->running.runs;
+    const struct incarnations *runs = &sim->node->cluster.incarnation.incarnations;
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++)
         if (runs->met[i].node == copy.of->id) return !incarnations_contain(&copy.runs, runs->met[i].newest);
     return false;

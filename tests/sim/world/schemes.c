@@ -92,7 +92,7 @@ static void hang(struct sim_node *sim)
 /* By a connection of that node, and told so. */
 static bool has_hold(const struct sim_node *sim)
 {
-    uint64_t session = sim->node->session;
+    uint64_t session = sim->node->request.session.id;
     for (const struct grant *grant = ledger_held(); session && grant; grant = grant->next_held)
         if (grant->lease == session && grant->asked && grant->asked->told) return true;
     return false;
@@ -100,8 +100,8 @@ static bool has_hold(const struct sim_node *sim)
 
 void schemes_session(const struct sim_node *sim)
 {
-    bool open = !island && !world.calm && !sim->seen_leader && sim->node && !sim->node->session;
-    bool other = !island && !world.calm && sim->node && sim->node->session && has_hold(sim);
+    bool open = !island && !world.calm && !sim->seen_leader && sim->node && !sim->node->request.session.id;
+    bool other = !island && !world.calm && sim->node && sim->node->request.session.id && has_hold(sim);
     if (other) isolate(sim, APART_MS); /* it does not hear that it has lost what it holds */
     if (scheme == LATE && open && world.now_ms >= next_ms) isolate(sim, HANG_MS - draw(1000));
     if (scheme != BRIEF || !open) return;
@@ -115,7 +115,7 @@ void schemes_session(const struct sim_node *sim)
 static struct sim_node *leader(void)
 {
     for (unsigned n = 1; n <= world.node_count; n++)
-        if (nodes[n].node && nodes[n].node->leader_term) return &nodes[n];
+        if (nodes[n].node && nodes[n].node->leader.term) return &nodes[n];
     return NULL;
 }
 
@@ -127,7 +127,7 @@ static struct sim_node *unaware(void)
         if (!asked || !asked->lease || asked->index == grant->index || asked->told || asked->gone_ms)
             continue;
         struct sim_node *sim = ledger_node(asked->session);
-        if (sim && sim->node && !sim->seen_leader && sim->node->applied < grant->index) return sim;
+        if (sim && sim->node && !sim->seen_leader && sim->node->apply.index < grant->index) return sim;
     }
     return NULL;
 }
@@ -241,15 +241,16 @@ bool schemes_wait(void)
 /* The client of one of its requests waits to be told how long its lease lasts. */
 static bool is_asking(const struct node *node)
 {
-    for (const struct read_request *question = node->questions.first; question; question = question->next)
-        if (question->kind == READ_UNRESOLVED && question->sent_ms && !question->told) return true;
+    for (const struct read_request *question = node->request.read_index.first; question;
+         question = question->next)
+        if (question->kind == READ_UNRESOLVED && question->sent_ms && !question->confirmed) return true;
     return false;
 }
 
 /* It will be in the log that something is held by a connection there, and the node does not know it yet. */
 static bool is_taking(const struct node *node)
 {
-    const struct proposal *sent = &node->proposals.sent;
+    const struct proposal *sent = &node->request.proposals.sent;
     for (const struct proposal *at = sent->next; at != sent; at = at->next)
         if (at->call ? at->call->hold != NULL : at->operation == operation_wait_take) return true;
     return false;
@@ -258,7 +259,7 @@ static bool is_taking(const struct node *node)
 /* Until then the others can end the session, and meanwhile nothing else goes wrong. */
 static void hang_held(struct sim_node *sim)
 {
-    uint64_t renewed_ago_ms = sim->node->now_ms - sim->node->session_renewed_ms;
+    uint64_t renewed_ago_ms = sim->node->now_ms - sim->node->request.session.renewed_ms;
     if (!victim || !nodes[victim].node || nodes[victim].seen_leader) victim = sim->number;
     if (victim != sim->number) return;
     for (unsigned n = 1; n <= world.node_count; n++) cut(n, false);
@@ -273,7 +274,7 @@ static void hang_held(struct sim_node *sim)
 /* What was granted and reached nobody is on its way back. */
 static bool gives_back(const struct node *node)
 {
-    const struct proposal *sent = &node->proposals.sent;
+    const struct proposal *sent = &node->request.proposals.sent;
     for (const struct proposal *at = sent->next; at != sent; at = at->next)
         if (!at->call && at->operation != operation_wait_take && at->operation != operation_wait_cancel)
             return true;
@@ -312,12 +313,12 @@ void schemes_turn(struct sim_node *sim)
         isolate(sim, APART_MS);
         return;
     }
-    if (world.now_ms < next_ms || !node->session) return;
+    if (world.now_ms < next_ms || !node->request.session.id) return;
     if (scheme > DEATH) {
         turn_later(sim);
     } else if (scheme == SNAPSHOT && !sim->seen_leader) {
         isolate(sim, 2000 + draw(3000));
-    } else if (scheme == HANG && node->now_ms >= node->session_renewed_ms + RENEWED_MS) {
+    } else if (scheme == HANG && node->now_ms >= node->request.session.renewed_ms + RENEWED_MS) {
         hang(sim);
     } else if ((scheme == DEATH && pending_waiting(node->pending)) || (scheme == LATE && !sim->seen_leader)) {
         world.counts[FAULT_CRASH]++;

@@ -9,7 +9,21 @@
 #define COORDD_TESTS_UNIT_NODE_LEADER_WORLD_H
 
 #include "base/memory.h"
-#include "coordd/node/node_internal.h"
+#include "coord/coord.h"
+#include "coord/primitive/group/heartbeats.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+#include "coordd/node/digests.h"
+#include "coordd/node/leader/contacts.h"
+#include "coordd/node/leader/leader_tasks.h"
+#include "coordd/node/leader/zone_updates.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/request/requests.h"
+#include "coordd/node/time/entry_time.h"
+#include "coordd/node/wire.h"
+#include "coordd/watch/watch.h"
 #include "storage/raftlog.h"
 #include "tests/support/rows_memory.h"
 #include "tests/support/words.h"
@@ -58,7 +72,7 @@ uint64_t node_read_time_ms(const struct node *node)
 struct state_mark state_mark(const struct state *state)
 {
     (void)state;
-    return (struct state_mark){.term = world.leader.leader_term};
+    return (struct state_mark){.term = world.leader.leader.term};
 }
 
 bool raftlog_full(struct raftlog *log, uint64_t now_ms)
@@ -84,7 +98,6 @@ size_t mailbox_barrier_count(const struct mailbox *mailbox)
     {                                                                                                        \
         (void)node;                                                                                          \
     }
-DISABLE_TASK(requests_keep_session)
 DISABLE_TASK(entry_time_propose_wall_time)
 DISABLE_TASK(digests_propose)
 DISABLE_TASK(zone_updates_propose)
@@ -104,13 +117,13 @@ static inline void open_node(struct node *node, uint64_t id)
     node->heartbeats = heartbeats_new();
     node->watches = watches_new(node->pending, node->leases);
     pending_clock(node->pending, node->leases, node->now_ms);
-    proposals_open(&node->proposals);
-    read_index_open(&node->questions);
+    proposals_open(node);
+    read_index_open(node, 0);
 }
 
 static inline void close_node(struct node *node)
 {
-    read_index_free(&node->questions);
+    read_index_free(node);
     proposals_free(node);
     watches_free(node->watches);
     heartbeats_free(node->heartbeats);
@@ -120,23 +133,23 @@ static inline void close_node(struct node *node)
     arena_free(&node->arena);
     arena_free(&node->turn);
     buffer_free(&node->payload);
-    contacts_discard(&node->contacts);
+    contacts_discard(node);
 }
 
 /* Applies the entries that the leader has committed, as applying.c does. */
 static inline void apply_committed(struct node *node)
 {
-    while (node->applied < raft_committed(world.leader.raft)) {
+    while (node->apply.index < raft_committed(world.leader.raft)) {
         struct command command;
         struct apply apply;
-        uint64_t index = ++node->applied;
+        uint64_t index = ++node->apply.index;
         if (!world.commands[index].size) continue;
         assert_true(command_decode(world.commands[index], &node->arena, &command));
-        apply_begin(&apply, node->rows, &node->arena, index, world.leader.leader_term, command.time_ms);
+        apply_begin(&apply, node->rows, &node->arena, index, world.leader.leader.term, command.time_ms);
         coord_apply(&apply, &command);
         proposals_applied(node, command.origin, command.request);
         pending_reached(node->pending, command.origin, command.request, index);
-        if (node->leader_term) lease_clock_follow(node->leases, apply.lease_changes, node->now_ms);
+        if (node->leader.term) lease_clock_follow(node->leases, apply.lease_changes, node->now_ms);
         for (const struct answer *answer = apply.answers; answer; answer = answer->next)
             pending_answer(node->pending, answer, index, apply.lease_changes);
         pending_applied(node->pending, index);
@@ -152,6 +165,7 @@ static inline void turn(void)
     node->status = raft_status(node->raft);
     assert_int_equal(node->status.role, RAFT_LEADER);
     pending_clock(node->pending, node->leases, node->now_ms);
+    requests_propose_cancels(node);
     leader_tasks_propose(node);
     read_index_send(node);
     net_turn(world.net, node->identity.node);
@@ -182,7 +196,7 @@ static inline uint64_t commit(const struct operation *operation, const void *arg
 {
     uint64_t index = node_propose(&world.leader, operation, args, 0, 0);
     run_connected(2 * (uint64_t)TURN_MS);
-    assert_true(world.leader.applied >= index);
+    assert_true(world.leader.apply.index >= index);
     return index << LEASE_ENTRY_BITS;
 }
 
@@ -221,9 +235,9 @@ static inline int open_world(void **state)
     memset(&world, 0, sizeof world);
     world.net = elected(3, 1);
     open_node(node, net_leader(world.net));
-    node->leader_term = node->status.term;
-    node->applied = raft_committed(node->raft);
-    lease_clock_start_leading(node->leases, node->rows, &node->arena, node->leader_term, node->now_ms);
+    node->leader.term = node->status.term;
+    node->apply.index = raft_committed(node->raft);
+    lease_clock_start_leading(node->leases, node->rows, &node->arena, node->leader.term, node->now_ms);
     heartbeats_start_leading(node->heartbeats);
     return 0;
 }

@@ -2,7 +2,15 @@
 #ifndef COORDD_TESTS_UNIT_NODE_PROPOSALS_TEST_H
 #define COORDD_TESTS_UNIT_NODE_PROPOSALS_TEST_H
 
-#include "coordd/node/node_internal.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/request/requests.h"
+#include "coordd/node/request/session.h"
+#include "coordd/node/wire.h"
+#include "coordd/watch/watch.h"
 #include "storage/raftlog.h"
 
 #include "base/memory.h"
@@ -91,11 +99,6 @@ uint64_t node_propose(struct node *node, const struct operation *operation, cons
     return last;
 }
 
-uint64_t node_hold_ms(const struct node *node)
-{
-    return 2 * node->settings.election_ms;
-}
-
 uint64_t node_open_term(const struct node *node)
 {
     return node->status.term;
@@ -130,7 +133,7 @@ static void open_node(struct node *node, uint64_t id)
                                                   .batch_bytes_max = 1,
                                                   .inflight_max = 1},
                           &(struct raft_restored){.config = members}, node->now_ms);
-    proposals_open(&node->proposals);
+    proposals_open(node);
 }
 
 static int open_world(void **state)
@@ -138,7 +141,7 @@ static int open_world(void **state)
     struct world *world = memory_new(sizeof *world);
     open_node(&world->follower, FOLLOWER);
     open_node(&world->leader, LEADER);
-    world->leader.leader_term = 5;
+    world->leader.leader.term = 5;
     frame_count = last = renewals = 0;
     full = false;
     *state = world;
@@ -188,12 +191,12 @@ static void deliver(struct world *world, enum wire_kind lost)
     frame_count = 0;
 }
 
-/* As node.c does. */
+/* As applying.c does. */
 static void apply_next(struct node *node)
 {
     struct command command;
     struct apply apply;
-    uint64_t index = ++node->applied;
+    uint64_t index = ++node->apply.index;
     assert_true(command_decode(entries[index], &node->arena, &command));
     apply_begin(&apply, node->rows, &node->arena, index, 5, command.time_ms);
     coord_apply(&apply, &command);
@@ -203,20 +206,17 @@ static void apply_next(struct node *node)
         pending_answer(node->pending, each, index, apply.lease_changes);
     pending_applied(node->pending, index);
     const struct lease_session_args *args = command.args;
-    if (command.operation == operation_lease_session && args->node == node->identity.node &&
-        args->nonce == node->session_nonce) {
-        node->session = index << LEASE_ENTRY_BITS;
-        node->session_renewed_ms = node->session_since_ms = node->now_ms;
-    }
+    if (command.operation == operation_lease_session && args->node == node->identity.node)
+        session_opened(node, args->nonce, index << LEASE_ENTRY_BITS);
     for (const struct lease_change *change = apply.lease_changes; change; change = change->next)
-        if (!change->ttl_ms && change->lease == node->session) node->session = node->session_asked_ms = 0;
+        if (!change->ttl_ms && change->lease == node->request.session.id) session_end(node);
     arena_reset(&node->arena);
     session_publish(node);
 }
 
 static void apply_all(struct node *node)
 {
-    while (node->applied < last) apply_next(node);
+    while (node->apply.index < last) apply_next(node);
 }
 
 static void pass(struct world *world, uint64_t ms)

@@ -1,6 +1,12 @@
 // links: daemon
 /* Backups that nobody waits for, or not any more; and the thread that writes one. */
-#include "coordd/node/node_internal.h"
+#include "coord/primitive/journal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/backups.h"
+#include "coordd/node/disk/snapshot_sender.h"
+#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/pending.h"
+#include "storage/snapshot.h"
 
 #include "coord/primitive/backup.h"
 #include "storage/disk.h"
@@ -150,15 +156,15 @@ static int set_up(void **state)
 
 static void none_is_written_for_a_client_that_left_before(void **state)
 {
-    struct node node = {.applied = 7};
+    struct node node = {.apply.index = 7};
     struct call gone = {.operation = operation_backup, .number = 1, .last_look = true},
                 here = {.operation = operation_backup, .number = 2};
     (void)state;
     assert_true(backups_take(&node, &gone));
     assert_true(refused == &gone && why == OUTCOME_WAIT_BROKEN_OFF);
-    assert_null(node.backups.first);
+    assert_null(node.disk.backups.first);
     assert_true(backups_take(&node, &here));
-    assert_ptr_equal(node.backups.first, &here);
+    assert_ptr_equal(node.disk.backups.first, &here);
     backups_client_gone(&node, 2);
     assert_true(refused == &here && why == OUTCOME_WAIT_BROKEN_OFF);
     backups_write(&node);
@@ -168,7 +174,7 @@ static void none_is_written_for_a_client_that_left_before(void **state)
 
 static void the_node_does_not_wait_for_the_thread(void **state)
 {
-    struct node node = {.applied = 7};
+    struct node node = {.apply.index = 7};
     struct call leaves = {.operation = operation_backup, .number = 1},
                 stays = {.operation = operation_backup, .number = 2};
     (void)state;
@@ -182,7 +188,8 @@ static void the_node_does_not_wait_for_the_thread(void **state)
     assert_int_equal(begun, 1); /* one after the other */
     written.failed = true;
     backups_write(&node);
-    assert_null(node.backups.snapshot); /* for a turn, in which the state may be replaced (compacting.c) */
+    assert_null(
+        node.disk.backups.snapshot); /* for a turn, in which the state may be replaced (compacting.c) */
     assert_true(backups_next_ms(&node) != UINT64_MAX);
     backups_write(&node);
     assert_int_equal(begun, 2);
@@ -192,16 +199,16 @@ static void the_node_does_not_wait_for_the_thread(void **state)
     backups_write(&node);
     assert_ptr_equal(answered, &stays);
     assert_string_equal(noted, "taken");
-    assert_true(stays.file == 42 && stays.file_size == 1000 && !node.backups.first);
+    assert_true(stays.file == 42 && stays.file_size == 1000 && !node.disk.backups.first);
     assert_true(backups_next_ms(&node) == UINT64_MAX);
     backups_client_gone(&node, 2);
-    assert_null(node.backups.given);
+    assert_null(node.disk.backups.downloads);
     arena_free(&node.turn);
 }
 
 static void a_disk_that_runs_full_ends_it(void **state)
 {
-    struct node node = {.applied = 7};
+    struct node node = {.apply.index = 7};
     struct call call = {.operation = operation_backup, .number = 1};
     (void)state;
     assert_true(backups_take(&node, &call));
@@ -212,7 +219,7 @@ static void a_disk_that_runs_full_ends_it(void **state)
     assert_string_equal(noted, "failed");
     written.complete = true; /* it was just done */
     backups_write(&node);
-    assert_false(written.begun || answered || node.backups.snapshot);
+    assert_false(written.begun || answered || node.disk.backups.snapshot);
     arena_free(&node.turn);
 }
 

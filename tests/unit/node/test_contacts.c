@@ -1,7 +1,10 @@
 // links: daemon support -Wl,--allow-multiple-definition
 /* A new leader shortens a lease only if a quorum knows every renewal that an earlier leader may have
  * confirmed. Node 1 leads term 1, and node 2 is elected for term 2 with the vote of node 3. */
-#include "coordd/node/node_internal.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+#include "coordd/node/leader/contacts.h"
+#include "coordd/node/wire.h"
 #include "tests/support/rows_memory.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -63,8 +66,10 @@ static void pass(uint64_t ms)
 
 static void receive_append(struct node *node, const struct node *leader)
 {
-    struct raft_message append = {
-        .kind = RAFT_APPEND, .from = leader->identity.node, .term = term, .round = leader->contacts.round};
+    struct raft_message append = {.kind = RAFT_APPEND,
+                                  .from = leader->identity.node,
+                                  .term = term,
+                                  .round = leader->leader.contacts.round};
     contacts_receive_message(node, &append);
 }
 
@@ -81,13 +86,14 @@ static const struct wire_contacts *request_copy(struct node *node, struct node *
 static void synchronize(struct node *node, struct node *leader)
 {
     contacts_receive_copy(node, leader->identity.node, request_copy(node, leader));
-    assert_true(node->contacts.complete);
+    assert_true(node->leader.contacts.complete);
 }
 
 static void open_renewal_round(void)
 {
     assert_true(contacts_add_renewal(old_leader, lease));
-    struct raft_message append = {.kind = RAFT_APPEND, .term = term, .round = old_leader->contacts.round + 1};
+    struct raft_message append = {
+        .kind = RAFT_APPEND, .term = term, .round = old_leader->leader.contacts.round + 1};
     contacts_send_message(old_leader, &append);
 }
 
@@ -99,7 +105,8 @@ static void receive_round(struct node *node)
 
 static void receive_heartbeats(void)
 {
-    struct raft_message append = {.kind = RAFT_APPEND, .term = term, .round = old_leader->contacts.round};
+    struct raft_message append = {
+        .kind = RAFT_APPEND, .term = term, .round = old_leader->leader.contacts.round};
     contacts_send_message(old_leader, &append);
     receive_round(candidate);
     receive_round(voter);
@@ -122,7 +129,7 @@ static void vote(struct node *node, struct node *winner)
 /* Returns the time that the new leader gives to the lease. */
 static uint64_t lead(struct node *node)
 {
-    node->leader_term = term;
+    node->leader.term = term;
     lease_clock_start_leading(node->leases, rows, &node->arena, term, node->now_ms);
     contacts_start_leading(node);
     lease_clock_check(node->leases);
@@ -133,7 +140,7 @@ static uint64_t elect(struct node *winner, struct node *other)
 {
     term++;
     for (size_t n = 1; n <= NODES; n++) {
-        nodes[n].leader_term = 0;
+        nodes[n].leader.term = 0;
         lease_clock_stop_leading(nodes[n].leases);
     }
     vote(other, winner);
@@ -142,8 +149,8 @@ static uint64_t elect(struct node *winner, struct node *other)
 
 static void restart(struct node *node)
 {
-    contacts_discard(&node->contacts);
-    node->contacts = (struct contacts){0};
+    contacts_discard(node);
+    node->leader.contacts = (struct contacts){0};
 }
 
 /* The clocks of the nodes have different origins, and the candidate's began only a moment ago. */
@@ -162,12 +169,12 @@ static int set_up(void **state)
         nodes[n] = (struct node){.identity.node = n,
                                  .settings.heartbeat_ms = 100,
                                  .now_ms = clocks_ms[n],
-                                 .applied = CREATED_INDEX,
+                                 .apply.index = CREATED_INDEX,
                                  .leases = lease_clock_new(100)};
     }
     term = 1;
     lead(old_leader);
-    old_leader->contacts.heard_ms = old_leader->status.heard_ms = old_leader->now_ms += 5000;
+    old_leader->leader.contacts.heard_ms = old_leader->status.heard_ms = old_leader->now_ms += 5000;
     synchronize(candidate, old_leader);
     synchronize(voter, old_leader);
     return 0;
@@ -177,7 +184,7 @@ static int tear_down(void **state)
 {
     (void)state;
     for (size_t n = 1; n <= NODES; n++) {
-        contacts_discard(&nodes[n].contacts);
+        contacts_discard(&nodes[n]);
         lease_clock_free(nodes[n].leases);
         arena_free(&nodes[n].arena);
         arena_free(&nodes[n].turn);
@@ -220,8 +227,8 @@ static void a_renewal_counts_if_only_a_voter_witnessed_it(void **state)
 static void a_voter_witnesses_a_lease_whose_creation_it_has_not_applied(void **state)
 {
     (void)state;
-    voter->applied = CREATED_INDEX - 1;
-    map_remove(&voter->contacts.times, lease);
+    voter->apply.index = CREATED_INDEX - 1;
+    map_remove(&voter->leader.contacts.times, lease);
     open_renewal_round();
     receive_round(voter);
     assert_int_equal(elect(candidate, voter), TTL_MS);
@@ -269,16 +276,16 @@ static void a_follower_rejects_a_copy_that_is_older_than_a_round_or_an_entry(voi
     (void)state;
     restart(voter);
     const struct wire_contacts *delayed = request_copy(voter, old_leader);
-    voter->applied++;
+    voter->apply.index++;
     contacts_receive_copy(voter, 1, delayed);
-    assert_false(voter->contacts.complete);
-    voter->applied--;
+    assert_false(voter->leader.contacts.complete);
+    voter->apply.index--;
     open_renewal_round();
     receive_round(voter);
     contacts_receive_copy(voter, 1, delayed);
-    assert_false(voter->contacts.complete);
+    assert_false(voter->leader.contacts.complete);
     pass(200);
-    old_leader->contacts.heard_ms = old_leader->now_ms;
+    old_leader->leader.contacts.heard_ms = old_leader->now_ms;
     synchronize(voter, old_leader);
     assert_int_equal(elect(candidate, voter), TTL_MS - 200);
 }
@@ -345,7 +352,7 @@ static void an_ended_lease_leaves_the_copy_and_does_not_return(void **state)
     contacts_apply(voter, &(struct lease_change){.lease = lease});
     open_renewal_round();
     receive_round(voter);
-    assert_true(voter->contacts.complete && voter->contacts.times.count == 0);
+    assert_true(voter->leader.contacts.complete && voter->leader.contacts.times.count == 0);
     assert_false(contacts_add_renewal(old_leader, lease + 1));
 }
 
@@ -354,7 +361,7 @@ static void an_ended_lease_leaves_the_copy_and_does_not_return(void **state)
 static void restart_old_leader(void)
 {
     lease_clock_stop_leading(old_leader->leases);
-    old_leader->leader_term = 0;
+    old_leader->leader.term = 0;
     restart(old_leader);
     term++;
 }
@@ -409,7 +416,7 @@ static void a_restarted_winner_does_not_shorten_a_lease_that_a_later_entry_touch
 {
     struct apply apply;
     (void)state;
-    apply_begin(&apply, rows, &arena, ++old_leader->applied, 1, 0);
+    apply_begin(&apply, rows, &arena, ++old_leader->apply.index, 1, 0);
     lease_touch(&apply, lease);
     restart_old_leader();
     vote(voter, old_leader);

@@ -1,6 +1,11 @@
 // links: daemon
 /* When a disk counts as slow, and who leads then. */
-#include "coordd/node/node_internal.h"
+#include "coord/primitive/journal.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/disk_health.h"
+#include "coordd/node/leader/succession.h"
+#include "coordd/node/request/journal_writer.h"
 
 #include "base/memory.h"
 #include "coordd/log.h"
@@ -170,11 +175,11 @@ static void a_spike_is_not_a_slow_disk(void **state)
         flush(node, 1, 1);
         flush(node, 1, 1);
     }
-    assert_false(node->disk.slow || handed || lines);
+    assert_false(node->disk.health.slow || handed || lines);
     flush(node, FLUSHES_KEPT, 1);
     flush(node, MOST + 2, 200); /* for a second only */
     flush(node, 20, 1);
-    assert_false(node->disk.slow || handed || lines);
+    assert_false(node->disk.health.slow || handed || lines);
 }
 
 static void a_slow_one_is_said_and_hands_over_once_a_minute(void **state)
@@ -183,9 +188,9 @@ static void a_slow_one_is_said_and_hands_over_once_a_minute(void **state)
     flush(node, 20, 1);
     assert_int_equal(disk_health_flush_ms(node), 2);
     flush(node, MOST + 3000 / TURN_MS - 1, 200);
-    assert_false(node->disk.slow);
+    assert_false(node->disk.health.slow);
     flush(node, 2, 200);
-    assert_true(node->disk.slow && node->view.disk.slow);
+    assert_true(node->disk.health.slow && node->view.disk.slow);
     assert_string_equal(said[0], "WARN the disk is slow: each write waits for it");
     assert_non_null(strstr(said[1], "WARN the disk is slow: handing leadership"));
     assert_int_equal(handed, 1);
@@ -196,7 +201,7 @@ static void a_slow_one_is_said_and_hands_over_once_a_minute(void **state)
     assert_int_equal(handed, 2);
     lines = 0;
     flush(node, MOST + 10000 / TURN_MS + 1, 1);
-    assert_false(node->disk.slow);
+    assert_false(node->disk.health.slow);
     assert_string_equal(said[0], "INFO the disk is quick again");
     assert_int_equal(notes, 2);
     assert_string_equal(noted[0], "disk_slow");
@@ -207,13 +212,13 @@ static void who_was_handed_leadership_keeps_it_for_a_minute(void **state)
 {
     struct node *node = *state;
     flush(node, 20, 1);
-    node->disk.given_ms = node->now_ms;
+    node->leader.succession.received_ms = node->now_ms;
     flush(node, 59000 / TURN_MS, 200);
-    assert_true(node->disk.slow);
+    assert_true(node->disk.health.slow);
     assert_int_equal(handed, 0);
     flush(node, 2000 / TURN_MS, 200);
     assert_int_equal(handed, 1);
-    node->disk.given_ms = node->now_ms + 61000;
+    node->leader.succession.received_ms = node->now_ms + 61000;
     full = true;
     flush(node, 70000 / TURN_MS, 200); /* that does not hold for a full disk */
     assert_int_equal(handed, 2);
@@ -225,7 +230,7 @@ static void only_one_that_is_twice_as_quick_is_better(void **state)
     told[2].flush_ms = 190;
     told[3].flush_ms = 110;
     flush(node, 100, 200);
-    assert_true(node->disk.slow);
+    assert_true(node->disk.health.slow);
     assert_int_equal(handed, 0);
     told[3].flush_ms = 0; /* it has not said */
     told[2] = (struct peer_info){.flush_ms = 2, .full = true};
@@ -271,11 +276,11 @@ static void a_full_map_counts_as_a_full_disk_until_it_grows(void **state)
     struct node *node = *state;
     map_full = true;
     flush(node, 20, 1);
-    assert_true(node->disk.full && node->disk.map_full && handed == 1);
+    assert_true(node->disk.health.full && node->disk.health.map_full && handed == 1);
     assert_non_null(strstr(said[0], "WARN the memory map of the state is full"));
     map_can_grow = true;
     flush(node, 1, 1);
-    assert_false(node->disk.full || node->disk.map_full);
+    assert_false(node->disk.health.full || node->disk.health.map_full);
 }
 
 static void where_all_are_full_leadership_stays(void **state)

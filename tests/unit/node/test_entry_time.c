@@ -1,6 +1,8 @@
 // links: daemon support
 /* The time of entries, as nodes keep it whose wall clocks differ. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/time/entry_time.h"
+#include "coordd/node/time/wall_clocks.h"
 
 #include "coord/wall_time.h"
 #include "coord/level.h"
@@ -53,13 +55,13 @@ static void pass(struct node *node, uint64_t ms)
 static uint64_t lead(struct node *node, uint64_t committed_ms)
 {
     entry_time_start_leading(node, committed_ms);
-    node->leader_term++;
+    node->leader.term++;
     return entry_time_next(node);
 }
 
 static void follow(struct node *node, uint64_t stamp_ms)
 {
-    node->leader_term = 0;
+    node->leader.term = 0;
     entry_time_follow(node, stamp_ms);
 }
 
@@ -73,7 +75,7 @@ static void is_about(uint64_t stamp_ms, uint64_t wanted_ms, uint64_t passed_ms)
 static void a_wrong_clock_is_forgotten_when_another_leads(void **state)
 {
     (void)state;
-    struct node node = {.now_ms = now_ms, .clock.known = true};
+    struct node node = {.now_ms = now_ms, .time.clock.known = true};
     wrong_ms = 12 * MINUTE;
     is_about(lead(&node, NOON + now_ms), NOON + now_ms + 12 * MINUTE, 0);
     pass(&node, 3);
@@ -85,7 +87,7 @@ static void a_wrong_clock_is_forgotten_when_another_leads(void **state)
 static void what_was_committed_by_a_wrong_clock_stays(void **state)
 {
     (void)state;
-    struct node node = {.now_ms = now_ms, .clock.known = true};
+    struct node node = {.now_ms = now_ms, .time.clock.known = true};
     wrong_ms = 12 * MINUTE;
     uint64_t stamp_ms = lead(&node, NOON + now_ms);
     pass(&node, 3);
@@ -98,7 +100,7 @@ static void what_was_committed_by_a_wrong_clock_stays(void **state)
 static void it_never_falls(void **state)
 {
     (void)state;
-    struct node node = {.now_ms = now_ms, .clock.known = true};
+    struct node node = {.now_ms = now_ms, .time.clock.known = true};
     uint64_t last_ms = lead(&node, NOON + now_ms + MINUTE);
     assert_true(last_ms >= NOON + now_ms + MINUTE);
     for (uint64_t i = 0; i < 1000; i++) {
@@ -116,7 +118,7 @@ static void it_never_falls(void **state)
 static void it_went_on_while_the_cluster_was_stopped(void **state)
 {
     (void)state;
-    struct node node = {.now_ms = now_ms, .clock.known = true};
+    struct node node = {.now_ms = now_ms, .time.clock.known = true};
     follow(&node, NOON); /* old entries, that it applies when it starts */
     is_about(lead(&node, NOON - 600 * MINUTE), NOON + now_ms, 0);
 }
@@ -129,14 +131,14 @@ static void its_own_clock_does_not_count_before_others_were_heard(void **state)
     wrong_ms = 2880 * MINUTE;
     assert_true(lead(&node, NOON) == NOON);
     wrong_ms = 0;
-    node.clock.known = true;
+    node.time.clock.known = true;
     is_about(entry_time_next(&node), NOON + now_ms, 0);
 }
 
 static void who_follows_keeps_it(void **state)
 {
     (void)state;
-    struct node node = {.now_ms = now_ms, .session = 1, .clock.known = true};
+    struct node node = {.now_ms = now_ms, .request.session.id = 1, .time.clock.known = true};
     wrong_ms = 12 * MINUTE;
     follow(&node, NOON + now_ms);
     pass(&node, 10 * MINUTE);
@@ -158,7 +160,7 @@ static void apply_set(struct rows *rows, uint64_t time_ms, uint64_t daytime)
 static void the_time_of_day_is_set_and_spans_go_on(void **state)
 {
     (void)state;
-    struct node node = {.now_ms = now_ms, .clock.known = true, .rows = rows_memory_begun()};
+    struct node node = {.now_ms = now_ms, .time.clock.known = true, .rows = rows_memory_begun()};
     uint64_t begun_ms = now_ms, stamp_ms = lead(&node, NOON + now_ms);
     for (int leap = 0; leap < 4; leap++) {
         wrong_ms = (uint64_t)(leap % 2 ? -1 : 1) * 1440 * MINUTE;

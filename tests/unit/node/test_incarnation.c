@@ -1,7 +1,11 @@
 // links: daemon
 /* Members of one cluster that tell each other their runs: whose data went back says nothing, and stops. Each
  * has a directory of its own, of which older copies can be put back. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/cluster/incarnation.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 #include "base/memory.h"
 #include "tests/unit/storage/storage_test.h"
@@ -80,7 +84,7 @@ static void stop(uint64_t number)
     struct node *node = members[number].node;
     for (uint64_t other = 1; other <= NODES; other++) linked[number][other] = linked[other][number] = false;
     members[number].node = NULL;
-    incarnation_file_close(&node->running.file);
+    incarnation_file_close(&node->cluster.incarnation.file);
     raft_free(node->raft);
     arena_free(&node->turn);
     free(node);
@@ -156,8 +160,8 @@ static void begin_with(uint64_t number, const struct raft_config *known)
     node->peers = (void *)member;
     node->now_ms = now_ms;
     node->raft = raft_new(&settings, &(struct raft_restored){.config = *known}, now_ms);
-    assert_true(incarnation_file_open(&node->running.file, member->directory, &node->running.runs, error,
-                                      sizeof error));
+    assert_true(incarnation_file_open(&node->cluster.incarnation.file, member->directory,
+                                      &node->cluster.incarnation.incarnations, error, sizeof error));
     let(number, tend, NULL);
 }
 
@@ -401,10 +405,10 @@ static void a_full_disk_silences_nobody(void **state)
     faults.write = (struct fault){.countdown = 1, .error = ENOSPC};
     for (uint64_t i = 1; i <= 2; i++) start(i);
     assert_true(is_electable(1, &config) && is_electable(2, &config));
-    assert_int_equal(members[2].node->running.began_ms, 0);
+    assert_int_equal(members[2].node->cluster.incarnation.began_ms, 0);
     faults_clear();
     pass(1000);
-    assert_true(members[2].node->running.began_ms); /* now there is room for its run */
+    assert_true(members[2].node->cluster.incarnation.began_ms); /* now there is room for its run */
 }
 
 /* --- nobody is counted whose data went back --- */
@@ -549,12 +553,12 @@ static void a_response_to_an_earlier_process_does_not_count(void **state)
     found(5);
     restart_behind_one_link();
     struct wire_relayed_incarnation late = {
-        .from = 3, .to = 2, .nonce = members[2].node->running.nonce, .response = true};
+        .from = 3, .to = 2, .nonce = members[2].node->cluster.incarnation.nonce, .response = true};
     stop(3);
     restart_behind_one_link();
     incarnation_receive_relayed(members[2].node, 1, &late);
     assert_false(answers(2, 1));
-    late.nonce = members[2].node->running.nonce;
+    late.nonce = members[2].node->cluster.incarnation.nonce;
     incarnation_receive_relayed(members[2].node, 1, &late);
     assert_true(answers(2, 1));
 }

@@ -62,7 +62,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     jwt_callers_refuse(&the_node, OUTCOME_SHUTTING_DOWN, "");
-    jwt_callers_free(&the_node.jwt_callers);
+    jwt_callers_free(&the_node);
     arena_free(&the_node.arena);
     return coord_world_tear_down(state);
 }
@@ -89,7 +89,7 @@ static size_t turn(struct call *calls)
 {
     size_t valid = 0;
     the_node.now_ms++;
-    the_node.hurry = false;
+    the_node.run_again = false;
     for (struct call *call = jwt_callers_admit(&the_node, calls), *next; call; call = next) {
         next = call->next;
         assert_int_equal(call->caller->kind == CALLER_JWT, !call->caller->refusal);
@@ -119,10 +119,10 @@ static void forged_jwts_delay_neither_the_turn_nor_known_clients(void **state)
     for (uint64_t i = 0; i < QUEUE_MAX + 9; i++) calls = call_with("forged", i, calls);
     signature_checks = 0;
     assert_int_equal(turn(call_with("one", 2, calls)), 2);
-    assert_true(signature_checks == CHECKS_PER_TURN && overloaded == 10 && the_node.hurry);
+    assert_true(signature_checks == CHECKS_PER_TURN && overloaded == 10 && the_node.run_again);
     assert_null(jwt_callers_admit(&the_node, NULL)); /* The budget is for the whole iteration. */
     size_t valid = turn(call_with("one", 3, NULL));
-    while (the_node.hurry) valid += turn(NULL);
+    while (the_node.run_again) valid += turn(NULL);
     assert_true(valid == 1 && signature_checks == QUEUE_MAX + 1);
 }
 
@@ -145,7 +145,7 @@ static void the_cache_is_bounded_and_keeps_what_is_in_use(void **state)
     for (uint64_t i = 0; i < count; i++)
         turn(call_with("one", i, i % 1000 ? NULL : call_with("one", 0, NULL)));
     assert_int_equal(signature_checks, count);
-    assert_true(the_node.jwt_callers.recent.count + the_node.jwt_callers.older.count < count);
+    assert_true(the_node.request.jwt_callers.recent.count + the_node.request.jwt_callers.older.count < count);
 }
 
 int main(void)

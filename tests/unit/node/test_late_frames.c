@@ -8,9 +8,10 @@ static struct node follower;
 /* Opens a session for the follower. This ends its previous session. */
 static void open_session(void)
 {
-    struct lease_session_args args = {follower.identity.node, follower.session + 1, SESSION_TTL_MS};
-    follower.session = commit(operation_lease_session, &args);
-    follower.session_since_ms = follower.now_ms;
+    struct lease_session_args args = {follower.identity.node, follower.request.session.id + 1,
+                                      SESSION_TTL_MS};
+    follower.request.session.id = commit(operation_lease_session, &args);
+    follower.request.session.since_ms = follower.now_ms;
     apply_committed(&follower);
 }
 
@@ -86,13 +87,13 @@ static void the_leader_drops_a_command_of_a_replaced_session(void **state)
  * rejection, which the follower has not received yet. */
 static const struct wire_refuse *reject_in_previous_term(void)
 {
-    world.leader.leader_term--;
+    world.leader.leader.term--;
     follower.status.term--;
     world.disk_full = true;
     assert_int_equal(deliver(forward()), 0);
     world.disk_full = false;
     const struct wire_refuse *rejection = take_frame(WIRE_REFUSE);
-    world.leader.leader_term++;
+    world.leader.leader.term++;
     proposals_leadership(&world.leader);
     assert_non_null(rejection);
     return rejection;

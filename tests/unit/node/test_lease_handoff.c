@@ -1,7 +1,10 @@
-// links: daemon
+// links: daemon -Wl,--allow-multiple-definition
 /* What leases have left, told by a leader that hands over: believed only if nothing can have been promised
  * since. */
-#include "coordd/node/node_internal.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+#include "coordd/node/leader/lease_handoff.h"
+#include "coordd/node/wire.h"
 #include "tests/support/rows_memory.c" // NOLINT(bugprone-suspicious-include): the library has a core of its own
 #include "tests/unit/cmocka_all.h"
 
@@ -76,7 +79,7 @@ static void begin(struct world *world, uint64_t now_ms)
 static void lead(struct world *world)
 {
     struct node *node = &world->node;
-    node->leader_term = TERM + 1;
+    node->leader.term = TERM + 1;
     lease_clock_start_leading(node->leases, node->rows, &node->arena, 1, node->now_ms);
     lease_handoff_start_leading(node);
 }
@@ -87,7 +90,7 @@ static void end(struct world *world)
     rows_memory_free(world->node.rows);
     arena_free(&world->node.arena);
     arena_free(&world->node.turn);
-    buffer_free(&world->node.handing_over.lefts);
+    lease_handoff_free(&world->node);
 }
 
 static uint64_t left_ms(const struct world *world)
@@ -104,7 +107,7 @@ static void a_leader_that_goes_on_promises_nothing_at_first(void **state)
     struct node *node = &world.node;
     status = (struct raft_status){.last_index = LAST, .last_term = TERM};
     told = heard_count = proposed = 0;
-    node->applied = LAST;
+    node->apply.index = LAST;
     lead(&world);
     lease_handoff_tick(node);
     assert_false(told || lease_handoff_delays_renewal(node, world.lease, 1000));
@@ -120,7 +123,7 @@ static void a_leader_that_goes_on_promises_nothing_at_first(void **state)
     lease_handoff_tick(node);
     assert_int_equal(proposed, 1);
     assert_true(lease_handoff_delays_renewal(node, world.lease, 5000));
-    node->applied = LAST + 1;
+    node->apply.index = LAST + 1;
     lease_handoff_tick(node);
     assert_false(lease_handoff_delays_renewal(node, world.lease, 5000));
     end(&world);

@@ -1,6 +1,15 @@
-// links: daemon support
+// links: daemon support -Wl,--allow-multiple-definition
 /* Requests that need a level which is about to rise wait for it. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/node/digests.h"
+#include "coordd/node/disk/disk_health.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/requests.h"
+#include "coordd/node/time/wall_clocks.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
 
 #include "base/memory.h"
 #include "coord/level.h"
@@ -12,7 +21,7 @@
 static const struct raft_config members = {.members = {{.node = 1, .name = "n1", .membership = RAFT_VOTER},
                                                        {.node = 2, .name = "n2", .membership = RAFT_VOTER}},
                                            .member_count = 2};
-static struct call *went_on;
+
 static enum outcome answered;
 
 struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
@@ -27,38 +36,11 @@ bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *
     return true;
 }
 
-uint64_t node_hold_ms(const struct node *node)
-{
-    return 2 * node->settings.election_ms;
-}
-
 uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
                       uint64_t request)
 {
     (void)node, (void)operation, (void)args, (void)origin, (void)request;
     return 0;
-}
-
-uint64_t disk_health_flush_ms(const struct node *node)
-{
-    (void)node;
-    return 0;
-}
-
-void digests_send(struct node *node)
-{
-    (void)node;
-}
-
-void wall_clocks_report(const struct peer_info *other, struct wire_clock *told)
-{
-    (void)other, (void)told;
-}
-
-void requests_calls(struct node *node, struct call *calls)
-{
-    (void)node;
-    went_on = calls;
 }
 
 void pending_reply(struct pending *pending, struct call *call, const struct answer *answer, uint64_t revision)
@@ -81,7 +63,7 @@ static int open_node(void **state)
     node->rows = rows_memory_new();
     levels_begin(node);
     levels_receive(node, 2, &(struct wire_about){.level = LEVEL_NEWEST, .cluster = LEVEL_OLDEST});
-    went_on = NULL;
+
     answered = (enum outcome)0;
     *state = node;
     return 0;
@@ -114,7 +96,7 @@ static void they_go_on_when_it_has_risen(void **state)
     assert_true(levels_hold_or_reject(node, &first) && levels_hold_or_reject(node, &second));
     level_begin(node->rows, LEVEL_NEWEST);
     levels_tick(node);
-    assert_ptr_equal(went_on, &first);
+    assert_ptr_equal(postponed_take_all(node), &first);
     assert_ptr_equal(first.next, &second);
     assert_int_equal(answered, 0);
 }
@@ -123,15 +105,15 @@ static void they_wait_for_members_of_whom_nothing_was_heard(void **state)
 {
     struct node *node = *state;
     struct call early = question(1), late = question(2);
-    memset(node->levels.heard, 0, sizeof node->levels.heard);
-    node->levels.began_ms = node->now_ms - 2999;
+    memset(node->cluster.peer_infos.slots, 0, sizeof node->cluster.peer_infos.slots);
+    node->cluster.levels.began_ms = node->now_ms - 2999;
     assert_true(levels_hold_or_reject(node, &early));
     assert_int_equal(answered, 0);
-    node->levels.began_ms--;
+    node->cluster.levels.began_ms--;
     assert_true(levels_hold_or_reject(node, &late));
     assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
     answered = (enum outcome)0;
-    node->levels.began_ms++;
+    node->cluster.levels.began_ms++;
     levels_receive(node, 2, &(struct wire_about){.level = LEVEL_OLDEST, .cluster = LEVEL_OLDEST});
     assert_true(levels_hold_or_reject(node, &late));
     assert_int_equal(answered, OUTCOME_CLUSTER_LEVEL);
@@ -150,7 +132,7 @@ static void but_not_that_of_a_client_that_has_gone(void **state)
     assert_true(levels_hold_or_reject(node, &calls[3]));
     level_begin(node->rows, LEVEL_NEWEST);
     levels_tick(node);
-    assert_ptr_equal(went_on, &calls[1]);
+    assert_ptr_equal(postponed_take_all(node), &calls[1]);
     assert_ptr_equal(calls[1].next, &calls[3]);
     assert_null(calls[3].next);
 }
@@ -159,11 +141,11 @@ static void but_not_that_of_a_client_that_has_gone(void **state)
 static void a_new_link_makes_no_clock_right(void **state)
 {
     struct node *node = *state;
-    struct peer_clock *clock = &node->levels.heard[0].clock;
-    *clock = (struct peer_clock){.steady_ms = 5, .came_ms = 9000, .ahead_ms = 7000, .wrong = true};
+    struct peer_clock *clock = &node->cluster.peer_infos.slots[0].clock;
+    *clock = (struct peer_clock){.steady_ms = 5, .received_ms = 9000, .ahead_ms = 7000, .wrong = true};
     levels_greeted(node, 2);
     assert_true(clock->wrong && clock->ahead_ms == 7000 && !clock->steady_ms);
-    assert_int_equal(node->levels.heard[0].level, 0);
+    assert_int_equal(node->cluster.peer_infos.slots[0].level, 0);
 }
 
 int main(void)

@@ -1,4 +1,4 @@
-// links: daemon support
+// links: daemon support -Wl,--allow-multiple-definition
 /* A follower and its leader, between whom the test loses, repeats and delays frames: what becomes of
  * commands, and of the follower's session. */
 #include "coord/access.h"
@@ -19,15 +19,15 @@ static void own_commands_outlive_a_snapshot(void **state)
     struct world *world = *state;
     struct node *follower = &world->follower;
     go_on(world, 1000, 0);
-    assert_true(follower->session);
+    assert_true(follower->request.session.id);
     give_back(follower);
     go_on(world, 200, WIRE_PROPOSE);
     proposals_forget_sent(follower);
-    follower->session = follower->session_asked_ms = 0;
+    follower->request.session.id = follower->request.session.requested_ms = 0;
     assert_int_equal(count_of("wait.cancel"), 0);
     go_on(world, 1000, 0);
     assert_int_equal(count_of("wait.cancel"), 1);
-    assert_int_equal(follower->proposals.count, 0);
+    assert_int_equal(follower->request.proposals.count, 0);
 }
 
 static void own_commands_outlive_the_session(void **state)
@@ -35,15 +35,15 @@ static void own_commands_outlive_the_session(void **state)
     struct world *world = *state;
     struct node *follower = &world->follower;
     go_on(world, 1000, 0);
-    uint64_t session = follower->session;
+    uint64_t session = follower->request.session.id;
     give_back(follower);
     go_on(world, 200, WIRE_PROPOSE);
-    follower->session = follower->session_asked_ms = 0; /* it has expired */
+    follower->request.session.id = follower->request.session.requested_ms = 0; /* it has expired */
     go_on(world, 1000, WIRE_PROPOSE);
-    assert_true(follower->session > session);
+    assert_true(follower->request.session.id > session);
     go_on(world, 3000, 0);
     assert_int_equal(count_of("wait.cancel"), 1);
-    assert_int_equal(follower->proposals.count, 0);
+    assert_int_equal(follower->request.proposals.count, 0);
 }
 
 /* --- refusals --- */
@@ -91,9 +91,9 @@ static void no_task_is_dispatched_near_the_end_of_the_map(void **state)
     struct world *world = *state;
     const struct operation *claim = operation_by_name(SLICE("queue.claim"));
     struct node *leader = &world->leader;
-    leader->disk.map_full = true;
+    leader->disk.health.map_full = true;
     assert_null(space_refusal(leader, claim));
-    leader->disk.map_critical = true;
+    leader->disk.health.map_critical = true;
     assert_non_null(space_refusal(leader, claim));
     assert_non_null(space_refusal(leader, operation_by_name(SLICE("queue.next"))));
     assert_null(space_refusal(leader, operation_by_name(SLICE("queue.complete"))));
@@ -201,7 +201,7 @@ static void a_lost_refusal_is_seen_when_nothing_came_after(void **state)
     is_not_answered(world);
     go_on(world, 1000, WIRE_REFUSE);
     is_answered_with(world, refused, OUTCOME_STORAGE_FULL);
-    assert_int_equal(world->follower.proposals.count, 0);
+    assert_int_equal(world->follower.request.proposals.count, 0);
     uint64_t before = last;
     go_on(world, 5000, 0);
     assert_int_equal(last, before); /* it is asked for once */
@@ -221,8 +221,8 @@ static void without_a_session_a_command_is_refused_in_time(void **state)
     go_on(world, 1000, 0);
     is_answered_with(world, late, OUTCOME_CREATED);
     assert_int_equal(count_of("lease.create"), 1);
-    world->follower.session = 0; /* over just now, as session_publish leaves it */
-    world->follower.session_asked_ms = world->follower.now_ms += 20000;
+    world->follower.request.session.id = 0; /* over just now, as session_publish leaves it */
+    world->follower.request.session.requested_ms = world->follower.now_ms += 20000;
     assert_false(session_is_late(&world->follower));
 }
 
@@ -240,13 +240,13 @@ static void a_question_for_a_session_that_comes_late_ends_none(void **state)
     assert_int_equal(last, 1);
     apply_all(leader);
     apply_all(follower);
-    uint64_t session = follower->session;
+    uint64_t session = follower->request.session.id;
     assert_true(session);
     take(world, &late);
-    leader->proposals.stream_count = 0; /* another leader, or a later leadership */
+    leader->request.proposals.stream_count = 0; /* another leader, or a later leadership */
     take(world, &late);
     assert_int_equal(last, 1);
-    follower->session = follower->session_asked_ms = 0; /* as at a snapshot */
+    follower->request.session.id = follower->request.session.requested_ms = 0; /* as at a snapshot */
     pass(world, 1000);
     turn(follower);
     deliver(world, 0);
@@ -255,7 +255,7 @@ static void a_question_for_a_session_that_comes_late_ends_none(void **state)
     take(world, &late);
     apply_all(follower);
     assert_int_equal(last, 2);
-    assert_true(follower->session > session);
+    assert_true(follower->request.session.id > session);
 }
 
 /* What it knows of its last session may be old: it asks again once it knows better. */
@@ -264,18 +264,18 @@ static void a_node_that_is_behind_gets_its_session(void **state)
     struct world *world = *state;
     struct node *follower = &world->follower;
     go_on(world, 100, 0);
-    uint64_t session = follower->session;
-    follower->session = follower->session_asked_ms = follower->session_nonce =
+    uint64_t session = follower->request.session.id;
+    follower->request.session.id = follower->request.session.requested_ms = follower->request.session.nonce =
         0; /* the process after it ... */
     rows_memory_free(follower->rows);
     follower->rows = rows_memory_begun(); /* ... has applied nothing yet */
-    follower->applied = 0;
+    follower->apply.index = 0;
     turn(follower);
     deliver(world, 0);
     assert_int_equal(last, 1);
     go_on(world, 1000, 0);
     assert_int_equal(last, 2);
-    assert_true(follower->session > session);
+    assert_true(follower->request.session.id > session);
 }
 
 static void at_level_1_only_what_was_asked_in_this_office_is_known(void **state)
@@ -307,15 +307,15 @@ static void a_session_counts_from_the_first_asking(void **state)
         frame_count = 0;
     }
     apply_all(follower);
-    assert_true(follower->session);
-    assert_int_equal(follower->session_until_ms, asked_ms + SESSION_TTL_MS);
+    assert_true(follower->request.session.id);
+    assert_int_equal(follower->request.session.until_ms, asked_ms + SESSION_TTL_MS);
     assert_int_equal(follower->view.held_until_ms, asked_ms + SESSION_TTL_MS - TELL_MS);
     assert_int_equal(renewals, 0);
     turn(follower);
     assert_int_equal(renewals, 1); /* at once */
-    session_renewed(follower, follower->session, follower->now_ms + 9000);
-    session_renewed(follower, follower->session, follower->now_ms + 8000);
-    session_renewed(follower, follower->session - 1, follower->now_ms + 10000);
+    session_renewed(follower, follower->request.session.id, follower->now_ms + 9000);
+    session_renewed(follower, follower->request.session.id, follower->now_ms + 8000);
+    session_renewed(follower, follower->request.session.id - 1, follower->now_ms + 10000);
     session_publish(follower);
     assert_int_equal(follower->view.held_until_ms, follower->now_ms + 9000 - TELL_MS);
     turn(follower);
@@ -354,7 +354,7 @@ static void who_joins_a_queue_goes_with_what_comes_next(void **state)
     struct world *world = *state;
     struct node *leader = &world->leader;
     go_on(world, 1000, 0);
-    leader->session = world->follower.session;
+    leader->request.session.id = world->follower.request.session.id;
     acquire(leader, "a", "10s");
     turn(leader);
     apply_all(leader);
@@ -380,7 +380,8 @@ static void who_joins_a_queue_goes_with_what_comes_next(void **state)
     acquire(leader, "a", "0");
     turn(leader);
     assert_int_equal(count_of("lock.acquire"), 5); /* it is waited for */
-    acquire(leader, "audited", "0"); /* The entry names its caller, although node.levels still lags. */
+    acquire(leader, "audited",
+            "0"); /* The entry names its caller, although node.cluster.levels still lags. */
     turn(leader);
     assert_int_equal(count_of("guarded"), 1);
     end_calls(leader);

@@ -1,6 +1,15 @@
-// links: daemon
+// links: daemon -Wl,--allow-multiple-definition
 /* Questions to the leader: which of its words answer them. */
-#include "coordd/node/node_internal.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/backups.h"
+#include "coordd/node/leader/contacts.h"
+#include "coordd/node/leader/lease_handoff.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/postponed.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/request/session.h"
+#include "coordd/node/wire.h"
 
 #include "base/memory.h"
 #include "tests/unit/cmocka_all.h"
@@ -11,18 +20,6 @@ static struct wire_read_index sent; /* last */
 static size_t sent_count;
 static uint64_t until_ms; /* the session's, as told last */
 
-void postponed_add(struct node *node, struct call *call)
-{
-    (void)node, (void)call;
-    fail_msg("no command is asked for here");
-}
-
-bool backups_take(struct node *node, struct call *call)
-{
-    (void)node, (void)call;
-    return false;
-}
-
 bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
 {
     (void)node, (void)to;
@@ -30,35 +27,6 @@ bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *
     sent = *(const struct wire_read_index *)data;
     sent_count++;
     return true;
-}
-
-bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t came_ms)
-{
-    (void)came_ms;
-    return lease_clock_standing(node->leases, lease) == LEASE_EXPIRING;
-}
-
-bool contacts_add_renewal(struct node *node, uint64_t lease)
-{
-    (void)node, (void)lease;
-    fail_msg("only a leader announces renewals");
-    return false;
-}
-
-bool node_is_alone(const struct node *node)
-{
-    (void)node;
-    return false;
-}
-
-uint64_t node_open_term(const struct node *node)
-{
-    return node->status.term;
-}
-
-uint64_t node_hold_ms(const struct node *node)
-{
-    return 2 * node->settings.election_ms;
 }
 
 uint64_t node_read_time_ms(const struct node *node)
@@ -69,7 +37,7 @@ uint64_t node_read_time_ms(const struct node *node)
 
 void session_renewed(struct node *node, uint64_t session, uint64_t ms)
 {
-    assert_int_equal(session, node->session);
+    assert_int_equal(session, node->request.session.id);
     until_ms = ms;
 }
 
@@ -89,9 +57,9 @@ static int open_node(void **state)
     node->settings = (struct node_settings){.heartbeat_ms = 100, .election_ms = 1000};
     node->pending = pending_new();
     node->status = (struct raft_status){.term = 5, .leader = 2};
-    node->session = 0x100000;
+    node->request.session.id = 0x100000;
     node->now_ms = node->saved_ms = 10000;
-    read_index_open(&node->questions);
+    read_index_open(node, 0);
     sent_count = until_ms = 0;
     *state = node;
     return 0;
@@ -100,7 +68,7 @@ static int open_node(void **state)
 static int close_node(void **state)
 {
     struct node *node = *state;
-    read_index_free(&node->questions);
+    read_index_free(node);
     pending_free(node->pending);
     arena_free(&node->arena);
     arena_free(&node->turn);
@@ -117,7 +85,8 @@ static void turn(struct node *node, uint64_t at_ms)
 
 static void tell(struct node *node, uint64_t number, uint64_t left_ms)
 {
-    read_index_receive_reply(node, &(struct wire_read_index_reply){.number = number, .lefts = {&left_ms, 1}});
+    read_index_receive_reply(
+        node, &(struct wire_read_index_reply){.number = number, .remaining_ms = {&left_ms, 1}});
 }
 
 /* A frame may be lost, so it is sent again; what is left counts from the first sending, as the answer may be

@@ -1,6 +1,9 @@
 // links: daemon
 /* When a follower that hears its leader reports that it is ready. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/readiness.h"
+#include "coordd/node/request/authorize.h"
+#include "coordd/node/request/proposals.h"
 
 #include "base/memory.h"
 #include "tests/unit/cmocka_all.h"
@@ -15,18 +18,13 @@ bool authorize_is_ready(const struct node *node)
     return admits;
 }
 
-uint64_t node_hold_ms(const struct node *node)
-{
-    return 2 * node->settings.election_ms;
-}
-
 /* The leader is heard in every turn. Returns whether the node is ready at the end. */
 static bool run(struct node *node, uint64_t duration_ms, bool keeps_up)
 {
     bool ready = false;
     for (uint64_t spent_ms = 0; spent_ms < duration_ms; spent_ms += STEP_MS) {
         node->status.heard_ms = node->now_ms += STEP_MS;
-        if (keeps_up) node->current_ms = node->now_ms;
+        if (keeps_up) node->apply.current_ms = node->now_ms;
         ready = readiness_check(node);
     }
     return ready;
@@ -34,7 +32,7 @@ static bool run(struct node *node, uint64_t duration_ms, bool keeps_up)
 
 static void set_in_flight(struct node *node, struct proposal *proposal)
 {
-    node->proposals.sent.next = proposal ? proposal : &node->proposals.sent;
+    node->request.proposals.sent.next = proposal ? proposal : &node->request.proposals.sent;
 }
 
 static int set_up(void **state)
@@ -43,7 +41,7 @@ static int set_up(void **state)
     node->settings.election_ms = 1000;
     node->identity.node = 1;
     node->status.leader = 2;
-    node->session = 3;
+    node->request.session.id = 3;
     set_in_flight(node, NULL);
     admits = true;
     return run(node, STEP_MS, true) ? 0 : -1;
@@ -84,9 +82,9 @@ static void a_follower_that_is_far_behind_is_not_ready(void **state)
 static void a_full_disk_ends_readiness_only_when_the_log_is_blocked(void **state)
 {
     struct node *node = *state;
-    node->disk.full = node->disk.map_full = node->commit_blocked = true;
+    node->disk.health.full = node->disk.health.map_full = node->disk.committing.blocked = true;
     assert_true(run(node, 2 * (uint64_t)PATIENCE_MS, true));
-    node->save_blocked = true;
+    node->disk.saving.blocked = true;
     assert_false(run(node, STEP_MS, true));
 }
 

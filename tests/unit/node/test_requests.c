@@ -1,23 +1,26 @@
 // links: daemon
 /* Reads whose wait is over. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/request/requests.h"
+#include "coordd/node/wakeup.h"
 
 #include "tests/unit/cmocka_all.h"
 
 /* Nothing else may wake a quiet node for a long time. */
 static void the_last_look_is_in_a_turn_that_comes_at_once(void **state)
 {
-    struct node node = {.session = 1, .now_ms = 10000};
+    struct node node = {.request.session.id = 1, .now_ms = 10000};
     struct call call = {
         .operation = operation_by_name(SLICE("kv.get")), .arrived_ms = 3000, .last_look = true};
     (void)state;
-    read_index_open(&node.questions);
+    read_index_open(&node, 0);
     requests_open(&node);
     requests_again(&node, &call);
-    assert_ptr_equal(node.questions.first->call, &call);
+    assert_ptr_equal(node.request.read_index.first->call, &call);
     assert_int_equal(call.arrived_ms, 10000);
-    assert_int_equal(leader_tasks_next_ms(&node), 0);
-    read_index_free(&node.questions);
+    assert_int_equal(wakeup_next_ms(&node), 0);
+    read_index_free(&node);
 }
 
 int main(void)

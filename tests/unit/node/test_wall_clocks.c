@@ -1,6 +1,10 @@
-// links: daemon
+// links: daemon -Wl,--allow-multiple-definition
 /* Which of the members' clocks is right, and what a node knows that hears nobody. */
-#include "coordd/node/node_internal.h"
+#include "coordd/node/context.h"
+#include "coordd/node/leader/succession.h"
+#include "coordd/node/time/entry_time.h"
+#include "coordd/node/time/wall_clocks.h"
+#include "coordd/node/wire.h"
 
 #include "coordd/clock.h"
 #include "coordd/log.h"
@@ -48,26 +52,6 @@ const struct raft_member *raft_config_member(const struct raft_config *among, ui
     return NULL;
 }
 
-/* --- for succession_check_clock, of which nothing is asked here --- */
-
-uint64_t succession_pick(const struct node *node)
-{
-    (void)node;
-    return 0;
-}
-
-bool raft_transferring(const struct raft *raft)
-{
-    (void)raft;
-    return false;
-}
-
-enum raft_refusal raft_transfer(struct raft *raft, uint64_t to)
-{
-    (void)raft, (void)to;
-    return RAFT_NOT_LEADER;
-}
-
 /* Node 1 of so many voters, as it was just opened. */
 static struct node *begin(size_t voters)
 {
@@ -78,7 +62,7 @@ static struct node *begin(size_t voters)
     for (size_t i = 0; i < voters; i++)
         config.members[i] = (struct raft_member){.node = i + 1, .membership = RAFT_VOTER};
     node = (struct node){.identity = {.node = 1}, .opened_ms = now_ms, .now_ms = now_ms};
-    for (size_t i = 1; i < voters; i++) node.levels.heard[i].node = i + 1;
+    for (size_t i = 1; i < voters; i++) node.cluster.peer_infos.slots[i].node = i + 1;
     return &node;
 }
 
@@ -87,7 +71,7 @@ static void add_observers(struct node *node, size_t count)
     for (size_t i = 0; i < count; i++) {
         uint64_t id = config.member_count + 1;
         config.members[config.member_count++] = (struct raft_member){.node = id, .membership = RAFT_OBSERVER};
-        node->levels.heard[id - 1].node = id;
+        node->cluster.peer_infos.slots[id - 1].node = id;
     }
 }
 
@@ -115,11 +99,12 @@ static void the_clock_in_the_middle_is_right(void **state)
     hear(node, 2, 0, 2);
     hear(node, 3, 100, 2);
     look(node, 10);
-    assert_true(node->clock.known && node->clock.wrong && !node->levels.heard[1].clock.wrong);
+    assert_true(node->time.clock.known && node->time.clock.wrong &&
+                !node->cluster.peer_infos.slots[1].clock.wrong);
     assert_in_range(wall_clocks_right_ms(node), NOON + now_ms, NOON + now_ms + 100);
     ahead_ms = 0;
     look(node, 10);
-    assert_true(!node->clock.wrong && wall_clocks_right_ms(node) == NOON + now_ms);
+    assert_true(!node->time.clock.wrong && wall_clocks_right_ms(node) == NOON + now_ms);
 }
 
 /* Between the look and the use of it: whoever leads would set the time of all. */
@@ -142,18 +127,19 @@ static void who_hears_no_clock_in_time_does_not_trust_its_own(void **state)
     hear(node, 2, 0, 2);
     hear(node, 3, 0, 2);
     look(node, 10);
-    assert_true(node->clock.known);
+    assert_true(node->time.clock.known);
     ahead_ms = 2 * DAY;
     for (int i = 0; i < 20; i++) {
         look(node, SECOND);
         hear(node, 2, 0, 900);
         hear(node, 3, 0, 900);
-        assert_true(!node->clock.known || wall_clocks_right_ms(node) == NOON + now_ms);
+        assert_true(!node->time.clock.known || wall_clocks_right_ms(node) == NOON + now_ms);
     }
-    assert_false(node->clock.known);
+    assert_false(node->time.clock.known);
     hear(node, 2, 0, 100);
     look(node, 10);
-    assert_true(node->clock.known && node->clock.wrong && wall_clocks_right_ms(node) == NOON + now_ms);
+    assert_true(node->time.clock.known && node->time.clock.wrong &&
+                wall_clocks_right_ms(node) == NOON + now_ms);
 }
 
 /* The others may run a version that tells nothing of clocks. */
@@ -162,12 +148,13 @@ static void who_never_heard_one_goes_by_its_own_after_a_while(void **state)
     (void)state;
     struct node *node = begin(3);
     look(node, 10);
-    assert_false(node->clock.known);
+    assert_false(node->time.clock.known);
     look(node, 5 * SECOND);
-    assert_true(node->clock.known && !node->clock.wrong && wall_clocks_right_ms(node) == wallclock_ms());
+    assert_true(node->time.clock.known && !node->time.clock.wrong &&
+                wall_clocks_right_ms(node) == wallclock_ms());
     node = begin(1);
     look(node, 10);
-    assert_true(node->clock.known);
+    assert_true(node->time.clock.known);
 }
 
 /* --- where all clocks differ --- */
@@ -181,7 +168,7 @@ static int64_t lead(struct node *node, const uint64_t *clocks_ms, size_t voters,
     uint64_t before_ms = set_ms;
     add_observers(begin(voters), OBSERVERS);
     set_ms = before_ms;
-    node->paced_at_ms = now_ms;
+    node->time.entries.paced_at_ms = now_ms;
     ahead_ms = clocks_ms[leader];
     for (size_t id = 2; id <= voters; id++) {
         size_t other = (leader + id - 1) % voters;
@@ -191,7 +178,7 @@ static int64_t lead(struct node *node, const uint64_t *clocks_ms, size_t voters,
     for (size_t i = 0; i < OBSERVERS; i++)
         if (seed >> (24 + i) & 1) hear(node, voters + 1 + i, clocks_ms[VOTERS_MAX + i], 0);
     look(node, 10);
-    assert_true(node->clock.known);
+    assert_true(node->time.clock.known);
     set_ms = wall_clocks_right_ms(node) - NOON - now_ms;
     return (int64_t)(set_ms - before_ms);
 }
@@ -230,12 +217,14 @@ static void observers_tell_nobody_the_time(void **state)
     hear(node, 2, DAY, 2);
     hear(node, 3, DAY, 2);
     look(node, 10);
-    assert_true(node->clock.known && !node->clock.wrong && wall_clocks_right_ms(node) == NOON + now_ms);
-    assert_true(node->levels.heard[1].clock.wrong && node->levels.heard[2].clock.wrong);
+    assert_true(node->time.clock.known && !node->time.clock.wrong &&
+                wall_clocks_right_ms(node) == NOON + now_ms);
+    assert_true(node->cluster.peer_infos.slots[1].clock.wrong &&
+                node->cluster.peer_infos.slots[2].clock.wrong);
     config.members[0].membership = RAFT_OBSERVER;
     config.members[1].membership = RAFT_VOTER;
     look(node, 10);
-    assert_true(node->clock.known && node->clock.wrong);
+    assert_true(node->time.clock.known && node->time.clock.wrong);
     assert_true(wall_clocks_right_ms(node) == NOON + now_ms + DAY);
 }
 
@@ -243,7 +232,7 @@ static void most_that_are_corrected_move_it_though_one_is_gone(void **state)
 {
     (void)state;
     struct node *node = begin(3);
-    node->paced_at_ms = now_ms;
+    node->time.entries.paced_at_ms = now_ms;
     set_ms = ahead_ms = DAY;
     hear(node, 2, 0, 2);
     look(node, 10);

@@ -1,0 +1,143 @@
+/* See cluster_view.h. */
+#include "coordd/node/cluster/cluster_view.h"
+
+#include "coord/level.h"
+#include "coord/primitive/cluster.h"
+#include "coordd/node/cluster/members.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/peers/peers.h"
+
+#include <stdlib.h>
+
+const char *cluster_view_role(const struct raft_member *member)
+{
+    static const char *const roles[] = {
+        [RAFT_VOTER] = "follower", [RAFT_LEARNER] = "learner", [RAFT_OBSERVER] = "observer"};
+    return roles[member->membership];
+}
+
+struct slice cluster_view_format_id(struct node *node, uint64_t number)
+{
+    return arena_printf(&node->turn, "%016llx", (unsigned long long)number);
+}
+
+bool cluster_view_parse_id(struct slice text, uint64_t *id)
+{
+    char digits[17] = "", *end;
+    if (text.size > 16) return false;
+    memcpy(digits, text.data, text.size);
+    if (strspn(digits, "0123456789abcdefABCDEF") != text.size) return false;
+    *id = strtoull(digits, &end, 16);
+    return *id != 0;
+}
+
+const struct raft_member *cluster_view_find_member(const struct raft_config *config, struct slice name)
+{
+    for (size_t i = 0; i < config->member_count; i++)
+        if (slice_is(name, config->members[i].name)) return &config->members[i];
+    return NULL;
+}
+
+static const struct raft_peer_status *peer_of(const struct raft_peer_status *peers, size_t count, uint64_t id)
+{
+    for (size_t i = 0; i < count; i++)
+        if (peers[i].node == id) return &peers[i];
+    return NULL;
+}
+
+static bool answers(const struct node *node, const struct raft_peer_status *peer)
+{
+    return peer && peer->heard_ms && node->now_ms - peer->heard_ms < node->settings.election_ms;
+}
+
+static struct slice link_text(struct node *node, uint64_t id)
+{
+    struct peer_link_state link = peers_state(node->peers, id);
+    if (id == node->identity.node || link.up) return SLICE("up");
+    return arena_printf(&node->turn, "%s", link.error[0] ? link.error : "not connected yet");
+}
+
+/* What each can do is known on every node: also where the leader does not tell it. */
+void cluster_view_add_peer_info(struct node *node, struct cluster_view *view)
+{
+    struct cluster_member *members = view->members.items;
+    uint64_t id;
+    view->level = level_of(node->rows);
+    view->access_control = node->request.authorization.on;
+    for (size_t i = 0; i < view->members.count && cluster_view_parse_id(members[i].id, &id); i++) {
+        struct peer_info ability = peer_info_of(node, id);
+        members[i].version = arena_copy(&node->turn, slice_text(ability.version));
+        members[i].level = ability.level;
+        int64_t ahead_ms = id == node->identity.node ? node->time.clock.ahead_ms : ability.clock.ahead_ms;
+        bool wrong = id == node->identity.node ? node->time.clock.wrong : ability.clock.wrong;
+        members[i].clock_ahead_ms = wrong && ahead_ms > 0 ? (uint64_t)ahead_ms : 0;
+        members[i].clock_behind_ms = wrong && ahead_ms < 0 ? (uint64_t)-ahead_ms : 0;
+    }
+}
+
+static struct cluster_member view_member(struct node *node, const struct raft_member *member,
+                                         const struct raft_peer_status *peer)
+{
+    bool self = member->node == node->identity.node, leads = member->node == node->status.leader;
+    uint64_t last = node->status.last_index, match = self ? last : peer ? peer->match : 0;
+    uint64_t heard_ms = peer && peer->heard_ms ? peer->heard_ms : node->opened_ms;
+    return (struct cluster_member){
+        .name = slice_text(member->name),
+        .id = cluster_view_format_id(node, member->node),
+        .role = slice_text(leads ? "leader" : cluster_view_role(member)),
+        .peer = slice_text(member->address),
+        .healthy =
+            self || (node->leader.term ? answers(node, peer) : peers_state(node->peers, member->node).up),
+        .match_index = match,
+        .lag = last - match,
+        .silent_ms = self ? 0 : node->now_ms - heard_ms,
+        .link = link_text(node, member->node)};
+}
+
+struct cluster_view cluster_view_build(struct node *node, struct cluster_member members[RAFT_MEMBERS_MAX])
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+
+    size_t count = raft_peers(node->raft, peers), shown = 0;
+    bool removed = members_removed(node);
+    for (size_t i = 0; i < config->member_count; i++) {
+        const struct raft_member *each = &config->members[i];
+        if (removed && each->node == node->identity.node) continue;
+        members[shown++] = view_member(node, each, peer_of(peers, count, each->node));
+    }
+    struct cluster_view result = {.cluster_id = cluster_view_format_id(node, node->identity.cluster),
+                                  .leader = slice_text(node_member_name(node, node->status.leader)),
+                                  .term = node->status.term,
+                                  .commit_index = node->status.commit,
+                                  .change_index = node->status.change_index,
+                                  .members = {members, shown},
+                                  .note = slice_text(removed ? MEMBERS_REMOVED : "")};
+    cluster_view_add_peer_info(node, &result);
+    return result;
+}
+
+bool cluster_view_can_stop(struct node *node, struct slice name, struct cluster_can_stop *result)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    const struct raft_member *member = cluster_view_find_member(config, name);
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    size_t count = raft_peers(node->raft, peers), voters = 0, left = 0;
+    if (!member) return false;
+    for (size_t i = 0; i < config->member_count; i++) {
+        const struct raft_member *each = &config->members[i];
+        if (each->membership != RAFT_VOTER) continue;
+        voters++;
+        bool here = each->node == node->identity.node || answers(node, peer_of(peers, count, each->node));
+        left += each != member && here;
+    }
+    size_t quorum = voters / 2 + 1;
+    bool can = member->membership != RAFT_VOTER || left >= quorum;
+    struct slice reason = member->membership != RAFT_VOTER
+                              ? SLICE("it does not vote")
+                              : arena_printf(&node->turn, "%zu of %zu voters would be left, %zu are needed%s",
+                                             left, voters, quorum, voters == 1 ? ": it is the only one" : "");
+    *result = (struct cluster_can_stop){name, can, reason};
+    return true;
+}

@@ -1,0 +1,36 @@
+/* Keeps the peer links in line with Raft's configuration, promotes learners, and detects this node's removal. */
+#ifndef COORDD_NODE_CLUSTER_MEMBERS_H
+#define COORDD_NODE_CLUSTER_MEMBERS_H
+
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
+
+struct node;
+
+#define MEMBERS_REMOVED "this node was removed from the cluster"
+
+struct members {
+    bool links_set;                   /* The links have been set up since the start. */
+    uint64_t links_index, links_term; /* The configuration and the term for which that was last done. */
+    bool was_member;                  /* This node has seen a configuration that contains it. */
+    uint64_t removed_index; /* A committed configuration without this node, as reported by a peer, or 0. */
+    bool logged_removal;
+    bool founded;           /* This process has bootstrapped the cluster, which has had no leader yet. */
+    uint64_t campaigned_ms; /* When it last tried to start that first election early. */
+};
+
+/* Updates links, addresses and learners. Call it before the Raft output is taken. */
+void members_tick(struct node *node);
+/* Called when this process has bootstrapped the cluster. */
+void members_founded(struct node *node);
+void members_greeted(struct node *node, const struct peer_frame *frame);
+/* Sends the configuration to a node that wants to join. Returns whether that node should now be added. */
+bool members_accept_join(struct node *node, uint64_t from, const struct wire_join *join);
+void members_notify_if_removed(struct node *node, uint64_t to);
+void members_receive_removed(struct node *node, const struct wire_removed *removed);
+/* Whether this node was a member and has been removed permanently. */
+bool members_removed(const struct node *node);
+/* Explains for an error response why there is no quorum. The string is valid until the end of the turn. */
+const char *members_missing(struct node *node);
+
+#endif

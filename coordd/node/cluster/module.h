@@ -1,0 +1,25 @@
+/* The state of the cluster module: who the members are, where they are, and what they support. */
+#ifndef COORDD_NODE_CLUSTER_MODULE_H
+#define COORDD_NODE_CLUSTER_MODULE_H
+
+#include "coordd/node/cluster/addresses.h"
+#include "coordd/node/cluster/bootstrap.h"
+#include "coordd/node/cluster/cluster_admin.h"
+#include "coordd/node/cluster/foreign_peers.h"
+#include "coordd/node/cluster/incarnation.h"
+#include "coordd/node/cluster/levels.h"
+#include "coordd/node/cluster/members.h"
+#include "coordd/node/cluster/peer_info.h"
+
+struct cluster_module {
+    struct bootstrap *bootstrap; /* NULL once the node belongs to a cluster. */
+    struct members members;
+    struct addresses addresses;
+    struct cluster_admin admin;
+    struct peer_infos peer_infos;
+    struct levels levels;
+    struct incarnation_state incarnation;
+    struct foreign_peers foreign_peers;
+};
+
+#endif

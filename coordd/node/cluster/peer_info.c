@@ -1,0 +1,77 @@
+/* See peer_info.h. */
+#include "coordd/node/cluster/peer_info.h"
+
+#include "coord/level.h"
+#include "coordd/node/context.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
+
+#include <stdio.h>
+
+const struct peer_info *peer_info_find(const struct node *node, uint64_t id)
+{
+    for (size_t i = 0; i < PEER_INFO_MAX; i++)
+        if (node->cluster.peer_infos.slots[i].node == id) return &node->cluster.peer_infos.slots[i];
+    return NULL;
+}
+
+/* Its place, or that of somebody who is no member. */
+static struct peer_info *place_of(struct node *node, uint64_t id)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    struct peer_info *oldest = NULL;
+    for (size_t i = 0; i < PEER_INFO_MAX; i++) {
+        struct peer_info *each = &node->cluster.peer_infos.slots[i];
+        if (each->node == id) return each;
+        if (each->node && raft_config_member(config, each->node)) continue;
+        if (!oldest || each->greeted_ms < oldest->greeted_ms) oldest = each;
+    }
+    *oldest = (struct peer_info){.node = id, .greeted_ms = node->now_ms};
+    return oldest;
+}
+
+struct peer_info peer_info_of(const struct node *node, uint64_t id)
+{
+    struct peer_info found = {.node = id};
+    if (id == node->identity.node) {
+        found.level = node->settings.level;
+        snprintf(found.version, sizeof found.version, "%s", COORDD_VERSION);
+        return found;
+    }
+    const struct peer_info *heard = peer_info_find(node, id);
+    if (!heard || !peers_state(node->peers, id).up) return found; /* it may come back as another version */
+    found = *heard;
+    if (!found.level && node->now_ms >= found.greeted_ms + PEER_INFO_SILENT_MS) found.level = LEVEL_OLDEST;
+    return found;
+}
+
+uint64_t peer_info_level(const struct node *node, uint64_t to)
+{
+    const struct peer_info *heard = peer_info_find(node, to);
+    return heard && heard->level ? heard->level : LEVEL_OLDEST;
+}
+
+void peer_info_greeted(struct node *node, uint64_t id)
+{
+    struct peer_info *peer = place_of(node, id);
+    struct peer_clock clock = peer->clock;
+    clock.steady_ms = clock.received_ms =
+        0; /* They describe the last report, which belongs to the old link. */
+    *peer = (struct peer_info){.node = id, .greeted_ms = node->now_ms, .clock = clock};
+}
+
+void peer_info_update(struct node *node, uint64_t id, const struct wire_about *about, bool differs)
+{
+    struct peer_info *peer = place_of(node, id);
+    peer->level = about->level;
+    peer->cluster = about->cluster;
+    peer->flush_ms = about->flush_ms;
+    peer->full = about->full;
+    peer->differs = differs;
+    snprintf(peer->version, sizeof peer->version, "%.*s", SLICE_ARGS(about->version));
+}
+
+void peer_info_set_clock(struct node *node, size_t slot, const struct peer_clock *clock)
+{
+    node->cluster.peer_infos.slots[slot].clock = *clock;
+}

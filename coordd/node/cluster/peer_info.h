@@ -1,0 +1,54 @@
+/* What other nodes have reported about themselves: their version and level, their disk and their clock. */
+#ifndef COORDD_NODE_CLUSTER_PEER_INFO_H
+#define COORDD_NODE_CLUSTER_PEER_INFO_H
+
+#include "coordd/node/wire.h"
+#include "raft/raft.h"
+
+struct node;
+
+enum {
+    PEER_INFO_MAX = 2 * RAFT_MEMBERS_MAX,
+    PEER_INFO_SILENT_MS =
+        3000, /* A peer that is linked this long without a report predates feature levels. */
+    VERSION_SIZE = 32
+};
+
+/* Computed by time/wall_clocks.c. */
+struct peer_clock {
+    uint64_t steady_ms,
+        received_ms;           /* The peer's monotonic clock in its last report, and when that arrived. */
+    uint64_t wall_ms, read_ms; /* Its wall clock at read_ms on this node's monotonic clock; 0 if unknown. */
+    int64_t ahead_ms;          /* How far its wall clock is ahead of the correct time. */
+    bool wrong;
+};
+
+/* A greeting resets everything but the clock, because the peer may have restarted as a different version. */
+struct peer_info {
+    uint64_t node;
+    uint64_t greeted_ms;
+    uint64_t level;    /* The highest feature level that the peer supports; 0 if it has not reported one. */
+    uint64_t cluster;  /* The cluster feature level, as the peer knows it. */
+    bool differs;      /* The peer has different operations or fields at the same level. */
+    uint64_t flush_ms; /* This and `full` describe its disk, as in struct wire_about. */
+    bool full;
+    struct peer_clock clock;
+    char version[VERSION_SIZE];
+};
+
+struct peer_infos {
+    struct peer_info slots[PEER_INFO_MAX]; /* Members, and nodes that want to join. */
+};
+
+/* Returns the stored record, even if the peer is disconnected, or NULL. */
+const struct peer_info *peer_info_find(const struct node *node, uint64_t id);
+/* Describes this node or a connected peer. The level is 0 and the version is "" where they are unknown. */
+struct peer_info peer_info_of(const struct node *node, uint64_t id);
+/* Returns the feature level for which records that go to this peer are encoded. */
+uint64_t peer_info_level(const struct node *node, uint64_t to);
+
+void peer_info_greeted(struct node *node, uint64_t id);
+void peer_info_update(struct node *node, uint64_t id, const struct wire_about *about, bool differs);
+void peer_info_set_clock(struct node *node, size_t slot, const struct peer_clock *clock);
+
+#endif

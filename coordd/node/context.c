@@ -1,0 +1,139 @@
+/* See context.h. */
+#include "coordd/node/context.h"
+
+#include "coord/coord.h"
+#include "coord/level.h"
+#include "coord/wall_time.h"
+#include "coordd/clock.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/time/entry_time.h"
+#include "coordd/node/wire.h"
+#include "coordd/peers/peers.h"
+#include "coordd/watch/watch.h"
+
+void node_begin_turn(struct node *node, uint64_t now_ms)
+{
+    node->now_ms = now_ms;
+    node->run_again = node->crowded = false;
+}
+
+void node_begin_step(struct node *node)
+{
+    node->saved_ms = node->now_ms;
+    arena_reset(&node->turn);
+}
+
+void node_set_time(struct node *node, uint64_t now_ms)
+{
+    node->now_ms = now_ms;
+}
+
+void node_refresh_clock(struct node *node)
+{
+    node->saved_ms = boottime_ms();
+    pending_clock(node->pending, node->leases, node->saved_ms);
+}
+
+void node_refresh_status(struct node *node)
+{
+    node->status = raft_status(node->raft);
+}
+
+void node_state_replaced(struct node *node)
+{
+    node->rows = state_rows(node->contents.state);
+}
+
+void node_set_first_index(struct node *node, uint64_t index)
+{
+    node->view.first_index = index;
+}
+
+void node_begin_stopping(struct node *node)
+{
+    node->stopping = true;
+    node->stopping_ms = node->now_ms;
+}
+
+void node_mark_stopped(struct node *node)
+{
+    node->stopped = true;
+}
+
+void node_ignore_cluster_flags(struct node *node)
+{
+    node->settings.join = node->settings.initial_cluster = NULL;
+}
+
+bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *data)
+{
+    node->payload.size = 0;
+    wire_encode(kind, data, &node->payload);
+    return peers_send(node->peers, to, buffer_slice(&node->payload));
+}
+
+uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
+                      uint64_t request)
+{
+    node->payload.size = 0;
+    command_encode_at(&(struct command){entry_time_next(node), operation, origin, request, args},
+                      level_of(node->rows), &node->payload);
+    return raft_propose(node->raft, RAFT_COMMAND, buffer_slice(&node->payload));
+}
+
+uint64_t node_hold_ms(const struct node *node)
+{
+    return 2 * node->settings.election_ms;
+}
+
+uint64_t node_open_term(const struct node *node)
+{
+    if (node->leader.term) return node->leader.term;
+    bool follows = node->status.leader && node->status.leader != node->identity.node;
+    return follows ? node->status.term : 0;
+}
+
+uint64_t node_read_time_ms(const struct node *node)
+{
+    uint64_t applied_ms = state_mark(node->contents.state).time_ms, now_ms = readclock_ms();
+    if (now_ms) now_ms -= (uint64_t)node->time.clock.ahead_ms + wall_time_ahead_ms(node->rows);
+    return now_ms > applied_ms ? now_ms : applied_ms;
+}
+
+void node_publish_state(struct node *node)
+{
+    struct state_mark mark = state_mark(node->contents.state);
+    uint64_t ahead_ms = wall_time_ahead_ms(node->rows);
+    pending_wall_time(node->pending, ahead_ms);
+    watches_see(node->watches, &(struct watches_view){.rows = node->rows,
+                                                      .applied = node->apply.index,
+                                                      .term = mark.term,
+                                                      .time_ms = mark.time_ms,
+                                                      .ahead_ms = ahead_ms,
+                                                      .now_ms = node->now_ms,
+                                                      .latest_ms = node->saved_ms,
+                                                      .unable_since_ms = node->leader.unknown_since_ms});
+}
+
+const char *node_name(const struct node *node)
+{
+    return node->identity.name;
+}
+
+struct peers *node_peers(const struct node *node)
+{
+    return node->peers;
+}
+
+bool node_is_alone(const struct node *node)
+{
+    return node->raft && raft_config_in_force(node->raft)->member_count == 1 &&
+           raft_config_member(raft_config_in_force(node->raft), node->identity.node);
+}
+
+const char *node_member_name(const struct node *node, uint64_t id)
+{
+    const struct raft_member *member =
+        node->raft ? raft_config_member(raft_config_in_force(node->raft), id) : NULL;
+    return member ? member->name : "";
+}

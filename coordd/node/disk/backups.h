@@ -1,0 +1,37 @@
+/* Writes a snapshot for each client that requests a backup, and passes the file to the API thread. */
+#ifndef COORDD_NODE_DISK_BACKUPS_H
+#define COORDD_NODE_DISK_BACKUPS_H
+
+#include "api/call/mailbox.h"
+#include "storage/snapshot.h"
+
+struct node;
+
+/* A finished backup that an API thread is sending at the client's pace. */
+struct backup_download {
+    struct backup_download *next;
+    uint64_t number; /* The number of the call. */
+    int file;        /* The node's own descriptor, with which it can reclaim the space. */
+};
+
+struct backups {
+    struct call *first;        /* The calls that wait for a backup. */
+    struct snapshot *snapshot; /* The snapshot that is being written for the first of them. */
+    bool unwanted;             /* That snapshot is to be discarded when its thread has stopped. */
+    struct backup_download *downloads;
+};
+
+/* Called when a read is ready to run. Takes the call and returns true if it requests a backup and this node has
+ * reached its min_revision. */
+bool backups_take(struct node *node, struct call *call);
+void backups_write(struct node *node);
+/* Discards the snapshot in progress, because the state is about to be replaced. Its call keeps waiting. */
+void backups_restart(struct node *node);
+/* Called when the client has received the whole backup or has disconnected. */
+void backups_client_gone(struct node *node, uint64_t number);
+/* Rejects all waiting calls. */
+void backups_refuse(struct node *node, enum outcome outcome);
+uint64_t backups_next_ms(const struct node *node);
+void backups_close(struct node *node);
+
+#endif

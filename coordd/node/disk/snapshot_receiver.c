@@ -1,0 +1,158 @@
+/* See snapshot_receiver.h. */
+#include "coordd/node/disk/snapshot_receiver.h"
+
+#include "coordd/log.h"
+#include "coordd/node/applying.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/backups.h"
+#include "coordd/node/disk/compacting.h"
+#include "coordd/node/disk/snapshot_sender.h"
+#include "coordd/node/leader/contacts.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/session.h"
+#include "coordd/node/time/entry_time.h"
+#include "coordd/node/wire.h"
+#include "coordd/watch/watch.h"
+#include "storage/snapshot.h"
+
+#include <errno.h>
+
+enum { INTAKE_MS = 60000 /* without a chunk: nobody sends any more */ };
+
+static void give_up(struct node *node)
+{
+    struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
+    if (receiver->intake) snapshot_intake_end(receiver->intake);
+    receiver->intake = NULL;
+    receiver->next_chunk = 0;
+    receiver->complete = false;
+}
+
+static void reply(struct node *node, enum wire_intake status)
+{
+    const struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
+    struct wire_chunk_taken taken = {receiver->term, receiver->index, receiver->next_chunk, (uint64_t)status};
+    node_send(node, receiver->leader, WIRE_CHUNK_TAKEN, &taken);
+}
+
+static bool begin_intake(struct node *node)
+{
+    char error[256] = "";
+    struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
+    if (!compacting_stop(node)) return false; /* the chunk comes again */
+    receiver->intake = snapshot_intake_begin(node->directory, error, sizeof error);
+    if (receiver->intake)
+        LOG(INFO, "receiving a snapshot: this node is far behind",
+            {"from", node_member_name(node, receiver->leader)}, {"index", log_number(receiver->index)});
+    else
+        LOG(ERROR, "a snapshot cannot be received", {"why", error});
+    return receiver->intake != NULL;
+}
+
+static void take_chunk(struct node *node, const struct wire_chunk *chunk)
+{
+    struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
+    switch (snapshot_intake_chunk(receiver->intake, chunk->number, chunk->bytes)) {
+    case INTAKE_MORE:
+        receiver->next_chunk = chunk->number + 1;
+        reply(node, WIRE_TAKING);
+        break;
+    case INTAKE_WHOLE: {
+        const struct snapshot_place *place = snapshot_intake_place(receiver->intake);
+        receiver->complete = place->index == receiver->index && place->term == receiver->log_term;
+        receiver->next_chunk = chunk->number + 1;
+        if (!receiver->complete) give_up(node);
+        break;
+    }
+    case INTAKE_BAD:
+        LOG_FACT(WARN, "a chunk of the snapshot was not what it should be: beginning anew");
+        give_up(node);
+        reply(node, WIRE_BAD);
+        break;
+    case INTAKE_NO_ROOM:
+        LOG_FACT(ERROR, "the disk is full: the snapshot cannot be received; beginning anew");
+        give_up(node);
+        reply(node, WIRE_BAD);
+        break;
+    }
+}
+
+void snapshot_receiver_chunk(struct node *node, uint64_t from, const struct wire_chunk *chunk)
+{
+    struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
+    bool same = receiver->intake && receiver->index == chunk->index && receiver->log_term == chunk->log_term;
+    bool late = receiver->intake && chunk->term == receiver->term && chunk->index < receiver->index;
+    if (node->status.role == RAFT_LEADER || chunk->term < node->status.term || receiver->complete || late)
+        return;
+    if (!same) give_up(node);
+    receiver->last_chunk_ms = node->now_ms;
+    receiver->leader = from;
+    receiver->term = chunk->term;
+    receiver->index = chunk->index;
+    receiver->log_term = chunk->log_term;
+    if (raft_has(node->raft, chunk->index, chunk->log_term)) {
+        give_up(node);
+        reply(node, WIRE_HAS);
+    } else if (chunk->number != receiver->next_chunk) {
+        reply(node, WIRE_TAKING); /* what is wanted instead */
+    } else if (receiver->intake || begin_intake(node)) {
+        take_chunk(node, chunk);
+    }
+}
+
+/* What happened to requests in the entries that the snapshot stands for cannot be seen here. The session ends
+ * with the next one's beginning, and with it the waits that nobody here listens for any more; streams that
+ * hold something by it end before. */
+static void forget_requests(struct node *node)
+{
+    proposals_forget_sent(node);
+    pending_stop_sent(node->pending);
+    session_end(node);
+    session_publish(node);
+}
+
+void snapshot_receiver_install(struct node *node)
+{
+    struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
+    if (!receiver->complete) return;
+    struct snapshot_place place = *snapshot_intake_place(receiver->intake);
+    if (node->status.role == RAFT_LEADER || raft_has(node->raft, place.index, place.term)) {
+        give_up(node);
+        return;
+    }
+    if (!raft_is_saved(node->raft)) return;
+    snapshot_sender_close(node); /* of the state that goes */
+    backups_restart(node);
+    struct raft_hard hard = node->disk.saving.output.hard;
+    hard.commit = place.index;
+    if (snapshot_switch(receiver->intake, &node->contents, &hard) == -ENOSPC) return;
+    receiver->intake = NULL;
+    receiver->complete = false;
+    struct raft_base base = {place.index, place.term, place.chain, place.config};
+    raft_install(node->raft, &base);
+    node_state_replaced(node);
+    applying_start_at(node, place.index, place.term);
+    entry_time_follow(node, place.time_ms);
+    node_set_first_index(node, place.index + 1);
+    node->view.snapshots++;
+    forget_requests(node);
+    contacts_discard(node);
+    watches_switched(node->watches);
+    node_publish_state(node);
+    reply(node, WIRE_HAS);
+    LOG(INFO, "a received snapshot is this node's state now", {"index", log_number(place.index)},
+        {"term", log_number(place.term)});
+}
+
+void snapshot_receiver_tick(struct node *node)
+{
+    const struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
+    if (receiver->intake && !receiver->complete && node->now_ms >= receiver->last_chunk_ms + INTAKE_MS)
+        give_up(node);
+}
+
+void snapshot_receiver_close(struct node *node)
+{
+    give_up(node);
+}

@@ -1,0 +1,36 @@
+/* The leader sends a snapshot to members that need entries which its log no longer has.
+ *
+ * It writes a snapshot of its last committed state, a little in each turn, and sends it in chunks. The receiver
+ * acknowledges with the number of the chunk that it wants next, and after a pause without progress the leader
+ * resends from there. One snapshot serves all members, as long as the log has the entries that follow it. */
+#ifndef COORDD_NODE_DISK_SNAPSHOT_SENDER_H
+#define COORDD_NODE_DISK_SNAPSHOT_SENDER_H
+
+#include "coordd/node/disk/snapshot_transfer.h"
+#include "coordd/node/wire.h"
+#include "raft/raft.h"
+#include "storage/snapshot.h"
+
+struct node;
+
+struct snapshot_sender {
+    struct snapshot *snapshot; /* The snapshot that is being written or sent, or NULL. */
+    uint64_t wanted_ms;        /* When a member last needed it. */
+    uint64_t failed_ms;        /* When the last attempt to create one failed, or 0. */
+    struct transfer transfers[RAFT_MEMBERS_MAX];
+    size_t transfer_count;
+};
+
+/* Starts a snapshot of the last committed state, for a member or for a backup. Returns NULL with the cause in
+ * `error`, or with `error` untouched if the caller should try again in a later turn. */
+struct snapshot *snapshot_sender_begin(struct node *node, char *error, size_t error_size);
+/* Writes and sends the next part. Call it before the Raft output is taken. */
+void snapshot_sender_send(struct node *node);
+void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *taken);
+uint64_t snapshot_sender_next_ms(const struct node *node);
+/* Lowers `index`, up to which the log is to be trimmed, so that the entries after the snapshot remain. */
+uint64_t snapshot_sender_keep(const struct node *node, uint64_t index);
+/* Discards the snapshot. The sender remains usable. */
+void snapshot_sender_close(struct node *node);
+
+#endif

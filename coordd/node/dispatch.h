@@ -1,0 +1,13 @@
+/* Decodes the frames from other nodes and passes each one to the module that handles it. */
+#ifndef COORDD_NODE_DISPATCH_H
+#define COORDD_NODE_DISPATCH_H
+
+#include "coordd/peers/peers.h"
+
+struct node;
+
+void dispatch_frames(struct node *node, const struct peer_frame *frames);
+/* Handles only the greetings. Other frames may be dropped, but a greeting is sent only once per link. */
+void dispatch_greetings(struct node *node, const struct peer_frame *frames);
+
+#endif

@@ -1,0 +1,85 @@
+/* See deferred_work.h. */
+#include "coordd/node/leader/deferred_work.h"
+
+#include "coord/coord.h"
+#include "coordd/node/context.h"
+#include "coordd/node/time/entry_time.h"
+
+enum {
+    DEFERRED_BURST_MAX = 64,
+    DEFERRED_MS = 10 /* to apply those of one turn */
+};
+
+static const struct leader_work *current_work(struct node *node)
+{
+    struct leader_work *work = &node->leader.deferred.work;
+    if (!work->known || work->applied != node->apply.index)
+        *work = (struct leader_work){true, coord_has_deferred(node->rows), node->apply.index,
+                                     coord_timer_ms(node->rows)};
+    return work;
+}
+
+void deferred_work_reset(struct node *node)
+{
+    node->leader.deferred.in_flight = 0;
+    node->leader.deferred.burst = 1;
+}
+
+bool deferred_work_is_due(struct node *node)
+{
+    return !node->leader.deferred.in_flight && current_work(node)->deferred;
+}
+
+void deferred_work_propose_one(struct node *node)
+{
+    if (node_propose(node, operation_deferred, &(struct deferred_args){0}, 0, 0))
+        node->leader.deferred.in_flight++;
+}
+
+void deferred_work_applied(struct node *node)
+{
+    if (node->leader.deferred.in_flight) node->leader.deferred.in_flight--;
+}
+
+void deferred_work_took(struct node *node, uint64_t ms)
+{
+    node->leader.deferred.spent_ms += ms;
+}
+
+/* One entry does one piece of deferred work. While they all find some, twice as many go into the next turn,
+ * as long as they take little time; others write between. */
+void deferred_work_propose(struct node *node)
+{
+    if (node->leader.deferred.in_flight) return;
+    if (!current_work(node)->deferred) {
+        node->leader.deferred.burst = 1;
+        return;
+    }
+    if (node->leader.deferred.spent_ms > DEFERRED_MS)
+        node->leader.deferred.burst = (node->leader.deferred.burst + 1) / 2;
+    for (size_t i = 0; i < node->leader.deferred.burst; i++) deferred_work_propose_one(node);
+    if (node->leader.deferred.burst < DEFERRED_BURST_MAX && node->leader.deferred.spent_ms <= DEFERRED_MS / 2)
+        node->leader.deferred.burst *= 2;
+    node->leader.deferred.spent_ms = 0;
+}
+
+/* Until the first timer's time, by what an entry would be stamped with; UINT64_MAX: there is none, or an
+ * entry that does it is under way. */
+uint64_t deferred_work_timer_in_ms(struct node *node)
+{
+    uint64_t at_ms = current_work(node)->timer_ms;
+    bool under_way = node->leader.deferred.timer_term == node->leader.term &&
+                     node->leader.deferred.timer_index > node->apply.index;
+    if (at_ms == UINT64_MAX || under_way) return UINT64_MAX;
+    uint64_t now_ms = entry_time_now_ms(node);
+    if (now_ms < node->time.entries.stamped_ms) now_ms = node->time.entries.stamped_ms;
+    return at_ms > now_ms ? at_ms - now_ms : 0;
+}
+
+void deferred_work_propose_timers(struct node *node)
+{
+    if (deferred_work_timer_in_ms(node) != 0) return;
+    node->leader.deferred.timer_term = node->leader.term;
+    node->leader.deferred.timer_index =
+        node_propose(node, operation_timer, &(struct timer_args){node->disk.health.full}, 0, 0);
+}

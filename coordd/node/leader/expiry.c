@@ -1,0 +1,154 @@
+/* See expiry.h. */
+#include "coordd/node/leader/expiry.h"
+
+#include "base/mutant.h"
+#include "coord/level.h"
+#include "coord/primitive/kv/kv.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coordd/node/context.h"
+
+enum {
+    EXPIRE_BATCH = 384, /* leases without attachments; that many in one entry take about a millisecond */
+    EXPIRE_LEAST = 64,
+    HOLDS_MAX = 20000
+};
+
+struct ending {
+    uint64_t lease;
+    size_t work;
+    bool apart;      /* it needs an entry in which no other lease ends */
+    struct map keys; /* that the entry changes */
+};
+
+static void count_hold(struct apply *apply, uint8_t primitive, struct slice what, void *context)
+{
+    struct ending *ending = context;
+    size_t work = EXPIRY_ATTACHMENT_WORK;
+    if (primitive == lease_primitive.code) work = lease_on_expire_work(apply, ending->lease, &ending->keys);
+    ending->apart |= work == SIZE_MAX || (primitive == KV_CODE && !lease_ends_key(&ending->keys, what));
+    if (work != SIZE_MAX) ending->work += work;
+}
+
+/* Of one entry of many, in leases: others wait for its flush, and then for as long again at most, unless the
+ * disk is quick. On a slow one there are fewer entries, of more. */
+size_t expiry_entry_work(const struct node *node)
+{
+    uint64_t work = node->disk.saving.flush_us * EXPIRE_BATCH / 1000;
+    return work < EXPIRE_LEAST ? EXPIRE_LEAST : work > EXPIRE_BATCH ? EXPIRE_BATCH : work;
+}
+
+/* How many of the leases go into one entry: until it is enough work. */
+static size_t ending_together(struct node *node, const struct lease_expire_item *items, size_t count)
+{
+    struct apply apply;
+    struct ending ending = {.work = 0};
+    size_t together = 0, enough = expiry_entry_work(node);
+    apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, 0);
+    for (; together < count && ending.work < enough && !ending.apart; ending.work++) {
+        ending.lease = items[together].lease;
+        lease_each_attachment(&apply, ending.lease, HOLDS_MAX, count_hold, &ending);
+        together += !ending.apart || !together;
+    }
+    map_free(&ending.keys);
+    arena_reset(&node->arena);
+    return together;
+}
+
+/* What was confirmed holds for all that were due by then, however many entries it takes to end them. */
+static void propose_expiry(struct node *node)
+{
+    struct expiry *expiry = &node->leader.expiry;
+    struct lease_expire_item *items = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *items);
+    size_t due = lease_clock_due(node->leases, expiry->by_ms, items, expiry_entry_work(node));
+    size_t count = ending_together(node, items, due);
+    struct lease_expire_args args = {node->leader.term, {items, count}};
+    uint64_t index = count ? node_propose(node, operation_lease_expire, &args, 0, 0) : 0;
+    if (!index) count = 0;
+    lease_clock_not_proposed(node->leases, items + count, due - count);
+    node->view.expired_leases += count;
+    if (index) {
+        expiry->index = index;
+        expiry->after_ms = node->now_ms + EXPIRY_PACE_MS;
+    }
+    if (!index || lease_clock_next_ms(node->leases) > expiry->by_ms) expiry->stage = EXPIRY_IDLE;
+}
+
+/* When its next step is: at once (0), at that time, or when something else has come. */
+uint64_t expiry_next_ms(struct node *node)
+{
+    const struct expiry *expiry = &node->leader.expiry;
+    switch (expiry->stage) {
+    case EXPIRY_IDLE:
+        return lease_clock_next_ms(node->leases);
+    case EXPIRY_DRAINING:
+        return expiry->awaited ? UINT64_MAX : 0;
+    case EXPIRY_CONFIRMING:
+        return UINT64_MAX;
+    case EXPIRY_READY:
+        break;
+    }
+    return expiry->index > node->apply.index ? UINT64_MAX : expiry->after_ms;
+}
+
+void expiry_tick(struct node *node)
+{
+    struct expiry *expiry = &node->leader.expiry;
+    if (expiry->stage == EXPIRY_READY && expiry_next_ms(node) <= node->now_ms) propose_expiry(node);
+    if (expiry->stage == EXPIRY_IDLE && lease_clock_next_ms(node->leases) <= node->now_ms) {
+        expiry->stage = EXPIRY_DRAINING;
+        expiry->by_ms = node->now_ms;
+        expiry->number++;
+        expiry->awaited = mailbox_barrier_count(node->settings.mailbox);
+        if (expiry->awaited) mailbox_ask_barrier(node->settings.mailbox, expiry->number);
+        return; /* what the peers had sent by now is read in the next turn at the latest */
+    }
+    if (expiry->stage == EXPIRY_DRAINING && expiry->awaited == 0) {
+        expiry->stage = EXPIRY_CONFIRMING;
+        expiry->round = raft_read(node->raft);
+    }
+}
+
+/* Step 7: what is silent, and what was heard of again; lib/coord/primitive/lease/README.md. Silence counts
+ * only until the leader last heard from a quorum. A leader that can send but not receive would otherwise use
+ * up the leases of live clients, because the next leader commits its checkpoints. */
+void expiry_propose_silences(struct node *node)
+{
+    struct lease_silent_item *items = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *items);
+    uint64_t *leases = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *leases);
+    if (level_of(node->rows) < operation_lease_silent->level || MUTANT(182)) return;
+    uint64_t heard_ms = node->status.heard_ms < node->now_ms ? node->status.heard_ms : node->now_ms;
+    size_t count = lease_clock_silent(node->leases, heard_ms, items, EXPIRE_BATCH);
+    if (count)
+        node_propose(node, operation_lease_silent,
+                     &(struct lease_silent_args){node->leader.term, {items, count}}, 0, 0);
+    while ((count = lease_clock_heard(node->leases, leases, EXPIRE_BATCH))) {
+        if (node_propose(node, operation_lease_heard, &(struct lease_heard_args){{leases, count}}, 0, 0))
+            continue;
+        lease_clock_not_heard(node->leases, leases, count);
+        return;
+    }
+}
+
+void expiry_barrier_passed(struct node *node, uint64_t number)
+{
+    struct expiry *expiry = &node->leader.expiry;
+    if (number == expiry->number && expiry->awaited) expiry->awaited--;
+}
+
+void expiry_round_confirmed(struct node *node, uint64_t round)
+{
+    struct expiry *expiry = &node->leader.expiry;
+    if (MUTANT(61) && expiry->stage == EXPIRY_CONFIRMING) expiry->stage = EXPIRY_READY;
+    if (expiry->stage == EXPIRY_CONFIRMING && round >= expiry->round) expiry->stage = EXPIRY_READY;
+}
+
+void expiry_cancel(struct node *node)
+{
+    node->leader.expiry.stage = EXPIRY_IDLE;
+}
+
+void expiry_stop_leading(struct node *node)
+{
+    expiry_cancel(node);
+    node->leader.expiry.index = node->leader.expiry.after_ms = 0;
+}

@@ -1,0 +1,13 @@
+/* Runs the tasks for which a leader proposes entries without a request from a client. */
+#ifndef COORDD_NODE_LEADER_LEADER_TASKS_H
+#define COORDD_NODE_LEADER_LEADER_TASKS_H
+
+struct node;
+
+/* Call this in each turn. It does nothing on a follower. */
+void leader_tasks_propose(struct node *node);
+/* Passes the newest confirmed read round to the tasks that wait for one. Call it after read_index_respond, so
+ * that every renewal which arrived before that round has taken effect. */
+void leader_tasks_confirmed(struct node *node);
+
+#endif

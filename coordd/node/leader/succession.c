@@ -1,0 +1,118 @@
+/* See succession.h. */
+#include "coordd/node/leader/succession.h"
+
+#include "coordd/log.h"
+#include "coordd/node/cluster/peer_info.h"
+#include "coordd/node/context.h"
+#include "coordd/node/disk/disk_health.h"
+#include "coordd/node/time/wall_clocks.h"
+
+enum {
+    FULL_FOR_MS = 2000, /* before it hands over: the others have said by then whether theirs is full, too */
+    HAND_OVER_AGAIN_MS = 60000,
+    LEADS_MS = 3000, /* with a wrong clock, before it hands over */
+    AGAIN_MS = 10000 /* until it tries again */
+};
+#define ANY_MS UINT64_MAX /* also of those that have not said it */
+
+/* Of the voters that have room and a right clock, and whose flushes take at most so long, the one with most
+ * of the log; 0: there is none. */
+static uint64_t furthest(const struct node *node, uint64_t flush_ms)
+{
+    struct raft_peer_status peers[RAFT_MEMBERS_MAX];
+    size_t count = raft_peers(node->raft, peers);
+    uint64_t successor = 0, match = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct peer_info peer = peer_info_of(node, peers[i].node);
+        bool hears = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
+        bool well = !peer.full && !peer.clock.wrong && peer.flush_ms <= flush_ms &&
+                    (peer.flush_ms || flush_ms == ANY_MS);
+        if (peers[i].membership != RAFT_VOTER || !hears || !well || (successor && peers[i].match <= match))
+            continue;
+        successor = peers[i].node;
+        match = peers[i].match;
+    }
+    return successor;
+}
+
+uint64_t succession_pick(const struct node *node)
+{
+    uint64_t successor = furthest(node, DISK_SLOW_MS);
+    return successor ? successor : furthest(node, ANY_MS);
+}
+
+static bool lately(const struct node *node, uint64_t at_ms)
+{
+    return at_ms && node->now_ms < at_ms + HAND_OVER_AGAIN_MS;
+}
+
+/* 0: it keeps leadership. */
+static uint64_t better(const struct node *node)
+{
+    const struct disk_health *disk = &node->disk.health;
+    if (lately(node, node->leader.succession.disk_attempt_ms)) return 0;
+    if (!disk->full)
+        return disk->slow && !lately(node, node->leader.succession.received_ms)
+                   ? furthest(node, disk->median_ms / 2)
+                   : 0;
+    if (node->now_ms < disk->full_ms + FULL_FOR_MS) return 0;
+    uint64_t successor = furthest(node, DISK_SLOW_MS);
+    return successor ? successor : furthest(node, ANY_MS);
+}
+
+void succession_check_disk(struct node *node)
+{
+    const struct disk_health *disk = &node->disk.health;
+    uint64_t successor = (disk->full || disk->slow) && !raft_transferring(node->raft) ? better(node) : 0;
+    if (!successor) return;
+    node->leader.succession.disk_attempt_ms = node->now_ms;
+    if (raft_transfer(node->raft, successor) != RAFT_ACCEPTED) return;
+    node->leader.succession.reason = disk->full ? "disk_full" : "disk_slow";
+    LOG(WARN,
+        disk->full ? "the disk is full: handing leadership to another node"
+                   : "the disk is slow: handing leadership to a node with a quicker one",
+        {"to", node_member_name(node, successor)}, {"flush_ms", log_number(disk->median_ms)});
+}
+
+/* Whoever asked for this leader, or for want of a better one at first, sees it lead for a moment. */
+void succession_check_clock(struct node *node)
+{
+    const struct own_clock *clock = &node->time.clock;
+    struct succession *succession = &node->leader.succession;
+    if (!clock->wrong || succession->clock_term != node->leader.term) {
+        succession->clock_term = node->leader.term;
+        succession->clock_due_ms = node->now_ms + LEADS_MS;
+    }
+    if (!clock->wrong || node->now_ms < succession->clock_due_ms || raft_transferring(node->raft)) return;
+    succession->clock_due_ms = node->now_ms + AGAIN_MS;
+    uint64_t successor = succession_pick(node);
+    if (!successor || raft_transfer(node->raft, successor) != RAFT_ACCEPTED) return;
+    node->leader.succession.reason = "clock_wrong";
+    LOG(WARN, "the clock is wrong: handing leadership to a node whose clock is right",
+        {"to", node_member_name(node, successor)});
+}
+
+void succession_at_shutdown(struct node *node)
+{
+    node->leader.succession.tried_at_shutdown = true;
+    if (raft_transfer(node->raft, succession_pick(node)) == RAFT_ACCEPTED)
+        node->leader.succession.reason = "stopping";
+}
+
+void succession_received(struct node *node)
+{
+    node->leader.succession.received_ms = node->now_ms;
+}
+
+void succession_stop_leading(struct node *node)
+{
+    node->leader.succession.reason = NULL;
+}
+
+void succession_refresh(struct node *node)
+{
+    if (!raft_transferring(node->raft))
+        node->leader.succession.reason = NULL;
+    else if (!node->leader.succession.reason)
+        node->leader.succession.reason = "asked";
+}

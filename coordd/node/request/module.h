@@ -1,0 +1,25 @@
+/* The state of the request module: the calls in flight, and this node's session. */
+#ifndef COORDD_NODE_REQUEST_MODULE_H
+#define COORDD_NODE_REQUEST_MODULE_H
+
+#include "coordd/node/request/authorize.h"
+#include "coordd/node/request/journal_writer.h"
+#include "coordd/node/request/jwt_callers.h"
+#include "coordd/node/request/postponed.h"
+#include "coordd/node/request/proposals.h"
+#include "coordd/node/request/read_index.h"
+#include "coordd/node/request/requests.h"
+#include "coordd/node/request/session.h"
+
+struct request_module {
+    struct session session;
+    struct proposals proposals;
+    struct read_index read_index;
+    struct stale_reads stale_reads;
+    struct postponed postponed;
+    struct authorization authorization;
+    struct jwt_callers jwt_callers;
+    struct journal_writer journal_writer;
+};
+
+#endif

@@ -1,0 +1,20 @@
+/* Calls that cannot proceed yet, for example because the cluster feature level is about to rise. Each turn
+ * submits them again, in their order of arrival (requests_retry_postponed). */
+#ifndef COORDD_NODE_REQUEST_POSTPONED_H
+#define COORDD_NODE_REQUEST_POSTPONED_H
+
+#include "api/call/mailbox.h"
+
+struct node;
+
+/* A struct of zeroes is an empty queue. */
+struct postponed {
+    struct call *first, **end;
+};
+
+void postponed_add(struct node *node, struct call *call);
+/* Returns NULL if no call with this number is postponed. */
+struct call *postponed_remove(struct node *node, uint64_t number);
+struct call *postponed_take_all(struct node *node);
+
+#endif

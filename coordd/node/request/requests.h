@@ -1,0 +1,33 @@
+/* The entry point for the calls and notices of the API threads. It routes each one to the code that serves it. */
+#ifndef COORDD_NODE_REQUEST_REQUESTS_H
+#define COORDD_NODE_REQUEST_REQUESTS_H
+
+#include "api/call/mailbox.h"
+
+struct node;
+
+/* Reads of this node's own state. They wait here while node_is_crowded is true. */
+struct stale_reads {
+    struct call *first, **end;
+};
+
+void requests_open(struct node *node);
+/* Handles the notices, except those about disconnected clients. It returns those, and the caller passes them to
+ * requests_gone after the calls, because a client may disconnect in the turn in which its call arrives. */
+struct notice *requests_notices(struct node *node, struct notice *notices);
+void requests_calls(struct node *node, struct call *calls);
+void requests_gone(struct node *node, struct notice *gone);
+/* Runs reads again whose wait for a change has ended. */
+void requests_again(struct node *node, struct call *calls);
+/* Submits the calls of postponed.h again. */
+void requests_retry_postponed(struct node *node);
+/* Rejects the calls that have waited too long for a leader, a session or a quorum. */
+void requests_hold(struct node *node);
+void requests_refuse_all(struct node *node, enum outcome outcome, const char *detail);
+
+/* Requests or renews this node's session when that is due. */
+void requests_keep_session(struct node *node);
+/* Proposes the end of the waits that have timed out or whose clients have disconnected. */
+void requests_propose_cancels(struct node *node);
+
+#endif

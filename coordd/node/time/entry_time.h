@@ -1,0 +1,33 @@
+/* The timestamps of log entries, which never decrease and never jump. entry_time.c explains how. */
+#ifndef COORDD_NODE_TIME_ENTRY_TIME_H
+#define COORDD_NODE_TIME_ENTRY_TIME_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct node;
+
+struct entry_time {
+    uint64_t stamped_ms; /* On the leader, the timestamp of the newest entry. */
+    uint64_t paced_ms,
+        paced_at_ms; /* The entry time was paced_ms at paced_at_ms on the monotonic clock, or 0. */
+    bool
+        paced_by_wall; /* That pair came from the wall clock, and no other leader's entry has corrected it. */
+    uint64_t wall_time_set_ms; /* When this node last proposed to set the cluster's wall time, or 0. */
+};
+
+/* On the leader, returns the current entry time. */
+uint64_t entry_time_now_ms(struct node *node);
+/* Returns the timestamp for the next entry, which is never lower than the previous one. */
+uint64_t entry_time_next(struct node *node);
+/* `committed_ms` is the timestamp of the newest committed entry. */
+void entry_time_start_leading(struct node *node, uint64_t committed_ms);
+/* On a follower, adjusts the time to an entry that was just applied. */
+void entry_time_follow(struct node *node, uint64_t stamp_ms);
+/* On the leader, sets the cluster's wall time if it is a second or more away from the correct time. */
+void entry_time_propose_wall_time(struct node *node);
+/* Returns the cluster's wall time, as far as this node knows it. */
+uint64_t entry_time_wall_ms(const struct node *node);
+
+#endif

@@ -1,0 +1,72 @@
+/* See view.h. */
+#include "coordd/node/view.h"
+
+#include "api/metrics/figures.h"
+#include "coord/primitive/lease/lease_clock.h"
+#include "coord/wall_time.h"
+#include "coordd/node/context.h"
+#include "coordd/node/readiness.h"
+#include "coordd/node/request/pending.h"
+#include "coordd/peers/peers.h"
+#include "coordd/watch/watch.h"
+
+#include <stdio.h>
+
+static const char *role(const struct node *node)
+{
+    static const char *const roles[] = {"follower", "candidate", "candidate", "leader"};
+    const struct raft_member *self =
+        raft_config_member(raft_config_in_force(node->raft), node->identity.node);
+    if (self && self->membership == RAFT_VOTER) return roles[node->status.role];
+    return self && self->membership == RAFT_OBSERVER ? "observer" : "learner";
+}
+
+static void show_watches(const struct node *node, struct node_view *view)
+{
+    struct watches_counts counts = watches_counts(node->watches);
+    view->watches = counts.streams;
+    view->watches_behind = counts.streams - counts.live;
+    view->requests_kept = counts.kept;
+    view->watches_reset = counts.resets;
+}
+
+void view_publish(struct node *node)
+{
+    struct node_view *view = &node->view;
+    show_watches(node, view);
+    node_refresh_status(node);
+    const struct raft_status *status = &node->status;
+    view->phase = node->stopping                            ? NODE_STOPPING
+                  : node->request.session.id || view->ready ? NODE_RUNNING
+                  : view->phase == NODE_RUNNING             ? NODE_RUNNING
+                                                            : NODE_STARTING;
+    view->role = role(node);
+    snprintf(view->leader, sizeof view->leader, "%s", node_member_name(node, status->leader));
+    view->cluster = node->identity.cluster;
+    view->term = status->term;
+    view->commit = status->commit;
+    view->applied = node->apply.index;
+    view->last_index = status->last_index;
+    view->leases = lease_clock_count(node->leases);
+    view->waiters = pending_waiting(node->pending);
+    view->log_bytes = raftlog_bytes(node->contents.log);
+    view->state_rows_dirty = state_dirty(node->contents.state);
+    view->ready = readiness_check(node);
+    view->storage_full = node->disk.health.full;
+    view->open = node->settings.open && !node->request.authorization.on;
+    view->access_on = node->request.authorization.on;
+    view->metrics_protected = node->request.authorization.metrics_protected;
+    view->turn_ms = node->now_ms;
+    view->clock_off_entries_ms = (uint64_t)node->time.clock.ahead_ms + wall_time_ahead_ms(node->rows);
+    view->certificate_ends_ms = peers_certificate_ends_ms(node->peers);
+    view->figures = node->settings.figures;
+    if (view->figures && node->rows) figures_look(view->figures, node->rows, node->now_ms);
+    mailbox_show(node->settings.mailbox, view);
+}
+
+void view_publish_without_cluster(struct node *node)
+{
+    node->view.turn_ms = node->now_ms;
+    node->view.phase = node->stopped ? NODE_STOPPING : NODE_STARTING;
+    mailbox_show(node->settings.mailbox, &node->view);
+}
