@@ -136,6 +136,61 @@ def readmes(top):
             if not (Path(top) / directory / "README.md").is_file()]
 
 
+NODE = "coordd/node/"
+NODE_MODULES = {"apply", "request", "leader", "cluster", "disk", "time", "readiness"}  # All else is the context.
+NODE_SHARED = {"arena", "turn", "payload", "view"}  # Scratch space and metrics, which every module may write.
+COMMENT_OR_STRING = re.compile(r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'""", re.S)
+NODE_ACCESS = re.compile(r"""(?P<before>\+\+|--|(?<!&)&|\b(?:memset|memcpy|memmove|snprintf)\()?\(?
+                             \bnode->(?P<path>\w+(?:(?:\.|->)\w+|\[[^]]*\])*)
+                             \)?\s*(?P<after>\+\+|--|(?:[-+*/%&|^]|<<|>>)?=(?!=))?""", re.X)
+
+
+def code_of(top, name):
+    """Returns the file without its comments and strings, with the line numbers intact."""
+    return COMMENT_OR_STRING.sub(lambda match: " " + "\n" * match[0].count("\n"), "\n".join(lines_of(top, name)))
+
+
+def node_structs(code):
+    """Maps each struct of the node to the .c file beside its definition, and to the struct types of its members."""
+    return {tag: (name[:-1] + "c", {member: kind for kind, member in re.findall(r"\bstruct (\w+) \*?(\w+)", body)})
+            for name, text in code.items() for tag, body in re.findall(r"^struct (\w+) \{(.*?)^\};", text, re.S | re.M)}
+
+
+def owner_of(path, structs):
+    """The owner of node->a.b.c is that of the innermost struct among node, a and b, if a is a module."""
+    owner, members = structs["node"]
+    parts = re.findall(r"\w+", path)
+    for member in parts[:2] if parts[0] in NODE_MODULES else []:
+        if members.get(member) not in structs:
+            break
+        owner, members = structs[members[member]]
+    return owner
+
+
+def node_state_has_one_writer(top):
+    """A part of struct node is changed only by the file that owns it (coordd/node/context.h).
+
+    Taking the address of a module's state counts as a change, except to initialize a pointer to const."""
+    code = {name: code_of(top, name) for name in sources(top) if name.startswith(NODE)}
+    structs = node_structs(code)
+    if "node" not in structs:
+        return [f"{NODE}: struct node was not found"] if code else []
+    context = structs["node"][0]
+    found = []
+    for name, text in code.items():
+        for access in NODE_ACCESS.finditer(text):
+            path, owner = access["path"], owner_of(access["path"], structs)
+            writes = access["before"] or access["after"]
+            if access["before"] == "&":
+                statement = re.split(r"[;{}]", text[:access.start()])[-1]
+                writes = owner != context and not re.fullmatch(r"\s*const [^()]*\*\w+ =\s*", statement)
+            allowed = {owner, NODE + "startup.c", NODE + "context.h"} if owner == context else {owner}
+            if writes and name not in allowed and re.match(r"\w+", path)[0] not in NODE_SHARED:
+                line = text.count("\n", 0, access.start()) + 1
+                found.append(f"{name}:{line}: only {owner} may change node->{path}")
+    return found
+
+
 def formatted(top):
     names = sources(top)
     if not names:
@@ -148,4 +203,4 @@ def formatted(top):
 
 
 RULES = (known_places, permitted_includes, engine_names_no_primitive, short_files, short_functions, nothing_left_over, readmes,
-         formatted)
+         node_state_has_one_writer, formatted)

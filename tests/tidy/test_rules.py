@@ -131,3 +131,25 @@ def test_a_permitted_symbol_passes(tmp_path, archive, name, function):
 
 def test_what_the_archive_defines_itself_is_not_needed(tmp_path):
     assert symbols.lib_is_pure(archive_of(tmp_path, "y", "void open() {} void use(void) { open(); }\n")) == []
+
+
+NODE = {
+    "coordd/node/context.h": "struct node {\n    int now_ms, view;\n    struct disk_module disk;\n};\n",
+    "coordd/node/disk/module.h": "struct disk_module {\n    struct saving saving;\n};\n",
+    "coordd/node/disk/saving.h": "struct saving {\n    int bytes, sizes[2];\n};\n",
+    "coordd/node/disk/saving.c": "node->disk.saving.bytes = 1;\nstruct saving *saving = &node->disk.saving;\n",
+    "coordd/node/context.c": "node->now_ms = 1;\n",
+    "coordd/node/reader.c": """const struct saving *saving = &node->disk.saving; /* node->now_ms = 1 */
+        if (node->now_ms == 1 &&node->disk.saving.bytes >= 2) node->view = node->disk.saving.bytes;
+        """,
+}
+
+
+@pytest.mark.parametrize("write", [
+    "node->disk.saving.bytes = 1;", "node->disk.saving.bytes++;", "--node->disk.saving.bytes;", "node->disk.saving.bytes |= 1;",
+    "node->disk.saving.sizes[i] += 1;", "x = node->disk.saving.bytes =\n0;", "struct saving *saving = &node->disk.saving;",
+    "const int x = reset(&node->disk.saving);", "memset(node->disk.saving.sizes, 0, 1);", "node->now_ms = 1;"])
+def test_a_foreign_write_to_the_node_is_found(tmp_path, write):
+    plant(tmp_path, NODE | {"coordd/node/disk/backups.c": "\n" + write})
+    complaints = rules.node_state_has_one_writer(tmp_path)
+    assert len(complaints) == 1 and complaints[0].startswith("coordd/node/disk/backups.c:2")
