@@ -1,8 +1,10 @@
-/* struct node, and the services that all of its modules use: the time, the Raft status, sending and proposing.
+/* struct node, and the services that all of its modules use: the time, the Raft status, sending and
+ * proposing.
  *
  * Any file may read any field. A struct is changed only by the source file that belongs to the header which
- * defines it; tests/tidy/rules.py checks this. The context itself is filled by startup.c and afterwards changed
- * only by the functions here, except for the scratch space and the metrics, which all modules share. */
+ * defines it; tests/tidy/rules.py checks this. The context itself is filled by startup.c and afterwards
+ * changed only by the functions here, except for the scratch space and the metrics, which all modules
+ * share. */
 #ifndef COORDD_NODE_CONTEXT_H
 #define COORDD_NODE_CONTEXT_H
 
@@ -73,7 +75,8 @@ uint64_t node_propose(struct node *node, const struct operation *operation, cons
 uint64_t node_open_term(const struct node *node);
 /* Returns how long a request may wait for a leader. */
 uint64_t node_hold_ms(const struct node *node);
-/* Returns the time at which reads are evaluated. Unlike the time of the last entry, it advances without writes. */
+/* Returns the time at which reads are evaluated. Unlike the time of the last entry, it advances without
+ * writes. */
 uint64_t node_read_time_ms(const struct node *node);
 /* Returns "" if the configuration has no such member. */
 const char *node_member_name(const struct node *node, uint64_t id);
@@ -100,7 +103,8 @@ void node_begin_turn(struct node *node, uint64_t now_ms);
 void node_begin_step(struct node *node);
 /* Sets the time of a turn of a node that has no cluster yet. */
 void node_set_time(struct node *node, uint64_t now_ms);
-/* Reads the clock into saved_ms before responses are built, because they report the remaining TTLs of leases. */
+/* Reads the clock into saved_ms before responses are built, because they report the remaining TTLs of
+ * leases. */
 void node_refresh_clock(struct node *node);
 void node_refresh_status(struct node *node);
 /* Passes the current rows, index and time to the watches and to the pending calls. */

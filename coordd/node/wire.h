@@ -77,7 +77,8 @@ struct wire_read_index {
 };
 
 /* A quorum has confirmed a round that began after the question came; what was committed then is at most
- * index. `remaining_ms` says of each lease how many ms it has left: 0 when it is over, or could not be renewed. */
+ * index. `remaining_ms` says of each lease how many ms it has left: 0 when it is over, or could not be
+ * renewed. */
 struct wire_read_index_reply {
     uint64_t number, index;
     struct list remaining_ms; /* uint64_t */

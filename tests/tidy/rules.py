@@ -153,7 +153,8 @@ def code_of(top, name):
 def node_structs(code):
     """Maps each struct of the node to the .c file beside its definition, and to the struct types of its members."""
     return {tag: (name[:-1] + "c", {member: kind for kind, member in re.findall(r"\bstruct (\w+) \*?(\w+)", body)})
-            for name, text in code.items() for tag, body in re.findall(r"^struct (\w+) \{(.*?)^\};", text, re.S | re.M)}
+            for name, text in code.items()
+            for tag, body in re.findall(r"^struct (\w+) \{(.*?)^\};", text, re.S | re.M)}
 
 
 def owner_of(path, structs):

@@ -1,4 +1,5 @@
-/* Describes the cluster and its members for the API. Strings in the results are valid until the end of the turn. */
+/* Describes the cluster and its members for the API. Strings in the results are valid until the end of the
+ * turn. */
 #ifndef COORDD_NODE_CLUSTER_CLUSTER_VIEW_H
 #define COORDD_NODE_CLUSTER_CLUSTER_VIEW_H
 

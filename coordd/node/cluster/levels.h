@@ -25,8 +25,8 @@ void levels_greeted(struct node *node, uint64_t from);
 void levels_send(struct node *node, uint64_t to);
 void levels_receive(struct node *node, uint64_t from, const struct wire_about *about);
 
-/* Returns false if the cluster supports the call. Otherwise it takes the call, and postpones it if the level is
- * about to rise, or rejects it. */
+/* Returns false if the cluster supports the call. Otherwise it takes the call, and postpones it if the level
+ * is about to rise, or rejects it. */
 bool levels_hold_or_reject(struct node *node, struct call *call);
 /* Rejects the postponed call of a client that has disconnected. */
 void levels_client_gone(struct node *node, uint64_t number);
@@ -35,8 +35,8 @@ bool levels_coming(const struct node *node, uint64_t level);
 /* Whether this leader has proposed a higher level that is not applied yet. */
 bool levels_rising(const struct node *node);
 bool levels_may_join(struct node *node, uint64_t from, struct slice name);
-/* Whether this node supports the level of its state or, if `entry` is not NULL, the level which that entry sets.
- * Returns false with a message for the operator in `error`. */
+/* Whether this node supports the level of its state or, if `entry` is not NULL, the level which that entry
+ * sets. Returns false with a message for the operator in `error`. */
 bool levels_fit(const struct node *node, const struct raft_entry *entry, char *error, size_t error_size);
 
 #endif

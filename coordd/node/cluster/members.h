@@ -1,4 +1,5 @@
-/* Keeps the peer links in line with Raft's configuration, promotes learners, and detects this node's removal. */
+/* Keeps the peer links in line with Raft's configuration, promotes learners, and detects this node's
+ * removal. */
 #ifndef COORDD_NODE_CLUSTER_MEMBERS_H
 #define COORDD_NODE_CLUSTER_MEMBERS_H
 

@@ -16,8 +16,8 @@ enum {
 
 /* Computed by time/wall_clocks.c. */
 struct peer_clock {
-    uint64_t steady_ms,
-        received_ms;           /* The peer's monotonic clock in its last report, and when that arrived. */
+    uint64_t steady_ms;        /* The peer's monotonic clock in its last report. */
+    uint64_t received_ms;      /* When that report arrived. */
     uint64_t wall_ms, read_ms; /* Its wall clock at read_ms on this node's monotonic clock; 0 if unknown. */
     int64_t ahead_ms;          /* How far its wall clock is ahead of the correct time. */
     bool wrong;

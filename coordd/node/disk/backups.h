@@ -21,8 +21,8 @@ struct backups {
     struct backup_download *downloads;
 };
 
-/* Called when a read is ready to run. Takes the call and returns true if it requests a backup and this node has
- * reached its min_revision. */
+/* Called when a read is ready to run. Takes the call and returns true if it requests a backup and this node
+ * has reached its min_revision. */
 bool backups_take(struct node *node, struct call *call);
 void backups_write(struct node *node);
 /* Discards the snapshot in progress, because the state is about to be replaced. Its call keeps waiting. */

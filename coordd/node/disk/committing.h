@@ -1,5 +1,5 @@
-/* Commits the state to disk from time to time, and then trims the log. Responses do not wait for these commits,
- * because the log already makes each entry durable. */
+/* Commits the state to disk from time to time, and then trims the log. Responses do not wait for these
+ * commits, because the log already makes each entry durable. */
 #ifndef COORDD_NODE_DISK_COMMITTING_H
 #define COORDD_NODE_DISK_COMMITTING_H
 

@@ -1,7 +1,7 @@
 /* Tracks whether this node's disk is slow or full.
  *
- * The speed is the median of the latest log flushes, so a single slow flush has no effect. Members report their
- * speed to each other once a second (cluster/levels.c), and leader/succession.h acts on it. */
+ * The speed is the median of the latest log flushes, so a single slow flush has no effect. Members report
+ * their speed to each other once a second (cluster/levels.c), and leader/succession.h acts on it. */
 #ifndef COORDD_NODE_DISK_DISK_HEALTH_H
 #define COORDD_NODE_DISK_DISK_HEALTH_H
 

@@ -1,4 +1,5 @@
-/* A member that is too far behind builds a new state from the chunks of the leader's snapshot, and installs it. */
+/* A member that is too far behind builds a new state from the chunks of the leader's snapshot, and installs
+ * it. */
 #ifndef COORDD_NODE_DISK_SNAPSHOT_RECEIVER_H
 #define COORDD_NODE_DISK_SNAPSHOT_RECEIVER_H
 

@@ -1,8 +1,9 @@
 /* The leader sends a snapshot to members that need entries which its log no longer has.
  *
- * It writes a snapshot of its last committed state, a little in each turn, and sends it in chunks. The receiver
- * acknowledges with the number of the chunk that it wants next, and after a pause without progress the leader
- * resends from there. One snapshot serves all members, as long as the log has the entries that follow it. */
+ * It writes a snapshot of its last committed state, a little in each turn, and sends it in chunks. The
+ * receiver acknowledges with the number of the chunk that it wants next, and after a pause without progress
+ * the leader resends from there. One snapshot serves all members, as long as the log has the entries that
+ * follow it. */
 #ifndef COORDD_NODE_DISK_SNAPSHOT_SENDER_H
 #define COORDD_NODE_DISK_SNAPSHOT_SENDER_H
 

@@ -19,8 +19,9 @@ void journal_writer_add(struct node *node, enum journal_kind kind, const char *r
 void journal_writer_action(struct node *node, const struct call *call);
 /* On the leader, records the membership changes of an applied entry. */
 void journal_writer_members(struct node *node, const struct raft_entry *entry);
-/* Called when the leader has proposed its own removal. It cannot propose once that is committed, so the events
- * are appended directly after the change. `call` is NULL unless a client of this node made the request. */
+/* Called when the leader has proposed its own removal. It cannot propose once that is committed, so the
+ * events are appended directly after the change. `call` is NULL unless a client of this node made the
+ * request. */
 void journal_writer_self_removal(struct node *node, const struct raft_member *self, const struct call *call);
 
 #endif

@@ -1,7 +1,9 @@
-/* Requests that need the leader but no log entry: linearizable reads, renewals and the remaining TTLs of leases.
+/* Requests that need the leader but no log entry: linearizable reads, renewals and the remaining TTLs of
+ * leases.
  *
- * A request is served after a quorum has confirmed a read round that began after the request arrived. The leader
- * opens that round itself. A follower sends the request to the leader, and repeats it until it has a reply. */
+ * A request is served after a quorum has confirmed a read round that began after the request arrived. The
+ * leader opens that round itself. A follower sends the request to the leader, and repeats it until it has a
+ * reply. */
 #ifndef COORDD_NODE_REQUEST_READ_INDEX_H
 #define COORDD_NODE_REQUEST_READ_INDEX_H
 
@@ -16,7 +18,7 @@ enum read_request_kind {
     READ_UNRESOLVED, /* A response that still lacks the remaining TTLs of the leases that it names. */
     READ_SESSION,    /* The renewal of this node's session. */
     READ_REMOTE,     /* On the leader, a request of a follower. */
-    READ_REMOTE_CALL /* On the leader, a query that a follower has forwarded because only the leader can run it. */
+    READ_REMOTE_CALL /* On the leader, a forwarded query that only the leader can run. */
 };
 
 struct read_request {

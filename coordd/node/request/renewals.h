@@ -15,8 +15,8 @@ void renewals_announce(struct node *node, struct read_request *request);
  * If not, the request gets another round. That happens when an entry has changed the leases since the round
  * began. A single node needs no announcement. */
 bool renewals_may_renew(struct node *node, struct read_request *request, size_t position, uint64_t lease);
-/* Completes a client's renewal, on the leader or with the leader's reply. Returns false if the renewal must wait
- * for a log entry or for another round, or must be sent to the leader again. */
+/* Completes a client's renewal, on the leader or with the leader's reply. Returns false if the renewal must
+ * wait for a log entry or for another round, or must be sent to the leader again. */
 bool renewals_done(struct node *node, struct read_request *request, struct apply *apply);
 /* Responds to the client of a follower with the TTLs that the leader has just reported. */
 void renewals_reply(struct node *node, struct read_request *request, const struct answer *answer);

@@ -1,4 +1,5 @@
-/* The entry point for the calls and notices of the API threads. It routes each one to the code that serves it. */
+/* The entry point for the calls and notices of the API threads. It routes each one to the code that serves
+ * it. */
 #ifndef COORDD_NODE_REQUEST_REQUESTS_H
 #define COORDD_NODE_REQUEST_REQUESTS_H
 
@@ -12,8 +13,8 @@ struct stale_reads {
 };
 
 void requests_open(struct node *node);
-/* Handles the notices, except those about disconnected clients. It returns those, and the caller passes them to
- * requests_gone after the calls, because a client may disconnect in the turn in which its call arrives. */
+/* Handles the notices, except those about disconnected clients. It returns those, and the caller passes them
+ * to requests_gone after the calls, because a client may disconnect in the turn in which its call arrives. */
 struct notice *requests_notices(struct node *node, struct notice *notices);
 void requests_calls(struct node *node, struct call *calls);
 void requests_gone(struct node *node, struct notice *gone);

@@ -1,5 +1,5 @@
-/* The session is the lease of this process. The waits of its clients and the grants of its streams are attached
- * to it. session.c lists the invariants, and requests_keep_session sends the requests. */
+/* The session is the lease of this process. The waits of its clients and the grants of its streams are
+ * attached to it. session.c lists the invariants, and requests_keep_session sends the requests. */
 #ifndef COORDD_NODE_REQUEST_SESSION_H
 #define COORDD_NODE_REQUEST_SESSION_H
 
@@ -32,7 +32,8 @@ bool session_begin_renewal(struct node *node);
 void session_opened(struct node *node, uint64_t nonce, uint64_t lease);
 void session_renewed(struct node *node, uint64_t session, uint64_t until_ms);
 void session_end(struct node *node);
-/* Reports the session and its deadline to the streams that hold grants. Call it after either may have changed. */
+/* Reports the session and its deadline to the streams that hold grants. Call it after either may have
+ * changed. */
 void session_publish(struct node *node);
 /* Whether the node has been requesting a session for longer than a request may wait. */
 bool session_is_late(const struct node *node);

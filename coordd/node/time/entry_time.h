@@ -9,11 +9,10 @@
 struct node;
 
 struct entry_time {
-    uint64_t stamped_ms; /* On the leader, the timestamp of the newest entry. */
-    uint64_t paced_ms,
-        paced_at_ms; /* The entry time was paced_ms at paced_at_ms on the monotonic clock, or 0. */
-    bool
-        paced_by_wall; /* That pair came from the wall clock, and no other leader's entry has corrected it. */
+    uint64_t stamped_ms;       /* On the leader, the timestamp of the newest entry. */
+    uint64_t paced_ms;         /* The entry time at paced_at_ms. */
+    uint64_t paced_at_ms;      /* A time on the monotonic clock; 0 while the entry time is unknown. */
+    bool paced_by_wall;        /* paced_ms came from the wall clock, not from another leader's entry. */
     uint64_t wall_time_set_ms; /* When this node last proposed to set the cluster's wall time, or 0. */
 };
 

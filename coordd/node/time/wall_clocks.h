@@ -11,7 +11,7 @@ struct peer_info;
 struct own_clock {
     int64_t ahead_ms;  /* How far this node's wall clock is ahead of the correct time. */
     uint64_t right_ms; /* The correct Unix time at the start of this turn. */
-    bool known;        /* A majority of the voters has reported recently, or none did soon after the start. */
+    bool known;        /* A majority has reported recently, or never has and the initial wait has ended. */
     bool heard_most;   /* A majority has reported at some time. */
     bool wrong;
 };
