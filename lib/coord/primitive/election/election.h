@@ -1,30 +1,29 @@
-/* Elections: what their files share. election.c: commands and table; election_campaign.c:
- * campaign; election_queue.c: terms of office and the queue of candidates; election_place.c: places of those
- * who left it; election_row.c: rows; election_view.c: queries, facts and events.
- *
- * One candidate leads; its term of office is a fencing token and ends by a resignation, a transfer, the end
- * of its lease, or an operator. The next in the queue follows in the same entry.
+/* The rows, invariants and functions that the election files share. README.md explains the design.
  *
  * Rows:
- *     KEY_ELECTION name            -> election_row
- *     KEY_CANDIDATE name 0 place   -> candidate_row: one that waits
- *     KEY_CANDIDATE name 0 ff ff lease -> candidate_row: one that left, its place is remembered
- *     KEY_ELECTION_KEPT index name -> nothing (object.h)
  *
- * A place is 9 bytes: 255 - priority, index of the entry that queued. Attached to leases are (name 0 't')
- * for the term, (name 0 'c' place) for a candidate, (name 0 'p') for a remembered place; waits are
- * (name 0 'c' place).
+ *     KEY_ELECTION name                -> election_row
+ *     KEY_CANDIDATE name 0 place       -> candidacy: a waiting candidate
+ *     KEY_CANDIDATE name 0 ff ff lease -> candidacy: the remembered place of a candidate that has left
+ *     KEY_ELECTION_KEPT index name     -> empty (object.h)
+ *
+ * A place is the 9-byte sort key of a candidate. It consists of 255 minus the priority, and the index of
+ * the entry that queued the candidate.
+ *
+ * Leases have these attachments: (name 0 't') for the term, (name 0 'c' place) for a candidate and (name 0
+ * 'p') for a remembered place. The tag of a wait is (name 0 'c' place).
  *
  * Invariants:
  *
- * 1. At most one leads. Its token is the index of the entry that elected it, and the highest of the election;
- *    so one entry elects at most once.
- * 2. While nobody leads nobody waits, unless an election is deferred.
- * 3. Nobody is elected out of the queue's order but by a transfer. A candidate that preempts the leader
- *    comes before all that wait, too.
- * 4. The leader's lease exists and has the attachment; a candidate's lease and session likewise (waiters.h).
- * 5. A lease leads an election or waits for it, with one candidate; the session of a node for as many as it
- *    has connections that hold one (election.take). */
+ * 1. An election has at most one leader. Its token is the index of the entry that elected it and is the
+ *    election's highest, so an entry elects at most once.
+ * 2. An election without a leader has no waiting candidates, unless electing the next one is deferred.
+ * 3. Only a transfer or a takeover elects a candidate out of queue order. A candidate that preempts the
+ *    leader must also rank ahead of all waiting candidates.
+ * 4. The leader's lease exists and has the attachment. The same is true of a candidate's lease and session
+ *    (waiters.h).
+ * 5. A lease has at most one candidate in an election, which either leads or waits. A node's session has
+ *    one for each connection that campaigns through it (election.take). */
 #ifndef COORDD_COORD_PRIMITIVE_ELECTION_H
 #define COORDD_COORD_PRIMITIVE_ELECTION_H
 
@@ -55,10 +54,12 @@ enum {
 struct term {
     uint64_t token, lease, since_ms;
     struct slice candidate, value;
-    uint64_t request;           /* entry of the request that was elected after a wait; 0: at once */
-    struct grant_delivery told; /* nobody: it began at level 1 */
-    uint64_t priority;          /* 0, too: it began below level 3 */
-    struct slice by;            /* identity of who leads by a connection; of others their lease knows it */
+    uint64_t request; /* The entry of the request that waited for this term, or 0 if it did not wait. */
+    /* The requests that were notified of the term. It is empty for a term from level 1. */
+    struct grant_delivery told;
+    uint64_t priority; /* It is also 0 for a term that began below level 3. */
+    /* The leader's identity, if a connection holds the term. Otherwise the lease stores the identity. */
+    struct slice by;
 };
 static inline bool election_knows_told(const struct term *term)
 {
@@ -71,68 +72,75 @@ struct term_past {
 };
 
 struct election_row {
-    const struct term *leader;  /* NULL: nobody leads */
-    uint64_t candidates;        /* that wait */
-    uint64_t token;             /* the highest ever */
-    uint64_t revision;          /* index of the last change */
-    bool deferred;              /* an election is */
-    struct list history;        /* struct term_past, newest first */
-    struct yield_request yield; /* of the leader; since_ms 0: it was not asked */
+    const struct term *leader; /* NULL if there is no leader. */
+    uint64_t candidates;       /* The number of waiting candidates. */
+    uint64_t token;            /* The highest token ever granted. */
+    uint64_t revision;         /* The index of the entry that last changed the election. */
+    bool deferred;             /* Electing the next leader is deferred to a later entry. */
+    struct list history;       /* struct term_past, newest first. */
+    /* The request that the leader resign. Its since_ms is 0 if there is none. */
+    struct yield_request yield;
 };
 
-/* What a request asks for; also what a candidate row keeps. */
+/* A request to become the leader. A candidate's row stores the same struct. */
 struct candidacy {
     struct slice candidate, value;
     uint64_t priority;
-    uint64_t lease, ttl_ms; /* lease 0: its own, of that TTL, when it is elected */
-    uint64_t since_ms;      /* entry time of its arrival */
-    uint64_t arrived;       /* index of its arrival: its place */
-    uint64_t answer_index;  /* the entry whose request is answered; 0: nobody listens */
-    uint64_t origin;        /* session of the node that has the client */
-    uint64_t until_ms;      /* the wait expires then, by the time of entries; 0: it began at level 1 */
-    bool takes_over;        /* from a dead leader of the same name; of no waiter */
-    bool preempts;          /* from a leader of lower priority; of no waiter */
-    bool on_session;        /* the term is attached to `origin`, not to a lease of its own */
+    uint64_t lease, ttl_ms; /* If lease is 0, winning creates an implicit lease with this TTL. */
+    uint64_t since_ms;      /* The time of the entry that brought the request. */
+    uint64_t arrived;       /* The index of that entry, which is part of the candidate's place. */
+    /* The entry whose request gets the response, or 0 if no client is listening. */
+    uint64_t answer_index;
+    uint64_t origin;   /* The session of the node that serves the client. */
+    uint64_t until_ms; /* The entry time at which the wait expires, or 0 if it began at level 1. */
+    bool takes_over;   /* The request replaces a dead leader of the same name. Not stored. */
+    bool preempts;     /* The request displaces a leader of lower priority. Not stored. */
+    bool on_session;   /* The term is attached to `origin` instead of an implicit lease. */
 };
 static inline struct waiter election_waiter(const struct candidacy *candidacy)
 {
     return (struct waiter){candidacy->lease, candidacy->origin, candidacy->answer_index};
 }
 
-/* An election in the hands of one entry: loaded, changed, saved. */
+/* An election that the current entry has loaded into memory. The entry changes it and then calls
+ * election_save. */
 struct election {
     struct apply *apply;
     struct slice name;
     struct election_row row;
-    bool exists;  /* has a row */
-    bool changed; /* and must be saved */
-    bool noted;   /* something that others cannot see: the revision stays */
+    bool exists;  /* The election has a row. */
+    bool changed; /* The row must be saved with a new revision. */
+    bool noted;   /* The row must be saved, but clients cannot see the change, so the revision stays. */
 };
 
-/* election.c */
-void election_refuse(struct election *election, enum outcome outcome, uint64_t position); /* 0: it has none */
+/* --- election.c --- */
+/* Responds with an error. `position` is the caller's position in the queue, or 0 if it has none. */
+void election_refuse(struct election *election, enum outcome outcome, uint64_t position);
 void election_senseless(struct apply *apply, const char *why);
 void election_proclaim_value(struct election *election, struct slice value);
 
-/* The identity of who leads. */
+/* Returns the identity of the leader. */
 struct slice election_by(const struct election *election);
 
-/* election_campaign.c */
+/* --- election_campaign.c --- */
 extern const struct record election_campaign_record, election_hold_record;
 void election_campaign(struct apply *apply, const void *args);
 void election_take(struct apply *apply, const void *args);
 void election_hold(struct arena *arena, const void *args, struct watch_request *request);
 
-/* election_yield.c */
+/* --- election_yield.c --- */
 extern const struct record election_yield_record, election_yielding_record, election_yield_event_record;
 void election_yield(struct apply *apply, const void *args);
-const struct yield_request *election_yield_of(const struct election *election); /* NULL: none */
+/* Returns the pending request that the leader resign, or NULL. */
+const struct yield_request *election_yield_of(const struct election *election);
 const struct yield_request *election_asked(struct apply *apply, struct slice tag);
 
-/* election_row.c */
+/* --- election_row.c --- */
 void election_load(struct election *election, struct apply *apply, struct slice name);
-void election_save(struct election *election); /* when it changed: the revision becomes the entry's index */
-/* In order of the queue; `place` is where to go on, empty at first, and becomes the found one's. */
+/* Saves the election. If `changed` is set, its revision becomes the index of the entry. */
+void election_save(struct election *election);
+/* Iterates over the candidates in queue order. `place` is the cursor: it starts empty, and each call sets
+ * it to the place of the candidate that was found. */
 bool election_next(struct election *election, struct slice *place, struct candidacy *candidacy);
 bool election_at(struct election *election, struct slice place, struct candidacy *candidacy);
 void election_put(struct election *election, const struct candidacy *candidacy);
@@ -144,28 +152,32 @@ bool election_attached(struct apply *apply, uint64_t lease, struct slice tag);
 extern const struct record election_candidacy_record;
 void election_check(struct rows *rows, struct arena *arena);
 
-/* election_queue.c */
-bool election_has_elected(const struct election *election); /* in this entry: it cannot again */
-/* Begins a term and answers the candidacy's request. */
+/* --- election_queue.c --- */
+/* Returns whether the current entry has already elected a leader, and so cannot elect another. */
+bool election_has_elected(const struct election *election);
+/* Begins a term and responds to the candidate's request. */
 void election_elect(struct election *election, const struct candidacy *candidacy);
 void election_end_term(struct election *election, enum end_reason reason, struct slice detail);
 void election_enqueue(struct election *election, const struct candidacy *candidacy);
 void election_dequeue(struct election *election, const struct candidacy *candidacy);
-void election_advance(struct election *election); /* nobody leads: the first in the queue does, if it can */
+/* If there is no leader, elects the first candidate that can still be elected. */
+void election_advance(struct election *election);
 void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 void election_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
 void election_deferred(struct apply *apply, struct slice tag);
 
-/* election_place.c */
-/* Of one that leaves the queue because its client or node has gone, while it is attached to its lease. */
+/* --- election_place.c --- */
+/* Remembers the place of a candidate that is leaving the queue because its client has disconnected or its
+ * node has failed. Call it while the candidate is still attached to its lease. */
 void election_remember_place(struct election *election, const struct candidacy *candidacy);
-/* Where it stood, for a lease that comes back for the same. */
+/* Gives the candidacy its lease's remembered place, if the candidate name and the priority are unchanged. */
 void election_come_back(struct election *election, struct candidacy *candidacy);
-void election_forget_place(struct election *election, uint64_t lease); /* if there is one */
+/* Deletes the lease's remembered place, if it has one. */
+void election_forget_place(struct election *election, uint64_t lease);
 void election_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 void election_check_places(struct apply *apply);
 
-/* election_view.c */
+/* --- election_view.c --- */
 enum election_event {
     ELECTION_ELECTED = 1,
     ELECTION_PROCLAIMED,
@@ -174,7 +186,8 @@ enum election_event {
     ELECTION_EVENTS = ELECTION_YIELD
 };
 extern const struct event_kind election_events[ELECTION_EVENTS];
-extern const char *const election_reason_choices[]; /* of enum end_reason, as elections call them */
+/* The names that elections use for the values of enum end_reason. */
+extern const char *const election_reason_choices[];
 struct election_name_args {
     struct slice name;
 };
@@ -185,10 +198,14 @@ struct election_token_args {
 extern const struct record election_name_record, election_token_record, election_list_args_record;
 extern const struct record election_held_record, election_term_record, election_view_record,
     election_list_record, election_check_record;
-const void *election_facts(struct election *election, uint64_t position);       /* of election_held_record */
-const void *election_facts_of_token(struct election *election, uint64_t token); /* with how that term ended */
-const void *election_term(struct election *election, uint64_t waited_ms);       /* of election_term_record */
-/* Tells of the leader's term: `past` when it has ended, else NULL. */
+/* Returns the details of an error response, as a struct of election_held_record. */
+const void *election_facts(struct election *election, uint64_t position);
+/* Returns the same details, and how the term with this token ended. */
+const void *election_facts_of_token(struct election *election, uint64_t token);
+/* Returns the current term, as a struct of election_term_record. */
+const void *election_term(struct election *election, uint64_t waited_ms);
+/* Emits an event about the leader's term. `past` describes the term if it has ended, and is NULL
+ * otherwise. */
 void election_emit(struct election *election, enum election_event event, const struct term_past *past);
 void election_get(struct apply *apply, const void *args);
 void election_list(struct apply *apply, const void *args);

@@ -1,4 +1,5 @@
-/* Standing for election: election.campaign. */
+/* The operations by which a candidate enters an election: election.campaign, election.hold and
+ * election.take. */
 #include "coord/access.h"
 #include "coord/level.h"
 #include "coord/offer.h"
@@ -8,7 +9,7 @@
 struct campaign_args {
     struct slice name, candidate, value;
     uint64_t ttl_ms, lease, wait_ms, priority, on_conflict;
-    bool preempt, on_session /* election.take */;
+    bool preempt, on_session /* Set by election.take. */;
 };
 
 #define WHO                                                                                                  \
@@ -57,7 +58,7 @@ static struct candidacy candidacy_of(const struct apply *apply, const struct cam
                               .on_session = args->on_session};
 }
 
-/* A wait needs somebody who listens. */
+/* Returns whether the candidate may join the queue. If it may not, responds with an error. */
 static bool can_wait(struct election *election, const struct candidacy *candidacy)
 {
     struct apply *apply = election->apply;
@@ -72,7 +73,8 @@ static bool can_wait(struct election *election, const struct candidacy *candidac
     return false;
 }
 
-/* Nobody else waits who would be before it. Its lease may have another place still. */
+/* Returns whether no other candidate is ahead of this one. An older place of the same lease does not
+ * count. */
 static bool is_first(struct election *election, const struct candidacy *candidacy)
 {
     struct candidacy first;
@@ -83,7 +85,7 @@ static bool is_first(struct election *election, const struct candidacy *candidac
     return true;
 }
 
-/* It leads, has died, and is back: it goes on leading. */
+/* Returns whether the candidate is the current leader, which has restarted and takes over from itself. */
 static bool led_before(const struct election *election, const struct candidacy *candidacy)
 {
     const struct term *leader = election->row.leader;
@@ -91,7 +93,7 @@ static bool led_before(const struct election *election, const struct candidacy *
            access_owns(election->apply, election_by(election), leader->token);
 }
 
-/* There is a leader, and it gives way. */
+/* Returns whether there is a leader that the candidate replaces, by takeover or by preemption. */
 static bool displaces(struct election *election, const struct candidacy *candidacy)
 {
     const struct term *leader = election->row.leader;
@@ -127,14 +129,15 @@ static void campaign_anew(struct election *election, struct candidacy *candidacy
     }
 }
 
-/* Another request of its lease is told of the term. Who was offered it is told nothing. */
+/* Records that another request of the leader's lease is notified of the term. If the term is still a
+ * provisional grant, its original request is never notified. */
 static void tell_leader(struct election *election, uint64_t priority)
 {
     struct apply *apply = election->apply;
     struct term *term = arena_alloc(apply->arena, sizeof *term);
     if (!rule_holds(apply, RULE_REPEATED_CAMPAIGNS)) return;
     *term = *election->row.leader;
-    if (!election_knows_told(term)) /* since level 1 */
+    if (!election_knows_told(term)) /* The term began at level 1. */
         term->told = (struct grant_delivery){.before = 1, .heard = term->token, .last = term->token};
     if (term->request && offer_settle(apply, term->request))
         grant_delivery_revert(apply, &term->told, term->token);
@@ -144,7 +147,7 @@ static void tell_leader(struct election *election, uint64_t priority)
     election->noted = true;
 }
 
-/* Its lease leads already: the same term again, with the priority and value that it gives now. */
+/* Handles a campaign by the lease that already leads. The term continues with the new priority and value. */
 static void campaign_of_leader(struct election *election, const struct candidacy *candidacy)
 {
     tell_leader(election, candidacy->priority);
@@ -161,19 +164,20 @@ static uint64_t position_of(struct election *election, const struct candidacy *c
     return 0;
 }
 
-/* While it waited, the leader came to be one that gives way to it. */
+/* Handles a campaign by a lease that already waits and can now displace the leader. */
 static void lead_instead(struct election *election, struct candidacy *candidacy,
                          const struct candidacy *before)
 {
     campaign_anew(election, candidacy, false);
-    if (election->row.leader->lease != candidacy->lease) return; /* refused */
+    if (election->row.leader->lease != candidacy->lease) return; /* The campaign was rejected. */
     if (before->answer_index)
         apply_answer_to(election->apply, before->answer_index, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
     election_dequeue(election, before);
 }
 
-/* Its lease waits already: the newer request takes the place over, or a new place when its priority is
- * another. The old place may be all that is attached to the lease: `guard` keeps that alive. */
+/* Handles a campaign by a lease that already waits. The new request inherits the place, or gets a new
+ * place if its priority differs. The old place may be the lease's only attachment, so `guard` keeps the
+ * lease alive in between. */
 static void campaign_again(struct election *election, struct candidacy *candidacy,
                            const struct candidacy *before, bool wait)
 {
@@ -241,12 +245,12 @@ void election_campaign(struct apply *apply, const void *arguments)
     election_save(&election);
 }
 
-/* --- hold: the connection is the lease --- */
+/* --- election.hold: the term lasts as long as the connection --- */
 
 static const struct field hold_fields[] = {WHO, HOW};
 const struct record election_hold_record = RECORD("election_hold", campaign_args, hold_fields);
 
-/* The term is attached to the session of the node that has the connection. */
+/* Campaigns for a term that is attached to the session of the node that serves the connection. */
 void election_take(struct apply *apply, const void *arguments)
 {
     struct campaign_args args = *(const struct campaign_args *)arguments;

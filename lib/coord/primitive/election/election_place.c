@@ -1,16 +1,17 @@
-/* Places of candidates that left the queue.
+/* The remembered places of candidates that have left the queue.
  *
- * When the client of a campaign goes away, or its node, the wait has ended: it is not elected. If it named
- * a lease, that lease may campaign again, perhaps at another node: then it stands where it stood. So the
- * place is remembered until the wait would have expired, or the lease ends.
+ * When a campaigning client disconnects or its node fails, the wait ends and the candidate cannot be
+ * elected. If the request named a lease, the client may campaign again with that lease, perhaps at another
+ * node, and then gets its old place back. The place is remembered until the wait would have expired or the
+ * lease ends.
  *
- * Row: KEY_CANDIDATE name 0 ff ff lease -> candidate_row. It is attached to the lease, and has a timer
- * for when it expires, as (name 0 'p' lease). */
+ * Row: KEY_CANDIDATE name 0 ff ff lease -> candidacy. The row is attached to the lease and has a timer for
+ * its expiry, with the tag (name 0 'p' lease). */
 #include "coord/primitive/election/election.h"
 
 #include "base/check.h"
 
-enum { WAIT_MAX_MS = 600000 /* of a wait that began at level 1, which does not say how long it was to be */ };
+enum { WAIT_MAX_MS = 600000 /* Assumed for a wait from level 1, which stored no deadline. */ };
 
 static struct slice attached_as(struct election *election)
 {
@@ -67,7 +68,7 @@ void election_forget_place(struct election *election, uint64_t lease)
 
 void election_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
-    struct election election = {.apply = apply}; /* its own row does not change */
+    struct election election = {.apply = apply}; /* The election's own row does not change. */
     struct slice rest;
     uint64_t lease;
     char kind;
@@ -77,7 +78,7 @@ void election_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
     election_forget_place(&election, lease);
 }
 
-/* Each is attached to its lease and has a timer. */
+/* Checks that each remembered place is attached to its lease and has a timer. */
 void election_check_places(struct apply *apply)
 {
     struct key from = key_of(KEY_CANDIDATE);

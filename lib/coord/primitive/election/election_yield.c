@@ -1,5 +1,5 @@
-/* The request to a leader that it resign: it is told so when it renews, or by the stream that holds its term.
- */
+/* election.yield asks the leader to resign. The leader learns of the request when it renews its term, or
+ * from the stream that holds the term. */
 #include "base/check.h"
 #include "coord/primitive/election/election.h"
 
@@ -55,7 +55,7 @@ static const struct field event_fields[] = {
 };
 const struct record election_yield_event_record = RECORD("election_yield_asked", yield_event, event_fields);
 
-/* It stands until the term ends; a later one takes its place. */
+/* The request stays pending until the term ends. A later request replaces it. */
 void election_yield(struct apply *apply, const void *arguments)
 {
     const struct yield_args *args = arguments;

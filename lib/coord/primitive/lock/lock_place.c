@@ -1,17 +1,18 @@
-/* Places of those who left the queue.
+/* The remembered places of waiters that have left the queue.
  *
- * When the client of a wait goes away, or its node, the wait has ended: nothing is granted to it, and
- * nobody waits behind it. If it named a lease, that lease may ask again, perhaps at another node: then it
- * stands where it stood. So the place is remembered until the wait would have expired, or the lease ends.
+ * When a waiting client disconnects or its node fails, the wait ends: it is granted nothing and blocks no
+ * other waiter. If the request named a lease, the client may repeat the request with that lease, perhaps
+ * at another node, and then gets its old place back. The place is remembered until the wait would have
+ * expired or the lease ends.
  *
- * Row: KEY_LOCK_WAITER name 0 place -> waiter_row, `left`. It is attached to the lease, and has a timer
- * for when it expires. Of a wait for several locks it stands at the first, and its KEY_LOCK_MANY row
- * stays. */
+ * Row: KEY_LOCK_WAITER name 0 place -> lock_request with `left` set. The row is attached to the lease and
+ * has a timer for its expiry. A multi-lock request keeps this row only at its first lock, and also keeps
+ * its KEY_LOCK_MANY row. */
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
 
-enum { WAIT_MAX_MS = 600000 /* of a wait that began at level 1, which does not say how long it was to be */ };
+enum { WAIT_MAX_MS = 600000 /* Assumed for a wait from level 1, which stored no deadline. */ };
 
 static struct slice tag_of(struct lock *lock, const struct lock_request *left)
 {
@@ -27,7 +28,8 @@ bool lock_remember_place(struct lock *lock, const struct lock_request *waiter)
     left.answer_index = 0;
     left.attributes.owner = left.attributes.meta = slice_of(NULL, 0);
     if (!left.until_ms) left.until_ms = left.since_ms + WAIT_MAX_MS;
-    bool useless = left.upgrades || left.until_ms <= apply->time_ms; /* an upgrade is first in any case */
+    /* An upgrade goes first in any case. */
+    bool useless = left.upgrades || left.until_ms <= apply->time_ms;
     if (useless || !left.lease || !lease_get(apply, left.lease, &lease)) return false;
     lock_put_waiter(lock, &left);
     lease_attach(apply, left.lease, LOCK_CODE, tag_of(lock, &left));
@@ -55,7 +57,7 @@ void lock_forget_place(struct lock *lock, const struct lock_request *left)
 void lock_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct slice name, place;
-    struct lock lock; /* does not change */
+    struct lock lock; /* The lock's own row does not change. */
     struct lock_request left;
     char kind;
     (void)at_ms;

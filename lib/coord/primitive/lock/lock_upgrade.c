@@ -1,13 +1,15 @@
-/* Upgrades, and what of a hold can be taken back.
+/* Upgrades of holds, and the rollback of grants that were not delivered.
  *
- * A hold that is upgraded has a new token, and counts on. The former tokens stay good: a function that took
- * the lock before a nested one upgraded it has no other, nor has a client that never heard of its upgrade.
+ * An upgraded hold gets a new token and keeps its hold count. Its earlier tokens stay valid, because some
+ * callers have no other: a function that acquired the lock before a nested function upgraded it, or a
+ * client that never received the response to its upgrade.
  *
- * What a request was granted and never told of is taken back: told.h. A hold that nobody is left to know of
- * ends; an upgrade that nobody is left to know of becomes again what it was, in place.
+ * A grant whose response was not delivered is rolled back (grant_delivery.h). A hold ends if no remaining
+ * request was notified of it. If the same is true of an upgrade, the hold returns to its earlier mode and
+ * permits and keeps its token.
  *
- * Invariant: a former token has a row, which says what the hold was; its `now` is the hold that has it in
- * `former`. */
+ * Invariant: each earlier token has a row that describes the hold as it was. The row's `now` is the token
+ * of the hold that lists it in `former`. */
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
@@ -21,7 +23,8 @@ static uint64_t *former(const struct holder_row *holder)
     return holder->former.items;
 }
 
-/* When there are too many the newest goes: who took the lock first releases it last. */
+/* Adds the old hold's token to the earlier tokens of the new hold. If the list is full, its newest token
+ * is dropped, because the caller that acquired the lock first releases it last. */
 static void remember_former(struct lock *lock, const struct holder_row *old, struct holder_row *holder)
 {
     uint64_t *tokens = arena_alloc(lock->apply->arena, (old->former.count + 1) * sizeof *tokens);
@@ -44,7 +47,7 @@ static void remember_former(struct lock *lock, const struct holder_row *old, str
     holder->former = kept;
 }
 
-/* Of a hold since level 1: somebody was told of it. */
+/* Returns the hold's record of deliveries. A hold from level 1 has none and counts as delivered. */
 static struct grant_delivery told_of(const struct holder_row *holder)
 {
     if (lock_knows_told(holder)) return holder->told;
@@ -80,7 +83,7 @@ bool lock_tell_holder(struct lock *lock, struct holder_row *holder, bool again)
         holder->count += again;
         return false;
     }
-    /* Who was offered it is told nothing: this one takes its place. */
+    /* If the grant is still provisional, its original request is never notified. This request replaces it. */
     bool untold = holder->request && offer_stands(apply, holder->request);
     holder->told = told_of(holder);
     if (untold && !MUTANT(125)) grant_delivery_revert(apply, &holder->told, holder->token);
@@ -90,9 +93,10 @@ bool lock_tell_holder(struct lock *lock, struct holder_row *holder, bool again)
     return untold;
 }
 
-/* --- taking back --- */
+/* --- rollback --- */
 
-/* As far as nobody was told of them. Of so many upgrades that some are forgotten nobody can say. */
+/* Undoes the upgrades of which no client was notified. If the list of earlier tokens is full, some may
+ * have been dropped and the history is uncertain, so nothing is undone. */
 static void take_back_upgrades(struct lock *lock, struct holder_row *holder)
 {
     struct holder_row step = *holder;
@@ -115,7 +119,8 @@ void lock_leave_circle(struct lock *lock, uint64_t lease)
     if (!lock_awaited_by(lock, lease, &waiter) || waiter.lease != lease || waiter.many) return;
     if (!lock_closes_cycle(lock->apply, &waiter, &(struct lock_hand){lock, 1, NULL}, &cycle)) return;
     lock_dequeue(lock, &waiter);
-    if (access_is_on(lock->apply->rows)) lock_veil_cycle(lock, cycle, NULL); /* who knows what it may read? */
+    /* The waiter's rights are not known here. */
+    if (access_is_on(lock->apply->rows)) lock_veil_cycle(lock, cycle, NULL);
     if (waiter.answer_index)
         apply_answer_to(lock->apply, waiter.answer_index, OUTCOME_DEADLOCK, &lock_held_record,
                         lock_facts_of_cycle(lock, cycle));
@@ -135,7 +140,7 @@ uint64_t lock_take_back(struct lock *lock, uint64_t token, uint64_t request)
         return 0;
     if (!holder.count) {
         holder.count = 1;
-        holder.attributes.delay_ms = 0; /* nobody works under it */
+        holder.attributes.delay_ms = 0; /* No client has worked under this hold. */
         lock_give_back(lock, &holder, END_CLIENT_GONE);
         return holder.lease;
     }
