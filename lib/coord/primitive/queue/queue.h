@@ -1,41 +1,41 @@
-/* Task queues: what their files share (README.md).
+/* The rows, invariants and functions that the queue files share. README.md explains the design.
  *
  * Rows:
  *
  *     KEY_QUEUE         queue                   -> queue_row
  *     KEY_QUEUE_KEPT    (object.h)
- *     KEY_QUEUE_MINUTE  queue 0 minute          -> queue_minute: the last 16 are kept
- *     KEY_TASK_ID       nothing                 -> the highest id of a task, of all queues
- *     KEY_TASK          id                      -> task: all that changes
- *     KEY_TASK_BODY     id                      -> task_body: what does not
- *     KEY_TASK_RESULT   id                      -> result as given (JSON); absent: none
- *     KEY_TASK_STATE    queue 0 state order id  -> nothing; order: index of the entry
- *     KEY_READY         queue 0 rank id         -> nothing: may be handed out, first first
+ *     KEY_QUEUE_MINUTE  queue 0 minute          -> queue_minute; the last 16 minutes are kept
+ *     KEY_TASK_ID       (no key)                -> the highest task ID of all queues
+ *     KEY_TASK          id                      -> task: the fields that change
+ *     KEY_TASK_BODY     id                      -> task_body: the fields that normally do not
+ *     KEY_TASK_RESULT   id                      -> the JSON result as given, if there is one
+ *     KEY_TASK_STATE    queue 0 state order id  -> empty; order is the index of an entry
+ *     KEY_READY         queue 0 rank id         -> empty; the tasks to dispatch, in dispatch order
  *     KEY_LANE          queue 0 kind name       -> lane
- *     KEY_LANE_TASK     queue 0 kind name 0 id  -> nothing: waits in the lane, lowest id first
- *     KEY_TASK_KEY      queue 0 key             -> id of the live task that has it for itself
- *     KEY_TASK_AFTER    parent child            -> nothing: it counts in the child's `needs`;
- *                                                  or 1 byte: not any more
- *     KEY_QUEUE_WAITER  queue 0 place           -> queue_waiter; place: index of its entry
+ *     KEY_LANE_TASK     queue 0 kind name 0 id  -> empty; a task that waits in the lane, lowest ID first
+ *     KEY_TASK_KEY      queue 0 key             -> the ID of the live task that owns the key
+ *     KEY_TASK_AFTER    parent child            -> empty while it counts in the child's `needs`, then 1 byte
+ *     KEY_QUEUE_WAITER  queue 0 place           -> queue_waiter; place is the index of its entry
  *     KEY_WORKER        queue 0 worker          -> worker_row
  *     KEY_WORKER_KEPT   (object.h)
  *
- * Numbers in keys are 8 bytes, a state and a lane's kind one. `tag`: of a task in hand (on leases, timers)
- * its id, 8 bytes; of a waiter (on leases, waits) 'c' queue 0 place; of timers and deferred work see
- * queue_timers.c.
+ * Numbers in keys take 8 bytes, and a state or a lane's kind takes one. The tag that attaches a claimed
+ * task to its lease is the task's 8-byte ID. The tag of a waiting claim is ('c' queue 0 place). For the
+ * tags of timers and deferred work, see enum queue_work.
  *
  * Invariants:
  *
- * 1. A task has exactly one KEY_TASK_STATE row, that of its state; these rows are the queue's counts.
- * 2. A ready task stands in exactly one of: its group's lane, its key's lane, KEY_READY. No other does.
- * 3. A claimed task has a token, the index of the entry that handed it out, and is attached to its lease. No
- * other task has one. A task's token only rises.
- * 4. A lane's `held` are the tasks that have a slot of it (holds_group, holds_key); never more than its
- *    concurrency, unless that was lowered since.
- * 5. A blocked task has `needs` > 0; that many of its KEY_TASK_AFTER rows are empty.
- * 6. A task has at most one timer, at timer_ms.
- * 7. While claims wait in a queue, nothing in it may be handed out, unless that is deferred or a timer set.
- */
+ * 1. A task has exactly one KEY_TASK_STATE row, for its current state. The queue's counts match these
+ *    rows.
+ * 2. A ready task is in exactly one of its group's lane, its key's lane and KEY_READY. Other tasks are in
+ *    none of them.
+ * 3. A claimed task has a token, which is the index of the entry that dispatched it, and is attached to
+ *    its lease. No other task has a lease. A task's token only increases.
+ * 4. A lane's `held` counts the tasks that have one of its slots (holds_group, holds_key). It exceeds the
+ *    lane's concurrency only if that limit was lowered later.
+ * 5. A blocked task has `needs` > 0, and exactly that many of its KEY_TASK_AFTER rows are empty.
+ * 6. A task has at most one timer by entry time, at timer_ms.
+ * 7. While claims wait in a queue, no task can be dispatched, unless deferred work or a timer will do so. */
 #ifndef COORDD_COORD_PRIMITIVE_QUEUE_H
 #define COORDD_COORD_PRIMITIVE_QUEUE_H
 
@@ -46,25 +46,26 @@
 
 enum {
     QUEUE_CODE = 9,
-    QUEUE_KEPT_MAX = 10000,    /* queues without tasks that nobody has set anything for */
-    QUEUE_WORKERS_MAX = 10000, /* workers without claims whose figures are kept, of all queues */
-    QUEUE_MANY_MAX = 1000,     /* tasks in one enqueue, purge, redrive */
-    QUEUE_CLAIM_MAX = 256,     /* tasks in one claim, in one next */
+    QUEUE_KEPT_MAX = 10000,    /* The most queues kept that have neither tasks nor settings. */
+    QUEUE_WORKERS_MAX = 10000, /* The most idle workers whose statistics are kept, in all queues. */
+    QUEUE_MANY_MAX = 1000,     /* The most tasks in one enqueue, purge or redrive. */
+    QUEUE_CLAIM_MAX = 256,     /* The most tasks in one queue.claim or queue.next. */
     QUEUE_WAITERS_MAX = 10000,
     QUEUE_PRIORITY_MAX = 15,
     QUEUE_PRIORITY_DEFAULT = 8,
-    QUEUE_KEY_MAX = 128, /* bytes of a key or a group */
+    QUEUE_KEY_MAX = 128, /* The most bytes in a key or a group name. */
     QUEUE_AFTER_MAX = 1000,
     QUEUE_PAYLOAD_MAX = 1024 * 1024,
     QUEUE_RESULT_MAX = 64 * 1024,
-    QUEUE_GRACE_MS = 30 * 1000, /* from the wish to cancel a claimed task to its end, unless given */
+    QUEUE_GRACE_MS = 30 * 1000, /* The default time a worker gets to stop a cancelled task. */
     QUEUE_PROGRESS_MAX = 4096,
     QUEUE_ERROR_MAX = 1024,
     QUEUE_ATTEMPTS_KEPT = 8,
-    QUEUE_DOUBTS_MAX = 50,                /* losses of a task that nobody can explain */
-    QUEUE_FEW = 3,                        /* tasks that are left: all of them may be what kills workers */
-    QUEUE_ANSWER_BYTES_MAX = 1024 * 1024, /* payloads and inputs in one answer to a claim */
-    QUEUE_WORK_MAX = 256                  /* tasks that a timer or deferred work looks at in one entry */
+    QUEUE_DOUBTS_MAX = 50, /* A task dies after this many unexplained losses. */
+    QUEUE_FEW = 3,         /* If at most this many tasks remain, all of them may be poison tasks. */
+    /* The most bytes of payloads and inputs in one response to a claim. */
+    QUEUE_ANSWER_BYTES_MAX = 1024 * 1024,
+    QUEUE_WORK_MAX = 256 /* The most tasks that a timer or deferred work processes in one entry. */
 };
 #define QUEUE_DURATION_MAX_MS (366ull * 24 * 3600 * 1000)
 
@@ -116,33 +117,36 @@ extern const char *const attempt_end_choices[];
 
 /* --- a queue --- */
 
-/* Its settings; the fields of PUT. 0 of a limit: none. Rates are tasks per rate_per_ms, in bursts of
- * rate_burst. */
+/* The settings of a queue, which are the fields of queue.put. A limit of 0 means no limit. A rate is a
+ * number of tasks per rate_per_ms, in bursts of at most rate_burst. */
 struct queue_config {
-    uint64_t lease_ms; /* of a claim that names neither ttl nor lease */
+    uint64_t lease_ms; /* The TTL of a claim that gives neither ttl nor lease. */
     uint64_t max_attempts, max_losses;
-    uint64_t backoff_ms, backoff_max_ms, backoff_factor, backoff_jitter; /* jitter in percent */
-    struct slice dead_letter; /* a queue that gets a copy of each dead task; empty: none */
-    uint64_t retain_done_ms, retain_cancelled_ms, retain_dead_ms, retain_max; /* cancelled: and expired */
+    uint64_t backoff_ms, backoff_max_ms, backoff_factor, backoff_jitter; /* The jitter is in percent. */
+    struct slice dead_letter; /* The queue that gets a copy of each dead task, or empty. */
+    /* retain_cancelled_ms also applies to expired tasks. */
+    uint64_t retain_done_ms, retain_cancelled_ms, retain_dead_ms, retain_max;
     uint64_t concurrency, group_concurrency, key_concurrency;
     uint64_t rate, group_rate, key_rate, rate_per_ms, rate_burst;
     uint64_t group_on_fail;
     uint64_t dedup;
-    uint64_t max_len; /* of scheduled, blocked and ready tasks */
+    uint64_t max_len; /* The most scheduled, blocked and ready tasks together. */
     uint64_t aging_ms;
-    uint64_t ttl_ms, timeout_ms; /* of tasks that give none; 0: none */
+    uint64_t ttl_ms, timeout_ms; /* The defaults for tasks that set none. 0 means no limit. */
 };
 extern const struct record queue_config_record;
 extern const struct queue_config queue_config_default;
 
-/* How workers fare: when they last finished a task, and what they have lost since then. */
+/* The recent record of one worker or of all: when a task was last finished, and what was lost since. */
 struct lately {
-    uint64_t finished_ms, lost; /* lost: a task's id, or the lease of several | LOST_TOGETHER; 0: nothing */
+    /* `lost` is 0 for nothing, a task's ID, (lease | LOST_TOGETHER) for several tasks of one lease, or
+     * LOST_SEVERAL for unrelated losses. */
+    uint64_t finished_ms, lost;
 };
 #define LOST_TOGETHER (1ull << 63)
 #define LOST_SEVERAL UINT64_MAX
 
-struct ready_place { /* among the ready tasks */
+struct ready_place { /* A position in the KEY_READY index. */
     uint64_t rank, id;
 };
 static inline bool ready_before(struct ready_place one, struct ready_place other)
@@ -151,27 +155,29 @@ static inline bool ready_before(struct ready_place one, struct ready_place other
 }
 
 struct queue_row {
-    const struct queue_config *config; /* NULL: the defaults */
-    bool paused, draining, deferred;   /* deferred: to hand out what is ready */
-    uint64_t counts[TASK_STATES + 1];  /* by state */
-    uint64_t waiters;                  /* claims that wait */
-    uint64_t created_ms, revision;     /* revision: index of the last change */
-    uint64_t set_revision;             /* the same of the settings; 0: before level 3 */
-    uint64_t rate_us;                  /* GCRA: theoretical arrival time of the next task, us since 1970 */
-    uint64_t rate_timer_ms, sweep_timer_ms; /* timers that are set; 0: none */
-    uint64_t deduplicated, enqueued, claimed, done, failed, lost, released, dead; /* ever */
-    struct lately lately;                                                         /* of all workers */
-    struct list turns; /* uint64_t: of each priority, when the last group that had its turn came to it */
-    uint64_t renews;   /* entry whose new limits come to the tasks that are there; 0: none do */
-    /* All before `passed` are suspects, but for some from `first` to `last` (0: none): who may take none
-     * looks only there, and behind it. */
+    const struct queue_config *config; /* NULL means the defaults. */
+    bool paused, draining, deferred;   /* `deferred` means that a dispatch is deferred. */
+    uint64_t counts[TASK_STATES + 1];  /* The number of tasks in each state. */
+    uint64_t waiters;                  /* The number of waiting claims. */
+    uint64_t created_ms, revision;     /* The revision is the index of the last change. */
+    uint64_t set_revision;             /* The index of the last settings change, or 0 below level 3. */
+    /* The theoretical arrival time (GCRA) of the next task, in microseconds since 1970. */
+    uint64_t rate_us;
+    uint64_t rate_timer_ms, sweep_timer_ms; /* When these timers fire, or 0 if they are not set. */
+    uint64_t deduplicated, enqueued, claimed, done, failed, lost, released, dead; /* Lifetime totals. */
+    struct lately lately; /* The record of all workers together. */
+    struct list turns;    /* uint64_t: for each priority, the time of the latest group's round-robin turn. */
+    uint64_t renews;      /* The entry whose new limits are still being applied to existing tasks, or 0. */
+    /* All ready tasks before `passed` are suspects (task_is_suspect), except for some between `first` and
+     * `last`, which are 0 if there is no exception. A claim that cannot take a suspect searches only that
+     * range and the tasks from `passed` on. */
     struct ready_place passed, first, last;
     const struct caller *dead_letter_by; /* Dead tasks are copied with its rights; NULL if that needs none. */
 };
 
-/* What happened in a minute. */
+/* The statistics of one minute. */
 struct queue_minute {
-    uint64_t minute; /* since 1970 */
+    uint64_t minute; /* Minutes since 1970. */
     uint64_t enqueued, claimed, done, failed, lost, wait_ms, run_ms, wait_max_ms, run_max_ms;
 };
 
@@ -180,28 +186,30 @@ struct queue_window {
     uint64_t enqueued, claimed, done, failed, lost, wait_ms, wait_max_ms, run_ms, run_max_ms;
 };
 
-/* A queue in the hands of one entry. No two in hand are the same. */
+/* A queue that the current entry has loaded into memory. A queue must never be loaded twice at once. */
 struct queue {
     struct apply *apply;
     struct slice name;
     struct queue_row row;
-    struct queue_config config; /* the row's, or the defaults */
-    struct queue_minute minute; /* internal: the present one, when it was asked for */
-    bool exists;                /* for clients */
-    bool kept;                  /* has a row: one that was deleted keeps an empty one for a while */
-    bool changed;               /* and must be saved */
-    bool renewing;              /* internal: queue_renew.c is at it */
+    struct queue_config config; /* The row's settings, or the defaults. */
+    struct queue_minute minute; /* The current minute's statistics. Use queue_now. */
+    bool exists;                /* Clients can see the queue. */
+    bool kept;                  /* The queue has a row. A deleted queue keeps an empty row for a while. */
+    bool changed;               /* The row must be saved. */
+    bool renewing;              /* queue_renew.c is applying new limits right now. */
 };
 
-/* queue_row.c */
+/* --- queue_row.c --- */
 void queue_load(struct queue *queue, struct apply *apply, struct slice name);
-/* Counts the change in the minute too; when nothing changed, nothing. */
+/* Saves the queue and the statistics of the current minute, if the queue has changed. */
 void queue_save(struct queue *queue);
-uint64_t queue_live(const struct queue_row *row);    /* tasks that are not over */
-uint64_t queue_count(const struct queue_row *row);   /* and all */
-void queue_remove(struct queue *queue);              /* it has no tasks and no claims that wait */
-struct queue_minute *queue_now(struct queue *queue); /* to count in; saved with the queue */
-/* Forgets the old minutes; when the next is old: 0: none is left. */
+uint64_t queue_live(const struct queue_row *row);  /* Counts the tasks that are not in a terminal state. */
+uint64_t queue_count(const struct queue_row *row); /* Counts all tasks. */
+void queue_remove(struct queue *queue);            /* The queue must have no tasks and no waiting claims. */
+/* Returns the current minute's statistics for the caller to update. queue_save stores them. */
+struct queue_minute *queue_now(struct queue *queue);
+/* Deletes the statistics of old minutes. Returns when the next minute will be too old, or 0 if none is
+ * left. */
 uint64_t queue_minutes_forget(struct queue *queue);
 void queue_check_kept(struct rows *rows, uint64_t count);
 bool queue_minute_get(struct apply *apply, struct slice queue, uint64_t minute, struct queue_minute *figures);
@@ -216,105 +224,118 @@ struct attempt {
 struct task {
     uint64_t id;
     struct slice queue, key, group;
-    uint64_t state, order;          /* order: of its KEY_TASK_STATE row */
-    uint64_t priority, rank;        /* rank: of its KEY_READY row, of this stay in the state ready */
-    uint64_t stage;                 /* enum task_stage, of a ready task */
-    bool holds_group, holds_key;    /* slots */
-    bool owns_key;                  /* has a KEY_TASK_KEY row */
-    uint64_t enqueued_ms, since_ms; /* since: in this state */
-    uint64_t not_before_ms;         /* scheduled: until then */
-    bool by_wall_time;              /* not_before_ms is a time of day (daytime.h) */
-    uint64_t ttl_ms, expires_ms;    /* expires: set when first ready, ttl later */
+    uint64_t state, order; /* `order` is part of the task's KEY_TASK_STATE key. */
+    /* `rank` is part of the KEY_READY key, and is set when the task becomes ready. */
+    uint64_t priority, rank;
+    uint64_t stage;                 /* The enum task_stage of a ready task. */
+    bool holds_group, holds_key;    /* The task has a slot in that lane. */
+    bool owns_key;                  /* The task has a KEY_TASK_KEY row. */
+    uint64_t enqueued_ms, since_ms; /* since_ms is when it entered this state. */
+    uint64_t not_before_ms;         /* When a scheduled task becomes ready. */
+    bool by_wall_time;              /* not_before_ms is a wall-clock time (wall_time.h). */
+    uint64_t ttl_ms, expires_ms;    /* expires_ms is ttl_ms after the task first became ready. */
     uint64_t deadline_ms, timeout_ms;
-    uint64_t timer_ms;                 /* its timer; 0: none */
-    uint64_t day_timer_ms;             /* the same for its time of day */
-    uint64_t token, lease, claimed_ms; /* of the present claim; token stays as the highest */
-    uint64_t cancel_ms;                /* cancel requested: taken away then; 0: not */
+    uint64_t timer_ms;     /* When the task's timer fires, or 0. */
+    uint64_t day_timer_ms; /* The same for its wall-clock timer. */
+    /* These describe the current claim. After the claim, `token` remains as the highest so far. */
+    uint64_t token, lease, claimed_ms;
+    uint64_t cancel_ms; /* When a requested cancellation ends the claim, or 0. */
     uint64_t attempts, failures, losses, releases;
-    uint64_t doubts;                         /* of the releases: lost, but it may not be to blame */
-    uint64_t lost_ms;                        /* when it was last lost, but for doubts */
-    uint64_t max_attempts, max_losses;       /* 0: the queue's */
-    uint64_t needs, on_dep_fail, dependants; /* dependants: KEY_TASK_AFTER rows with it as parent */
-    uint64_t parents;                        /* of its body's `after`, how many KEY_TASK_AFTER rows it has */
+    uint64_t doubts;  /* The number of `releases` that were losses which the task may not have caused. */
+    uint64_t lost_ms; /* The time of the last loss that was not counted in `doubts`. */
+    uint64_t max_attempts, max_losses; /* 0 means the queue's setting. */
+    /* `dependants` counts the KEY_TASK_AFTER rows in which this task is the parent. */
+    uint64_t needs, on_dep_fail, dependants;
+    uint64_t parents; /* The number of KEY_TASK_AFTER rows in which this task is the child. */
     uint64_t dead_reason;
-    struct slice worker, progress, error; /* of the present or the last attempt */
+    struct slice worker, progress, error; /* These describe the current or last attempt. */
     struct slice cancel_reason;
     uint64_t cancel_asked_ms;
     uint64_t dedup;             /* enum dedup */
-    uint64_t attempt_waited_ms; /* ready before the present or last claim */
-    uint64_t request;           /* entry of the claim, which may not have been told yet (offer.h) */
-    struct list history;        /* struct attempt, newest first, the last 8 */
+    uint64_t attempt_waited_ms; /* How long the task was ready before its current or last claim. */
+    /* The entry of the claim request, whose grant may still be provisional (offer.h). */
+    uint64_t request;
+    struct list history; /* struct attempt: the last 8, newest first. */
 };
 enum task_stage { STAGE_NONE, STAGE_GROUP, STAGE_KEY, STAGE_READY };
 
 struct task_body {
     struct slice payload; /* JSON */
-    struct list after;    /* uint64_t: parents */
-    struct slice origin;  /* "mail/17": a dead letter's; "@nightly": a schedule's */
-    bool is_letter;       /* a dead letter */
+    struct list after;    /* uint64_t: the IDs of the parent tasks. */
+    struct slice origin;  /* "mail/17" for a dead letter, "@nightly" for a schedule's task. */
+    bool is_letter;       /* The task is a dead letter, that is, a copy of a dead task. */
 };
 extern const struct record task_body_record;
 
-/* queue_row.c */
+/* --- queue_row.c --- */
 bool task_get(struct apply *apply, uint64_t id, struct task *task);
 void task_put(struct apply *apply, const struct task *task);
 void task_body(struct apply *apply, uint64_t id, struct task_body *body);
-struct slice task_result(struct apply *apply, uint64_t id); /* in the arena; empty: none */
+/* Returns the result in the arena, or an empty slice if there is none. */
+struct slice task_result(struct apply *apply, uint64_t id);
 uint64_t task_new_id(struct apply *apply);
-void task_delete(struct apply *apply, uint64_t id);      /* the rows of its own */
-struct slice task_tag(struct apply *apply, uint64_t id); /* 8 bytes, in the arena */
+void task_delete(struct apply *apply, uint64_t id);      /* Deletes the task's own rows. */
+struct slice task_tag(struct apply *apply, uint64_t id); /* Returns 8 bytes in the arena. */
 struct slice task_id_text(struct apply *apply, uint64_t id);
-uint64_t task_id_of(struct slice text); /* 0: no id */
+uint64_t task_id_of(struct slice text); /* Returns 0 if the string is not a task ID. */
 struct slice task_path(struct apply *apply, const struct task *task);
-struct key queue_key_of(enum key_kind kind, struct slice queue); /* kind queue 0 */
+struct key queue_key_of(enum key_kind kind, struct slice queue); /* Returns the prefix (kind queue 0). */
 struct key task_state_key(const struct task *task);
 struct key task_ready_key(const struct task *task);
-/* One after the other, as rows_next does: the number at the end of each key. */
+/* Iterates like rows_next, and returns in *id the number at the end of each key. */
 bool queue_next_id(struct apply *apply, struct key *from, size_t head, uint64_t *id);
 
-/* queue_state.c: every change of a task's state goes through these. They keep the indexes, counts, slots and
- * the timer, store the task and tell the event; they count enqueued, claimed (with its wait), done (with its
- * run) and dead. The caller counts what else happened, and saves the queue. Into READY: nothing else need be
- * set; SCHEDULED: not_before_ms; CLAIMED: token, lease, worker, claimed_ms, attempts; leaving CLAIMED:
- * nothing, the lease is let go of. task_begin gives the id. */
+/* --- queue_state.c ---
+ *
+ * Every change of a task's state goes through these functions. They maintain the indexes, counts, slots
+ * and timer, store the task and emit the event. They also count enqueued, claimed, done and dead tasks,
+ * with wait and run times. The caller counts anything else and saves the queue.
+ *
+ * Before a task enters TASK_SCHEDULED, the caller sets not_before_ms. Before TASK_CLAIMED, it sets token,
+ * lease, worker, claimed_ms and attempts. Other changes need no preparation. A task that leaves
+ * TASK_CLAIMED is detached from its lease. task_begin assigns the ID. */
 void task_begin(struct queue *queue, struct task *task, const struct task_body *body, enum task_state state);
-void task_enter(struct queue *queue, struct task *task, enum task_state state); /* from another state */
-/* From CLAIMED, to where it stood before as if it had not been: it keeps its rank, its slots and its age. */
+/* Moves an existing task to another state. */
+void task_enter(struct queue *queue, struct task *task, enum task_state state);
+/* Returns a claimed task to its old position among the ready tasks. It keeps its rank, slots and age. */
 void task_return(struct queue *queue, struct task *task);
-/* Stores a task that changed within its state: timer and row. */
+/* Updates the row and the timer of a task that has changed within its state. */
 void task_store(struct queue *queue, struct task *task);
-/* Writes over the body. */
+/* Overwrites the body. */
 void task_put_body(struct apply *apply, uint64_t id, const struct task_body *body);
-void task_put_result(struct apply *apply, uint64_t id, struct slice result); /* nothing when it is empty */
-void task_free_key(struct task *task, struct apply *apply);                  /* when it owns one */
-/* The live task that has that key for itself. */
+/* Does nothing if the result is empty. */
+void task_put_result(struct apply *apply, uint64_t id, struct slice result);
+/* Releases the task's deduplication key, if it owns one. */
+void task_free_key(struct task *task, struct apply *apply);
+/* Finds the live task that owns this deduplication key. */
 bool task_key_owner(struct queue *queue, struct slice name, struct task *owner);
-/* Somebody has it who is to stop: it is over soon, and is not tried again. */
+/* Returns whether the task's worker has been asked to stop. The task will end soon and is not retried. */
 static inline bool task_is_stopping(const struct task *task)
 {
     return task->state == TASK_CLAIMED && task->cancel_ms;
 }
-/* One that is stopping gives its key to whoever asks for it: another task is wanted from now on. */
+/* Returns whether the owner is stopping, and so gives up its key to a new task that requests the key. */
 bool task_gives_key_up(const struct apply *apply, const struct task *owner);
-/* From whoever has it. */
+/* Makes the task the owner of its key, in place of any current owner. */
 void task_take_key(struct queue *queue, struct task *task);
-/* Takes a task that is over away, with all its rows. */
+/* Deletes a terminal task with all its rows. */
 void task_forget(struct queue *queue, struct task *task);
-/* Its row is still needed: by tasks that depend on it, or to let go of its own parents. */
+/* Returns whether the row must stay, because tasks depend on it or it has not yet released its parents. */
 static inline bool task_is_needed(const struct task *task)
 {
     return task->dependants || task->parents;
 }
-/* The same by id; one that is still needed is kept for another while. */
+/* Calls task_forget for this ID. If the task is still needed, restarts its retention period instead. */
 void task_forget_or_keep(struct queue *queue, uint64_t id);
-uint64_t task_rank(const struct queue *queue, const struct task *task, uint64_t at_ms); /* if ready then */
-/* Into KEY_READY, by its rank; also when it is there, and its limits are others. */
+/* Returns the rank that the task would have if it became ready at at_ms. */
+uint64_t task_rank(const struct queue *queue, const struct task *task, uint64_t at_ms);
+/* Puts the task into KEY_READY by its rank. Also call it when the limits of a task in there have changed. */
 void task_put_ready(struct queue *queue, const struct task *task);
-/* Of a ready one: as if it had become ready under its present priority and settings. */
+/* Recomputes the rank of a ready task from its current priority and the queue's current settings. */
 void task_rank_again(struct queue *queue, struct task *task);
 uint64_t task_backoff_ms(const struct queue *queue, const struct task *task);
 
-/* Tells of a task. */
+/* The events of tasks and queues. */
 enum queue_event {
     QUEUE_TASK_SCHEDULED = 1,
     QUEUE_TASK_BLOCKED,
@@ -323,106 +344,116 @@ enum queue_event {
     QUEUE_TASK_DONE,
     QUEUE_TASK_DEAD,
     QUEUE_TASK_CANCELLED,
-    QUEUE_TASK_EXPIRED, /* = enum task_state */
+    QUEUE_TASK_EXPIRED, /* The values up to here equal those of enum task_state. */
     QUEUE_TASK_PROGRESS,
     QUEUE_TASK_CANCEL_REQUESTED,
     QUEUE_TASK_FORGOTTEN,
     QUEUE_SET,
-    QUEUE_REMOVED,       /* of the queue itself */
-    QUEUE_TASK_REPLACED, /* where its state does not tell so: since level 4 */
+    QUEUE_REMOVED,       /* QUEUE_SET and QUEUE_REMOVED concern the queue itself. */
+    QUEUE_TASK_REPLACED, /* A task was replaced without changing state (from level 4). */
     QUEUE_EVENTS = QUEUE_TASK_REPLACED
 };
 extern const struct event_kind queue_events[QUEUE_EVENTS];
 void task_emit(struct queue *queue, const struct task *task, enum queue_event event);
-void queue_emit(struct queue *queue, enum queue_event event); /* QUEUE_SET, QUEUE_REMOVED */
+void queue_emit(struct queue *queue, enum queue_event event); /* `event` is QUEUE_SET or QUEUE_REMOVED. */
 
 /* --- lanes: queue_lane.c --- */
 
 struct lane {
-    uint64_t held, unclaimed, waiting; /* unclaimed: of the held, those not yet handed out */
+    /* `unclaimed` counts the `held` slots whose tasks are not dispatched yet. */
+    uint64_t held, unclaimed, waiting;
     uint64_t rate_us, timer_ms;
-    bool deferred; /* to look again */
+    bool deferred; /* Deferred work will check the lane again. */
 };
 enum lane_kind { LANE_GROUP = 'g', LANE_KEY = 'k' };
-/* A task in state ready goes on to where it belongs: a lane, or KEY_READY. Sets stage, slots; not stored. */
+/* Puts a ready task into a lane or into KEY_READY, and sets its stage and slots. The caller stores the
+ * task. */
 void lane_enter(struct queue *queue, struct task *task);
-/* Handed out: the lanes whose slots it has may let another through, when it is a rate that held it. */
+/* Charges a dispatched task to the rates of its lanes, which may then admit another task. */
 void lane_claimed(struct queue *queue, struct task *task);
-/* It leaves the state ready while it stands in a lane or in KEY_READY: takes it out of there. */
+/* Removes a task from its lane or from KEY_READY when it leaves the ready state. */
 void lane_leave(struct queue *queue, struct task *task);
-/* Gives its slots back; others come through. keep_group: a failing head goes on blocking its group. */
+/* Releases the task's slots, so that other tasks can proceed. With keep_group, a failing task at the head
+ * of its group keeps the group's slot and so continues to block the group. */
 void lane_give_back(struct queue *queue, struct task *task, bool keep_group);
-/* How long the rate of that lane has it wait, if it is to be ready again and has kept its slot. */
+/* Returns how long the lane's rate delays a task that has kept its slot and is about to become ready
+ * again. */
 uint64_t lane_rate_wait_ms(struct queue *queue, const struct task *task, enum lane_kind kind);
-/* A task that is there gets the slots that it needs under new settings, or gives back what it need not keep.
- * It is stored, and not in hand any more. */
+/* Gives an existing task the slots that new settings require, or releases those that it no longer needs.
+ * The task is stored, and the caller's copy is stale afterwards. */
 void lane_renew(struct queue *queue, struct task *task);
-bool queue_blocks_group(const struct queue *queue); /* a failing head of an ordered group does */
-/* Its slots are kept for it, as far as the limits allow that. */
+/* Returns whether a failing task at the head of an ordered group blocks that group. */
+bool queue_blocks_group(const struct queue *queue);
+/* Lets a returning task keep its slots, as far as the current limits allow. */
 void lane_keep(struct queue *queue, struct task *task);
-/* Looks again at a lane whose limits or tokens may have changed (timers, deferred work, a new config). */
+/* Admits waiting tasks to a lane whose limits or rate allowance may have changed. */
 void lane_look(struct queue *queue, enum lane_kind kind, struct slice name);
-void queue_look_at_lanes(struct queue *queue, struct slice after);     /* all of them, some at a time */
-void lanes_deferred(struct apply *apply, struct slice rest);           /* of WORK_LANES */
-void lane_work(struct apply *apply, struct slice rest, bool deferred); /* of WORK_LANE; else its timer */
+/* Does the same for all lanes after `after`, a limited number per entry. */
+void queue_look_at_lanes(struct queue *queue, struct slice after);
+void lanes_deferred(struct apply *apply, struct slice rest); /* Handles WORK_LANES. */
+/* Handles WORK_LANE, either as deferred work or as a timer. */
+void lane_work(struct apply *apply, struct slice rest, bool deferred);
 extern const struct record lane_record;
 
-/* Rates (GCRA): queue_lane.c. May one more pass now? When not, *at_ms is when. */
+/* Returns whether the rate (GCRA) allows one more task now. If it does not, *at_ms is when it will. */
 bool rate_allows(uint64_t rate, const struct queue_config *config, uint64_t rate_us, uint64_t now_ms,
                  uint64_t *at_ms);
 uint64_t rate_taken(uint64_t rate, const struct queue_config *config, uint64_t rate_us, uint64_t now_ms);
 
-/* --- making tasks: queue_enqueue.c --- */
+/* --- creating tasks: queue_enqueue.c --- */
 
-/* What a request, a schedule or a dead letter asks for. Zero: the queue's or coordd's default. */
+/* A task as a request, a schedule or a dead letter specifies it. Zero selects the default. */
 struct task_spec {
     struct slice payload, key, group, origin;
-    uint64_t priority;                                                 /* + 1; 0: the default */
-    uint64_t delay_ms, not_before_ms, ttl_ms, deadline_ms, timeout_ms; /* deadline: a duration from now */
+    uint64_t priority; /* The priority plus 1, or 0 for the default. */
+    /* deadline_ms is a duration from now. */
+    uint64_t delay_ms, not_before_ms, ttl_ms, deadline_ms, timeout_ms;
     uint64_t max_attempts, max_losses, dedup, duplicate, on_dep_fail;
-    struct list after; /* struct slice: ids */
-    bool is_letter;    /* a dead letter: origin tells whose */
+    struct list after; /* struct slice: the IDs of the parent tasks. */
+    bool is_letter;    /* The task is a dead letter, and `origin` names its source. */
 };
 struct enqueued {
     struct slice id, queue;
     uint64_t state;
     bool deduplicated;
 };
-/* Makes the task in the queue in hand. OUTCOME_CREATED, OUTCOME_OK (deduplicated), or why not: then *detail
- * says it. The caller hands out and saves. */
+/* Creates the task in a loaded queue. Returns OUTCOME_CREATED, OUTCOME_OK for a duplicate, or an error
+ * that *detail explains. The caller then dispatches and saves the queue. */
 enum outcome queue_add(struct queue *queue, const struct task_spec *spec, struct enqueued *made,
                        struct slice *detail);
-/* The same by the queue's name: loads, hands out, saves. For schedules and dead letters. */
+/* Loads the named queue, calls queue_add, dispatches and saves. Schedules and dead letters use this. */
 enum outcome queue_enqueue(struct apply *apply, struct slice name, const struct task_spec *spec,
                            struct enqueued *made, struct slice *detail);
-/* queue_dependencies.c */
+/* --- queue_dependencies.c --- */
 static inline bool task_has_failed(uint64_t state)
 {
     return task_is_over(state) && state != TASK_DONE;
 }
-/* The child, which has its id and is not stored yet, needs a task that is known; once. When that one has
- * failed already, it counts in `needs` unless the child runs nevertheless. */
+/* Makes the child depend on an existing parent, whose state is returned in *state. Call it once per
+ * parent, when the child has its ID but is not stored yet. A parent that has already failed counts in
+ * `needs`, unless the child is set to run regardless. */
 void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_t *state);
-/* Of those that the child was made to need, the ones that are not forgotten. False: one has failed it. */
+/* Lists the child's parents that still exist. Returns false if the failure of one cancels the child. */
 bool after_known(struct apply *apply, const struct task *child, struct list *parents);
-/* What becomes of the child when it needs one that has failed like that. */
+/* Returns what happens to the child when a parent has failed with this state. */
 enum dep_fail after_failed(const struct apply *apply, const struct task *child, uint64_t state);
-/* Why a task is cancelled that needs one in that state. */
+/* Returns the cancellation reason for a child whose parent is in this state. */
 struct slice after_reason(struct apply *apply, uint64_t parent, uint64_t state);
-/* A task is over: those that need it are told, in later entries. */
+/* Defers notifying the tasks that depend on a task which has reached a terminal state. */
 void dependants_emit(struct queue *queue, const struct task *task);
-void dependants_deferred(struct apply *apply, struct slice rest); /* of WORK_DEPENDANTS: goes on with it */
-/* It is over: its parents may be forgotten. Stores the task when that is done at once. */
+void dependants_deferred(struct apply *apply, struct slice rest); /* Handles WORK_DEPENDANTS. */
+/* Releases the parents of a terminal task, so that they can be deleted. If there are few, this happens
+ * immediately and stores the task. Otherwise it is deferred. */
 void parents_let_go(struct apply *apply, struct task *task);
-void parents_deferred(struct apply *apply, struct slice rest); /* of WORK_PARENTS: child, next position */
+void parents_deferred(struct apply *apply, struct slice rest); /* Handles WORK_PARENTS. */
 
 /* --- claims: queue_claim.c --- */
 
 struct claim_ask {
-    struct slice queue, worker; /* queue: of queue.claim only */
+    struct slice queue, worker; /* Only queue.claim sets `queue`. */
     uint64_t max, wait_ms, ttl_ms, lease;
 };
-extern const struct record claim_ask_record; /* as a nested argument of queue.next */
+extern const struct record claim_ask_record; /* The nested argument of queue.next. */
 struct worker_row {
     uint64_t claimed, attempts, done, failed, lost, released, run_ms, last_ms;
     struct lately lately;
@@ -430,49 +461,51 @@ struct worker_row {
 void worker_load(struct apply *apply, struct slice queue, struct slice worker, struct worker_row *row);
 void worker_save(struct apply *apply, struct slice queue, struct slice worker, const struct worker_row *row);
 
-/* Answers the request being applied with tasks, or lets it wait. `finished`: of queue.next; NULL: a plain
- * claim. */
+/* Responds to the current request with tasks, or lets it wait. `finished` lists what queue.next has
+ * finished, and is NULL for a plain claim. */
 void queue_take(struct queue *queue, const struct claim_ask *request, const struct list *finished);
-/* Gives what may be handed out to the claims that wait. Call it last before queue_save, whenever something
- * may have become ready. */
+/* Dispatches the available tasks to the waiting claims. Call it just before queue_save whenever a task may
+ * have become ready. */
 void queue_hand_out(struct queue *queue);
-void queue_waiters_end(struct queue *queue, enum outcome outcome); /* all that wait are answered so */
-/* From queue_lease_ended: `tag` begins with 'c', a claim that waits on that lease or session. */
+/* Ends all waiting claims with this outcome. */
+void queue_waiters_end(struct queue *queue, enum outcome outcome);
+/* Ends a claim that waited on this lease or session. queue_lease_ended calls it for QUEUE_TAG_WAITER. */
 void queue_waiter_lease_ended(struct apply *apply, uint64_t lease, struct slice tag);
 
 /* --- the end of claims: queue_finish.c --- */
 
-struct finished { /* of queue.next: one that was to be finished */
+struct finished { /* What became of one task that queue.next was asked to finish. */
     struct slice id;
-    struct slice code; /* "done", "claim_lost", ...: the outcome's */
+    struct slice code; /* The outcome's code, such as "done" or "claim_lost". */
     uint64_t state;
 };
 extern const struct record finished_record;
-/* The task of that id in that queue whose claim has that token. False: *refused says why
- * (OUTCOME_TASK_NOT_FOUND, OUTCOME_CLAIM_LOST; OUTCOME_OK: it was completed with that token already). */
+/* Finds the task with this ID in the queue, if it is claimed with this token. Otherwise returns false and
+ * sets *refused to OUTCOME_TASK_NOT_FOUND, OUTCOME_CLAIM_LOST, OUTCOME_FORBIDDEN (the lease is not the
+ * caller's) or OUTCOME_OK (the task was already completed with this token). */
 bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task *task, enum outcome *refused);
 void task_complete(struct queue *queue, struct task *task, struct slice result);
 struct failing {
     struct slice error;
     bool permanent;
-    uint64_t retry_after_ms; /* 0: by backoff */
+    uint64_t retry_after_ms; /* 0 selects the queue's backoff. */
 };
 void task_fail(struct queue *queue, struct task *task, const struct failing *failing);
-void task_lose(struct queue *queue, struct task *task,
-               enum attempt_end how); /* ATTEMPT_LOST or ATTEMPT_TIMEOUT */
-/* One more loss, and it may be dead: it is handed out alone, so that no other is taken for what kills
- * workers.
- */
+/* `how` is ATTEMPT_LOST or ATTEMPT_TIMEOUT. */
+void task_lose(struct queue *queue, struct task *task, enum attempt_end how);
+/* Returns whether one more loss could make the task dead. Such a suspected poison task is dispatched
+ * alone, so that a worker's crash is not attributed to the wrong task. */
 bool task_is_suspect(const struct queue *queue, const struct task *task);
 void task_release(struct queue *queue, struct task *task, uint64_t delay_ms);
-/* Its claim was never told to anybody: it goes back as it was, and only its history knows. */
+/* Rolls back a claim whose response was never delivered. Only the task's history records the attempt. */
 void task_put_back(struct queue *queue, struct task *task);
 void task_cancel(struct queue *queue, struct task *task, struct slice reason);
 void task_die(struct queue *queue, struct task *task, enum dead_reason reason);
-/* Ends it as cancelled at once (its attempt too), or asks its worker to stop within the grace. */
+/* Asks the task's worker to stop within grace_ms. If the task is not claimed or grace_ms is 0, cancels the
+ * task and its attempt immediately. */
 void task_ask_to_cancel(struct queue *queue, struct task *task, struct slice reason, uint64_t grace_ms);
-/* For schedules: the state of a task, 0 when it is not known (any more); cancels one that is not over, a
- * claimed one with the usual grace. */
+/* Schedules use these two functions. The first returns a task's state, or 0 if the task does not exist.
+ * The second cancels a task that is not terminal, with the default grace period if it is claimed. */
 enum task_state queue_task_state(struct apply *apply, uint64_t id);
 void queue_cancel_task(struct apply *apply, uint64_t id, struct slice reason);
 
@@ -488,80 +521,85 @@ void queue_check(struct rows *rows, struct arena *arena);
 /* The first byte of the tag of a waiting claim. The letter is stored. */
 enum { QUEUE_TAG_WAITER = 'c' };
 
-/* Timers and deferred work of queues (queue_timers.c): a letter and a rest. */
+/* The first byte of the tag of a timer or of deferred work (queue_timers.c). The rest of each tag is shown
+ * in parentheses. */
 enum queue_work {
-    WORK_TASK = 't',       /* timer: id */
-    WORK_WALL_TIME = 'T',  /* timer by the time of day: id */
-    WORK_SWEEP = 's',      /* timer: queue. What is over long enough is forgotten */
-    WORK_RATE = 'r',       /* timer: queue. Its rate allows more */
-    WORK_LANE = 'l',       /* timer and deferred: queue 0 kind name */
-    WORK_LANES = 'L',      /* deferred: queue 0 [kind name]: all lanes after that one */
-    WORK_HAND_OUT = 'h',   /* deferred: queue */
-    WORK_RENEW = 'n',      /* deferred: see queue_renew.c */
-    WORK_DEPENDANTS = 'd', /* deferred: parent, state (1 byte), child after which to go on */
-    WORK_PARENTS = 'p'     /* deferred: child, position among its parents at which to go on */
+    WORK_TASK = 't',       /* Timer (id). */
+    WORK_WALL_TIME = 'T',  /* Wall-clock timer (id). */
+    WORK_SWEEP = 's',      /* Timer (queue): deletes tasks whose retention has expired. */
+    WORK_RATE = 'r',       /* Timer (queue): the queue's rate allows another task. */
+    WORK_LANE = 'l',       /* Timer or deferred work (queue 0 kind name). */
+    WORK_LANES = 'L',      /* Deferred (queue 0 [kind name]): checks all lanes after this one. */
+    WORK_HAND_OUT = 'h',   /* Deferred (queue): dispatches tasks. */
+    WORK_RENEW = 'n',      /* Deferred: see queue_renew.c. */
+    WORK_DEPENDANTS = 'd', /* Deferred (parent, 1 byte of state, last child processed). */
+    WORK_PARENTS = 'p'     /* Deferred (child, position of the next parent). */
 };
 struct slice queue_work_tag(struct apply *apply, enum queue_work work, struct slice rest);
-/* Sets the queue's timer for WORK_SWEEP or WORK_RATE, in place of the one before; 0: none. */
+/* Replaces the queue's timer for WORK_SWEEP or WORK_RATE. An at_ms of 0 clears it. */
 void queue_set_timer(struct queue *queue, enum queue_work work, uint64_t at_ms);
-void queue_want_sweep(struct queue *queue); /* a task has entered a state that is over */
-/* Sets the task's timers to the next of its times; clears those before. */
+void queue_want_sweep(struct queue *queue); /* Schedules a sweep after a task has become terminal. */
+/* Replaces the task's timers with ones for the next time that concerns it. */
 void task_set_timer(struct queue *queue, struct task *task);
-bool task_is_to_come(const struct apply *apply, const struct task *task); /* not_before_ms is */
-/* Of a scheduled one, as a time of day; else 0. */
+/* Returns whether the task's not_before_ms is still in the future. */
+bool task_is_to_come(const struct apply *apply, const struct task *task);
+/* Returns the wall-clock start time of a scheduled task, or 0 for any other task. */
 uint64_t task_shown_start_ms(const struct apply *apply, const struct task *task);
 
-/* queue_renew.c: new settings come to tasks that are there. */
+/* Applies new settings to the existing tasks (queue_renew.c). */
 void queue_renew(struct queue *queue, const struct queue_config *before);
-void renew_deferred(struct apply *apply, struct slice rest); /* of WORK_RENEW */
+void renew_deferred(struct apply *apply, struct slice rest); /* Handles WORK_RENEW. */
 
 /* --- the operations: arguments, results and apply functions, for the table in queue.c --- */
 
-/* The first field of arguments. */
+/* The first field of every argument table that names a queue. */
+/* Describes struct queue_name_args. */
 #define QUEUE_FIELD(structure)                                                                               \
     FIELD(1, NAME, structure, queue, "queue", .flags = FIELD_REQUIRED, .max = 255, .about = "its name")
-extern const struct record queue_name_record; /* struct queue_name_args: {queue} */
+extern const struct record queue_name_record;
 struct queue_name_args {
     struct slice queue;
 };
-extern const struct record queue_task_args_record; /* struct queue_task_args: {queue, id} */
+extern const struct record queue_task_args_record; /* Describes struct queue_task_args. */
 struct queue_task_args {
     struct slice queue, id;
 };
-/* Refusals; an operation has one shape of them. queue_refused (queue_enqueue.c): {queue, paused, draining,
- * len, max_len, id, state}, the last two of the live task that has the key. claim_refused (queue_finish.c):
- * {queue, id, state, attempt, worker, since}. */
+/* The details of error responses. Each operation uses one of these records:
+ * - queue_refused_record (queue_enqueue.c) has queue, paused, draining, len and max_len, and the id and
+ *   state of the live task that owns the key.
+ * - claim_refused_record has queue, id, state, attempt, worker and since. */
 extern const struct record queue_refused_record, claim_refused_record;
-void claim_refuse(struct queue *queue, struct slice id,
-                  enum outcome outcome); /* CLAIM_LOST, TASK_NOT_FOUND ... */
+/* Responds with an error such as OUTCOME_CLAIM_LOST or OUTCOME_TASK_NOT_FOUND. */
+void claim_refuse(struct queue *queue, struct slice id, enum outcome outcome);
 
 /* queue_enqueue.c */
 extern const struct record queue_enqueue_record, queue_enqueued_record, queue_enqueue_many_record,
     queue_enqueued_many_record;
 void queue_enqueue_one(struct apply *apply, const void *args);
-void queue_enqueue_many(struct apply *apply, const void *args); /* all or none */
+void queue_enqueue_many(struct apply *apply, const void *args); /* Enqueues all of the tasks or none. */
 /* queue_claim.c */
 extern const struct record queue_claim_record, queue_claimed_record, queue_next_record,
     queue_next_result_record, queue_unclaim_record;
 void queue_claim(struct apply *apply, const void *args);
-/* Of a success: it claimed tasks, and has none of them any more. */
+/* Returns whether a successful response contained tasks and all of those claims have since ended. */
 bool queue_claim_is_over(struct apply *apply, const struct operation_result *answer);
 /* Copies a queue.next result without its claimed tasks. Returns NULL unless the request finished tasks. */
 const struct operation_result *queue_finished_only(struct apply *apply,
                                                    const struct operation_result *result);
 void queue_next(struct apply *apply, const void *args);
-void queue_unclaim(struct apply *apply,
-                   const void *args); /* {queue, token, lease}: gives back what that claim got */
-/* queue_finish.c */
+/* Returns the tasks of an undelivered claim, which {queue, token, lease} identifies, to the queue. */
+void queue_unclaim(struct apply *apply, const void *args);
+/* queue_finish_operations.c */
+/* queue_told_record describes a task after the operation: id, queue, state, attempts, failures, losses,
+ * releases, not_before and cancel_requested. */
 extern const struct record queue_complete_record, queue_fail_record, queue_release_record,
-    queue_progress_record, queue_extend_record, queue_extended_record, queue_cancel_record,
-    queue_told_record; /* told: {id, queue, state,
-attempts, failures, losses, releases, not_before, cancel_requested} */
+    queue_progress_record, queue_extend_record, queue_extended_record, queue_cancel_record, queue_told_record;
 void queue_complete(struct apply *apply, const void *args);
 void queue_fail(struct apply *apply, const void *args);
 void queue_release(struct apply *apply, const void *args);
 void queue_progress(struct apply *apply, const void *args);
-void queue_extends(struct apply *apply, const void *args); /* RENEWAL of the claim's lease */
+/* Names the claim's lease as the one to renew (OPERATION_RENEWAL). */
+void queue_extends(struct apply *apply, const void *args);
 void queue_extended(struct apply *apply, const void *args, const struct renewal *renewals, size_t count);
 void queue_cancel(struct apply *apply, const void *args);
 /* queue_config.c, queue_operator.c */
@@ -578,24 +616,26 @@ void queue_redrive(struct apply *apply, const void *args);
 /* queue_view.c, queue_view_task.c */
 extern const struct record queue_view_record, queue_list_args_record, queue_list_record, task_get_record,
     task_view_record, task_list_args_record, task_list_record, worker_list_args_record, worker_list_record;
-const void *queue_shown(struct queue *queue); /* a struct of queue_view_record; the queue is saved */
+/* Returns a struct of queue_view_record. The queue must have been saved. */
+const void *queue_shown(struct queue *queue);
 void queue_get(struct apply *apply, const void *args);
 void queue_list(struct apply *apply, const void *args);
-/* With `wait`: OUTCOME_UNCHANGED until it is over. */
+/* With `wait`, responds with OUTCOME_UNCHANGED until the task is terminal. */
 void queue_get_task(struct apply *apply, const void *args);
 void queue_watch_task(struct arena *arena, const void *args, struct watch_request *request);
 void queue_list_tasks(struct apply *apply, const void *args);
 void queue_list_workers(struct apply *apply, const void *args);
 void queue_event_read(struct rows *rows, struct arena *arena, struct event *event);
 
-/* The tasks of a queue, by state and then by when they entered it. They may be changed meanwhile. */
+/* Iterates over a queue's tasks by state, and then by when they entered that state. The caller may change
+ * tasks during the scan. */
 struct task_scan {
     struct apply *apply;
     struct key from;
-    size_t head; /* of from, that all keys have */
+    size_t head; /* The length of the prefix of `from` that all keys share. */
     uint64_t looked;
 };
-/* state 0: all. The cursor goes on behind a task; false: it is none. */
+/* A state of 0 scans all states. A cursor resumes after a task. Returns false if the cursor is invalid. */
 bool task_scan_begin(struct task_scan *scan, struct apply *apply, struct slice queue, uint64_t state,
                      struct slice cursor);
 bool task_scan_next(struct task_scan *scan, struct task *task);

@@ -1,9 +1,11 @@
-/* New settings come to tasks that are there: where groups or keys had no limit, nobody has a slot; where it
- * is lower, too many have one and wait to be claimed; and heads that fail may no longer hold up their group.
+/* Applies new settings to existing tasks. This is needed in three cases:
+ * - Groups or keys had no limit before, so no task has a slot.
+ * - A limit is lower, so too many unclaimed tasks have a slot.
+ * - A failing task at the head of a group may no longer block its group.
  *
- * The tasks are looked at in order, QUEUE_WORK_MAX an entry, those that are claimed before those that are
- * ready. Nothing is handed out meanwhile. The deferred work: queue 0, the entry that began it (void when
- * another has begun since), the state, and the cursor of a scan of it. */
+ * Each entry processes QUEUE_WORK_MAX tasks, the claimed ones before the ready ones, and nothing is
+ * dispatched until all are done. The tag of the deferred work holds (queue 0), the index of the entry that
+ * began the pass, the current state, and the scan cursor. The work is dropped if a newer pass has begun. */
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
@@ -50,7 +52,7 @@ static void renew(struct queue *queue, enum task_state state, struct slice curso
     queue->row.renews = 0;
 }
 
-/* Of limits where 0 is none. */
+/* Compares two limits, where 0 means unlimited. */
 static bool is_less(uint64_t now, uint64_t before)
 {
     return now && (!before || now < before);
