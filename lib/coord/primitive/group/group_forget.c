@@ -1,15 +1,15 @@
-/* When members that are gone are forgotten. They are kept for their history, each with a timer of its own,
- * for as long as the group's settings said when they went.
+/* The deletion of members that have failed or left. Such a member is kept for its history. Its own timer
+ * deletes it after the retention period that was configured when it departed.
  *
- * Those settings may become shorter, and the group may be deleted: then a timer of the group
- * (GROUP_WORK_FORGET) forgets those that went before, the oldest first, some in each entry. With a deleted
- * group their rows are there for a moment longer, and nobody sees them: they went by `deleted`, the index of
- * the entry that deleted it. */
+ * If the retention is shortened or the group is deleted, a timer of the group (GROUP_WORK_FORGET) deletes
+ * the members sooner, oldest first and a limited number per entry. The rows of a deleted group's members
+ * thus remain briefly, but clients do not see them: member_is_forgotten hides every member that departed
+ * up to the entry that deleted the group. */
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
-enum { NEXT_ENTRY_MS = 1 /* a timer of the entry's own time would come in the same entry */ };
+enum { NEXT_ENTRY_MS = 1 /* A timer for the entry's own time would fire in that entry. */ };
 
 bool member_is_forgotten(const struct group *group, const struct member *member)
 {
@@ -36,7 +36,7 @@ void member_forget(struct group *group, struct member *member)
     if (told) group_emit(group, member, GROUP_REAPED);
 }
 
-/* The member of that state that went first; false: there is none. */
+/* Finds the member that entered this state first. Returns false if there is none. */
 static bool find_oldest(struct group *group, enum member_state state, struct member *member)
 {
     struct key from = member_first(group->name, state, slice_of(NULL, 0));
@@ -52,7 +52,8 @@ void member_forget_oldest(struct group *group, enum member_state state)
 
 static const enum member_state gone_states[] = {MEMBER_FAILED, MEMBER_LEFT};
 
-/* Of those that went first. When its own timer is right, that one looks again. */
+/* Only the oldest member of each state matters here. If its own timer is early enough, that timer calls
+ * this function again. */
 void group_forget_look(struct group *group)
 {
     uint64_t at_ms = 0, soon_ms = group->apply->time_ms + NEXT_ENTRY_MS;
@@ -86,7 +87,7 @@ void group_forget_timer(struct apply *apply, struct slice name)
     group_save_forgotten(&group);
 }
 
-/* Its own timer. False: the settings let it stay for longer by now. */
+/* Handles the member's own timer. Returns false if the retention has been extended since it was set. */
 bool member_forget_due(struct group *group, struct member *member)
 {
     bool due = !rule_holds(group->apply, RULE_GONE_MEMBERS) || member_is_forgotten(group, member) ||

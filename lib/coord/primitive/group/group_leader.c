@@ -1,24 +1,29 @@
-/* The member that leads its group: the one that is alive for the longest, when the group wants one.
+/* The leader of a group. If the group is configured to have one, it is the member that has been alive
+ * longest.
  *
- * A leader that leaves, or whose lease is over, has stopped. One that drains, or whose group wants no leader
- * any more, is told so by the answer to its next heartbeat, and may lead until its ttl is over if it does not
- * hear that: it is the former leader, and nobody else leads before it has acknowledged that it stopped, or
- * its membership is over, or its ttl has passed on a lease of its own (LEASE_DELAY). Whoever takes a member's
- * place is that member, started anew: it leads on.
+ * A leader that leaves or whose lease ends has stopped. A leader that drains, or whose group no longer
+ * wants a leader, learns this from the response to its next heartbeat. If that response is lost, it may
+ * keep leading until its TTL expires. It is then the former leader, and no other member leads until it
+ * acknowledges that it has stopped, its membership ends, or its TTL has passed on a dedicated lease
+ * (LEASE_DELAY). A process that joins with the leader's ID is the same member after a restart, and
+ * continues to lead.
  *
- * A member that has lost its rights is skipped. No entry tells the group when rights return, so a group that
- * is left without a leader repeats the search every GROUP_RECHECK_MS.
+ * A member that has lost its rights is skipped. No entry notifies the group when rights return, so a group
+ * that is left without a leader repeats the search every GROUP_RECHECK_MS.
  *
- * Invariants: 1. a token is one leader's; it rises with each, also when nobody leads. 2. the former leader is
- * a member whose lease is not over; as long as there is one, nobody leads. */
+ * Invariants:
+ *
+ * 1. A token belongs to one leader. It increases with each change, including a change to no leader.
+ * 2. The former leader is a member whose lease has not ended. While there is one, no member leads. */
 #include "base/check.h"
 #include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
-enum { LOOKS_MAX = 10000 /* in one entry */, LOOKS_MAX_OF_LEVEL_1 = 256, NEXT_ENTRY_MS = 1 };
+enum { LOOKS_MAX = 10000 /* Members per entry. */, LOOKS_MAX_OF_LEVEL_1 = 256, NEXT_ENTRY_MS = 1 };
 
-/* Of leases that end in one entry, all are gone when the first member is told. */
+/* The lease is checked because, when several end in one entry, all are deleted before the first member is
+ * updated. */
 static bool may_lead(struct group *group, const struct member *member)
 {
     struct lease_row lease;
@@ -26,7 +31,7 @@ static bool may_lead(struct group *group, const struct member *member)
            lease_get(group->apply, member->lease, &lease) && member_has_rights(group, member);
 }
 
-/* Suspicion takes nothing away: its lease is not over, it may well be at work. */
+/* A suspect member keeps leading, because its lease has not expired and it may still be working. */
 static bool stays_leader(const struct member *member)
 {
     return (member->lease || MUTANT(110)) && (!MUTANT(111) || member->state == MEMBER_ALIVE) &&
@@ -49,7 +54,8 @@ static void forget_former(struct group *group)
     group->changed = true;
 }
 
-/* The leader is none any more. Of one whose place was taken the new one leads on. */
+/* Makes the outgoing leader the former leader, unless it has stopped or a new process has taken over its
+ * ID. */
 static void retire(struct group *group, struct slice leader)
 {
     struct apply *apply = group->apply;
@@ -71,7 +77,7 @@ void group_former_over(struct group *group, uint64_t lease)
     group_leader_look(group);
 }
 
-/* --- the next one --- */
+/* --- the next leader --- */
 
 static void rewind_search(struct group *group)
 {
@@ -79,8 +85,9 @@ static void rewind_search(struct group *group)
     group->changed = true;
 }
 
-/* The member that is alive for the longest and does not drain: a whole fleet may, before those that take its
- * place. *more: there was not enough time to find it; the next look goes on. */
+/* Finds the member that has been alive longest and is not draining. A whole fleet may be draining ahead of
+ * its replacements, so the search is bounded. *more means that it hit the bound and the next call
+ * continues. */
 static bool find_oldest(struct group *group, struct member *member, bool *more)
 {
     struct key order = {.size = 0};
@@ -102,7 +109,7 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
     return false;
 }
 
-/* `before`: who led until now. */
+/* `before` is the ID of the member that led until now. */
 static bool find_next(struct group *group, struct slice before, struct member *member, bool *more)
 {
     struct slice heir = group->row.former.size ? group->row.former : before;
@@ -119,12 +126,13 @@ static void appoint(struct group *group, const struct member *member)
     if (member && row->former.size) forget_former(group);
     if (member && row->rescan_ms) rewind_search(group);
     row->leader = member ? member->id : slice_of(NULL, 0);
-    row->leader_token = row->version = group->apply->index; /* also of none: it only rises */
+    /* The token increases even if there is no leader. */
+    row->leader_token = row->version = group->apply->index;
     group->changed = true;
     group_emit(group, member, GROUP_LEADER);
 }
 
-/* A token is one leader's: the second of an entry leads from the next one on. */
+/* Each leader needs its own token, so a second leader in one entry is appointed by a later entry. */
 void group_leader_look(struct group *group)
 {
     struct member member;
@@ -170,8 +178,8 @@ static const struct field ack_fields[] = {
 };
 const struct record group_leader_ack_record = RECORD("group_leader_ack", ack_args, ack_fields);
 
-/* Late, or twice, it changes nothing: that leadership is over. Who leads on has not stopped, and would be the
- * next one, too. */
+/* A late or repeated acknowledgement changes nothing, because that term has already ended. The current
+ * leader's is rejected: it was not asked to stop, and would be chosen again. */
 void group_leader_ack(struct apply *apply, const void *arguments)
 {
     const struct ack_args *args = arguments;

@@ -1,10 +1,15 @@
-/* What the files of heartbeats share: heartbeats.c (time: who is heard, who is due), heartbeats_members.c
- * (members and groups as the rows say), heartbeats_report.c (reports of calls).
+/* What heartbeats.c (deadlines and observations), heartbeats_members.c (the member lists) and
+ * heartbeats_report.c (call reports) share. A struct heartbeat is the state of one member.
  *
- * Invariants: 1. every heartbeat has a seat in its group's array at `place`, in `by_name`, and in `by_lease`
- * when it has a lease. 2. the array is sorted by standing. 3. who is alive is in the heap, at its deadline or
- * before; nobody else is. 4. who wants something proposed is in the ring. 5. out of leadership there are
- * none. */
+ * Invariants:
+ *
+ * 1. Every member has a seat at `place` in its group's array, is in `by_name`, and is in `by_lease` if it
+ *    has a lease.
+ * 2. The array is sorted by standing.
+ * 3. The heap holds exactly the alive members. Each timer is set to the deadline or earlier, unless the
+ *    member has already been reported as silent.
+ * 4. Every member with a pending proposal is in the list that starts at `first_wanting`.
+ * 5. A node that does not lead has no members. */
 #ifndef COORDD_COORD_BEATS_INTERNAL_H
 #define COORDD_COORD_BEATS_INTERNAL_H
 
@@ -14,12 +19,12 @@
 
 enum { GAPS_KEPT = 32, REPORTERS_KEPT = 1000 };
 
-struct live_group { /* of a group */
+struct live_group { /* The in-memory state of one group. */
     struct member_list member_list;
-    struct live_group *next; /* whose name has the same hash */
+    struct live_group *next; /* The next group whose name has the same hash. */
     struct seat *seats;
     size_t capacity;
-    uint64_t turn, probe_turn; /* probe_turn: from which on one of them may be a probe */
+    uint64_t turn, probe_turn; /* `turn` counts picks. A probe is allowed from probe_turn on. */
     size_t probe_from;
 };
 
@@ -27,67 +32,70 @@ enum wanted { WANTS_HEARD = 1, WANTS_HEALTH = 2, WANTS_EJECTION = 4, WANTS_CLOSI
 
 struct reporter {
     uint64_t ok, failed;
-    bool accuses; /* it counts among the accusers */
+    bool accuses; /* This reporter counts in trial.accusers. */
 };
 
-struct trial { /* reports in the present window */
+struct trial { /* The reports about one member in the current window. */
     uint64_t began_ms, ok, failed;
-    struct map reporters; /* by the hashes of their names */
-    size_t accusers;      /* of them that saw it fail */
-    bool judged;          /* then what is reported in the same window proves nothing more */
+    struct map reporters; /* Keyed by the hash of the reporter's name. */
+    size_t accusers;      /* The reporters that saw at least eject_percent of their calls fail. */
+    bool judged;          /* A verdict was reached, so later reports in this window change nothing. */
 };
 
 struct heartbeat {
     struct member_status member_status;
-    struct heartbeat *next; /* whose name has the same hash */
+    struct heartbeat *next; /* The next member whose name has the same hash. */
     struct live_group *live_group;
     size_t place;
-    uint8_t *text;       /* id, zone, address */
-    uint64_t contact_ms; /* the last heartbeat; or since when it counts as heard */
-    uint64_t heard_ms;   /* the last heartbeat in this leadership; 0: none */
-    uint64_t
-        granted_ms; /* of silence, until it is heard: by the settings when it was told when to heartbeat */
-    uint64_t intervals, mean16,
-        variance16;  /* of the times between heartbeats: how many; 16 times the average */
-    uint64_t streak; /* so many heartbeats in a row said seat.health, unlike what is logged */
+    uint8_t *text;       /* The storage for the ID, zone and address. */
+    uint64_t contact_ms; /* The last heartbeat, or the time that counts as the last contact. */
+    uint64_t heard_ms;   /* The last heartbeat that this leader received, or 0. */
+    /* The timeout under the settings from which the member got its heartbeat interval. It remains the
+     * minimum until the next heartbeat. */
+    uint64_t granted_ms;
+    /* The number of intervals between heartbeats, and 16 times their moving average and variance. */
+    uint64_t intervals, mean16, variance16;
+    /* The number of heartbeats in a row that reported the same health, different from the logged one. */
+    uint64_t streak;
     struct timer deadline;
-    bool told;      /* that it is silent: then the timer is for telling it again */
-    unsigned wants; /* enum wanted */
+    bool told;      /* The member was reported as silent, and the timer is set to report it again. */
+    unsigned wants; /* The pending proposals, as bits of enum wanted. */
     struct heartbeat *wants_before, *wants_after;
     struct trial *trial;
-    uint64_t probing_ms, probes; /* since when, in the present window of probes; how many */
+    uint64_t probing_ms, probes; /* The start of the current probe window, and its probes. */
 };
 
 struct gap {
-    uint64_t at_ms, length_ms; /* at: its end */
+    uint64_t at_ms, length_ms; /* A stall of the event loop, which ended at at_ms. */
 };
 
 struct heartbeats {
     bool leading, ready;
-    struct key from; /* loading: where to go on */
+    struct key from; /* The cursor of heartbeats_load. */
     uint64_t now_ms, time_ms;
-    struct map by_lease, by_name, live_groups; /* by_name: group and member */
+    struct map by_lease, by_name, live_groups; /* by_name is keyed by group and member ID. */
     struct heap deadlines;
     struct heartbeat *first_wanting, *last_wanting;
-    struct gap gaps[GAPS_KEPT]; /* lengths fall, times rise */
+    struct gap gaps[GAPS_KEPT]; /* Sorted by increasing time and decreasing length. */
     size_t gap_count;
 };
 
 /* heartbeats.c */
-uint64_t heartbeat_span_ms(const struct heartbeat *heartbeat); /* of silence until it is suspect */
+/* Returns how long the member may be silent before it becomes suspect. */
+uint64_t heartbeat_span_ms(const struct heartbeat *heartbeat);
 uint64_t heartbeat_deadline_ms(const struct heartbeats *heartbeats, const struct heartbeat *heartbeat);
-void heartbeat_schedule(struct heartbeats *heartbeats,
-                        struct heartbeat *heartbeat); /* by its state and deadline */
-void heartbeat_begin(struct heartbeats *heartbeats, struct heartbeat *heartbeat,
-                     uint64_t now_ms); /* a membership begins */
-void heartbeat_look(struct heartbeats *heartbeats, struct heartbeat *heartbeat,
-                    uint64_t now_ms); /* it was read from its row */
+/* Sets or removes the member's timer according to its state and deadline. */
+void heartbeat_schedule(struct heartbeats *heartbeats, struct heartbeat *heartbeat);
+/* Resets the state for a new membership. */
+void heartbeat_begin(struct heartbeats *heartbeats, struct heartbeat *heartbeat, uint64_t now_ms);
+/* Updates the pending proposals and the timer after the member's row has been read. */
+void heartbeat_look(struct heartbeats *heartbeats, struct heartbeat *heartbeat, uint64_t now_ms);
 void heartbeat_want(struct heartbeats *heartbeats, struct heartbeat *heartbeat, enum wanted what);
 void heartbeat_want_no_more(struct heartbeats *heartbeats, struct heartbeat *heartbeat, unsigned what);
 
 /* heartbeats_members.c */
 struct heartbeat *heartbeat_at(const struct live_group *live_group, size_t place);
-uint64_t heartbeats_hash(struct slice group, struct slice id); /* never 0 */
+uint64_t heartbeats_hash(struct slice group, struct slice id); /* Never returns 0. */
 struct heartbeat *heartbeats_find(const struct heartbeats *heartbeats, struct slice group, struct slice id);
 void heartbeats_load_member(struct heartbeats *heartbeats, struct group *group, const struct member *member,
                             uint64_t now_ms);
@@ -98,6 +106,7 @@ void heartbeats_forget_all(struct heartbeats *heartbeats);
 
 /* heartbeats_report.c */
 void heartbeat_acquit(struct heartbeat *heartbeat);
-void heartbeat_turned(struct heartbeats *heartbeats, struct heartbeat *heartbeat); /* its breaker */
+/* Discards reports and probes after the member's circuit breaker has changed state. */
+void heartbeat_turned(struct heartbeats *heartbeats, struct heartbeat *heartbeat);
 
 #endif
