@@ -12,14 +12,14 @@ struct campaign_args {
     bool preempt, on_session /* Set by election.take. */;
 };
 
-#define WHO                                                                                                  \
+#define CANDIDATE_FIELDS                                                                                     \
     FIELD(1, NAME, campaign_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,                         \
           .about = "of the election"),                                                                       \
         FIELD(2, TEXT, campaign_args, candidate, "candidate", .flags = FIELD_REQUIRED, .min = 1, .max = 255, \
               .about = "who you are"),                                                                       \
         FIELD(3, JSON, campaign_args, value, "value", .max = ELECTION_VALUE_MAX,                             \
               .about = "what everybody shall know of you when you lead, an address for example")
-#define HOW                                                                                                  \
+#define QUEUEING_FIELDS                                                                                      \
     FIELD(6, UINT, campaign_args, priority, "priority", .max = ELECTION_PRIORITY_MAX,                        \
           .about = "higher is elected before lower; a leader is displaced only by who preempts"),            \
         FIELD(7, DURATION, campaign_args, wait_ms, "wait", .max = 600000,                                    \
@@ -32,12 +32,12 @@ struct campaign_args {
               .about = "a leader of lower priority gives way, if no candidate that waits comes first")
 
 static const struct field campaign_fields[] = {
-    WHO,
+    CANDIDATE_FIELDS,
     FIELD(4, DURATION, campaign_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_TTL_MAX_MS,
           .about = "of the lease that the term gets of its own (30s unless given); not with lease"),
     FIELD(5, LEASE, campaign_args, lease, "lease",
           .about = "a lease that lives already, to attach the candidacy and the term to"),
-    HOW,
+    QUEUEING_FIELDS,
 };
 const struct record election_campaign_record = RECORD("election_campaign", campaign_args, campaign_fields);
 
@@ -86,7 +86,7 @@ static bool is_first(struct election *election, const struct candidacy *candidac
 }
 
 /* Returns whether the candidate is the current leader, which has restarted and takes over from itself. */
-static bool led_before(const struct election *election, const struct candidacy *candidacy)
+static bool is_takeover(const struct election *election, const struct candidacy *candidacy)
 {
     const struct term *leader = election->row.leader;
     return candidacy->takes_over && leader && slice_equal(leader->candidate, candidacy->candidate) &&
@@ -97,21 +97,21 @@ static bool led_before(const struct election *election, const struct candidacy *
 static bool displaces(struct election *election, const struct candidacy *candidacy)
 {
     const struct term *leader = election->row.leader;
-    if (led_before(election, candidacy)) return true;
+    if (is_takeover(election, candidacy)) return true;
     return candidacy->preempts && leader && candidacy->priority > leader->priority &&
            is_first(election, candidacy);
 }
 
-static void end_term_before(struct election *election, const struct candidacy *candidacy)
+static void end_displaced_term(struct election *election, const struct candidacy *candidacy)
 {
     struct slice why = {0};
-    if (!led_before(election, candidacy))
+    if (!is_takeover(election, candidacy))
         why = arena_printf(election->apply->arena, "preempted by %.*s, whose priority is %llu",
                            SLICE_ARGS(candidacy->candidate), (unsigned long long)candidacy->priority);
     election_end_term(election, END_TRANSFERRED, why);
 }
 
-static void campaign_anew(struct election *election, struct candidacy *candidacy, bool wait)
+static void campaign_as_new(struct election *election, struct candidacy *candidacy, bool wait)
 {
     election_come_back(election, candidacy);
     bool displaced = displaces(election, candidacy);
@@ -119,7 +119,7 @@ static void campaign_anew(struct election *election, struct candidacy *candidacy
     if (next && election_has_elected(election)) {
         election_senseless(election->apply, "one transaction elects at most one leader of an election");
     } else if (next) {
-        if (displaced) end_term_before(election, candidacy);
+        if (displaced) end_displaced_term(election, candidacy);
         election_elect(election, candidacy);
     } else if (!wait) {
         election_refuse(election, OUTCOME_ELECTION_HELD, 0);
@@ -131,7 +131,7 @@ static void campaign_anew(struct election *election, struct candidacy *candidacy
 
 /* Records that another request of the leader's lease is notified of the term. If the term is still a
  * provisional grant, its original request is never notified. */
-static void tell_leader(struct election *election, uint64_t priority)
+static void record_delivery(struct election *election, uint64_t priority)
 {
     struct apply *apply = election->apply;
     struct term *term = arena_alloc(apply->arena, sizeof *term);
@@ -150,7 +150,7 @@ static void tell_leader(struct election *election, uint64_t priority)
 /* Handles a campaign by the lease that already leads. The term continues with the new priority and value. */
 static void campaign_of_leader(struct election *election, const struct candidacy *candidacy)
 {
-    tell_leader(election, candidacy->priority);
+    record_delivery(election, candidacy->priority);
     if (candidacy->value.size) election_proclaim_value(election, candidacy->value);
     apply_answer(election->apply, OUTCOME_OK, &election_term_record, election_term(election, 0));
 }
@@ -165,10 +165,10 @@ static uint64_t position_of(struct election *election, const struct candidacy *c
 }
 
 /* Handles a campaign by a lease that already waits and can now displace the leader. */
-static void lead_instead(struct election *election, struct candidacy *candidacy,
-                         const struct candidacy *before)
+static void displace_from_queue(struct election *election, struct candidacy *candidacy,
+                                const struct candidacy *before)
 {
-    campaign_anew(election, candidacy, false);
+    campaign_as_new(election, candidacy, false);
     if (election->row.leader->lease != candidacy->lease) return; /* The campaign was rejected. */
     if (before->answer_index)
         apply_answer_to(election->apply, before->answer_index, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
@@ -176,13 +176,13 @@ static void lead_instead(struct election *election, struct candidacy *candidacy,
 }
 
 /* Handles a campaign by a lease that already waits. The new request inherits the place, or gets a new
- * place if its priority differs. The old place may be the lease's only attachment, so `guard` keeps the
+ * place if its priority differs. The old place may be the lease's only attachment, so `pin` keeps the
  * lease alive in between. */
 static void campaign_again(struct election *election, struct candidacy *candidacy,
                            const struct candidacy *before, bool wait)
 {
     struct apply *apply = election->apply;
-    struct slice guard = object_tag(apply, election->name, ELECTION_TAG_PIN, slice_of(NULL, 0));
+    struct slice pin = object_tag(apply, election->name, ELECTION_TAG_PIN, slice_of(NULL, 0));
     if (!wait || apply->in_txn) {
         election_refuse(election, OUTCOME_ELECTION_HELD, position_of(election, before));
         return;
@@ -193,10 +193,10 @@ static void campaign_again(struct election *election, struct candidacy *candidac
     }
     if (before->answer_index)
         apply_answer_to(apply, before->answer_index, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
-    lease_attach(apply, candidacy->lease, ELECTION_CODE, guard);
+    lease_attach(apply, candidacy->lease, ELECTION_CODE, pin);
     election_dequeue(election, before);
     election_enqueue(election, candidacy);
-    lease_detach(apply, candidacy->lease, ELECTION_CODE, guard);
+    lease_detach(apply, candidacy->lease, ELECTION_CODE, pin);
     apply_waits(apply);
 }
 
@@ -217,11 +217,11 @@ static void campaign_by_lease(struct election *election, struct candidacy *candi
     else if (leads)
         campaign_of_leader(election, candidacy);
     else if (waits && displaces(election, candidacy))
-        lead_instead(election, candidacy, &before);
+        displace_from_queue(election, candidacy, &before);
     else if (waits)
         campaign_again(election, candidacy, &before, wait);
     else if (lease_has_room(election->apply, candidacy->lease))
-        campaign_anew(election, candidacy, wait);
+        campaign_as_new(election, candidacy, wait);
     else
         election_refuse(election, OUTCOME_LEASE_FULL, 0);
 }
@@ -241,13 +241,13 @@ void election_campaign(struct apply *apply, const void *arguments)
     if (args->lease)
         campaign_by_lease(&election, &candidacy, args->wait_ms > 0);
     else
-        campaign_anew(&election, &candidacy, args->wait_ms > 0);
+        campaign_as_new(&election, &candidacy, args->wait_ms > 0);
     election_save(&election);
 }
 
 /* --- election.hold: the term lasts as long as the connection --- */
 
-static const struct field hold_fields[] = {WHO, HOW};
+static const struct field hold_fields[] = {CANDIDATE_FIELDS, QUEUEING_FIELDS};
 const struct record election_hold_record = RECORD("election_hold", campaign_args, hold_fields);
 
 /* Campaigns for a term that is attached to the session of the node that serves the connection. */

@@ -13,12 +13,12 @@
 
 enum { WAIT_MAX_MS = 600000 /* Assumed for a wait from level 1, which stored no deadline. */ };
 
-static struct slice attached_as(struct election *election)
+static struct slice attachment_tag(struct election *election)
 {
     return object_tag(election->apply, election->name, ELECTION_TAG_PLACE, slice_of(NULL, 0));
 }
 
-static struct slice timer_of(struct election *election, uint64_t lease)
+static struct slice timer_tag(struct election *election, uint64_t lease)
 {
     struct key key = {.size = 0};
     key_number(&key, lease);
@@ -41,8 +41,8 @@ void election_remember_place(struct election *election, const struct candidacy *
     if (!left.lease || left.until_ms <= apply->time_ms || !lease_get(apply, left.lease, &lease)) return;
     left.answer_index = left.origin = 0;
     row_put(apply, key_slice(&key), &election_candidacy_record, &left);
-    lease_attach(apply, left.lease, ELECTION_CODE, attached_as(election));
-    timer_set(apply, left.until_ms, ELECTION_CODE, timer_of(election, left.lease));
+    lease_attach(apply, left.lease, ELECTION_CODE, attachment_tag(election));
+    timer_set(apply, left.until_ms, ELECTION_CODE, timer_tag(election, left.lease));
 }
 
 void election_come_back(struct election *election, struct candidacy *candidacy)
@@ -62,8 +62,8 @@ void election_forget_place(struct election *election, uint64_t lease)
     struct candidacy left;
     if (!remembered_place(election, lease, &left)) return;
     rows_delete(apply->rows, key_slice(&key));
-    timer_clear(apply, left.until_ms, ELECTION_CODE, timer_of(election, lease));
-    lease_detach(apply, lease, ELECTION_CODE, attached_as(election));
+    timer_clear(apply, left.until_ms, ELECTION_CODE, timer_tag(election, lease));
+    lease_detach(apply, lease, ELECTION_CODE, attachment_tag(election));
 }
 
 void election_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
@@ -97,8 +97,8 @@ void election_check_places(struct apply *apply)
         struct key timer = key_of(KEY_TIMER);
         key_number(&timer, left.until_ms);
         key_byte(&timer, ELECTION_CODE);
-        key_bytes(&timer, timer_of(&election, left.lease));
+        key_bytes(&timer, timer_tag(&election, left.lease));
         CHECK(rows_get(apply->rows, key_slice(&timer), &value));
-        CHECK(election_attached(apply, left.lease, attached_as(&election)));
+        CHECK(election_attached(apply, left.lease, attachment_tag(&election)));
     }
 }

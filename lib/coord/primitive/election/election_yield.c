@@ -6,9 +6,9 @@
 const struct yield_request *election_yield_of(const struct election *election)
 {
     if (!election->row.yield.since_ms) return NULL;
-    struct yield_request *asked = arena_alloc(election->apply->arena, sizeof *asked);
-    *asked = election->row.yield;
-    return asked;
+    struct yield_request *request = arena_alloc(election->apply->arena, sizeof *request);
+    *request = election->row.yield;
+    return request;
 }
 
 const struct yield_request *election_asked(struct apply *apply, struct slice tag)

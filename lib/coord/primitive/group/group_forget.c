@@ -29,11 +29,11 @@ bool member_find(struct group *group, struct slice id, struct member *member)
 
 void member_forget(struct group *group, struct member *member)
 {
-    bool told = !member_is_forgotten(group, member);
+    bool visible = !member_is_forgotten(group, member);
     member_set_timer(group, member, 0);
     member_delete(group, member);
     group->row.version = group->apply->index;
-    if (told) group_emit(group, member, GROUP_REAPED);
+    if (visible) group_emit(group, member, GROUP_REAPED);
 }
 
 /* Finds the member that entered this state first. Returns false if there is none. */
@@ -50,7 +50,7 @@ void member_forget_oldest(struct group *group, enum member_state state)
     member_forget(group, &member);
 }
 
-static const enum member_state gone_states[] = {MEMBER_FAILED, MEMBER_LEFT};
+static const enum member_state departed_states[] = {MEMBER_FAILED, MEMBER_LEFT};
 
 /* Only the oldest member of each state matters here. If its own timer is early enough, that timer calls
  * this function again. */
@@ -60,7 +60,7 @@ void group_forget_look(struct group *group)
     if (!rule_holds(group->apply, RULE_GONE_MEMBERS)) return;
     for (size_t i = 0; i < 2; i++) {
         struct member member;
-        if (!find_oldest(group, gone_states[i], &member)) continue;
+        if (!find_oldest(group, departed_states[i], &member)) continue;
         uint64_t due_ms = member_is_forgotten(group, &member) ? soon_ms : member_forget_ms(group, &member);
         if (due_ms < soon_ms) due_ms = soon_ms;
         if ((due_ms < member.timer_ms || member_is_forgotten(group, &member)) && (!at_ms || due_ms < at_ms))
@@ -78,7 +78,7 @@ void group_forget_timer(struct apply *apply, struct slice name)
     group.changed = true;
     for (size_t i = 0, count = 0; i < 2; i++)
         while (
-            count < GROUP_WORK_MAX && find_oldest(&group, gone_states[i], &member) &&
+            count < GROUP_WORK_MAX && find_oldest(&group, departed_states[i], &member) &&
             (member_is_forgotten(&group, &member) || member_forget_ms(&group, &member) <= apply->time_ms)) {
             member_forget(&group, &member);
             count++;

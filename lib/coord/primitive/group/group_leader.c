@@ -20,7 +20,7 @@
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
-enum { LOOKS_MAX = 10000 /* Members per entry. */, LOOKS_MAX_OF_LEVEL_1 = 256, NEXT_ENTRY_MS = 1 };
+enum { SEARCH_MAX = 10000 /* Members per entry. */, SEARCH_MAX_OF_LEVEL_1 = 256, NEXT_ENTRY_MS = 1 };
 
 /* The lease is checked because, when several end in one entry, all are deleted before the first member is
  * updated. */
@@ -92,19 +92,19 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
 {
     struct key order = {.size = 0};
     struct group_row *row = &group->row;
-    bool goes_on = rule_holds(group->apply, RULE_LEADERS_FOUND);
-    int looks = rule_holds(group->apply, RULE_LEADER_SEARCH_LIMIT) ? LOOKS_MAX : LOOKS_MAX_OF_LEVEL_1;
+    bool resumable = rule_holds(group->apply, RULE_LEADERS_FOUND);
+    int limit = rule_holds(group->apply, RULE_LEADER_SEARCH_LIMIT) ? SEARCH_MAX : SEARCH_MAX_OF_LEVEL_1;
     if (row->rescan_ms && row->rescan_ms <= group->apply->time_ms) rewind_search(group);
     if (row->draining == row->counts[MEMBER_ALIVE]) return false;
     if (row->drained) key_number(&order, row->drained);
     struct key from = member_first(group->name, MEMBER_ALIVE, key_slice(&order));
-    for (int look = 0; member_next(group, MEMBER_ALIVE, &from, member); look++) {
-        *more = look == looks && goes_on;
-        if (look == looks || may_lead(group, member)) return look < looks;
+    for (int visited = 0; member_next(group, MEMBER_ALIVE, &from, member); visited++) {
+        *more = visited == limit && resumable;
+        if (visited == limit || may_lead(group, member)) return visited < limit;
         if (member->caller && !member->draining && !row->rescan_ms)
             row->rescan_ms = group->apply->time_ms + GROUP_RECHECK_MS;
-        if (goes_on) row->drained = member->order;
-        group->changed |= goes_on;
+        if (resumable) row->drained = member->order;
+        group->changed |= resumable;
     }
     return false;
 }
@@ -112,10 +112,10 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
 /* `before` is the ID of the member that led until now. */
 static bool find_next(struct group *group, struct slice before, struct member *member, bool *more)
 {
-    struct slice heir = group->row.former.size ? group->row.former : before;
+    struct slice incumbent = group->row.former.size ? group->row.former : before;
     if (!group->config.leader) return false;
-    if (rule_holds(group->apply, RULE_LEADER_REJOINS) && heir.size && member_get(group, heir, member) &&
-        may_lead(group, member))
+    if (rule_holds(group->apply, RULE_LEADER_REJOINS) && incumbent.size &&
+        member_get(group, incumbent, member) && may_lead(group, member))
         return true;
     return !group->row.former.size && find_oldest(group, member, more);
 }

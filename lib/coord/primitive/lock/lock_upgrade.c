@@ -48,7 +48,7 @@ static void remember_former(struct lock *lock, const struct holder_row *old, str
 }
 
 /* Returns the hold's record of deliveries. A hold from level 1 has none and counts as delivered. */
-static struct grant_delivery told_of(const struct holder_row *holder)
+static struct grant_delivery deliveries_of(const struct holder_row *holder)
 {
     if (lock_knows_told(holder)) return holder->told;
     return (struct grant_delivery){.before = holder->count, .heard = holder->token, .last = holder->token};
@@ -62,7 +62,7 @@ void lock_replace(struct lock *lock, const struct lock_request *request, const s
         return;
     }
     remember_former(lock, old, holder);
-    holder->told = told_of(old);
+    holder->told = deliveries_of(old);
     grant_delivery_add(lock->apply, &holder->told,
                        request->reentrant ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
     holder->count = old->count + request->reentrant;
@@ -84,20 +84,20 @@ bool lock_tell_holder(struct lock *lock, struct holder_row *holder, bool again)
         return false;
     }
     /* If the grant is still provisional, its original request is never notified. This request replaces it. */
-    bool untold = holder->request && offer_stands(apply, holder->request);
-    holder->told = told_of(holder);
-    if (untold && !MUTANT(125)) grant_delivery_revert(apply, &holder->told, holder->token);
+    bool provisional = holder->request && offer_stands(apply, holder->request);
+    holder->told = deliveries_of(holder);
+    if (provisional && !MUTANT(125)) grant_delivery_revert(apply, &holder->told, holder->token);
     grant_delivery_add(apply, &holder->told, again ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
-    holder->count = untold ? grant_delivery_count(&holder->told) : holder->count + again;
+    holder->count = provisional ? grant_delivery_count(&holder->told) : holder->count + again;
     lock_note_holder(lock, holder);
-    return untold;
+    return provisional;
 }
 
 /* --- rollback --- */
 
 /* Undoes the upgrades of which no client was notified. If the list of earlier tokens is full, some may
  * have been dropped and the history is uncertain, so nothing is undone. */
-static void take_back_upgrades(struct lock *lock, struct holder_row *holder)
+static void roll_back_upgrades(struct lock *lock, struct holder_row *holder)
 {
     struct holder_row step = *holder;
     size_t count = holder->former.count < LOCK_FORMER_MAX ? holder->former.count : 0;
@@ -144,7 +144,7 @@ uint64_t lock_take_back(struct lock *lock, uint64_t token, uint64_t request)
         lock_give_back(lock, &holder, END_CLIENT_GONE);
         return holder.lease;
     }
-    take_back_upgrades(lock, &holder);
+    roll_back_upgrades(lock, &holder);
     lock_note_holder(lock, &holder);
     if (holder.count != count) {
         lock->changed = true;

@@ -19,7 +19,7 @@ static enum task_state state_after(enum task_state state)
     return order[i + 1];
 }
 
-static void go_on_later(struct queue *queue, enum task_state state, struct slice cursor)
+static void defer_rest(struct queue *queue, enum task_state state, struct slice cursor)
 {
     struct key rest = {.size = 0};
     key_name(&rest, queue->name);
@@ -33,14 +33,13 @@ static void renew(struct queue *queue, enum task_state state, struct slice curso
 {
     struct task task, before = {0};
     struct task_scan scan;
-    size_t looked = 0;
+    size_t visited = 0;
     queue->renewing = queue->changed = true;
     for (; state; state = state_after(state), cursor = (struct slice){0}) {
         CHECK(task_scan_begin(&scan, queue->apply, queue->name, state, cursor));
         while (task_scan_next(&scan, &task)) {
-            if (looked++ == QUEUE_WORK_MAX) {
-                go_on_later(queue, state,
-                            before.state == state ? task_cursor(queue->apply, &before) : cursor);
+            if (visited++ == QUEUE_WORK_MAX) {
+                defer_rest(queue, state, before.state == state ? task_cursor(queue->apply, &before) : cursor);
                 queue->renewing = false;
                 return;
             }
@@ -53,7 +52,7 @@ static void renew(struct queue *queue, enum task_state state, struct slice curso
 }
 
 /* Compares two limits, where 0 means unlimited. */
-static bool is_less(uint64_t now, uint64_t before)
+static bool is_stricter(uint64_t now, uint64_t before)
 {
     return now && (!before || now < before);
 }
@@ -62,8 +61,8 @@ void queue_renew(struct queue *queue, const struct queue_config *before)
 {
     const struct queue_config *now = &queue->config;
     struct queue then = {.config = *before};
-    bool limits = is_less(now->group_concurrency, before->group_concurrency) ||
-                  is_less(now->key_concurrency, before->key_concurrency) ||
+    bool limits = is_stricter(now->group_concurrency, before->group_concurrency) ||
+                  is_stricter(now->key_concurrency, before->key_concurrency) ||
                   (now->group_rate && !before->group_rate) || (now->key_rate && !before->key_rate);
     bool frees = queue_blocks_group(&then) && !queue_blocks_group(queue);
     if (!rule_holds(queue->apply, RULE_QUEUE_LIMITS) || !(limits || frees || queue->row.renews)) return;
