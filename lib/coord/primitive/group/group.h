@@ -403,6 +403,8 @@ bool group_breaker_turn(struct group *group, struct member *member);
 void group_breaker_forget(struct group *group, struct member *member);
 
 /* --- timers --- */
+
+/* The tag of a timer is (group 0 letter), with one of these letters. */
 enum group_work {
     GROUP_WORK_MEMBER = 'm' /* The tag ends with the member's ID. */,
     GROUP_WORK_GUARD = 'g',

@@ -110,14 +110,15 @@ static inline struct waiter lock_waiter(const struct lock_request *request)
 struct holder_row {
     struct lock_attributes attributes;
     uint64_t token, lease, mode, permits, since_ms, count;
-    /* These three fields let lock_upgrade.c roll back a grant whose response was not delivered. */
+
+    /* The next three fields let lock_upgrade.c roll back a grant whose response was not delivered. */
     uint64_t request; /* The entry of the request that waited for this token, or 0 if it did not wait. */
     /* The number of locks that this request was granted together, or 0 for a single-lock request. */
     uint64_t many;
     /* The requests that were notified of the hold. It is empty for a grant at level 1. */
     struct grant_delivery told;
-    /* These two fields record upgrades. */
-    /* uint64_t: the tokens that this hold replaced, oldest first. Each still has a row. */
+
+    /* uint64_t: the tokens that upgrades replaced, oldest first. Each still has a row. */
     struct list former;
     uint64_t now; /* In the row of a replaced token, this is the hold's current token. */
     /* The holder's identity, if a connection holds the lock. Otherwise the lease stores the identity. */
