@@ -68,8 +68,8 @@ static struct access_row access_row_of(struct rows *rows)
     struct key key = key_of(KEY_ACCESS);
     struct access_row row = {0};
     struct slice value;
-    if (rows_get(rows, key_slice(&key), &value))
-        CHECK(record_decode(&access_row_record, &row, value, NULL)); /* it has no lists */
+    if (rows_get(rows, key_slice(&key), &value)) /* The record has no lists, so it needs no arena. */
+        CHECK(record_decode(&access_row_record, &row, value, NULL));
     return row;
 }
 
@@ -96,7 +96,7 @@ void access_changed(struct apply *apply)
     access_turn(apply, access_is_on(apply->rows));
 }
 
-/* --- who asks --- */
+/* --- resolving the caller --- */
 
 static bool add_policy(struct apply *apply, struct identity *identity, struct slice name)
 {
@@ -112,7 +112,7 @@ static bool add_policy(struct apply *apply, struct identity *identity, struct sl
     return true;
 }
 
-/* The policy that is called as the identity is. */
+/* Adds the policy that has the same name as the identity. */
 static void add_own_policy(struct apply *apply, struct identity *identity)
 {
     struct slice *name = arena_alloc(apply->arena, sizeof *name);
@@ -223,7 +223,7 @@ bool access_is_known(struct apply *apply, struct slice name)
     return !token || rows_get(apply->rows, key_slice(&key), &value);
 }
 
-/* --- what it may do --- */
+/* --- checking permissions --- */
 
 bool access_rule_grants(const struct access_rule *rule, enum may may)
 {
@@ -251,7 +251,7 @@ static bool covers(struct slice rule, struct slice path, bool prefix)
     return path.size == rule.size ? !prefix : path.data[rule.size] == '/';
 }
 
-/* May something of what begins so be covered? */
+/* Whether the rule lies within the prefix `path`, and so covers some of the paths that begin with it. */
 static bool touches(struct slice rule, struct slice path)
 {
     return slice_starts_with(stem_of(rule), path);
@@ -339,7 +339,8 @@ static void refuse(struct apply *apply, enum may may, struct slice path, bool pr
 
 static bool admits(struct apply *apply, const struct operation *operation, const void *args);
 
-/* What it waits for, or watches: a stream about all objects that begin so shows those that may be read. */
+/* Checks the paths that a wait or a watch observes. A stream on a prefix needs read permission on only
+ * some of its objects, because it omits the others. */
 static bool admits_scopes(struct apply *apply, const struct operation *operation, const void *args)
 {
     struct watch_request request = {0};
@@ -496,9 +497,9 @@ bool access_next_shown(struct apply *apply, struct slice name, struct slice *nex
     return best.size > 0;
 }
 
-/* --- rules --- */
+/* --- validating rules --- */
 
-/* The objects of some operation have such paths. */
+/* Whether a rule with this path can match an object of any operation. */
 static bool is_path(struct slice path)
 {
     for (size_t p = 0; primitives[p]; p++)

@@ -1,8 +1,9 @@
-/* Applying one command to the rows, and answering. `apply` sees the rows, the arguments, the entry's index
- * and time, and nothing else; so every replica comes to the same rows and the same answers.
+/* The context in which one command is applied to the rows, and the functions that respond to it. An
+ * operation sees only the rows, its arguments, and the index and time of its log entry, so every replica
+ * computes the same rows and the same responses.
  *
- * A command is answered once: in its own entry, or (it called apply_waits) in a later entry that answers its
- * index. */
+ * A command gets exactly one response: either in its own entry or, if it called apply_waits, in a later
+ * entry that refers to its index. */
 #ifndef COORDD_COORD_APPLY_H
 #define COORDD_COORD_APPLY_H
 
@@ -11,21 +12,21 @@
 
 struct answer {
     struct answer *next;
-    uint64_t to_index; /* the entry whose request this answers */
+    uint64_t to_index; /* The entry of the request that receives this response. */
     enum outcome outcome;
-    const struct record *shape; /* of data; NULL: none */
+    const struct record *shape; /* The record type of `data`, or NULL if there is no data. */
     const void *data;
-    struct slice detail; /* a sentence for people; empty: the outcome's title says it all */
-    bool replayed;       /* of an earlier request with the same Idempotency-Key */
-    bool offered;        /* no answer yet: its node has to take the grant first (offer.h) */
+    struct slice detail; /* A human-readable explanation; empty if the outcome's title is enough. */
+    bool replayed; /* This is the stored response to an earlier request with the same Idempotency-Key. */
+    bool offered;  /* The grant is provisional: the client's node must accept it first (offer.h). */
 };
 
-/* What the leader's lease clock must know of an entry. */
+/* A lease that an entry created, touched or ended. The leader's lease clock follows these changes. */
 struct lease_change {
     struct lease_change *next;
     uint64_t lease;
-    uint64_t ttl_ms;     /* 0: the lease ended */
-    uint64_t generation; /* rises whenever a logged command touched it */
+    uint64_t ttl_ms;     /* 0 means that the lease ended. */
+    uint64_t generation; /* Increases whenever a logged command touches the lease. */
 };
 
 struct heartbeats;
@@ -38,78 +39,84 @@ struct ended_wait;
 
 struct apply {
     struct rows *rows;
-    struct arena *arena; /* the turn's memory */
+    struct arena *arena; /* Memory that lasts for the current event-loop iteration. */
     uint64_t index, term, time_ms;
-    uint64_t level;  /* of the cluster as the entry begins (level.h) */
-    uint64_t origin; /* the session lease of the node process that holds the client's connection; 0: none */
-    /* out, in order: */
+    uint64_t level;  /* The cluster feature level at the start of the entry (level.h). */
+    uint64_t origin; /* The session lease of the node that has the client's connection, or 0. */
+    /* The output of the entry. Each list is in the order of creation. */
     struct answer *answers, **answers_end;
     struct lease_change *lease_changes, **lease_changes_end;
-    struct event *events, **events_end; /* told in this entry (event.h) */
-    bool settled;                       /* internal: the own index was answered or waits */
-    uint64_t deferred_count;            /* internal: work deferred in this entry */
-    uint64_t lease_count;               /* leases begun in this entry */
-    uint64_t budget_spent;              /* the work that transactions have done in this entry (budget.h) */
+    struct event *events, **events_end; /* The events that this entry emitted (event.h). */
+    bool settled;                       /* Internal: this entry's request has a response or is waiting. */
+    uint64_t deferred_count;            /* Internal: how many pieces of work this entry deferred. */
+    uint64_t lease_count;               /* The number of leases that this entry created. */
+    uint64_t budget_spent;              /* The work that transactions have done in this entry (budget.h). */
     struct kv_scratch kv;
     struct queue_scratch queue;
     struct group_scratch group;
-    struct on_expire *on_expire;        /* of leases that have expired in this entry: still to be done */
-    bool storage_full;                  /* the leader's disk is: schedules pile nothing up */
-    bool node_stops;                    /* the wait that this entry cancels ends because its node stops */
-    bool in_txn;                        /* within a transaction: nothing may wait */
-    const struct blocked_request *redo; /* the request waited, and is done again; NULL: it is new */
-    struct redo_pass **redo_passes;     /* where redo.c queues its next passes; NULL: they run immediately */
+    struct on_expire *on_expire; /* The pending actions of leases that expired in this entry. */
+    bool storage_full;           /* The leader's disk is full, so schedules must not pile up tasks. */
+    bool node_stops;             /* This entry cancels a wait because the client's node is stopping. */
+    bool in_txn;                 /* A transaction is running, so no operation may wait. */
+    /* The blocked request that is being run again, or NULL for a new request. */
+    const struct blocked_request *redo;
+    /* Where blocked_request.c queues its next passes; if NULL, they run immediately. */
+    struct redo_pass **redo_passes;
     struct {
-        struct slice lock;     /* as given; empty: none was */
-        struct slice election; /* whose present term the token is; empty: the lock's */
+        struct slice lock;     /* The name as the client sent it; empty if there is no fence. */
+        struct slice election; /* The election that issued the token; empty if a lock did. */
         uint64_t token;
-    } fence; /* Coord-Fence of the request: the token was current when the entry was applied */
-    /* access.h: */
-    const struct caller *caller;            /* who asks; NULL: the node itself */
-    const struct identity *identity;        /* the same, once somebody wanted to know */
-    const struct operation_item *requested; /* the command that the caller was admitted for */
-    const struct ended_wait *ended_waits;   /* the waits that this entry has ended (access_later.c) */
-    bool rights_changed;                    /* out: what somebody may do is another */
-    bool checked;                           /* access control is on, and it may do this */
-    bool restricted;                        /* checked: it may not do everything */
-    struct slice listed;      /* restricted: where the paths of the list begin that is being made */
-    struct renewal *renewals; /* RENEWAL */
+    } fence; /* The request's Coord-Fence header. Its token was current when the entry was applied. */
+    /* Access control (access.h). */
+    const struct caller *caller;            /* The client, or NULL for the node itself. */
+    const struct identity *identity;        /* The resolved caller; NULL until it is first needed. */
+    const struct operation_item *requested; /* The command that the caller was authorized to run. */
+    const struct ended_wait *ended_waits;   /* The waits that this entry has ended (access_later.c). */
+    bool rights_changed;                    /* Output: the entry changed the rights of some identity. */
+    bool checked;                           /* Access control is on, and the caller was authorized. */
+    bool restricted;                        /* The caller was checked and does not have all rights. */
+    struct slice listed;      /* For a restricted caller, the path prefix of the list being built. */
+    struct renewal *renewals; /* The leases that an OPERATION_RENEWAL asks to renew. */
     size_t renewal_count;
     const struct heartbeats
-        *heartbeats; /* OPERATION_AT_LEADER, unless stale: what heartbeats said; else NULL */
-    struct heartbeats *heartbeats_told; /* the same, for those that tell the leader something */
+        /* The leader's in-memory heartbeat data for an OPERATION_AT_LEADER query. It is NULL for stale
+         * reads and for all other operations. */
+        *heartbeats;
+    /* The same data, writable, for operations that report something to the leader. */
+    struct heartbeats *heartbeats_told;
 };
 
-/* A zeroed context ready for one entry (or one query: index is then the applied index, time the last
- * entry's). */
+/* Initializes the context for one entry or one query. For a query, pass the applied index and the time of
+ * the last entry. */
 void apply_begin(struct apply *apply, struct rows *rows, struct arena *arena, uint64_t index, uint64_t term,
                  uint64_t time_ms);
 
-/* Answer the command or query being applied; or an earlier one that waits. data must live in the turn's arena
- * (or be static). */
+/* These functions respond to the current command or query, and apply_answer_to responds to an earlier
+ * request that is waiting. `data` must be static or allocated in apply->arena. */
 void apply_answer(struct apply *apply, enum outcome outcome, const struct record *shape, const void *data);
 void apply_answer_detail(struct apply *apply, enum outcome outcome, const struct record *shape,
                          const void *data, struct slice detail);
-/* With `replayed`: it is the first answer to a request with the same Idempotency-Key. */
+/* If `replayed` is set, the response repeats that of the first request with the same Idempotency-Key. */
 void apply_answer_again(struct apply *apply, enum outcome outcome, const struct record *shape,
                         const void *data, struct slice detail, bool replayed);
 void apply_answer_to(struct apply *apply, uint64_t index, enum outcome outcome, const struct record *shape,
                      const void *data);
-/* What apply_answer_to will say, once the node that has the client has taken it: offer.h. */
+/* Announces a provisional grant. It becomes the response once the client's node has accepted it (offer.h). */
 void apply_offer_to(struct apply *apply, uint64_t index, enum outcome outcome, const struct record *shape,
                     const void *data);
-/* The command's answer comes with a later entry. */
+/* Declares that a later entry will respond to the current command. */
 void apply_waits(struct apply *apply);
 void apply_lease_change(struct apply *apply, uint64_t lease, uint64_t ttl_ms, uint64_t generation);
 void apply_renews(struct apply *apply, uint64_t lease);
-/* With what the leader's memory of heartbeats is to know once it is renewed; `note` lives as long as the
- * arena. */
+/* Like apply_renews, with a note that the leader adds to its heartbeat data once the lease is renewed.
+ * `note` must live as long as the arena. */
 void apply_renews_noting(struct apply *apply, uint64_t lease, struct slice note);
 
-/* Rows as records. get: false when absent; a row that does not decode ends the process. Slices point into the
- * arena (copied). put: true when there was none. */
+/* These functions read and write rows as records. row_get returns false if the row does not exist, and
+ * copies slices into the arena. A row that cannot be decoded ends the process. row_put returns true if the
+ * row is new. */
 bool row_get(struct apply *apply, struct slice key, const struct record *record, void *data);
-/* Of the row that rows_next finds. */
+/* Decodes the row that rows_next finds. */
 bool row_next(struct apply *apply, struct key *from, size_t head, struct slice *key,
               const struct record *record, void *data);
 bool row_put(struct apply *apply, struct slice key, const struct record *record, const void *data);
@@ -118,28 +125,33 @@ bool row_put(struct apply *apply, struct slice key, const struct record *record,
  * attachment to a lease. The engine stores the tag and passes it back to the primitive without interpreting
  * it. */
 
-/* Waits: the request of entry `index` waits for (primitive, tag), e.g. a place in a lock's queue. */
+/* Records that the request of entry `index` waits for (primitive, tag), such as a place in a lock's queue. */
 void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struct slice tag);
-void wait_forget(struct apply *apply, uint64_t index); /* answered, or taken over */
-/* Who asked in the entry of that request, which waits or is this one's; empty: access control was off. */
+/* Removes a wait because its request got a response or another request took its place. */
+void wait_forget(struct apply *apply, uint64_t index);
+/* Returns the name of the identity that sent the request of entry `index`, which must be a waiting request
+ * or the current one. The name is empty if access control was off. */
 struct slice wait_by(struct apply *apply, uint64_t index);
-/* The request came with a Coord-Fence that is not current any more: it is granted nothing, but answered
- * FENCED, and the next one has its turn. Asked before every grant after a wait. */
+/* Returns true if the waiting request has a Coord-Fence whose token is no longer current. Call this before
+ * every grant after a wait: such a request must fail with OUTCOME_FENCED, and the next waiter gets its
+ * turn. */
 bool wait_is_fenced(struct apply *apply, uint64_t index);
 
-/* Deferred work: the primitive's `deferred` is called with `tag` in an entry of its own soon, once, the
- * oldest first. Used where one entry must not grant twice on the same object, since a token is the index of
- * the entry that granted. */
+/* Defers work. The primitive's `deferred` hook is soon called once with `tag` in a separate entry, oldest
+ * work first. Use this to avoid granting the same object twice in one entry, because a fencing token is
+ * the index of the granting entry. */
 void work_defer(struct apply *apply, uint8_t primitive, struct slice tag);
 
-/* Timers: the primitive's `timer` is called with (at_ms, tag) in an entry stamped at_ms or later; in the
- * order of time, and never before. `tag` is at most 490 bytes. The same again is the same. */
+/* Sets a timer. The primitive's `timer` hook is called with (at_ms, tag) in an entry whose time is at_ms
+ * or later. Timers fire in time order and never early. `tag` has at most 490 bytes. Setting the same timer
+ * twice has no further effect. */
 void timer_set(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice tag);
 void timer_clear(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct slice tag);
-/* The one timer whose time a row keeps in *slot_ms; 0: none is set, or none wanted. True when it moved. */
+/* Moves the timer whose time a row stores in *slot_ms to at_ms. In both, 0 means no timer. Returns true if
+ * the time changed. */
 bool timer_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive, struct slice tag);
-/* The same for a time of day (daytime.h). Below level 3 it is one of entries, and may still stand there
- * later: `timer` may then be called before the time has come. */
+/* Like timer_move, for a wall-clock time (wall_time.h). Below level 3 the timer is set in entry time, and
+ * it may remain there after an upgrade. The `timer` hook can then be called early. */
 bool timer_move_wall_time(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive,
                           struct slice tag);
 

@@ -1,25 +1,25 @@
-/* The work of one entry (RULE_ENTRY_BUDGET). An entry cannot be divided: while it is applied, its node does
- * nothing else, and all nodes apply it. What one request asks for by itself is bounded by its operation;
- * transactions ask for many at once, so what they do is counted, and beyond BUDGET_ROWS they are refused.
+/* The limit on the work of one entry (RULE_ENTRY_BUDGET). An entry cannot be split: every node applies it,
+ * and does nothing else meanwhile. Each operation bounds its own work, but a transaction contains many
+ * operations. Its work is therefore counted, and it is rejected when the total exceeds BUDGET_ROWS.
  *
- * It is counted in rows looked at, of keys as they are found, and of changes by the events that they tell:
- * never by time or by calls, since every version must come to the same sum. So what is counted, and how much,
- * is part of what entries do (level.h). */
+ * The unit is one inspected row. Keys are counted as they are found, and changes by the events that they
+ * emit. Time and function calls are never counted, because every version must compute the same total. For
+ * the same reason, changing what is counted or its cost requires a new level (level.h). */
 #ifndef COORDD_COORD_BUDGET_H
 #define COORDD_COORD_BUDGET_H
 
 #include "coord/level.h"
 
 enum {
-    BUDGET_ROWS = 150000,   /* in one transaction: some 65 ms */
-    BUDGET_OPERATION = 500, /* any that does not count for itself, and: */
-    BUDGET_EVENT = 25,      /* each change that it tells of */
-    BUDGET_PAGE = 5000,     /* when it gives pages: about what the dearest costs */
+    BUDGET_ROWS = 150000,   /* The limit for one transaction, which takes about 65 ms. */
+    BUDGET_OPERATION = 500, /* The base cost of an operation that does not count its own work. */
+    BUDGET_EVENT = 25,      /* The additional cost of each event that such an operation emits. */
+    BUDGET_PAGE = 5000,     /* The cost if it returns a page; about that of the most expensive page. */
     BUDGET_KEY_DELETED = 7,
-    BUDGET_ATTACHMENT = 4, /* looked at, of a lease */
-    BUDGET_LEASE = 4,      /* looked at, for a list */
+    BUDGET_ATTACHMENT = 4, /* Inspecting one attachment of a lease. */
+    BUDGET_LEASE = 4,      /* Inspecting one lease for a list. */
     BUDGET_LEASE_SHOWN = 40,
-    BUDGET_BYTES = 1024 /* of a value that is read, for one row */
+    BUDGET_BYTES = 1024 /* Reading this many bytes of a value costs as much as one row. */
 };
 
 static inline uint64_t budget_spent(const struct apply *apply)

@@ -1,16 +1,18 @@
-/* The state machine as the node sees it: encode a command, apply an entry, run a query, and what it wants
- * next. */
+/* The node's interface to the state machine: encode a command, apply an entry, run a query, and find out
+ * which entries the state machine needs next. */
 #ifndef COORDD_COORD_COORD_H
 #define COORDD_COORD_COORD_H
 
 #include "coord/apply.h"
 
-/* A command as it lies in an entry:
- *   varint time_ms   stamped by the leader, never falls
- *   varint code      of the operation
- *   varint origin    session lease of the node process that answers the client; 0: nobody waits
- *   varint request   that process's number for it; from COMMAND_OWN on for commands of its own, 0: of the
- * leader record           the arguments */
+/* The encoding of a command in a log entry:
+ *
+ *   varint time_ms   the entry time, which the leader sets and which never decreases
+ *   varint code      the code of the operation
+ *   varint origin    the session lease of the node that responds to the client; 0 if no client waits
+ *   varint request   that node's number for the request. The node's internal commands have numbers from
+ *                    COMMAND_OWN on, and those of the leader have 0.
+ *   record           the arguments */
 #define COMMAND_OWN ((uint64_t)1 << 62)
 struct command {
     uint64_t time_ms;
@@ -27,50 +29,53 @@ enum { COMMAND_ARGS_MAX = 2 * 1024 * 1024 };
  * `arena`: its size lets small commands pass without being encoded. */
 bool command_fits(const struct operation *operation, const void *args, const struct arena *arena);
 
-/* The limit on the encoded result of an OPERATION_AT_LEADER query, which a follower receives in one message.
- */
+/* The limit on the encoded result of an OPERATION_AT_LEADER query, which a follower receives in one
+ * message. */
 enum { FORWARDED_RESULT_MAX = 5 * 1024 * 1024 - 64 * 1024 };
 
 void command_encode(const struct command *command, struct buffer *out);
-/* For the log of a cluster at that level: without what came later. */
+/* Encodes the command for a cluster at `level`, omitting the fields of later levels. */
 void command_encode_at(const struct command *command, uint64_t level, struct buffer *out);
-/* False for bytes that are no command this version knows (the node then halts, it never skips). */
+/* Returns false if the payload is not a command that this version knows. The node must then halt, because
+ * it may never skip an entry. */
 bool command_decode(struct slice payload, struct arena *arena, struct command *command);
 
-/* Applies a decoded command; afterwards it is answered or waits. Aborts when it is neither. */
+/* Applies a decoded command. Aborts unless the command either got a response or began to wait. */
 void coord_apply(struct apply *apply, const struct command *command);
-/* If apply->caller may have it; else the answer says so. */
+/* Runs the query if apply->caller is authorized, and otherwise responds with an error. */
 void coord_query(struct apply *apply, const struct operation *operation, const void *args);
 
-/* There is deferred work: an entry of operation "pulse" does a piece of it. */
+/* Returns true if there is deferred work. Each "pulse" entry does one piece of it. */
 bool coord_has_deferred(struct rows *rows);
 
-/* The time of entries from which on one of operation "due" finds work: that of the first timer.
- * UINT64_MAX: there is none. */
+/* Returns the entry time at which the earliest timer is due, or UINT64_MAX if there is no timer. From then
+ * on, a "due" entry finds work. */
 uint64_t coord_timer_ms(struct rows *rows);
 
-/* A new cluster goes on with these rows from entry apply->index on, which is `gap` behind the last one they
- * know: what others gave in between is not given again, and who saw it reads the present state anew. The ids
- * of tasks, the one number that clients know and no index gives, go on behind what such an index can have
- * given. */
+/* Prepares the rows of an old cluster for a new one, after a restore or a recovery. The new cluster starts
+ * at apply->index, which is `gap` after the last entry that the rows reflect. Numbers that the old cluster
+ * may have issued in the gap are thus never reused, and clients that saw them must read the current state
+ * again. Task IDs are the only client-visible numbers that do not come from an index, so they are advanced
+ * separately, past the IDs that so many entries could have used. */
 void coord_force_new_cluster(struct apply *apply, uint64_t gap);
 
-/* Every invariant of every primitive; aborts with the first broken one. */
+/* Checks every invariant of every primitive, and aborts on the first violation. */
 void coord_check(struct rows *rows, struct arena *arena);
 
-/* Arguments of the commands that nodes themselves propose. */
+/* The arguments of the commands that the nodes themselves propose. */
 struct deferred_args {
     uint8_t nothing;
 };
 struct timer_args {
-    bool storage_full; /* the leader's disk is full */
+    bool storage_full; /* The leader's disk is full. */
 };
 struct wait_cancel_args {
-    uint64_t index;  /* the entry whose request waits */
+    uint64_t index;  /* The entry of the waiting request. */
     uint64_t reason; /* END_TIMEOUT or END_CLIENT_GONE */
     bool node_stops; /* The wait ends because its node shuts down, so the client is probably alive. */
 };
-struct digest_args { /* the leader's digest of the state after entry index: every replica compares its own */
+/* The leader's digest of the state after entry `index`. Every replica compares it with its own. */
+struct digest_args {
     uint64_t index, digest;
 };
 extern const struct operation *const operation_deferred; /* "pulse" */

@@ -1,71 +1,81 @@
-/* The history: what happened to which object, in the order of the log, kept for watches until it is trimmed
- * by size. One row an entry, or a few when it told much (KEY_EVENT, entry index, part):
+/* The event history records what happened to each object, in log order. Watches read it, and it is trimmed
+ * by size. An entry stores its events in one row, or in several if there are many. The key is KEY_EVENT,
+ * entry index, part, and the value is:
  *
- *     varint  total   bytes of all events ever told up to and with this row
- *     varint  before  index of the row before; 0: it was the first
- *     varint  time    ms since 1970
- *     for each event: primitive code (1 byte), kind code (1 byte), varint size + path, varint size + record;
- *     none: the history begins anew with this row
+ *   varint total    the size of all events ever emitted, up to and including this row
+ *   varint before   the entry index of the previous row; 0 for the first row
+ *   varint time     milliseconds since 1970
+ *   for each event: primitive code (1 byte), kind code (1 byte), varint size + path, varint size + record
  *
- * Invariants: 1. `total` rises from row to row, `before` never falls; what is kept is always the newest part,
- * at least the newest row once there was any; an entry never trims its own. 2. An object's path:
- * "/locks/deploy", "/kv/" and the key's bytes. Names and keys stand in it as they are. */
+ * A row without events marks a reset of the history.
+ *
+ * Invariants:
+ * 1. `total` increases from row to row, and `before` never decreases. Only the oldest rows are trimmed, the
+ *    newest row is always kept, and an entry never trims its own events.
+ * 2. An object's path contains its name or key without escaping, as in "/locks/deploy", or "/kv/" followed
+ *    by the bytes of the key. */
 #ifndef COORDD_COORD_EVENT_H
 #define COORDD_COORD_EVENT_H
 
 #include "coord/apply.h"
 
 #ifndef EVENT_BYTES_KEPT
-#define EVENT_BYTES_KEPT (64u * 1024 * 1024) /* the simulator's lives are short: it keeps less */
+/* The simulator sets a lower limit, because its runs are short. */
+#define EVENT_BYTES_KEPT (64u * 1024 * 1024)
 #endif
 
 enum { EVENT_PATH_MAX = 500 };
 
 struct event_kind {
     uint8_t code;
-    const char *name;          /* "acquired" */
-    const struct record *kept; /* what its row holds */
+    const char *name;          /* For example "acquired". */
+    const struct record *kept; /* The record that is stored in the history. */
     const struct record
-        *shape; /* of its data for clients; NULL: as kept. The primitive's event_read makes it */
+        /* The record that clients see, which the primitive's event_read builds. NULL means that it equals
+         * `kept`. */
+        *shape;
 };
 
 struct event {
-    struct event *next; /* of the same entry */
-    uint64_t revision;  /* index of its entry */
+    struct event *next; /* The next event of the same entry. */
+    uint64_t revision;  /* The index of the entry. */
     uint64_t time_ms;
     const struct primitive *primitive;
     const struct event_kind *kind;
     struct slice path;
-    const struct record *shape; /* of data */
+    const struct record *shape; /* The record type of `data`. */
     const void *data;
-    uint64_t extra_bytes; /* kept elsewhere for its sake (a value), for the size of the history */
+    /* Bytes kept elsewhere for this event, such as a value. They count toward the size of the history. */
+    uint64_t extra_bytes;
 };
 
-/* Tells that something happened in this entry. `data` is a struct of the kind's `kept` and must live as long
- * as the arena; the path is copied. `extra_bytes`: what is kept elsewhere as long as the event is. */
+/* Emits an event in this entry. `data` is a struct of the kind's `kept` record and must live as long as
+ * the arena. The path is copied. `extra_bytes` is the size of data that is kept elsewhere for as long as
+ * the event exists. */
 void event_add(struct apply *apply, const struct primitive *primitive, uint8_t kind, struct slice path,
                const void *data, uint64_t extra_bytes);
 
-/* Writes the entry's events into their row, and trims the history. Called once an entry, by coord_apply. */
+/* Stores the entry's events and trims the history. coord_apply calls this once per entry. */
 void events_keep(struct apply *apply);
-/* Trims on, where one entry had too much to trim. */
+/* Continues trimming when there was too much to trim in one entry. */
 void events_deferred(struct apply *apply, struct slice tag);
 
-/* The events of the first entry after `after` that has any, as a chain; NULL: there is none. Complete
- * (event_read), in the arena. */
+/* Returns the events of the first entry after `after` that has any, or NULL if there is no such entry. The
+ * list is allocated in the arena, and event_read has completed its events. */
 struct event *events_next(struct rows *rows, struct arena *arena, uint64_t after);
-/* Completes events that an apply has just told, so that they can be shown as events_next would. */
+/* Completes events that an entry has just emitted, so that they look like those from events_next. */
 void events_complete(struct rows *rows, struct arena *arena, struct event *events);
-/* The revision after which nothing is missing: who has seen all up to it, or later, can go on without a gap.
- */
+/* Returns the revision after which the history is complete. A watcher that has seen this revision or a
+ * later one can resume without a gap. */
 uint64_t events_floor(struct rows *rows);
-/* A new cluster goes on from here, with the rows of another one: whoever has seen an earlier revision may
- * have seen what never was. So the history is empty now, and its floor is apply->index. `last` is the newest
- * entry that the rows know. The arena is used for nothing else. */
+/* Empties the history and sets its floor to apply->index, because a new cluster starts from the rows of an
+ * old one. A watcher with an earlier revision may have seen changes that these rows lack. `last` is the
+ * newest entry that the rows reflect. The caller must keep nothing else in the arena. */
 void events_begin_anew(struct apply *apply, uint64_t last);
-/* Only another cluster gave that revision, after what this one began with was saved. */
+/* Returns true if only an earlier cluster can have issued the revision, after the state that this cluster
+ * started from was saved. */
 bool events_lost(struct rows *rows, uint64_t revision);
-/* The `last` of the events_begin_anew at that index; 0 if there was none. */
+/* Returns the `last` argument of the events_begin_anew call at that index, or 0 if there was no such call. */
 uint64_t events_last_before(struct rows *rows, uint64_t index);
 void events_check(struct rows *rows, struct arena *arena);
 

@@ -9,7 +9,8 @@ struct step {
     enum delivery_step kind;
 };
 
-/* Takes the next one; `step` is the one before, at first of the entry `heard`. */
+/* Decodes the next step. On entry, `step` is the previous one; for the first step, set its entry to
+ * `heard`. */
 static bool take_step(struct slice *steps, struct step *step)
 {
     uint64_t mark;
@@ -42,7 +43,7 @@ uint64_t grant_delivery_count(const struct grant_delivery *told)
     return count;
 }
 
-/* Takes the oldest steps into `before`, once there are too many. */
+/* Folds the oldest steps into `before` when there are too many. */
 static void fold(struct grant_delivery *told)
 {
     struct step step = {.entry = told->heard};
@@ -52,7 +53,7 @@ static void fold(struct grant_delivery *told)
     }
 }
 
-/* In place of those that it has. */
+/* Replaces the recorded steps with the encoded steps in `kept`, followed by `steps`. */
 static void put_steps(struct apply *apply, struct grant_delivery *told, struct slice kept,
                       const struct step *steps, size_t count)
 {
@@ -73,7 +74,7 @@ void grant_delivery_add(struct apply *apply, struct grant_delivery *told, enum d
     put_steps(apply, told, told->steps, &(struct step){apply->index, step}, 1);
 }
 
-/* Without what the entry took; `once`: without the last that it took once more. */
+/* Removes all acquisitions of the entry or, if `once` is set, only its last reentrant one. */
 static bool leave_out(struct apply *apply, struct grant_delivery *told, uint64_t entry, bool once)
 {
     struct step *steps = arena_alloc(apply->arena, told->steps.size * sizeof *steps);

@@ -34,7 +34,7 @@ bool rule_holds(const struct apply *apply, enum rule rule)
     return holds_at(apply->level, rule);
 }
 
-/* --- the tables of a level --- */
+/* --- the checksum of a level's tables --- */
 
 static void describe_record(const struct record *record, uint64_t level, struct buffer *out)
 {
@@ -66,7 +66,7 @@ uint64_t level_tables(uint64_t level)
     return sum;
 }
 
-/* --- how it rises --- */
+/* --- raising the level --- */
 
 static const struct field raise_fields[] = {
     FIELD(1, UINT, level_raise_args, level, "level", .flags = FIELD_REQUIRED, .min = LEVEL_OLDEST,
@@ -94,7 +94,7 @@ void level_raise(struct apply *apply, const void *arguments)
         if (primitives[p]->clock_set) primitives[p]->clock_set(apply);
 }
 
-/* --- refusals --- */
+/* --- the details of the cluster_level error --- */
 
 static const struct field holder_fields[] = {
     FIELD(1, TEXT, level_holder, name, "name"),

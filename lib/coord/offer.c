@@ -1,5 +1,7 @@
-/* Invariants: 1. an offer's session lives and has the attachment (wait primitive, index). 2. Its request
- * waits for it. 3. Its operation has an undo. */
+/* Invariants:
+ * 1. An offer's session is alive and has the attachment (wait_primitive, index).
+ * 2. The offer's request is registered as waiting.
+ * 3. The offer's operation has an `undo`. */
 #include "coord/offer.h"
 
 #include "base/check.h"
@@ -13,8 +15,8 @@
 
 struct offer {
     uint64_t session;
-    struct list answer;  /* one struct operation_result */
-    struct slice rights; /* from access_wait_rights */
+    struct list answer;  /* Exactly one struct operation_result. */
+    struct slice rights; /* The result of access_wait_rights. */
 };
 static const struct field offer_fields[] = {
     FIELD(1, LEASE, offer, session, "session"),
@@ -35,8 +37,8 @@ static struct slice tag_of(const struct key *key)
     return slice_skip(key_slice(key), 1);
 }
 
-/* Until its node is known to be gone (10 s) or somebody renews it for nobody, a short lease of its own ends
- * by itself: that is not worth an entry more for every hand-over. */
+/* A short dedicated lease soon expires by itself, and detecting a dead node takes 10 s anyway. Such a
+ * grant is not worth an extra entry for every handoff. */
 static bool lasts_long(uint64_t ttl_ms)
 {
     return !ttl_ms || ttl_ms > LEASE_TTL_DEFAULT_MS;
@@ -87,7 +89,7 @@ bool offer_settle(struct apply *apply, uint64_t index)
     return true;
 }
 
-/* --- does it stand? --- */
+/* --- checking whether a grant is still valid --- */
 
 static const struct operation *beside(struct apply *apply, const struct operation *operation,
                                       const char *called)
@@ -105,7 +107,7 @@ static bool can_be_asked(const struct operation *check, const struct record *sha
     return true;
 }
 
-/* Done within an entry that has its own answer already, or none for its client. */
+/* Runs an operation internally. Its result does not count as the response to the current entry. */
 static struct operation_result run(struct apply *apply, const struct operation *operation, void *args)
 {
     struct operation_result result;
@@ -115,7 +117,7 @@ static struct operation_result run(struct apply *apply, const struct operation *
     return result;
 }
 
-/* The object still has that token and lease. */
+/* Returns true if the query `get` still shows the token and the lease of the result. */
 static bool is_shown(struct apply *apply, const struct operation *get, const struct record *shape,
                      const void *data)
 {
@@ -124,7 +126,7 @@ static bool is_shown(struct apply *apply, const struct operation *get, const str
            record_number(now.shape, now.data, "lease") == record_number(shape, data, "lease");
 }
 
-/* The token of the result, or of any that it lists. */
+/* Returns true if the query `check` rejects the token of the result, or of any item in its lists. */
 static bool is_stale(struct apply *apply, const struct operation *check, const struct record *shape,
                      const void *data)
 {
@@ -151,7 +153,7 @@ static bool any_has_ended(struct apply *apply, struct list results, bool again)
     return false;
 }
 
-/* A key that was put with a ttl is none: the put stays done. */
+/* A key that was put with a TTL is not a grant, because the write stays done when the key expires. */
 static bool is_grant(const struct operation_result *answer)
 {
     const struct field *left = record_field(answer->shape, SLICE("expires_in_ms"));
@@ -186,7 +188,7 @@ bool grant_has_ended(struct apply *apply, const struct operation_result *granted
     return check && is_stale(apply, check, shape, granted->data);
 }
 
-/* --- taking back --- */
+/* --- accepting and rolling back --- */
 
 void *undo_args(struct arena *arena, const struct operation *undo, const struct record *shape,
                 const void *result, uint64_t request)
@@ -230,8 +232,9 @@ static const struct operation_result *without_grant(struct apply *apply,
     return primitive->without_grant ? primitive->without_grant(apply, granted) : NULL;
 }
 
-/* One of several locks may have ended alone. A retry that takes the offer was itself checked in this entry,
- * and may carry a newer credential than the request that waited. */
+/* The rollback is needed even if the grant has ended, because only one of several locks may have ended. A
+ * retry that accepts the offer was itself authorized in this entry, and may carry a newer credential than
+ * the request that waited. */
 const struct operation_result *offer_take(struct apply *apply, uint64_t index)
 {
     struct offer offer = remove_offer(apply, index);

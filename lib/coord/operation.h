@@ -1,8 +1,8 @@
-/* Operations are rows of tables; a primitive is one file with such a table. Everything the house knows of an
- * operation stands in its row.
+/* Operations and primitives. A primitive declares its operations in a table, and one row of that table
+ * holds everything that the rest of coordd knows about an operation.
  *
- * Codes and field numbers are for ever: append, never reuse. A removed operation leaves a tombstone (its code
- * with a NULL apply). */
+ * Operation codes and field numbers are permanent: append new ones and never reuse one. A removed
+ * operation leaves a tombstone, which is its code with a NULL `apply`. */
 #ifndef COORDD_COORD_OPERATION_H
 #define COORDD_COORD_OPERATION_H
 
@@ -11,44 +11,50 @@
 #include "coord/store/rows.h"
 
 enum operation_kind {
-    OPERATION_COMMAND = 1, /* goes through the log; `apply` runs on every replica */
-    OPERATION_QUERY,       /* linearizable read; `apply` runs on one node and must not write */
-    OPERATION_RENEWAL,     /* extends leases off the log (lib/coord/primitive/lease/README.md): `renews`, a
-                              confirmed round,     then `renewed` */
-    OPERATION_CLUSTER, /* about the cluster itself: done by the leader's node, no apply (primitive/cluster.h)
-                        */
-    OPERATION_STREAM,  /* a stream of events of the node that has the client (primitive/watch.h), no apply */
+    OPERATION_COMMAND = 1, /* A write. It goes through the log, and `apply` runs on every replica. */
+    OPERATION_QUERY,       /* A linearizable read. `apply` runs on one node and must not write. */
+    /* Extends leases without a log entry (lib/coord/primitive/lease/README.md). The node calls `renews`,
+     * waits until a quorum confirms the leader, and then calls `renewed`. */
+    OPERATION_RENEWAL,
+    /* Cluster administration. The leader's node executes it, and it has no `apply` (primitive/cluster.h). */
+    OPERATION_CLUSTER,
+    /* An event stream that the client's node serves (primitive/watch.h). It has no `apply`. */
+    OPERATION_STREAM,
 };
 
 enum operation_flag {
-    OPERATION_GROWS = 1, /* makes the state larger: refused with 507 when the disk is full */
-    OPERATION_WAITS = 2, /* may be answered later; its arguments, or a record among them, have a duration
-                            "wait" */
-    OPERATION_RAW = 4, /* the body of the request is its argument "value" as it is; a success is answered with
-                          its result's "value", unless JSON is asked for */
-    OPERATION_TXN = 8, /* has no path of its own, but may stand in a transaction */
-    OPERATION_AT_LEADER = 16, /* QUERY: the leader answers it, whose memory of heartbeats it is about; stale:
-                                 any node, without that memory */
-    OPERATION_AUDITED = 32, /* a success is logged with who asked, though it needs no MAY_MANAGE: it may take
-                               from others what they have. If it did, its success has a detail. */
-    OPERATION_CONDITION = 64,    /* QUERY with `watch`: what it waits for is a condition, so a wait in vain is
-                                    refused with its result; of others, which wait for news, it is a 304 */
-    OPERATION_STARTS_WORK = 128, /* dispatches tasks, whose results will make the state larger */
+    OPERATION_GROWS = 1, /* It enlarges the state, so it fails with 507 when the disk is full. */
+    /* A later entry may respond. Its arguments, or a record among them, have a duration named "wait". */
+    OPERATION_WAITS = 2,
+    /* The raw request body is the argument "value". On success, the response body is the result's "value",
+     * unless the client asks for JSON. */
+    OPERATION_RAW = 4,
+    OPERATION_TXN = 8, /* It has no HTTP path, but may appear in a transaction. */
+    /* A query that the leader executes, because it reads the leader's in-memory heartbeat data. Any node
+     * can serve a stale read, without that data. */
+    OPERATION_AT_LEADER = 16,
+    /* A success is logged with its caller although it does not need MAY_MANAGE, because it can take
+     * something from another client. If it did, the response has a detail. */
+    OPERATION_AUDITED = 32,
+    /* A query with `watch` that waits for a condition. On timeout it fails and includes its result,
+     * whereas a query that waits for a change returns 304. */
+    OPERATION_CONDITION = 64,
+    OPERATION_STARTS_WORK = 128, /* It dispatches tasks, whose results will enlarge the state. */
 };
 
-/* What a client needs for it (access.h), on the objects that `on` names. */
+/* The permission that a client needs (access.h) on the objects that the operation's `on` names. */
 enum may {
-    MAY_ANYBODY = 1, /* nothing */
-    MAY_OWN,         /* to be somebody who may do anything at all: it is about leases of one's own */
-    MAY_PARTS,       /* what its parts need: operations, conditions, what a watch is about */
-    MAY_LIST,        /* read: what may not be read is not shown */
+    MAY_ANYBODY = 1, /* No permission. */
+    MAY_OWN,         /* Any permission at all, because the operation concerns the caller's own leases. */
+    MAY_PARTS, /* The permissions that its parts need: nested operations, conditions or watched paths. */
+    MAY_LIST,  /* Read permission; objects that the caller may not read are omitted. */
     MAY_READ,
-    MAY_USE,    /* take, and change what is one's own */
-    MAY_MANAGE, /* break, purge, configure */
-    MAY_OPERATE /* the cluster itself */
+    MAY_USE,    /* Acquire objects, and change those that the caller holds. */
+    MAY_MANAGE, /* Break, purge and configure objects. */
+    MAY_OPERATE /* Administer the cluster. */
 };
 
-/* "read", "use", "manage" or "operate": what a policy calls it. */
+/* Returns the name of the permission in policies: "read", "use", "manage" or "operate". */
 const char *may_verb(enum may may);
 
 struct apply;
@@ -57,62 +63,73 @@ struct event_kind;
 struct operation_result;
 struct watch_request;
 
-/* A lease that a renewal is about, and after the confirmed round whether it was extended. */
+/* One lease of a renewal request. `renewed` is set after a quorum has confirmed the leader. */
 struct renewal {
     uint64_t lease;
     bool renewed;
-    struct slice note;    /* a member's heartbeat: an encoded struct heartbeat_note
-                             (coord/primitive/group/heartbeats.h); else empty */
-    enum outcome outcome; /* of many: what `renews` has seen of it, for `renewed` */
+    /* For a group member's heartbeat, an encoded struct heartbeat_note
+     * (coord/primitive/group/heartbeats.h). Otherwise it is empty. */
+    struct slice note;
+    enum outcome outcome; /* In a batch, what `renews` found for this lease, for use by `renewed`. */
     uint64_t ttl_ms;
 };
 
 struct operation {
-    uint16_t code;             /* in the log; unique over all kinds */
-    const char *name;          /* "lock.acquire": metrics, txn, scripts */
-    const char *method, *path; /* "POST", "/v1/locks/{name}/acquire"; NULL: not on HTTP */
+    uint16_t code;    /* Identifies the operation in the log; unique across all kinds. */
+    const char *name; /* For example "lock.acquire"; used in metrics, transactions and test scripts. */
+    /* For example "POST" and "/v1/locks/{name}/acquire"; NULL if it has no HTTP route. */
+    const char *method, *path;
     enum operation_kind kind;
     unsigned flags;
-    enum may may; /* 0: clients cannot ask for it */
-    /* The paths of its objects: "/locks/{name}", "/kv/{prefix}*" for all that begin so. Parts are arguments
-     * by name; "{members.id}" of each item of a list. "A|B": A, but B where the first part of A is not given.
-     */
+    enum may may; /* 0 means that clients cannot call the operation. */
+    /* A template for the paths of the objects on which `may` is required:
+     * - "/locks/{name}" inserts the argument `name`;
+     * - "/kv/{prefix}*" covers all paths with that prefix;
+     * - "{members.id}" yields one path for each item of a list;
+     * - "A|B" means A, or B if the first argument that A names is not set. */
     const char *on;
-    uint8_t level;                /* which the cluster must have for it (level.h); 0: always there */
-    const struct record *args;    /* {parts} of the path are fields of it, by name */
-    const struct record *result;  /* of a success; NULL: nothing */
-    const struct record *refusal; /* facts that ride in its problem documents; NULL: none */
-    const struct record *shown;   /* of settings: what GET shows, which is taken as it is; NULL: nothing is */
+    uint8_t level;                /* The cluster feature level that it requires (level.h); 0 means any. */
+    const struct record *args;    /* The arguments. Each {part} of the path names one of these fields. */
+    const struct record *result;  /* The body of a successful response, or NULL. */
+    const struct record *refusal; /* Additional fields of its error responses, or NULL. */
+    /* For an operation that writes settings, the record that GET returns, so that a client can send that
+     * response back unchanged. Otherwise NULL. */
+    const struct record *shown;
     void (*apply)(struct apply *apply, const void *args);
-    /* COMMAND that waits: as things stand it would only join a queue, so it is in no hurry. NULL: nobody can
-     * tell. Reads only. */
+    /* For a command that can wait: returns true if it would only join a queue in the current state, so
+     * that it is not urgent. It must not write. NULL means that this cannot be predicted. */
     bool (*queues)(struct apply *apply, const void *args);
-    /* COMMAND that needs less than MAY_MANAGE: returns whether these arguments need it anyway. `apply` checks
-     * the right, and this function makes the request an audited action. NULL: no arguments need it. */
+    /* For a command that needs less than MAY_MANAGE: returns true if these arguments need it anyway.
+     * `apply` checks the permission, and this function makes the request an audited action. NULL means
+     * that no arguments need it. */
     bool (*manages)(const void *args);
-    /* RENEWAL: says which leases, by apply_renews, or answers a refusal at once. Then `renewed` answers.
-     * Neither writes. */
+    /* For a renewal: `renews` names the leases by calling apply_renews, or responds with an error
+     * immediately. `renewed` responds after the confirmation. Neither may write. */
     void (*renews)(struct apply *apply, const void *args);
     void (*renewed)(struct apply *apply, const void *args, const struct renewal *renewals, size_t count);
-    /* QUERY: path of the object it reads, for long polls (since=): "/locks/{name}", or "/locks/{prefix}*" for
-     * all that begins so. Parts are arguments by name. NULL: no long poll. */
+    /* For a query: the path template of the object that it reads, for long polls with since=. Examples are
+     * "/locks/{name}" and, for a prefix, "/locks/{prefix}*". NULL means that it supports no long poll. */
     const char *object;
-    /* The same, of a success with an object: what a wait without since= waits for. NULL: it needs since=. */
+    /* For a query with `object`: returns true if a successful result ends a wait without since=. NULL
+     * means that waiting requires since=. */
     bool (*settled)(const void *result);
-    /* STREAM: which events, from which on. */
+    /* For a stream: selects the events and the starting revision. */
     void (*watch)(struct arena *arena, const void *args, struct watch_request *request);
-    const char *undo; /* name of the command (its arguments: the fields of the result called so) that takes
-                         back a grant whose answer could not be delivered */
-    /* Name of the operation that is meant when the body of a request to this one is a JSON array: that is its
-     * one FIELD_LIST; what stands in the path are fields of it too, by name. It has no path of its own. NULL:
-     * the body is an object. */
+    /* The name of the command that rolls back a grant whose response could not be delivered. Its arguments
+     * are the fields of the result with the same names. */
+    const char *undo;
+    /* The name of the operation that runs instead if the request body is a JSON array. That operation has
+     * no path. The array fills its only FIELD_LIST, and the path parameters fill its fields by name. NULL
+     * means that the body must be an object. */
     const char *array;
-    /* With Accept: text/plain, a success is these fields of the result in one line: "state result"; or a line
-     * for each of a list of it: "tasks: id token payload". Where texts may have spaces, with tabs between
-     * them. NULL: by its tokens, see api/http/reply.h. */
+    /* The format of a successful response for Accept: text/plain. "state result" prints these fields on
+     * one line, and "tasks: id token payload" prints a line for each item of a list. Tabs separate the
+     * fields if strings can contain spaces. NULL selects the default, which prints the tokens
+     * (api/http/reply.h). */
     const char *plain;
-    const char *type; /* RAW, QUERY: content type of the value, which is then the answer whatever a client
-                       * accepts; NULL: any bytes, application/octet-stream, or JSON */
+    /* For a raw query: the content type of the value, which is then returned whatever the client accepts.
+     * NULL means arbitrary bytes, returned as application/octet-stream or as JSON. */
+    const char *type;
     const char *about;
 };
 
@@ -126,53 +143,57 @@ enum end_reason {
     END_TIMEOUT,
     END_DOWNGRADED
 };
-extern const char *const end_reason_choices[]; /* for FIELD_CHOICE, in that order */
+extern const char *const end_reason_choices[]; /* The names for FIELD_CHOICE, in the same order. */
 
-/* Somebody asks a holder to give up what it has; it need not. */
+/* A request that a holder give up its grant. The holder may ignore it. */
 struct yield_request {
     uint64_t since_ms;
     struct slice owner, reason;
 };
 
-/* A condition of GET /v1/wait (primitive/watch.c): TYPE:NAME:WHAT, as it was asked for. */
+/* The parsed arguments of a condition TYPE:NAME:WHAT of GET /v1/wait (primitive/watch.c). */
 struct condition {
-    struct slice name, value; /* value: of CONDITION_VALUE */
-    uint64_t number;          /* of CONDITION_NUMBER; an int64_t of CONDITION_SIGNED */
+    struct slice name, value; /* `value` is set for CONDITION_VALUE. */
+    uint64_t number;          /* Set for CONDITION_NUMBER, and as an int64_t for CONDITION_SIGNED. */
 };
 struct condition_kind {
-    const char *type, *what; /* "lock", "free" */
+    const char *type, *what; /* For example "lock" and "free". */
     enum {
         CONDITION_PLAIN,
-        CONDITION_NUMBER, /* WHAT:N */
-        CONDITION_SIGNED, /* the same, also below 0 */
-        CONDITION_VALUE   /* WHATVALUE */
+        CONDITION_NUMBER, /* Written as WHAT:N. */
+        CONDITION_SIGNED, /* Written as WHAT:N, where N may be negative. */
+        CONDITION_VALUE   /* Written as WHAT, directly followed by the value. */
     } takes;
-    uint8_t level;     /* as of an operation */
-    const char *query; /* name of the one that shows the object: its `object` says what may change it */
-    bool (*holds)(struct apply *apply, const struct condition *condition); /* reads only */
+    uint8_t level; /* The required cluster feature level; 0 means any. */
+    /* The name of the query that shows the object. Its `object` path selects the events that can change
+     * the condition. */
+    const char *query;
+    bool (*holds)(struct apply *apply, const struct condition *condition); /* Must not write. */
 };
 
 struct primitive {
     const char *name;
-    uint8_t code; /* in attachments, waits, timers and deferred work; for ever */
+    uint8_t code; /* Stored in attachments, waits, timers and deferred work, so it is permanent. */
     const struct operation *operations;
     size_t operation_count;
-    /* A lease has ended to which this primitive attached `tag` (lease_attach). The attachment is gone
-     * already. */
+    /* Called when a lease ends to which this primitive attached `tag` (lease_attach). The attachment has
+     * already been removed. */
     void (*lease_ended)(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
-    /* So much for leases that ended together: what it kept in hand from one to the next goes into the rows.
-     * May be NULL. */
+    /* Called after a batch of leases has ended, so that the primitive can store what it cached between the
+     * calls of lease_ended. May be NULL. */
     void (*leases_ended)(struct apply *apply);
-    /* The wait registered as (index, tag) is over without a grant: END_TIMEOUT or END_CLIENT_GONE. The
-     * registration is gone already. Of a request that waited to be done again (redo.h) `tag` is the name of
-     * its object; and the reason is END_EXPIRED with the lease that it named, END_TIMEOUT if it may come
-     * again, since only its node has gone. May be NULL. */
+    /* Called when the wait (index, tag) ends without a grant, with END_TIMEOUT or END_CLIENT_GONE. The
+     * wait has already been removed. May be NULL.
+     *
+     * For a blocked request (primitive/blocked_request.h), `tag` is the name of its object. The reason is
+     * then END_EXPIRED if the lease that the request named has ended, and END_TIMEOUT if only its node has
+     * gone, because the client may retry. */
     void (*wait_ended)(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
-    /* Of what it attached to a lease: its path for people ("/locks/deploy"), and how many wait for it. Either
-     * may be NULL. */
+    /* For an attachment to a lease, these return its human-readable path ("/locks/deploy") and its number
+     * of waiters. Either may be NULL. */
     struct slice (*path)(struct apply *apply, struct slice tag);
     uint64_t (*waiters)(struct apply *apply, struct slice tag);
-    /* Of what it attached to a lease: a request that its holder give it up, NULL: none. May be NULL. */
+    /* Returns the pending request that the holder of an attachment give it up, or NULL. May be NULL. */
     const struct yield_request *(*yield)(struct apply *apply, struct slice tag);
     /* Whether an attachment is a grant, as opposed to a wait. Needed only by primitives with hold streams. */
     bool (*is_grant)(struct slice tag);
@@ -189,26 +210,26 @@ struct primitive {
     /* The prefix that selects this primitive in Coord-Fence, such as "election/". Exactly one primitive with
      * `token_is_current` has no prefix, and receives the whole name if no other one accepts the token. */
     const char *fence_prefix;
-    /* Kinds of events it tells (event.h); codes are for ever. */
+    /* The kinds of events that the primitive emits (event.h). Their codes are permanent. */
     const struct event_kind *events;
     size_t event_count;
-    /* Completes an event that is read, where its row does not hold all of its data; may be NULL. */
+    /* Completes an event that was read from the history if its row lacks some of the data. May be NULL. */
     void (*event_read)(struct rows *rows, struct arena *arena, struct event *event);
-    /* An event leaves the history: rows kept only for its sake can go. May be NULL. */
+    /* Called when an event is trimmed, to delete rows that were kept only for that event. May be NULL. */
     void (*event_gone)(struct apply *apply, const struct event *event);
-    /* What work_defer put off: go on with `tag`. */
+    /* Does the work that work_defer postponed. */
     void (*deferred)(struct apply *apply, struct slice tag);
-    /* The time of a timer has come (timer_set). */
+    /* Called when a timer is due (timer_set). */
     void (*timer)(struct apply *apply, uint64_t at_ms, struct slice tag);
-    /* The time of day was set, or began to be one of its own. May be NULL. */
+    /* Called when the wall clock is set, and when level 3 separates it from entry time. May be NULL. */
     void (*clock_set)(struct apply *apply);
-    /* What one can wait for; the last one has no type. NULL: nothing. */
+    /* The conditions of GET /v1/wait, terminated by one without a type. May be NULL. */
     const struct condition_kind *conditions;
-    /* Aborts when the primitive's rows break an invariant. */
+    /* Aborts if the primitive's rows violate an invariant. */
     void (*check)(struct rows *rows, struct arena *arena);
 };
 
-/* Items of FIELD_OPERATIONS and FIELD_RESULTS. */
+/* The items of FIELD_OPERATIONS and FIELD_RESULTS. */
 struct operation_item {
     const struct operation *operation;
     void *args;
@@ -216,19 +237,20 @@ struct operation_item {
 struct operation_result {
     const struct operation *operation;
     enum outcome outcome;
-    const struct record *shape; /* operation->result, operation->refusal, or NULL: nothing */
+    const struct record *shape; /* operation->result, operation->refusal, or NULL if there is no data. */
     const void *data;
     struct slice detail;
 };
 
-/* All primitives, NULL-terminated: the one line to add for a new one (lib/coord/primitives.c). */
+/* All primitives, terminated by NULL. Add a new one to this list in lib/coord/primitives.c. */
 extern const struct primitive *const primitives[];
 
-const struct operation *operation_by_code(uint64_t code); /* NULL: unknown */
+const struct operation *operation_by_code(uint64_t code); /* Returns NULL for an unknown code. */
 const struct operation *operation_by_name(struct slice name);
 const struct primitive *primitive_by_code(uint8_t code);
 const struct primitive *primitive_of(const struct operation *operation);
-/* The one with that code or, when a name is given, that name, among NULL-terminated primitives. */
+/* Searches a NULL-terminated list of primitives for an operation, by name if `name` is set and otherwise
+ * by code. */
 static inline const struct operation *operation_among(const struct primitive *const *all, uint64_t code,
                                                       const struct slice *name)
 {
@@ -239,27 +261,28 @@ static inline const struct operation *operation_among(const struct primitive *co
         }
     return NULL;
 }
-/* The level that the cluster must have for a request with these arguments; 0: any. */
+/* Returns the cluster feature level that a request with these arguments requires; 0 means any. */
 static inline uint64_t operation_level(const struct operation *operation, const void *args)
 {
     uint64_t level = record_level(operation->args, args);
     return operation->level > level ? operation->level : level;
 }
-/* Of OPERATION_WAITS: the duration "wait" of its arguments, or of the first record among them that has one:
- * then *within is the field of that record, else NULL. NULL: it has none. */
+/* For OPERATION_WAITS: returns the duration field "wait" of the arguments, or of the first nested record
+ * that has one, or NULL if there is none. *within is set to the field of that nested record, or to NULL. */
 const struct field *operation_wait_field(const struct operation *operation, const struct field **within);
-/* How long a request to that operation would wait; 0: not at all. */
+/* Returns how long a request with these arguments may wait; 0 means that it does not wait. */
 uint64_t operation_wait_ms(const struct operation *operation, const void *args);
-/* The path of a template such as `on` or `object`, filled in from the arguments; of its item `item`, where a
- * part is of each item of a list. False: there are no more. `prefix`: it stands for all that begin so. Empty:
- * the item could not be read (FIELD_EACH). */
+/* Expands a path template such as `on` or `object` with the arguments. If the template refers to a list,
+ * `item` selects its element. Returns false if there is no such item. *prefix is set if the path is a
+ * prefix. The path is empty if the item could not be parsed (FIELD_EACH). */
 bool operation_object(const struct operation *operation, const char *object, const void *args, size_t item,
                       struct buffer *path, bool *prefix);
-/* One of the operations within the arguments, from 0 on; NULL: there are no more. */
+/* Returns the nested operation with that zero-based index, or NULL after the last one. */
 const struct operation_item *operation_part(const struct operation *operation, const void *args,
                                             size_t index);
-/* A success is a line of the log. If it needs MAY_MANAGE it is an event of the journal, too: the rest is done
- * all the time. Of a transaction: one within it. */
+/* Returns true if each success of the operation is written to the node's log. An operation that needs
+ * MAY_MANAGE is also recorded in the journal; the others are too frequent for that. For a transaction, use
+ * operation_has_audited, which inspects the operations within it. */
 static inline bool operation_is_audited(const struct operation *operation)
 {
     return operation->may >= MAY_MANAGE || (operation->flags & OPERATION_AUDITED);
@@ -272,7 +295,7 @@ static inline const char *operation_raw_type(const struct operation *operation)
 {
     return operation->type ? operation->type : "application/octet-stream";
 }
-/* May clients have it done within a transaction? */
+/* Returns true if clients may use the operation in a transaction. */
 static inline bool operation_in_txn(const struct operation *operation)
 {
     bool kind = operation->kind == OPERATION_COMMAND ||

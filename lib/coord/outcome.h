@@ -1,9 +1,9 @@
-/* Every way a request can end: one table of name, HTTP status, stable code, whether a retry may help, and the
- * title people read.
+/* Every way in which a request can end. Each outcome has a name, an HTTP status, a stable code, a flag for
+ * whether a retry may help, and a human-readable title.
  *
- * The first part are outcomes: normal, replicated answers that the state machine gives. The second part are
- * errors of the edge, which the log never sees. Numbers are never reused: add at the end of a part's range.
- */
+ * The first part of the table has the replicated results of the state machine. The second part has errors
+ * of the API and node layers, which never appear in the log. Never reuse a number; add new outcomes at the
+ * end of their part's range. */
 #ifndef COORDD_COORD_OUTCOME_H
 #define COORDD_COORD_OUTCOME_H
 
@@ -98,7 +98,7 @@
     X(NO_PARTICIPANT, 94, 404, "no_participant", false, "no participant of that name in this commit")        \
     X(VOTE_IS_FINAL, 95, 409, "vote_is_final", false, "the participant has voted otherwise")                 \
     X(COMMIT_UNDECIDED, 96, 409, "commit_undecided", false, "nothing is decided yet")                        \
-    /* errors of the edge */                                                                                 \
+    /* Errors outside the state machine. */                                                                  \
     X(BAD_REQUEST, 100, 400, "bad_request", false, "the request is malformed")                               \
     X(BAD_JSON, 101, 400, "bad_json", false, "the body is not valid JSON")                                   \
     X(BAD_FIELD, 102, 400, "bad_field", false, "a field is unknown or out of range")                         \
@@ -144,10 +144,10 @@ struct outcome_facts {
 };
 
 bool outcome_exists(uint64_t number);
-/* Never NULL for a value of the enumeration. */
+/* Never returns NULL for a value of the enumeration. */
 const struct outcome_facts *outcome_facts(enum outcome outcome);
 
-/* The one with that `code`; NULL: there is none. */
+/* Returns the outcome with that code, or NULL if there is none. */
 const struct outcome_facts *outcome_called(const char *code);
 
 #endif

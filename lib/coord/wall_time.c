@@ -13,7 +13,7 @@ uint64_t wall_time_ms(const struct apply *apply)
     return apply->time_ms + wall_time_ahead_ms(apply->rows);
 }
 
-/* --- showing --- */
+/* --- converting times for display --- */
 
 static void show_list(const struct field *field, const char *place, uint64_t ahead_ms)
 {
@@ -50,7 +50,7 @@ void wall_time_show(const struct record *record, void *data, uint64_t ahead_ms)
     }
 }
 
-/* --- setting --- */
+/* --- setting the clock --- */
 
 static const struct field set_fields[] = {
     FIELD(1, TIME, clock_set_args, wall_time_ms, "time", .flags = FIELD_REQUIRED | FIELD_WALL_TIME,

@@ -1,29 +1,33 @@
-/* The time of day, beside the time of entries.
+/* Wall-clock time, as opposed to entry time.
  *
- * The time of an entry (apply->time_ms) follows elapsed time: it never falls and does not leap, so all spans
- * are counted by it. What clocks show may be corrected, forward or back. So the state keeps by how much the
- * time of day is ahead of the entries' time: row KEY_WALL_TIME, set by `clock.set`, which the leader proposes
- * when the right clock says something else (coordd/node/time/entry_time.c). Times of day in arguments and rows
- * (FIELD_TIME with FIELD_WALL_TIME) are compared with wall_time_ms; all other times are the entries' and become
- * times of day when they are shown.
+ * Entry time (apply->time_ms) follows elapsed time. It never decreases or jumps, so all durations are
+ * measured with it. A wall clock can be corrected in either direction. The state therefore stores how far
+ * wall-clock time is ahead of entry time, in the row KEY_WALL_TIME. The command `clock.set` changes this
+ * offset, and the leader proposes it when the trusted clock shows a different time
+ * (coordd/node/time/entry_time.c).
  *
- * Sums are modulo 2^64: "ahead" by nearly that much is behind. Below level 3 both times are one. */
+ * Wall-clock times in arguments and rows (FIELD_TIME with FIELD_WALL_TIME) are compared with wall_time_ms.
+ * All other times are entry times, and are converted to wall-clock time when they are shown.
+ *
+ * The arithmetic is modulo 2^64, so a very large offset is a negative one. Below level 3, the two times
+ * are equal. */
 #ifndef COORDD_COORD_WALL_TIME_H
 #define COORDD_COORD_WALL_TIME_H
 
 #include "coord/apply.h"
 
-uint64_t wall_time_ahead_ms(struct rows *rows); /* of the entries' time */
+uint64_t wall_time_ahead_ms(struct rows *rows); /* The offset from entry time. */
 uint64_t wall_time_ms(const struct apply *apply);
 
-/* Makes times of day of the entries' times in it, to show them: a copy of its own (record_copy). */
+/* Converts the entry times in a record to wall-clock times, for display. It changes `data` in place, so
+ * pass a private copy (record_copy). */
 void wall_time_show(const struct record *record, void *data, uint64_t ahead_ms);
 
-/* The command by which it is set: when it is applied, the time of day is that. */
+/* The arguments of `clock.set`: the wall-clock time that corresponds to the time of its entry. */
 struct clock_set_args {
     uint64_t wall_time_ms;
 };
-extern const struct operation *const operation_clock_set; /* in the table of wait.c */
+extern const struct operation *const operation_clock_set; /* Defined in the table of wait.c. */
 extern const struct record clock_set_record;
 void clock_set(struct apply *apply, const void *args);
 

@@ -10,7 +10,7 @@
 
 enum { LISTED_MAX = 1000, SCANNED_MAX = 10000 };
 
-/* Those that are listed; not all of a very large group. */
+/* An iterator over the exported members. It stops early in a very large group. */
 struct listing {
     struct group group;
     struct member member;
@@ -28,8 +28,8 @@ static bool begin(struct listing *listing, struct apply *apply, struct slice nam
     return listing->group.exists;
 }
 
-/* It may be picked and says where it is reached, with nothing in it that a format could not bear. (Control
- * characters are refused in every text.) */
+/* Whether the member is eligible and has an address without characters that would break an export format.
+ * Control characters need no check, because no string field accepts them. */
 static bool is_reached(const struct member *member, uint64_t now_ms)
 {
     bool plain = member->address.size > 0;

@@ -1,4 +1,5 @@
-/* Leases: what ends unless renewed, and all that is attached to it. */
+/* Leases. A lease ends unless it is renewed, and everything that is attached to it ends with it. README.md
+ * describes the renewal protocol. */
 #ifndef COORDD_COORD_PRIMITIVE_LEASE_H
 #define COORDD_COORD_PRIMITIVE_LEASE_H
 
@@ -10,71 +11,76 @@ enum {
     LEASE_TTL_MAX_MS = 24 * 3600 * 1000,
     LEASE_TTL_DEFAULT_MS = 30 * 1000,
     LEASE_BATCH_MAX = 10000,
-    LEASE_HOLDS_MAX = 10000, /* that clients may attach to one */
+    LEASE_HOLDS_MAX = 10000, /* The number of attachments that clients may add to one lease. */
     LEASE_ENTRY_BITS = 20
 };
 
-#define LEASE_KEYS_TTL_MAX_MS (366ull * 24 * 3600 * 1000) /* of a lease that only keys are attached to */
+/* The maximum TTL of a lease that only keys are attached to. */
+#define LEASE_KEYS_TTL_MAX_MS (366ull * 24 * 3600 * 1000)
 
 enum lease_kind {
-    LEASE_NAMED = 1, /* made by POST /v1/leases */
-    LEASE_OWN,       /* made for one grant that named no lease: ends with it */
-    LEASE_DELAY,     /* keeps a lock free of new holders after an expiry; nobody renews it */
-    LEASE_SESSION,   /* a node process: waits whose client it holds are attached to it */
-    LEASE_MEMBER,    /* a member of a group: its heartbeats renew it */
+    LEASE_NAMED = 1, /* Created by POST /v1/leases. */
+    LEASE_OWN,       /* Created for one grant whose request named no lease; it ends with the grant. */
+    LEASE_DELAY,     /* Keeps new holders out of a lock after an expiry; it is never renewed. */
+    LEASE_SESSION,   /* Represents a node process. The waits of the node's clients are attached to it. */
+    LEASE_MEMBER,    /* Represents a group member, whose heartbeats renew it. */
 };
 
 struct lease_row {
-    uint64_t id; /* entry index << LEASE_ENTRY_BITS | number within the entry: never 0, never reused */
+    /* Entry index << LEASE_ENTRY_BITS | sequence number within the entry. It is never 0 and never reused. */
+    uint64_t id;
     uint64_t ttl_ms, generation, kind, created_ms;
     struct slice owner, meta;
-    struct slice by;  /* the identity of who has it; empty: anybody's, access control was off */
-    uint64_t left_ms; /* it was silent: what it had left then; 0: its full time */
+    struct slice by;  /* The owning identity. If empty, access control was off and any caller may use it. */
+    uint64_t left_ms; /* The remaining time at its last checkpoint (step 7); 0 means the full TTL. */
 };
 
-/* Makes a lease in this entry, for who asks, and tells the lease clock. */
+/* Creates a lease that belongs to the current caller, and notifies the lease clock. */
 uint64_t lease_start(struct apply *apply, enum lease_kind kind, uint64_t ttl_ms, struct slice owner,
                      struct slice meta);
-/* One of its own for what the request of that entry is granted (LEASE_OWN). */
+/* Creates a LEASE_OWN lease for a grant to the request of entry `request`. It belongs to that request's
+ * caller. */
 uint64_t lease_start_for(struct apply *apply, uint64_t request, uint64_t ttl_ms, struct slice owner);
-/* The identity of who has it; empty: not known. */
+/* Returns the name of the identity that owns the lease, or an empty string if it is unknown. */
 struct slice lease_by(struct apply *apply, uint64_t lease);
-/* Who asks may change what is attached to it. */
+/* Whether the caller may change what is attached to the lease. */
 bool lease_belongs(struct apply *apply, uint64_t lease);
-bool lease_is_own(struct apply *apply, uint64_t lease); /* the same; else the request is answered */
+/* Like lease_belongs, but responds with an error if the caller may not. */
+bool lease_is_own(struct apply *apply, uint64_t lease);
 bool lease_get(struct apply *apply, uint64_t lease,
-               struct lease_row *row); /* false: it is over or never was */
-/* It was made for one grant alone, and that was the request's: others know of it only from its client. */
+               struct lease_row *row); /* Returns false if the lease has ended or never existed. */
+/* Whether the lease was created only for the grant to that request. Other clients can then know of it only
+ * through that request's client. */
 bool lease_was_made_for(struct apply *apply, uint64_t lease, uint64_t request);
-/* A logged command of the lease's owner: generation rises, the deadline starts anew. */
+/* Records a logged command of the lease's owner: the generation increases and the TTL restarts. */
 void lease_touch(struct apply *apply, uint64_t lease);
-/* It was silent until it had so much left. */
+/* Stores the remaining time of a lease that has not been renewed for a while (step 7). */
 void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms);
-/* A new cluster goes on with these leases, which may have been renewed since without its knowing: each has
- * its full time again. The arena is used for nothing else. */
+/* Gives every lease its full TTL again when a new cluster starts from these rows, because the old cluster
+ * may have confirmed renewals that the rows do not reflect. The caller must keep nothing else in the
+ * arena. */
 void lease_begin_anew(struct apply *apply);
-/* Ends it: everything attached is told (primitive.lease_ended), in the order of attachment keys. */
+/* Ends the lease and calls the lease_ended hook for each attachment, in key order. */
 void lease_end(struct apply *apply, uint64_t lease, enum end_reason reason);
-/* Several as one: none of them is there any more when the first thing that is attached to any of them is
- * told. */
+/* Ends several leases together. All of them are deleted before the first lease_ended hook is called. */
 void lease_end_all(struct apply *apply, const uint64_t *leases, size_t count, enum end_reason reason);
 
-/* Hangs (primitive, tag) on the lease; `tag` is the primitive's own key for it, at most 490 bytes. */
+/* Attaches (primitive, tag) to the lease. `tag` has at most 490 bytes. */
 void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag);
-/* May a client attach more to the lease that it named? Asked before lease_attach, by commands; else the
- * request is refused with OUTCOME_LEASE_FULL. */
+/* Whether a client may attach more to a lease that it named. A command calls this before lease_attach, and
+ * fails with OUTCOME_LEASE_FULL if it returns false. */
 bool lease_has_room(struct apply *apply, uint64_t lease);
-/* Takes it off; a LEASE_OWN or LEASE_DELAY lease with nothing left on it ends silently. */
+/* Removes the attachment. A LEASE_OWN or LEASE_DELAY lease ends silently with its last attachment. */
 void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag);
 
-/* Every lease of the state, in order of id: what a new leader's clock starts from. `from` is the last id
- * seen, 0 at first; false at the end. */
+/* Iterates over all leases in ID order; a new leader initializes its lease clock this way. `from` is the
+ * previous ID, or 0 at first. Returns false at the end. */
 bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row);
 
-/* The session of a node's process, 0: none. */
+/* Returns the session lease of a node's process, or 0 if it has none. */
 uint64_t lease_session_of(struct rows *rows, uint64_t node);
 
-/* Commands that nodes propose. */
+/* The arguments of the commands that the nodes propose. */
 struct lease_expire_item {
     uint64_t lease, generation;
 };
@@ -82,14 +88,15 @@ struct lease_expire_args {
     uint64_t term;
     struct list items; /* struct lease_expire_item, at most 1,024 */
 };
-struct lease_session_args { /* opens the session of a node process; ends the one it had before */
+struct lease_session_args { /* Opens the session of a node process and ends the node's previous session. */
     uint64_t node, nonce, ttl_ms;
 };
 struct lease_session_result {
     uint64_t node, nonce, lease;
 };
-/* Leases that were not renewed for a while: written down with what they have left, so that no change of
- * leader gives it back to them. Void as an expiry is. */
+/* lease.silent checkpoints the remaining time of leases that have not been renewed for a while, so that a
+ * leader change does not restore their full TTL. Like an expiry, it has no effect in a different term or
+ * on a different generation. */
 struct lease_silent_item {
     uint64_t lease, generation, left_ms;
 };
@@ -97,7 +104,8 @@ struct lease_silent_args {
     uint64_t term;
     struct list items; /* struct lease_silent_item, at most 1,024 */
 };
-/* Those that were renewed all the same: before that is answered. */
+/* lease.heard lists checkpointed leases that were renewed after all. It must be applied before those
+ * renewals get their responses. */
 struct lease_heard_args {
     struct list leases; /* uint64_t, at most 1,024 */
 };
@@ -105,14 +113,14 @@ extern const struct operation *const operation_lease_silent, *const operation_le
 extern const struct operation *const operation_lease_expire, *const operation_lease_session;
 extern const struct primitive lease_primitive;
 
-/* Events of "/leases/L..": of leases that clients made by themselves. */
+/* The events of the path "/leases/L..". Only leases that clients created explicitly emit them. */
 enum lease_event { LEASE_GRANTED = 1, LEASE_ENDED, LEASE_ON_EXPIRE, LEASE_EVENTS = 3 };
 extern const struct event_kind lease_events[LEASE_EVENTS];
 
-/* lease_on_expire.c */
-struct lease_done { /* the data of LEASE_ON_EXPIRE */
+/* --- lease_expiry_actions.c --- */
+struct lease_done { /* The data of a LEASE_ON_EXPIRE event. */
     uint64_t lease;
-    struct slice owner, refused; /* refused: why nothing was done; empty: it was */
+    struct slice owner, refused; /* `refused` is why the actions did not run, or empty if they did. */
 };
 /* Whether the caller may store these operations. If not, the request has received its error response. */
 bool lease_on_expire_accepts(struct apply *apply, struct list operations);
@@ -121,19 +129,20 @@ struct list lease_on_expire_view(struct apply *apply, uint64_t lease, size_t *by
 extern const struct record lease_action_record;
 void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, struct list operations);
 void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
-/* Once all that expire in this entry have ended. */
+/* Runs the pending actions. Call it after all leases that expire in this entry have ended. */
 void lease_expiry_actions_run(struct apply *apply);
 
-/* lease_operations.c */
+/* --- lease_operations.c --- */
 extern const struct operation *const operation_lease_create, *const operation_lease_get;
-bool lease_tells(const void *view); /* a result of lease.get: do events tell of that lease? */
+bool lease_tells(const void *view); /* Whether the lease in a result of lease.get emits events. */
 struct lease_id_args {
     uint64_t id;
 };
 extern const struct record lease_id_record;
-bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row); /* false: answered why not */
+/* Loads a lease that a client named. If clients cannot use it, responds with an error and returns false. */
+bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row);
 
-/* lease_renew.c */
+/* --- lease_renew.c --- */
 struct lease_result {
     uint64_t lease, ttl_ms, expires_in_ms, waiters;
     struct slice owner, meta;
@@ -141,7 +150,7 @@ struct lease_result {
 };
 struct lease_result *lease_result_of(struct apply *apply, const struct lease_row *row);
 extern const struct record lease_renewed_record, lease_renew_many_record, lease_renewed_many_record;
-extern const struct record lease_yield_record; /* struct yield_request, in what holders are told */
+extern const struct record lease_yield_record; /* A struct yield_request in responses to holders. */
 void lease_renews(struct apply *apply, const void *args);
 void lease_renewed(struct apply *apply, const void *args, const struct renewal *renewals, size_t count);
 void lease_renews_many(struct apply *apply, const void *args);
@@ -150,12 +159,12 @@ void lease_renewed_many(struct apply *apply, const void *args, const struct rene
 extern const char *const lease_kind_choices[];
 void lease_check(struct rows *rows, struct arena *arena);
 
-/* Why a lease cannot be used: OUTCOME_LEASE_OVER when its id may have existed, OUTCOME_LEASE_NOT_FOUND when
- * it cannot have. */
+/* Returns the error for a lease that does not exist: OUTCOME_LEASE_OVER if the ID may once have existed,
+ * and otherwise OUTCOME_LEASE_NOT_FOUND. */
 enum outcome lease_missing(const struct apply *apply, uint64_t lease);
-/* A lease that clients may name: not a lock's delay, not a node's session. */
+/* Whether clients may name the lease. They cannot name a lock delay or a node's session. */
 bool lease_is_clients(const struct lease_row *row);
-/* Calls `each` for what is attached to the lease, in order of their keys, at most `max`. */
+/* Calls `each` for at most `max` attachments of the lease, in key order. */
 void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
                            void (*each)(struct apply *apply, uint8_t primitive, struct slice tag,
                                         void *context),

@@ -1,9 +1,9 @@
-/* The leader's volatile deadlines of leases, by the protocol of lib/coord/primitive/lease/README.md (numbers
- * below are its steps). It reads no clock: times are milliseconds of the leader's CLOCK_BOOTTIME, given by
- * the caller.
+/* The lease deadlines that the leader keeps in memory. The step numbers below refer to the protocol in
+ * lib/coord/primitive/lease/README.md. This code reads no clock: the caller passes times in milliseconds
+ * of the leader's CLOCK_BOOTTIME.
  *
- * A deadline lies at contact + ttl * (1 + rho) + delta, rho = 1 %, delta = one heartbeat interval. Deadlines
- * only rise. */
+ * A deadline is last contact + ttl * (1 + r) + d, where r is 1% and d is one heartbeat interval. Deadlines
+ * only move later, except when a new leader learns that less time was promised (steps 8 and 9). */
 #ifndef COORDD_COORD_LEASE_CLOCK_H
 #define COORDD_COORD_LEASE_CLOCK_H
 
@@ -15,59 +15,63 @@ struct lease_clock;
 struct lease_clock *lease_clock_new(uint64_t heartbeat_ms);
 void lease_clock_free(struct lease_clock *clock);
 
-/* Step 1, once the term's own no-op is applied: every lease in the rows gets its full time from now, or what
- * it had left when it was silent; with up to 10 % of jitter (a hash of its id) when more than 1,000 would
- * otherwise fall due within one second. */
+/* Step 1. Call this once the term's no-op entry is applied. Every lease gets its full TTL from now, or its
+ * checkpointed remaining time. If more than 500 leases would be due within one second, the rest get an
+ * extra delay, derived from the lease ID, of up to 10% of the TTL and at most a minute. */
 void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, struct arena *arena,
                                uint64_t term, uint64_t now_ms);
-void lease_clock_stop_leading(struct lease_clock *clock); /* step 6 */
+void lease_clock_stop_leading(struct lease_clock *clock); /* Step 6. */
 bool lease_clock_is_leading(const struct lease_clock *clock);
 
-/* After each applied entry while it leads: leases begun or touched (a full TTL from now), and ended ones
- * forgotten. */
+/* The leader calls this after each applied entry. Leases that were created or touched get a full TTL from
+ * now, and leases that ended are removed. */
 void lease_clock_follow(struct lease_clock *clock, const struct lease_change *changes, uint64_t now_ms);
 
-/* Step 7: what is to be written down by now, at most `max`. From when it is handed out, a renewal is
- * written down, too. */
+/* Step 7. Returns at most `max` leases that are due for a checkpoint. From this call on, a renewal of such
+ * a lease must be logged too. */
 size_t lease_clock_silent(struct lease_clock *clock, uint64_t now_ms, struct lease_silent_item *items,
                           size_t max);
-/* A renewal whose round is confirmed: false when it may be answered; true: only when what lease_clock_heard
- * hands out was applied. */
+/* Registers a renewal whose round is confirmed. Returns false if the leader may respond now. Returns true
+ * if the lease is checkpointed, so the leader must first apply a lease.heard entry with the leases from
+ * lease_clock_heard. */
 bool lease_clock_hear(struct lease_clock *clock, uint64_t lease, uint64_t arrived_ms);
 bool lease_clock_any_heard(const struct lease_clock *clock);
 size_t lease_clock_heard(struct lease_clock *clock, uint64_t *leases, size_t max);
 void lease_clock_not_heard(struct lease_clock *clock, const uint64_t *leases,
-                           size_t count); /* proposed in vain */
+                           /* Queues the leases again after their lease.heard entry could not be proposed. */
+                           size_t count);
 
 enum lease_standing {
     LEASE_GONE,
     LEASE_ALIVE,
-    LEASE_EXPIRING /* an expiry is in the log, not yet applied: park (2a) */
+    LEASE_EXPIRING /* An expiry is in the log but not yet applied, so renewals must wait (step 2a). */
 };
 enum lease_standing lease_clock_standing(const struct lease_clock *clock, uint64_t lease);
-/* Step 3, after the round: the lease holds from when its renewal arrived (t0). False when it is gone or
- * expiring. */
+/* Step 3. After the round is confirmed, restarts the TTL from the arrival of the renewal (t0). Returns
+ * false if the lease has ended or is expiring. */
 bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arrived_ms);
-/* Milliseconds that may still be promised: ttl less the time since the last contact, 0 when over or unknown.
- */
+/* Returns how many milliseconds the leader may still promise, which is the TTL minus the time since the
+ * last contact. Returns 0 if the lease has expired or is unknown. */
 uint64_t lease_clock_remaining(const struct lease_clock *clock, uint64_t lease, uint64_t now_ms);
 
-/* Step 4. When the next deadline falls (UINT64_MAX: none); leases due at or before `by_ms` are marked
- * expiring and handed out for one lease.expire command, at most `max`. by_ms is when the confirmed round
- * began. */
+/* Step 4. lease_clock_next_ms returns the earliest deadline, or UINT64_MAX if there is none.
+ * lease_clock_due marks at most `max` leases that were due by `by_ms` as expiring, and returns them for
+ * one lease.expire command. `by_ms` is when the confirmed round began. */
 uint64_t lease_clock_next_ms(const struct lease_clock *clock);
 size_t lease_clock_due(struct lease_clock *clock, uint64_t by_ms, struct lease_expire_item *items,
                        size_t max);
-/* Those of the items that are still marked were proposed in vain (the disk was full): due again. */
+/* Makes the leases due again if they are still marked as expiring. Call this when their expiry could not
+ * be proposed, for example because the disk was full. */
 void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expire_item *items, size_t count);
 
-/* Step 5: the loop stood still. Whoever renewed meanwhile is heard at its end, so no lease falls due before
- * its deadline and the longest gap since its last contact have passed. Gaps do not add up: a leader whose
- * turns are all slow still ends leases. */
+/* Step 5. The node's loop was paused for gap_ms, and renewals that arrived meanwhile are seen only now.
+ * Each deadline is extended by the longest pause since the lease's last contact. Pauses do not add up, so
+ * a leader whose iterations are all slow still expires leases. */
 void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms);
 
-/* When leadership is handed over: what each lease has left, those from *place (0 at first) on, at most `max`;
- * 0: no more. For the next leader, once it leads: that one is over then, if it is of that generation. */
+/* Step 8. The old leader calls lease_clock_lefts to export the remaining times, at most `max` per call.
+ * *place is a cursor that starts at 0, and the function returns 0 at the end. Once the next leader leads,
+ * it calls lease_clock_is_over to make a lease run out at over_ms, provided that the generation matches. */
 size_t lease_clock_lefts(const struct lease_clock *clock, size_t *place, uint64_t now_ms,
                          struct lease_silent_item *items, size_t max);
 void lease_clock_is_over(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms);
@@ -79,19 +83,20 @@ void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int
 /* Visits every lease that is not expiring, with the time from which its TTL counts. */
 void lease_clock_each_contact(const struct lease_clock *clock,
                               void (*visit)(void *context, uint64_t lease, int64_t at_ms), void *context);
-/* The leader has had committed entries to apply since that time, or has none (0). A follower may have applied
- * them as early as that, so lease_clock_remaining counts from then for the leases that they create or touch.
- */
+/* Sets the time since which the leader has had committed entries to apply, or 0 if it has none. A follower
+ * may have applied them as early as that, so lease_clock_remaining counts from then for the leases that
+ * they create or touch. */
 void lease_clock_set_backlog(struct lease_clock *clock, uint64_t since_ms);
 
 size_t lease_clock_count(const struct lease_clock *clock);
 void lease_clock_check(const struct lease_clock *clock);
 
-/* lease_on_expire.c, for the leader to say which leases end in one entry. An entry changes a key once: false
- * when another of those in `keys` is the same. */
+/* The leader uses these two functions of lease_expiry_actions.c to choose the leases that expire in one
+ * entry. An entry may change a key only once, so lease_ends_key adds the key to `keys` and returns false
+ * if it was already there. */
 bool lease_ends_key(struct map *keys, struct slice key);
-/* How much is to be done when it expires, in leases that end with nothing attached; SIZE_MAX: it needs an
- * entry in which no other lease ends. */
+/* Returns the cost of the lease's on_expire actions, where 1 is the cost of ending a lease without
+ * attachments. SIZE_MAX means that the lease needs an entry in which no other lease ends. */
 size_t lease_on_expire_work(struct apply *apply, uint64_t lease, struct map *keys);
 
 #endif

@@ -1,7 +1,8 @@
-/* What is done when a lease expires: operations that its maker wrote down. In the entry of the expiry, behind
- * all that was attached to the lease, together or not at all; when it is given back, or revoked, nothing is.
+/* The on_expire actions of a lease: operations that its creator stored, and that run when the lease
+ * expires. They run atomically in the entry of the expiry, after all attachments have been released. They
+ * do not run if the lease is released or revoked.
  *
- * Row: KEY_ON_EXPIRE lease -> on_expire. It is attached to the lease, as nothing. */
+ * Row: KEY_ON_EXPIRE, lease -> on_expire. It is attached to the lease with an empty tag. */
 #include "coord/primitive/lease/lease.h"
 
 #include "base/check.h"
@@ -12,14 +13,14 @@
 #include "coord/primitive/lease/lease_clock.h"
 #include "coord/primitive/txn.h"
 
-enum { WORK_OPERATION = 3, WORK_BYTES = 1024 /* take as long as to end a lease that has nothing */ };
+enum { WORK_OPERATION = 3, WORK_BYTES = 1024 /* This many bytes cost one unit of work. */ };
 
 struct on_expire {
     struct slice owner;
     struct list operations;  /* struct operation_item */
-    const struct caller *by; /* who wrote it down; NULL: access control knew nobody */
+    const struct caller *by; /* The caller that stored the actions, or NULL if there was none. */
     uint64_t lease;
-    struct on_expire *next; /* of the same entry */
+    struct on_expire *next; /* The next lease that expired in the same entry. */
 };
 static const struct field row_fields[] = {
     FIELD(1, TEXT, on_expire, owner, "owner"),
@@ -110,8 +111,10 @@ void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, st
     lease_attach(apply, lease, lease_primitive.code, slice_of(NULL, 0));
 }
 
-/* Whose work is known by its size, and which finds the same whatever else is done in that entry: not so of
- * what an entry grants only once, of what is done to many, or needs another lease, which may end there. */
+/* Whether the operation can share an entry with other expiries. Its cost must follow from its size, and
+ * its result must not depend on the rest of the entry. That excludes grants, which an entry makes only
+ * once per object, bulk operations, and operations that name another lease, which may end in the same
+ * entry. */
 static bool is_simple(const struct operation_item *item)
 {
     static const char *const simple[] = {"kv.put", "queue.enqueue", "counter.add"};
@@ -148,7 +151,8 @@ size_t lease_on_expire_work(struct apply *apply, uint64_t lease, struct map *key
     return work;
 }
 
-/* What other leases that end with it had is not free yet: it has to wait until all of them are over. */
+/* This only queues the actions. Other leases that end in the same entry may not have released their
+ * attachments yet, and the actions must see those objects as free. */
 void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason)
 {
     struct on_expire *row = arena_alloc(apply->arena, sizeof *row), **end = &apply->on_expire;
@@ -167,7 +171,7 @@ void lease_expiry_actions_run(struct apply *apply)
 {
     for (const struct on_expire *row = apply->on_expire; row; row = row->next) {
         struct lease_done *done = arena_alloc(apply->arena, sizeof *done);
-        apply->budget_spent = 0; /* each has a budget of its own */
+        apply->budget_spent = 0; /* The actions of each lease have a separate budget. */
         *done = (struct lease_done){row->lease, row->owner, txn_together(apply, row->by, row->operations)};
         event_add(apply, &lease_primitive, LEASE_ON_EXPIRE,
                   arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->lease), done, 0);
