@@ -233,8 +233,8 @@ bool access_rule_grants(const struct access_rule *rule, enum may may)
     return false;
 }
 
-/* An open rule covers every path that begins with its stem. */
-static bool is_open(struct slice rule)
+/* A prefix rule covers every path that begins with its stem. */
+static bool is_prefix_rule(struct slice rule)
 {
     return rule.size && (rule.data[rule.size - 1] == '*' || rule.data[rule.size - 1] == '/');
 }
@@ -246,13 +246,13 @@ static struct slice stem_of(struct slice rule)
 
 static bool covers(struct slice rule, struct slice path, bool prefix)
 {
-    if (is_open(rule)) return slice_starts_with(path, stem_of(rule));
+    if (is_prefix_rule(rule)) return slice_starts_with(path, stem_of(rule));
     if (!slice_starts_with(path, rule)) return false;
     return path.size == rule.size ? !prefix : path.data[rule.size] == '/';
 }
 
 /* Whether the rule lies within the prefix `path`, and so covers some of the paths that begin with it. */
-static bool touches(struct slice rule, struct slice path)
+static bool lies_within(struct slice rule, struct slice path)
 {
     return slice_starts_with(stem_of(rule), path);
 }
@@ -263,7 +263,7 @@ static bool allows(const struct identity *identity, enum may may, struct slice p
     if (identity->all) return true;
     for (size_t i = 0; i < identity->rules.count; i++)
         if (access_rule_grants(&rules[i], may) &&
-            (covers(rules[i].path, path, prefix) || (some && touches(rules[i].path, path))))
+            (covers(rules[i].path, path, prefix) || (some && lies_within(rules[i].path, path))))
             return true;
     return false;
 }
@@ -282,7 +282,7 @@ bool identity_may_some(const struct identity *identity, enum may may, struct sli
 bool identity_covers(const struct identity *identity, enum may may, struct slice rule_path)
 {
     struct slice stem = stem_of(rule_path);
-    return identity_may(identity, may, stem.size ? stem : SLICE("/"), is_open(rule_path));
+    return identity_may(identity, may, stem.size ? stem : SLICE("/"), is_prefix_rule(rule_path));
 }
 
 bool identity_may_write(const struct identity *identity)
@@ -316,12 +316,12 @@ static const struct record refusal_record = RECORD("access_refused", access_refu
 static void refuse(struct apply *apply, enum may may, struct slice path, bool prefix)
 {
     const struct identity *identity = apply->identity;
-    bool nobody = slice_is(identity->name, ACCESS_ANONYMOUS);
+    bool anonymous = slice_is(identity->name, ACCESS_ANONYMOUS);
     if (identity->refusal) {
         apply_answer_detail(apply, OUTCOME_UNAUTHENTICATED, NULL, NULL, slice_text(identity->refusal));
         return;
     }
-    if (identity->unknown || nobody) {
+    if (identity->unknown || anonymous) {
         apply_answer_detail(apply, OUTCOME_UNAUTHENTICATED, NULL, NULL,
                             identity->unknown
                                 ? SLICE("the token is unknown, has expired, or was revoked")
@@ -489,7 +489,8 @@ bool access_next_shown(struct apply *apply, struct slice name, struct slice *nex
         if (!access_rule_grants(&rules[i], MAY_READ) || !slice_starts_with(stem, apply->listed)) continue;
         struct key start = {.size = 0};
         key_bytes(&start, slice_skip(stem, apply->listed.size));
-        if (slice_compare(key_slice(&start), name) <= 0 && !is_open(rules[i].path)) key_byte(&start, '/');
+        if (slice_compare(key_slice(&start), name) <= 0 && !is_prefix_rule(rules[i].path))
+            key_byte(&start, '/');
         if (slice_compare(key_slice(&start), name) <= 0) continue;
         if (!best.size || slice_compare(key_slice(&start), key_slice(&best)) < 0) best = start;
     }
@@ -500,13 +501,13 @@ bool access_next_shown(struct apply *apply, struct slice name, struct slice *nex
 /* --- validating rules --- */
 
 /* Whether a rule with this path can match an object of any operation. */
-static bool is_path(struct slice path)
+static bool matches_any_object(struct slice path)
 {
     for (size_t p = 0; primitives[p]; p++)
         for (size_t i = 0; i < primitives[p]->operation_count; i++) {
             const char *on = primitives[p]->operations[i].on;
             struct slice root = on ? slice_of(on, strcspn(on, "{*")) : (struct slice){0};
-            if (on && (touches(path, root) || covers(path, root, false))) return true;
+            if (on && (lies_within(path, root) || covers(path, root, false))) return true;
         }
     return false;
 }
@@ -520,7 +521,7 @@ struct slice access_rule_complaint(struct apply *apply, const struct access_rule
     if (narrowed && stem.size && memchr(stem.data, '*', stem.size))
         return SLICE("* is allowed only at the end of a rule's path, as in /queues/mail-*; "
                      "write one rule for each prefix");
-    if (!is_path(rule->path) && !(narrowed && covers(rule->path, SLICE("/metrics"), false)))
+    if (!matches_any_object(rule->path) && !(narrowed && covers(rule->path, SLICE("/metrics"), false)))
         return SLICE(
             "a rule's path is of no object: there are /locks/NAME, /kv/KEY, /queues/NAME, /cluster and "
             "others; * stands for all of them");

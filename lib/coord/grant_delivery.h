@@ -33,16 +33,16 @@ struct grant_delivery {
     uint64_t heard;
 };
 
-uint64_t grant_delivery_count(const struct grant_delivery *told);
+uint64_t grant_delivery_count(const struct grant_delivery *delivery);
 /* Records a step for the current entry. */
-void grant_delivery_add(struct apply *apply, struct grant_delivery *told, enum delivery_step step);
+void grant_delivery_add(struct apply *apply, struct grant_delivery *delivery, enum delivery_step step);
 /* Removes what `entry` acquired, because its response was never delivered. Returns false if the entry
  * acquired nothing or its step is no longer recorded. */
-bool grant_delivery_revert(struct apply *apply, struct grant_delivery *told, uint64_t entry);
+bool grant_delivery_revert(struct apply *apply, struct grant_delivery *delivery, uint64_t entry);
 /* Removes the last reentrant acquisition of the current entry, so that a release in the same entry cancels
  * it and neither is recorded. Returns false if there is no such acquisition. */
-bool grant_delivery_cancel_own(struct apply *apply, struct grant_delivery *told);
+bool grant_delivery_cancel_own(struct apply *apply, struct grant_delivery *delivery);
 /* Returns true if a request was notified of the grant in `entry` or later. */
-bool grant_delivery_since(const struct grant_delivery *told, uint64_t entry);
+bool grant_delivery_since(const struct grant_delivery *delivery, uint64_t entry);
 
 #endif

@@ -47,8 +47,8 @@ static bool lasts_long(uint64_t ttl_ms)
 void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t ttl_ms,
                  const struct operation *operation, enum outcome outcome, const void *result)
 {
-    bool at_once = index == apply->index || !origin || !lasts_long(ttl_ms);
-    if (at_once || !rule_holds(apply, RULE_GRANTS_OFFERED) || MUTANT(120) || MUTANT(122)) {
+    bool immediate = index == apply->index || !origin || !lasts_long(ttl_ms);
+    if (immediate || !rule_holds(apply, RULE_GRANTS_OFFERED) || MUTANT(120) || MUTANT(122)) {
         apply_answer_to(apply, index, outcome, operation->result, result);
         return;
     }
@@ -91,16 +91,16 @@ bool offer_settle(struct apply *apply, uint64_t index)
 
 /* --- checking whether a grant is still valid --- */
 
-static const struct operation *beside(struct apply *apply, const struct operation *operation,
-                                      const char *called)
+static const struct operation *sibling_operation(struct apply *apply, const struct operation *operation,
+                                                 const char *suffix)
 {
     struct slice name = slice_text(operation->name);
     const char *dot = strchr(operation->name, '.');
     if (dot) name.size = (size_t)(dot - operation->name);
-    return operation_by_name(arena_printf(apply->arena, "%.*s.%s", SLICE_ARGS(name), called));
+    return operation_by_name(arena_printf(apply->arena, "%.*s.%s", SLICE_ARGS(name), suffix));
 }
 
-static bool can_be_asked(const struct operation *check, const struct record *shape)
+static bool has_arguments_for(const struct operation *check, const struct record *shape)
 {
     for (size_t i = 0; i < check->args->field_count; i++)
         if (!record_field(shape, slice_text(check->args->fields[i].name))) return false;
@@ -108,7 +108,8 @@ static bool can_be_asked(const struct operation *check, const struct record *sha
 }
 
 /* Runs an operation internally. Its result does not count as the response to the current entry. */
-static struct operation_result run(struct apply *apply, const struct operation *operation, void *args)
+static struct operation_result run_internally(struct apply *apply, const struct operation *operation,
+                                              void *args)
 {
     struct operation_result result;
     bool settled = apply->settled, replayed;
@@ -118,10 +119,10 @@ static struct operation_result run(struct apply *apply, const struct operation *
 }
 
 /* Returns true if the query `get` still shows the token and the lease of the result. */
-static bool is_shown(struct apply *apply, const struct operation *get, const struct record *shape,
-                     const void *data)
+static bool still_has_token(struct apply *apply, const struct operation *get, const struct record *shape,
+                            const void *data)
 {
-    struct operation_result now = run(apply, get, undo_args(apply->arena, get, shape, data, 0));
+    struct operation_result now = run_internally(apply, get, undo_args(apply->arena, get, shape, data, 0));
     return now.shape && record_number(now.shape, now.data, "token") == record_number(shape, data, "token") &&
            record_number(now.shape, now.data, "lease") == record_number(shape, data, "lease");
 }
@@ -130,8 +131,9 @@ static bool is_shown(struct apply *apply, const struct operation *get, const str
 static bool is_stale(struct apply *apply, const struct operation *check, const struct record *shape,
                      const void *data)
 {
-    if (can_be_asked(check, shape))
-        return outcome_facts(run(apply, check, undo_args(apply->arena, check, shape, data, 0)).outcome)
+    if (has_arguments_for(check, shape))
+        return outcome_facts(
+                   run_internally(apply, check, undo_args(apply->arena, check, shape, data, 0)).outcome)
                    ->status >= 400;
     for (size_t f = 0; f < shape->field_count; f++) {
         const struct field *field = &shape->fields[f];
@@ -145,11 +147,11 @@ static bool is_stale(struct apply *apply, const struct operation *check, const s
     return false;
 }
 
-static bool any_has_ended(struct apply *apply, struct list results, bool again)
+static bool any_has_ended(struct apply *apply, struct list results, bool for_retry)
 {
     const struct operation_result *items = results.items;
     for (size_t i = 0; i < results.count; i++)
-        if (grant_has_ended(apply, &items[i], again)) return true;
+        if (grant_has_ended(apply, &items[i], for_retry)) return true;
     return false;
 }
 
@@ -157,8 +159,8 @@ static bool any_has_ended(struct apply *apply, struct list results, bool again)
 static bool is_grant(const struct operation_result *answer)
 {
     const struct field *left = record_field(answer->shape, SLICE("expires_in_ms"));
-    bool made = answer->outcome == OUTCOME_CREATED && left && !(left->flags & FIELD_NULL);
-    return answer->operation->undo || made;
+    bool created_with_ttl = answer->outcome == OUTCOME_CREATED && left && !(left->flags & FIELD_NULL);
+    return answer->operation->undo || created_with_ttl;
 }
 
 static bool is_lost(struct apply *apply, const struct operation_result *granted)
@@ -167,7 +169,7 @@ static bool is_lost(struct apply *apply, const struct operation_result *granted)
     return primitive->grant_is_lost && primitive->grant_is_lost(apply, granted);
 }
 
-bool grant_has_ended(struct apply *apply, const struct operation_result *granted, bool again)
+bool grant_has_ended(struct apply *apply, const struct operation_result *granted, bool for_retry)
 {
     const struct record *shape = granted->shape;
     struct lease_row row;
@@ -176,15 +178,16 @@ bool grant_has_ended(struct apply *apply, const struct operation_result *granted
     for (size_t f = 0; f < shape->field_count; f++) {
         if (shape->fields[f].type != FIELD_RESULTS) continue;
         memcpy(&results, (const char *)granted->data + shape->fields[f].offset, sizeof results);
-        if (any_has_ended(apply, results, again)) return true;
+        if (any_has_ended(apply, results, for_retry)) return true;
     }
     if (!is_grant(granted)) return false;
     uint64_t lease = record_number(shape, granted->data, "lease");
     if (lease && !lease_get(apply, lease, &row)) return true;
-    if (again && is_lost(apply, granted)) return true;
-    const struct operation *check = beside(apply, granted->operation, "check");
+    if (for_retry && is_lost(apply, granted)) return true;
+    const struct operation *check = sibling_operation(apply, granted->operation, "check");
     if (!check && granted->operation->undo && granted->operation->level >= 3)
-        return !is_shown(apply, beside(apply, granted->operation, "get"), shape, granted->data);
+        return !still_has_token(apply, sibling_operation(apply, granted->operation, "get"), shape,
+                                granted->data);
     return check && is_stale(apply, check, shape, granted->data);
 }
 
@@ -215,7 +218,7 @@ void *undo_args(struct arena *arena, const struct operation *undo, const struct 
 static void undo_grant(struct apply *apply, const struct operation_result *granted, uint64_t index)
 {
     const struct operation *undo = operation_by_name(slice_text(granted->operation->undo));
-    run(apply, undo, undo_args(apply->arena, undo, granted->shape, granted->data, index));
+    run_internally(apply, undo, undo_args(apply->arena, undo, granted->shape, granted->data, index));
 }
 
 bool offer_take_back(struct apply *apply, uint64_t index)

@@ -30,7 +30,7 @@ static bool begin(struct listing *listing, struct apply *apply, struct slice nam
 
 /* Whether the member is eligible and has an address without characters that would break an export format.
  * Control characters need no check, because no string field accepts them. */
-static bool is_reached(const struct member *member, uint64_t now_ms)
+static bool is_exportable(const struct member *member, uint64_t now_ms)
 {
     bool plain = member->address.size > 0;
     for (size_t i = 0; i < member->address.size; i++)
@@ -43,7 +43,7 @@ static bool next(struct listing *listing)
     while (member_next(&listing->group, MEMBER_ALIVE, &listing->from, &listing->member)) {
         listing->more = listing->scanned++ == SCANNED_MAX;
         if (listing->more) return false;
-        if (!is_reached(&listing->member, listing->group.apply->time_ms)) continue;
+        if (!is_exportable(&listing->member, listing->group.apply->time_ms)) continue;
         listing->more = listing->listed++ == LISTED_MAX;
         return !listing->more;
     }
