@@ -1,5 +1,6 @@
-/* Operations 400 to 419. Rows: access.h. A token is made by the node that takes the request, which keeps only
- * its digest (FIELD_SECRET). */
+/* The operations on access control, policies and access tokens. Their codes are 400 to 413, 418 and 419,
+ * and access.h describes the rows. The node that receives a request generates the token's secret, and only
+ * the digest of the secret reaches the log and the rows (FIELD_SECRET). */
 #include "coord/primitive/auth.h"
 
 #include "base/check.h"
@@ -19,7 +20,7 @@ static void senseless(struct apply *apply, struct slice why)
     apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
 }
 
-/* --- on and off --- */
+/* --- enabling and disabling access control --- */
 
 static void begin(struct apply *apply, const void *args)
 {
@@ -151,7 +152,7 @@ static void policy_list(struct apply *apply, const void *args)
 
 struct token {
     struct slice name;
-    struct slice token; /* in arguments its digest */
+    struct slice token; /* in arguments, the digest of the secret */
     struct list policies;
     uint64_t ttl_ms, grace_ms, created_ms, expires_ms, rotated_ms, grace_ends_ms;
     struct slice by;
@@ -285,8 +286,9 @@ static uint64_t configured_ttl_ms(const struct token_row *row)
     return row->ttl_ms || !row->expires_ms ? row->ttl_ms : row->expires_ms - row->created_ms;
 }
 
-/* Without a ttl the configured lifetime starts again. It ends with the caller's own token at the latest,
- * unless that would shorten the token's life: such a request is rejected. */
+/* If the request has no ttl, the configured lifetime starts again, but it ends no later than the caller's
+ * own credential. If that cap would shorten the token's remaining life, it is not applied, and
+ * token_rotate then rejects the request. */
 static uint64_t expiry_after_rotation(struct apply *apply, const struct token *args,
                                       const struct token_row *row)
 {

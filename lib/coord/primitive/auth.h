@@ -1,13 +1,14 @@
-/* Access control as clients see it: policies, tokens, and turning it on and off. What they allow: access.h.
- */
+/* The access control API: policies, access tokens, and enabling and disabling access control. access.h
+ * decides what a policy allows. */
 #ifndef COORDD_COORD_PRIMITIVE_AUTH_H
 #define COORDD_COORD_PRIMITIVE_AUTH_H
 
 #include "coord/operation.h"
 
-enum { AUTH_CODE = 13, AUTH_ADMINS_CODE = 419 /* the operation auth.admins */ };
+enum { AUTH_CODE = 13, AUTH_ADMINS_CODE = 419 /* the code of the operation auth.admins */ };
 
-/* A node that was started with an admin token proposes it. */
+/* The arguments of auth.begin, which enables access control. A node that was started with an admin token
+ * proposes this command. */
 struct auth_begin_args {
     uint8_t nothing;
 };

@@ -5,13 +5,13 @@
 
 #include "coord/access.h"
 
-/* Whether the caller's own rules cover all of these (struct access_rule). */
+/* Returns whether the caller's own rules cover all of `rules`, a list of struct access_rule. */
 bool auth_may_grant_rules(struct apply *apply, struct list rules);
-/* Whether the caller has the policy, or manages the policy and has all the rights in it. */
+/* Returns whether the caller has the policy, or manages the policy and has all the rights in it. */
 bool auth_may_grant_policy(struct apply *apply, struct slice policy);
-/* When the caller's own credential expires; 0 means never. */
+/* Returns when the caller's own credential expires, or 0 if it never does. */
 uint64_t auth_latest_expiry_ms(const struct apply *apply);
-/* Whether the caller may issue a secret that expires at that time; 0 means never. */
+/* Returns whether the caller may issue a secret that expires at `expires_ms`, where 0 means never. */
 bool auth_may_grant_until(struct apply *apply, uint64_t expires_ms);
 
 #endif

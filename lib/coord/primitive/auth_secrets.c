@@ -72,7 +72,8 @@ struct slice secrets_rotate(struct apply *apply, struct slice name, struct token
 uint64_t secrets_grace_end_ms(const struct token_row *row)
 {
     if (row->secrets.count < 2) return 0;
-    struct token_secret previous = secret_at(row, row->secrets.count - 2); /* No older one outlives it. */
+    /* No older secret stays valid for longer than this one. */
+    struct token_secret previous = secret_at(row, row->secrets.count - 2);
     return previous.retired ? 0 : previous.until_ms;
 }
 

@@ -14,13 +14,13 @@
  * Returns an empty string, or the reason why nothing was changed. */
 struct slice secrets_rotate(struct apply *apply, struct slice name, struct token_row *row,
                             struct slice digest, uint64_t grace_ms);
-/* When the last old secret stops being valid; 0 if none is valid. */
+/* Returns when the last old secret stops being valid, or 0 if no old secret is valid. */
 uint64_t secrets_grace_end_ms(const struct token_row *row);
-/* Ends grace periods. Returns false if the timer is not one of this file. */
+/* Handles the timer that ends a grace period. Returns false if the tag belongs to a token's expiry timer. */
 bool secrets_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 /* Deletes the credentials and the timer of a token that is being revoked. */
 void secrets_delete(struct apply *apply, struct slice name, const struct token_row *row);
-/* Aborts unless every secret leads to the token, and returns how many there are. */
+/* Aborts unless the credential row of every secret names the token. Returns the number of secrets. */
 size_t secrets_check(struct rows *rows, struct slice name, const struct token_row *row);
 
 #endif

@@ -1,4 +1,4 @@
-/* Operation code 67. */
+/* Declares the operation backup.get, whose code is 67. */
 #include "coord/primitive/backup.h"
 
 struct backup_args {

@@ -1,12 +1,14 @@
-/* GET /v1/snapshot: all rows of a node as a file. It is no operation of the state machine: the node that has
- * the client writes it (coordd/node/disk/backups.c). So it stands in no log, in no transaction and in no level of
- * the cluster, and is not among `primitives`; only the api routes it beside them. */
+/* GET /v1/snapshot returns all rows of a node as a backup file. The state machine does not run this
+ * operation: the node that has the client's connection writes the file (coordd/node/disk/backups.c). The
+ * operation therefore never appears in the log or in a transaction, and needs no cluster feature level. It
+ * is not listed in `primitives`, so the API routes it separately. */
 #ifndef COORDD_COORD_PRIMITIVE_BACKUP_H
 #define COORDD_COORD_PRIMITIVE_BACKUP_H
 
 #include "coord/operation.h"
 
-extern const struct operation *const operation_backup; /* read like a QUERY, but without an apply */
+/* This operation is a query, but it has no `apply` function. */
+extern const struct operation *const operation_backup;
 extern const struct primitive backup_primitive;
 
 #endif

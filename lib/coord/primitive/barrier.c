@@ -1,8 +1,12 @@
-/* Barriers: all go on when the last has come, and when the last has left. Operation codes 300 to 319.
+/* Double barriers: all parties proceed when the last one has entered, and again when the last one has
+ * left. The operation codes are 300 to 319.
  *
- * Row: KEY_BARRIER name -> barrier. The next round gathers while one goes on, and begins when nobody is
- * inside any more. Who enters again has left. When one dies all are told: who waits at once, who is inside
- * when it leaves. */
+ * A barrier is stored in the row KEY_BARRIER name. Parties can gather for the next round while a round is
+ * in progress, and the next round begins when no party is inside any more. A party that enters again
+ * implicitly leaves its previous round.
+ *
+ * When a party dies, the barrier breaks. Parties that are waiting are notified immediately, and parties
+ * that are inside are notified when they leave. */
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/primitive/blocked_request.h"
@@ -13,7 +17,8 @@ enum barrier_event { BARRIER_CHANGED = 1, BARRIER_OPENED, BARRIER_BROKE };
 
 struct person {
     struct slice id, by;
-    uint64_t since_ms, request, lease; /* request: that waits to enter */
+    /* `request` is the log index of the party's enter request while that request waits. */
+    uint64_t since_ms, request, lease;
     bool inside;
 };
 static const struct field person_fields[] = {
@@ -30,7 +35,7 @@ struct barrier {
     struct simple_object small;
     uint64_t parties, token, ended, broken, lease, expires_in_ms;
     struct slice broken_by;
-    struct list people; /* those inside come first */
+    struct list people; /* struct person; the parties that are inside come first */
 };
 static const struct field barrier_fields[] = {
     SIMPLE_NAME(1, "of the barrier"),
@@ -59,14 +64,15 @@ SIMPLE_KEPT(KEY_BARRIER, KEY_BARRIER_KEPT, BARRIER_KEPT_MAX, is_idle);
 SIMPLE_KIND(barrier, "/barriers/", "barriers", state_record, KEY_BARRIER, .kept = &kept);
 static const struct operation operations[4];
 
-/* A party that is inside has a lease, and one that waits has a request. */
+/* Returns whether the caller owns the party, and responds with an error if it does not. A party that is
+ * inside has a lease, and a party that waits has a request. */
 static bool is_own(struct apply *apply, const struct person *person)
 {
     return access_is_own(apply, person->by,
                          person->request ? person->request : person->lease >> LEASE_ENTRY_BITS);
 }
 
-/* The one of that name; with `request` the one who waits by it. */
+/* Finds the party that waits with `request`, or the party with that ID if `request` is 0. */
 static struct person *find(const struct barrier *barrier, struct slice id, uint64_t request)
 {
     struct person *people = barrier->people.items;
@@ -81,8 +87,9 @@ static bool gathers(const struct barrier *barrier)
     return barrier->people.count && !people[barrier->people.count - 1].inside;
 }
 
-/* One leaves, or NULL, and one comes, or NULL. When nobody is inside any more the round is over, and the next
- * one may begin. A token is the index of an entry, which gives it once. */
+/* Removes the party `leaves` and adds the party `comes`; either may be NULL. When no party is inside any
+ * more, the round has ended and the next round may begin. A round's token is the index of the log entry,
+ * so one entry can begin only one round. */
 static void change(struct apply *apply, struct barrier *barrier, const struct person *leaves,
                    const struct person *comes)
 {
@@ -149,7 +156,8 @@ static const struct field enter_fields[] = {
 };
 static const struct record enter_record = RECORD("barrier_enter", barrier_args, enter_fields);
 
-/* True: it is inside. Else the request waits, or is answered. */
+/* Adds the party of a new enter request. Returns true if the party is now inside. Otherwise the request is
+ * waiting or has received a response. */
 static bool come(struct apply *apply, const struct barrier_args *args)
 {
     struct barrier barrier;
@@ -157,7 +165,8 @@ static bool come(struct apply *apply, const struct barrier_args *args)
     simple_load(apply, &kind, args->name, &barrier);
     struct person *before = find(&barrier, args->id, 0);
     if (before && !is_own(apply, before)) return false;
-    if (before && before->inside && barrier.token == barrier.broken) { /* it has still to be told */
+    /* First report that its round broke. */
+    if (before && before->inside && barrier.token == barrier.broken) {
         leave(apply, &(struct barrier_args){.name = args->name, .id = args->id, .token = barrier.token});
         return false;
     }
@@ -170,7 +179,8 @@ static bool come(struct apply *apply, const struct barrier_args *args)
     barrier.parties = args->parties;
     change(apply, &barrier, before, &me);
     bool inside =
-        find(&barrier, args->id, 0)->inside; /* it may open for others, who waited for this one to leave */
+        /* The barrier may have opened only for other parties, which were waiting for this party to leave. */
+        find(&barrier, args->id, 0)->inside;
     if (!inside && !simple_later(apply, &kind, &operations[OP_ENTER], args, OUTCOME_BARRIER_CLOSED, &barrier))
         return false;
     if (before) blocked_request_replace(apply, &operations[OP_ENTER], args->name, before->request);
@@ -197,12 +207,15 @@ static void enter(struct apply *apply, const void *arguments)
         barrier.lease = barrier.expires_in_ms = me->lease;
         simple_answer(apply, &kind, OUTCOME_CREATED, &barrier);
     } else if (!simple_later(apply, &kind, &operations[OP_ENTER], args, OUTCOME_BARRIER_CLOSED, &barrier)) {
-        change(apply, &barrier, me, NULL); /* nobody else can do more by that */
+        /* Removing a waiting party cannot unblock any other request, so none is retried. */
+        change(apply, &barrier, me, NULL);
         simple_save(apply, &kind, &barrier, BARRIER_CHANGED);
     }
 }
 
-/* Somebody has gone. Who waited and only lost its node may come again: then the others wait on. */
+/* Removes a party whose lease or wait has ended. This breaks the barrier, unless the party was only
+ * waiting and may return (its wait timed out or it lost its node). In that case the other parties continue
+ * to wait. */
 static void lose(struct apply *apply, struct barrier *barrier, const struct person *person, bool returns)
 {
     bool breaks = person->inside || !returns;

@@ -9,11 +9,12 @@
 #include "coord/primitive/txn.h"
 #include "coord/primitive/waiters.h"
 
-enum { REDO_CODE = 20, REDONE_MAX = 1000 /* in one entry; the rest is deferred */ };
+enum { REDO_CODE = 20, REDONE_MAX = 1000 /* per pass; the rest is deferred */ };
 
 struct redo_row {
-    uint64_t lease, session; /* that the request named, 0: none; of the node that has its client */
-    struct list operation;   /* one struct operation_item */
+    /* `lease` is the lease that the request named, or 0. `session` is the session of the client's node. */
+    uint64_t lease, session;
+    struct list operation; /* one struct operation_item */
 };
 static const struct field row_fields[] = {
     FIELD(1, LEASE, redo_row, lease, "lease"),
@@ -22,7 +23,7 @@ static const struct field row_fields[] = {
 };
 static const struct record row_record = RECORD("redo_row", redo_row, row_fields);
 
-/* --- the line --- */
+/* --- the queue --- */
 
 static struct key line_of(const struct operation *operation, struct slice name)
 {
@@ -33,7 +34,8 @@ static struct key line_of(const struct operation *operation, struct slice name)
     return key;
 }
 
-/* One that waits; `tag`, its row's key without the kind, is also how it is attached and waits. */
+/* A blocked request, loaded from its row. `tag` is the row's key without the kind byte. The same tag
+ * identifies the request's lease attachments and its wait. */
 struct standing {
     struct apply *apply;
     struct slice tag, name;
@@ -42,9 +44,9 @@ struct standing {
     const struct operation_item *item;
 };
 
-enum { HEAD = 2, PLACE = 8 /* bytes: the operation's code, the entry index */ };
+enum { HEAD = 2, PLACE = 8 /* sizes of a tag's operation code and log index */ };
 
-/* False: it waits no more. */
+/* Returns false if the request is no longer waiting. */
 static bool load(struct standing *standing, struct apply *apply, struct slice tag)
 {
     struct key key = key_of(KEY_BLOCKED_REQUEST);
@@ -110,9 +112,10 @@ void blocked_request_replace(struct apply *apply, const struct operation *operat
     apply_answer_to(apply, request, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
 }
 
-/* --- doing it again --- */
+/* --- retrying --- */
 
-/* Work that is done at most once is lost with the lease, not free again. */
+/* Returns whether the request is for at-most-once work. When its lease expires, such work is permanently
+ * lost instead of becoming available again. */
 static bool ends_for_good(const struct standing *standing)
 {
     const struct field *field = record_field(standing->item->operation->args, SLICE("at_most_once"));
@@ -133,7 +136,7 @@ static void answer(const struct standing *standing, const struct operation_resul
         apply_answer_to(standing->apply, standing->request, result->outcome, result->shape, result->data);
 }
 
-/* It cannot be granted anything any more. */
+/* Ends the wait of a request that can no longer be granted anything, and notifies its primitive. */
 static void end(const struct standing *standing, enum outcome outcome)
 {
     const struct operation *operation = standing->item->operation;
@@ -153,7 +156,8 @@ static bool do_again(const struct standing *standing, bool over)
     struct apply *apply = standing->apply;
     struct blocked_request redo = {standing->request, over};
     struct operation_result result;
-    struct apply now = *apply; /* who asks in this entry is somebody else */
+    /* The current log entry has a different caller, whose state is restored below. */
+    struct apply now = *apply;
     bool replayed;
     apply->redo = &redo;
     apply->origin = standing->row.session;
@@ -167,16 +171,16 @@ static bool do_again(const struct standing *standing, bool over)
     apply->restricted = now.restricted;
     apply->settled = now.settled;
     if (!answered) return false;
-    leave(standing); /* after it: perhaps the last attachment of its lease */
+    leave(standing); /* This must follow the run, because it may remove the last attachment of the lease. */
     answer(standing, &result);
     return true;
 }
 
-/* One pass through a line. When a pass ends a dead waiter, the waiter's primitive may change its object and
- * call blocked_request_retry. Those new passes run before the interrupted pass continues. They are kept on an explicit
- * stack, because recursion would go one level deeper for every dead waiter. */
+/* One pass through a queue. When a pass ends a dead waiter, the waiter's primitive may change its object
+ * and call blocked_request_retry. Those new passes run before the interrupted pass continues. They are
+ * kept on an explicit stack, because recursion would go one level deeper for every dead waiter. */
 struct redo_pass {
-    struct slice line, place; /* place: of the last waiter that the pass visited */
+    struct slice line, place; /* `place` is the position of the last waiter that the pass visited. */
     int done;
     struct redo_pass *next;
 };
@@ -226,7 +230,7 @@ void blocked_request_retry(struct apply *apply, const struct operation *operatio
     go_on(apply, slice_skip(key_slice(&key), 1));
 }
 
-/* --- ends of waits --- */
+/* --- the end of a wait --- */
 
 static void go_on_behind(const struct standing *standing)
 {

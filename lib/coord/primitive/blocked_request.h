@@ -1,30 +1,38 @@
-/* Requests that cannot be done yet: they wait as they came, and are done again when their object changes. So
- * an operation says once what it does, and of waiting only that it cannot be done.
+/* Blocked requests are requests that cannot succeed yet. Each is stored with its original arguments and is
+ * run again when its object changes. An operation therefore needs no separate code for waiters: it only
+ * calls blocked_request_wait when it cannot proceed.
  *
- * Those that wait for the same operation on the same object stand in line: they are done again in the order
- * in which they came, up to the first that still cannot be.
+ * Requests for the same operation on the same object form a FIFO queue. They are retried in order, up to
+ * the first request that is still blocked.
  *
- * Row: KEY_BLOCKED_REQUEST operation's code, name 0, entry index -> redo_row. It is attached to the lease that the
- * request named and to the session of its node (waiters.h), and its request waits. */
+ * Row:
+ *     KEY_BLOCKED_REQUEST operation code, name 0, log index -> struct blocked_row
+ *
+ * The request is registered as a wait. It is also attached to the lease that it named and to the session
+ * of its node (waiters.h). */
 #ifndef COORDD_COORD_PRIMITIVE_BLOCKED_REQUEST_H
 #define COORDD_COORD_PRIMITIVE_BLOCKED_REQUEST_H
 
 #include "coord/apply.h"
 
-/* The request in hand is not new. */
+/* Describes the blocked request that is being run again. `struct apply` points to it during the retry. */
 struct blocked_request {
-    uint64_t request; /* the entry in which it came */
-    bool over;        /* its wait is: it is answered now */
+    uint64_t request; /* the index of the log entry that contained the request */
+    bool over;        /* The wait has timed out, so the request must receive a response now. */
 };
 
-/* The request in hand waits, if it may, and goes on waiting if it has; true: nothing is to be answered. Else
- * it is refused, with facts that are its operation's `refusal`. Before anything is changed. */
+/* Blocks the current request if it is allowed to wait, or keeps it blocked if this is a retry. Returns
+ * true in both cases, and the caller must not respond. Otherwise the function responds with an error and
+ * returns false. The error is normally `refusal` with `facts`, which must match the operation's `refusal`
+ * record. Call this function before changing any state. */
 bool blocked_request_wait(struct apply *apply, const struct operation *operation, struct slice name,
                           const void *args, enum outcome refusal, const void *facts);
-/* The object has changed: whatever waits for that operation on it may be done by now. A primitive's
- * wait_ended must call this last, because the line may be served only after wait_ended has returned. */
+/* Retries the requests that wait for `operation` on the object, after the object has changed. A
+ * primitive's wait_ended must call this last, because the queue may be served only after wait_ended has
+ * returned. */
 void blocked_request_retry(struct apply *apply, const struct operation *operation, struct slice name);
-/* The request of that entry, if there is one, leaves the line: it is told that another took its place. */
+/* Removes the request with the log index `request` from the queue, if it is there, because a newer request
+ * replaces it. The old request fails with OUTCOME_WAIT_BROKEN_OFF. */
 void blocked_request_replace(struct apply *apply, const struct operation *operation, struct slice name,
                              uint64_t request);
 

@@ -1,20 +1,21 @@
-/* Circuit breakers that all callers of a service share. Operation codes 340 to 359.
+/* Circuit breakers that all callers of a service share. The operation codes are 340 to 359.
  *
- *     closed    -- too many of the calls fail -->      open, for open_for
- *     open      -- somebody asks when that is over --> half-open: some probes are let through
- *     half-open -- all of them went well -->           closed
- *     half-open -- one failed -->                      open again
+ *     closed    -> open       when too many calls fail; the breaker stays open for `open_for`
+ *     open      -> half-open  on the first request after `open_for`; a few probe calls are admitted
+ *     half-open -> closed     when all probes have succeeded
+ *     half-open -> open       when a probe fails
  *
- * Calls are counted by halves of the window: those of this half and of the one before. Each state has a
- * token: who asks is told it, and a report with that of an earlier state counts no more. Probes of which
- * nobody reports are let through again after open_for. */
+ * Calls are counted in buckets of half a window, and the failure rate covers the current and the previous
+ * bucket. Every state change creates a new token, which breaker.ask returns. A report that carries the
+ * token of an earlier state is ignored. If a probe is not reported within `open_for`, another probe is
+ * admitted in its place. */
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/simple_object.h"
 
 enum { BREAKER_CODE = 26, SPAN_MAX_MS = 24 * 3600 * 1000, CALLS_MAX = 1000000, BREAKERS_KEPT_MAX = 10000 };
-enum { PROBED_MS = 1000 /* ask again after that, while the probes are under way */ };
-enum state { CLOSED = 1, OPEN, HALF_OPEN, SET }; /* events, too */
+enum { PROBED_MS = 1000 /* the longest retry delay while probes are in flight */ };
+enum state { CLOSED = 1, OPEN, HALF_OPEN, SET }; /* These values are also the event codes. */
 static const char *const states[] = {"closed", "open", "half_open", NULL};
 struct settings {
     uint64_t window_ms, percent, requests, open_for_ms, probes;
@@ -25,9 +26,10 @@ struct breaker {
     struct simple_object small;
     struct settings settings;
     uint64_t state, token;
-    uint64_t until_ms;                                 /* open; half-open: the probes have that long */
-    uint64_t half, good, bad, good_before, bad_before; /* calls of this half, and of the one before */
-    uint64_t given;                                    /* probes that were let through */
+    uint64_t until_ms; /* The end of the open state, or the deadline of the probes in the half-open state. */
+    /* The number of the current bucket, and the call counts of that bucket and of the previous one. */
+    uint64_t half, good, bad, good_before, bad_before;
+    uint64_t given; /* the number of probes admitted */
     uint64_t retry_after_ms, ok, failed;
 };
 static const struct field breaker_fields[] = {
@@ -173,14 +175,15 @@ static const struct field put_fields[] = {
 };
 static const struct record put_record = RECORD("breaker_put", breaker, put_fields);
 
-/* Probes begin anew: there may be fewer of them now. */
+/* A half-open breaker restarts its probes, because the new settings may allow fewer of them. */
 static void put(struct apply *apply, const void *arguments)
 {
     const struct breaker *args = arguments;
     struct breaker breaker;
     simple_load(apply, &kind, args->small.name, &breaker);
     breaker.settings = args->settings;
-    if (rule_holds(apply, RULE_BREAKERS_TURNED)) breaker.small.revision = apply->index; /* it has settings */
+    /* A revision of 0 would make `refresh` replace the new settings with the defaults. */
+    if (rule_holds(apply, RULE_BREAKERS_TURNED)) breaker.small.revision = apply->index;
     if (args->state || breaker.state == HALF_OPEN)
         turn(apply, &breaker, args->state ? (enum state)args->state : HALF_OPEN);
     simple_save(apply, &kind, &breaker, SET);

@@ -1,6 +1,7 @@
-/* Operations on the cluster itself: who its members are, who leads. They are no commands of the state
- * machine; the leader's node does them (coordd/node/cluster/members.c) and other nodes pass them on to it. Here stand
- * their tables. One is a command: the leader's own, by which the cluster's level rises (coord/level.h). */
+/* Operations on the cluster itself, such as changing its members and transferring leadership. This
+ * primitive only declares them. They are not commands of the state machine: the leader's node executes
+ * them (coordd/node/cluster/members.c), and other nodes forward them to the leader. The exception is the
+ * command that the leader proposes to raise the cluster feature level (coord/level.h). */
 #ifndef COORDD_COORD_PRIMITIVE_CLUSTER_H
 #define COORDD_COORD_PRIMITIVE_CLUSTER_H
 
@@ -11,19 +12,20 @@ struct cluster_get_args {
 };
 struct cluster_member {
     struct slice name, id /* 16 hex digits */, role /* "leader", "follower", "learner", "observer" */, peer;
-    bool healthy; /* answered the leader within an election timeout */
+    bool healthy; /* The member responded to the leader within an election timeout. */
     uint64_t match_index, lag, silent_ms;
-    struct slice link; /* "up", or why there is no link */
+    struct slice link; /* "up", or the reason why there is no connection */
     struct slice version;
-    uint64_t level;                           /* the most that it can do (level.h); 0: not known */
-    uint64_t clock_ahead_ms, clock_behind_ms; /* when its clock is wrong; else 0 */
+    /* The highest cluster feature level that the member supports (level.h), or 0 if it is unknown. */
+    uint64_t level;
+    uint64_t clock_ahead_ms, clock_behind_ms; /* the member's clock skew if its clock is wrong; otherwise 0 */
 };
 struct cluster_view {
     struct slice cluster_id, leader;
     uint64_t term, commit_index, change_index;
     struct list members; /* struct cluster_member */
-    struct slice note;   /* what is to be known of the node that answers */
-    uint64_t level;      /* of the cluster; 0: from a leader that knows no levels */
+    struct slice note;   /* a remark about the node that responds */
+    uint64_t level;      /* the cluster feature level; 0 if the leader predates levels */
     bool access_control;
 };
 
@@ -43,7 +45,7 @@ struct cluster_add_args {
 struct cluster_name_args {
     struct slice name;
 };
-struct cluster_changed { /* the member as it now is; a removed one with role "removed" */
+struct cluster_changed { /* The member after the change. A removed member has the role "removed". */
     struct slice name, id, role, peer;
     uint64_t change_index;
 };

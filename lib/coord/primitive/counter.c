@@ -1,6 +1,7 @@
-/* Counters: numbers that many add to, within bounds. Operation codes 260 to 279.
+/* Counters: shared integers that clients add to atomically, with optional bounds. The operation codes are
+ * 260 to 279.
  *
- * Row: KEY_COUNTER name -> counter. One that was never counted is 0. */
+ * A counter is stored in the row KEY_COUNTER name. A counter without a row has the value 0. */
 #include "coord/primitive/simple_object.h"
 
 enum { COUNTER_CODE = 21 };
@@ -49,7 +50,7 @@ static void add(struct apply *apply, const void *arguments)
     const struct add_args *args = arguments;
     struct counter counter;
     simple_load(apply, &kind, args->name, &counter);
-    int64_t value = counter.value + args->by; /* both are far from the limits of the type */
+    int64_t value = counter.value + args->by; /* The limits of both fields keep this sum from overflowing. */
     if (value < args->min || value > args->max)
         simple_answer(apply, &kind, OUTCOME_OUT_OF_BOUNDS, &counter);
     else

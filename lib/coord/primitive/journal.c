@@ -1,4 +1,4 @@
-/* Operation codes 380 to 399. */
+/* Adds entries to the journal and lists them. The operation codes are 380 to 399. */
 #include "coord/primitive/journal.h"
 
 #include "base/check.h"
@@ -10,13 +10,13 @@
 #include "coord/primitive/watch.h"
 
 enum {
-    LOOKS_MAX = 1000,       /* for the same note */
+    LOOKS_MAX = 1000,       /* the number of recent entries that are searched for a duplicate of a note */
     PAGE_BYTES = 256 * 1024 /* A page ends when the arguments of its entries have reached this size. */
 };
 
 static const char *const kind_choices[] = {"leader", "member", "level", "disk", "backup", "action", NULL};
 
-/* The arguments of journal.note are those behind the first. */
+/* The arguments of journal.note are all of these fields except the first. */
 static const struct field entry_fields[] = {
     FIELD(1, UINT, journal_entry, revision, "revision", .about = "of the entry in which it was written down"),
     FIELD(2, TIME, journal_entry, time_ms, "time",
@@ -97,7 +97,8 @@ void journal_access_enabled(struct apply *apply)
                                                .detail = SLICE("a node started with an admin token")});
 }
 
-/* A node that cannot tell whether its note was taken, since leaders changed, gives it again. */
+/* Returns whether the journal already has this entry. After a leader change, a node may not know whether
+ * its note was committed, so it proposes the note again. */
 static bool is_there(struct apply *apply, const struct journal_entry *entry)
 {
     uint64_t number = UINT64_MAX;
@@ -156,7 +157,7 @@ static const struct record journal_record = RECORD("journal", journal, journal_f
 
 /* Merges the histories, newest entry first. */
 struct reader {
-    uint64_t next[HISTORY_COUNT]; /* the number of the next entry of each history; 0: it has no more */
+    uint64_t next[HISTORY_COUNT]; /* the number of the next entry of each history, or 0 at its end */
 };
 
 static struct reader reader_before(struct apply *apply, const struct list_args *args, uint64_t number)

@@ -1,8 +1,8 @@
-/* The journal: what happened to the cluster itself, and the audit trail of the actions that need `manage` or
- * `operate`. GET /v1/events lists it. Changes of objects are in the history instead (event.h).
+/* The journal records events of the cluster itself, and the audit trail of the actions that need `manage`
+ * or `operate`. GET /v1/events lists it. Changes of objects are in the event history instead (event.h).
  * journal_rows.h describes the rows, and how long entries are kept.
  *
- * There is no journal below level 3: what is added then is not kept. */
+ * Below cluster feature level 3 there is no journal, and added entries are discarded. */
 #ifndef COORDD_COORD_PRIMITIVE_JOURNAL_H
 #define COORDD_COORD_PRIMITIVE_JOURNAL_H
 
@@ -10,35 +10,35 @@
 
 enum { JOURNAL_CODE = 12, JOURNAL_KEPT = 10000, JOURNAL_TEXT_MAX = 500, JOURNAL_ARGUMENTS_MAX = 1280 * 1024 };
 
-/* For ever: append. */
+/* These values are stored in rows: append only. */
 enum journal_kind {
-    JOURNAL_LEADER = 1, /* who leads the cluster, and why another one does now */
-    JOURNAL_MEMBER,     /* added, removed, moved, promoted */
-    JOURNAL_LEVEL,      /* of the cluster (level.h) */
-    JOURNAL_DISK,       /* of a member: full, slow, well again */
-    JOURNAL_BACKUP,     /* taken, or restored */
-    JOURNAL_ACTION,     /* of somebody who took from others, removed, or changed how things are */
+    JOURNAL_LEADER = 1, /* The cluster has a new leader; the entry gives the reason. */
+    JOURNAL_MEMBER,     /* A member was added, removed, moved or promoted. */
+    JOURNAL_LEVEL,      /* The cluster feature level changed (level.h). */
+    JOURNAL_DISK,       /* A member's disk became full or slow, or recovered. */
+    JOURNAL_BACKUP,     /* A backup was taken or restored. */
+    JOURNAL_ACTION,     /* A client overrode other clients, deleted something or changed settings. */
     JOURNAL_KINDS = JOURNAL_ACTION
 };
 
-/* Texts that are not known are empty; those that are too long are cut. */
+/* Unknown strings are empty, and long strings are truncated. Fields marked ACTION apply to JOURNAL_ACTION. */
 struct journal_entry {
     uint64_t kind;
-    struct slice path;      /* of the object: "/locks/deploy", "/cluster/members/n1", "/cluster" */
-    struct slice operation; /* ACTION: "lock.break" */
-    struct slice by;        /* ACTION: the identity */
-    struct slice address;   /* ACTION: of the client */
-    struct slice reason;    /* ACTION: as given; of others a word for programs: "disk_full" */
-    struct slice request;   /* ACTION: id by which other systems know the request */
-    struct slice detail;    /* a sentence for people */
-    uint64_t revision;      /* journal_add knows it */
-    uint64_t time_ms;       /* of entries, when it happened; 0 or later: now */
-    uint64_t noted_ms;      /* the same as it was given: a note that comes twice is known by it */
-    struct slice arguments; /* ACTION: from journal_arguments */
-    uint64_t account;       /* ACTION: of the identity (access.h); 0: the account that `by` names */
+    struct slice path;      /* the affected object: "/locks/deploy", "/cluster/members/n1", "/cluster" */
+    struct slice operation; /* ACTION: the operation's name, such as "lock.break" */
+    struct slice by;        /* ACTION: the caller's identity */
+    struct slice address;   /* ACTION: the client's address */
+    struct slice reason;    /* the client's reason for an action; otherwise a code such as "disk_full" */
+    struct slice request;   /* ACTION: the ID under which other systems know the request */
+    struct slice detail;    /* a human-readable sentence */
+    uint64_t revision;      /* set by journal_add */
+    uint64_t time_ms;       /* when it happened, in entry time; 0 or a future time means now */
+    uint64_t noted_ms;      /* `time_ms` as it was given, which identifies a duplicate note */
+    struct slice arguments; /* ACTION: the result of journal_arguments */
+    uint64_t account;       /* ACTION: the identity's account (access.h); 0 derives it from `by` */
 };
 
-/* Something happened in this entry. */
+/* Appends an entry to the journal as part of the current log entry, and emits an event for it. */
 void journal_add(struct apply *apply, const struct journal_entry *entry);
 /* Records that access control was turned on, which no client requests. */
 void journal_access_enabled(struct apply *apply);
@@ -47,7 +47,7 @@ void journal_access_enabled(struct apply *apply);
 struct slice journal_arguments(struct arena *arena, uint64_t level, const struct operation *operation,
                                const void *args);
 
-/* The command by which nodes tell of themselves; its arguments are a journal_entry. */
+/* The command with which a node reports its own events. Its arguments are a struct journal_entry. */
 extern const struct operation *const operation_journal_note;
 extern const struct primitive journal_primitive;
 

@@ -18,7 +18,7 @@ enum {
     PREFIX_SIZE = 3,     /* KEY_AUDIT, the history and the kind of row */
     WEIGHT_BYTES = 1024, /* An entry weighs one more for each 1024 bytes of its arguments. */
     GROUP_OPERATION_MAX = 64,
-    GROUP_IDENTITY_MAX = 400 /* Longer identities that begin alike share a group. */
+    GROUP_IDENTITY_MAX = 400 /* Identities that have this many first bytes in common share a group. */
 };
 
 /* --- keys --- */
@@ -81,7 +81,7 @@ static void add_sized(struct key *key, struct slice text, size_t max)
     key_bytes(key, text);
 }
 
-/* The part of a key that names the entry's group. No group is a prefix of another. */
+/* Returns the part of a row key that names the entry's group. No group is a prefix of another. */
 static struct key group_of(const struct journal_entry *entry)
 {
     struct key group = {0};
@@ -140,7 +140,7 @@ static uint64_t weight_of(const struct journal_entry *entry)
     return 1 + entry->arguments.size / WEIGHT_BYTES;
 }
 
-/* How many entries the ring has if its numbers are consecutive. */
+/* Returns how many entries the ring has if its numbers are consecutive. */
 static uint64_t implied_count(uint64_t last_number)
 {
     return last_number < JOURNAL_KEPT ? last_number : JOURNAL_KEPT;

@@ -1,6 +1,7 @@
-/* Latches: closed until they were counted down to 0, then open for all. Operation codes 280 to 299.
+/* Countdown latches: a latch is closed until its count reaches 0, and is then open for all clients. The
+ * operation codes are 280 to 299.
  *
- * Row: KEY_LATCH name -> latch. One that nobody has set is closed. */
+ * A latch is stored in the row KEY_LATCH name. A latch that was never set is closed. */
 #include "coord/primitive/simple_object.h"
 #include "coord/primitive/watch.h"
 

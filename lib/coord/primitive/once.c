@@ -1,7 +1,9 @@
-/* Once: work that many could do, and one does. Operation codes 240 to 259.
+/* Run-once work: many clients could do a piece of work, and only one of them does. The operation codes are
+ * 240 to 259.
  *
- * Row: KEY_ONCE name -> once; KEY_ONCE_KEPT (object.h). Who is at it has a lease with the attachment `name`;
- * what is done for some time only has a timer of that name. */
+ * The state is stored in the row KEY_ONCE name, and KEY_ONCE_KEPT orders the rows for eviction (object.h).
+ * Running work is attached to the lease of its worker. Work that may be repeated after a window has a
+ * timer that reopens it. The name is the tag of both the attachment and the timer. */
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/primitive/blocked_request.h"
@@ -97,7 +99,7 @@ static void grant(struct apply *apply, struct once *once, const struct begin_arg
     simple_answer(apply, &kind, OUTCOME_CREATED, once);
 }
 
-/* A token is the index of an entry, which gives it once. */
+/* The fencing token is the index of the log entry, so one entry can grant the same work only once. */
 static void begin(struct apply *apply, const void *arguments)
 {
     const struct begin_args *args = arguments;
@@ -112,7 +114,7 @@ static void begin(struct apply *apply, const void *arguments)
         grant(apply, &once, args);
 }
 
-/* --- the end --- */
+/* --- complete, fail --- */
 
 static void end(struct apply *apply, struct once *once, enum once_state state, enum once_event event)
 {
@@ -140,7 +142,7 @@ static const struct field end_fields[] = {
 static const struct record complete_record = RECORD("once_complete", end_args, end_fields);
 static const struct record fail_record = {"once_fail", sizeof(struct end_args), end_fields, 2};
 
-/* Asked for again, because the answer was lost, it is no error. */
+/* Repeating the request is not an error, because the client may have lost the first response. */
 static void end_work(struct apply *apply, const struct end_args *args, enum once_state state,
                      enum once_event event)
 {
@@ -173,7 +175,7 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, e
     end(apply, &once, once.at_most_once ? ONCE_LOST : ONCE_OPEN, ONCE_ABANDONED);
 }
 
-/* --- again --- */
+/* --- reopening --- */
 
 static void reopen(struct apply *apply, struct once *once)
 {

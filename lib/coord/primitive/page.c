@@ -2,12 +2,12 @@
 
 #include "coord/access.h"
 
-enum { LOOKS_MAX = 10000 /* names for one page, shown or not */ };
+enum { LOOKS_MAX = 10000 /* names inspected per page, whether listed or not */ };
 
 const struct field page_args_fields[3] = {PAGE_PREFIX(1), PAGE_LIMIT(2, "at most that many"),
                                           PAGE_CURSOR(3, 255)};
 
-/* What a key has no room for is longer than any name. */
+/* Appends as much of `text` as fits. Truncation is safe, because no name is as long as a full row key. */
 static void add(struct key *key, struct slice text)
 {
     size_t room = KEY_SIZE_MAX - 1 - key->size;
@@ -31,8 +31,8 @@ struct page *page_new(struct apply *apply, const struct page_args *args, struct 
     return page;
 }
 
-/* Finds the next row. Hidden names count neither as items nor as looks, so the cursor is never one of them.
- */
+/* Finds the next row. Names that the caller may not see count neither as items nor as inspected names, so
+ * the cursor never reveals one of them. */
 static bool seek(struct page *page, struct slice *key)
 {
     struct apply *apply = page->apply;

@@ -1,12 +1,13 @@
-/* A page of a list of named things, in the order of their names: those that begin with a prefix, from behind
- * the last one of the page before. */
+/* Pagination for lists of named objects. A page contains, in name order, the objects whose names start
+ * with a prefix and follow the cursor. The cursor is the last name that the previous page inspected. */
 #ifndef COORDD_COORD_PRIMITIVE_PAGE_H
 #define COORDD_COORD_PRIMITIVE_PAGE_H
 
 #include "coord/apply.h"
 #include "coord/store/key.h"
 
-/* The arguments of a list begin with these; so the fields fit all of them. */
+/* The argument struct of every list operation starts with this struct, so the field macros below fit them
+ * all. */
 struct page_args {
     struct slice prefix, cursor;
     uint64_t limit;
@@ -22,16 +23,16 @@ extern const struct field page_args_fields[3];
         (name), sizeof(struct page_args), page_args_fields, 3                                                \
     }
 
-/* The answer, or its beginning. */
+/* The response of a list operation, or the first member of a larger response struct. */
 struct page {
     struct list items;
     struct slice cursor;
     uint64_t revision;
-    /* page_next: */
+    /* The remaining members are the iteration state of page_next. */
     struct apply *apply;
     struct key prefix, next;
     struct slice last;
-    size_t head; /* of the keys, before the name */
+    size_t head; /* the size of the part of a row key that precedes the name */
     uint64_t limit, looks;
 };
 #define PAGE_ITEMS(place, label, item, phrase)                                                               \
@@ -43,9 +44,9 @@ struct page {
     FIELD(place, UINT, page, revision, "revision", .about = "of the state that was read")
 #define PAGE_FIELDS(label, item, phrase) PAGE_ITEMS(1, label, item, phrase), PAGE_END(2), PAGE_REVISION(3)
 
-/* Of the rows whose keys are `of` and a name, with room for as many items as asked for. */
+/* Starts a page over the rows whose keys are `of` followed by a name. It allocates `args->limit` items. */
 struct page *page_new(struct apply *apply, const struct page_args *args, struct key of, size_t item_size);
-/* The next name: the caller adds an item for it, or does not. False: the page is complete. */
+/* Finds the next name, for which the caller may append an item. Returns false when the page is complete. */
 bool page_next(struct page *page, struct slice *name);
 
 #endif

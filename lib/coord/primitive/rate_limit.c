@@ -1,12 +1,15 @@
-/* Rate limits: token buckets that all clients share. Operation codes 320 to 339.
+/* Rate limiters: token buckets that all clients share. The operation codes are 320 to 339.
  *
- * A bucket holds `burst` tokens, and gets back `rate` of them each `per`, evenly. What was taken is counted
- * in parts: a token is per_ms of them, and each millisecond brings back `rate`; so nothing is rounded away.
- * The newest request says what the limit is.
+ * A bucket holds up to `burst` tokens and refills evenly at `rate` tokens every `per`. To avoid rounding
+ * errors, consumption is counted in parts: one token is per_ms parts, and each millisecond refills `rate`
+ * parts. The most recent request determines the settings.
  *
- * Who waits has its tokens at once, and is answered when they would have been there. So that time is known
- * when it comes: who would wait in vain is refused, nobody overtakes, and an entry that comes late costs
- * nobody anything. What is attached, waits and has a timer is: name 0 time, entry index, session. */
+ * A request that waits reserves its tokens immediately, and receives its response at the time when the
+ * tokens would have become available. That time is known when the request arrives. As a result, a request
+ * that would time out is rejected immediately, no request overtakes another, and a delayed log entry costs
+ * no client any tokens.
+ *
+ * A waiter's attachment, wait and timer all have the tag: name 0, due time, log index, session. */
 #include "base/check.h"
 #include "coord/access_later.h"
 #include "coord/primitive/simple_object.h"
@@ -18,8 +21,8 @@ enum { LIMIT_REACHED = 1 };
 struct limit {
     struct simple_object small;
     uint64_t rate, per_ms, burst;
-    uint64_t used, at_ms; /* parts that were taken and not back yet, then */
-    bool reached;         /* somebody was refused, or had to wait, since it was full */
+    uint64_t used, at_ms; /* `used` parts were consumed and not yet refilled at the time `at_ms`. */
+    bool reached;         /* A request was rejected or had to wait since the bucket was last full. */
     uint64_t left, retry_after_ms;
 };
 static const struct field limit_fields[] = {
@@ -36,7 +39,7 @@ static const struct field limit_fields[] = {
 };
 static const struct record limit_record = RECORD("limit", limit, limit_fields);
 
-/* For who takes so many next. */
+/* Computes the response fields `left` and `retry_after_ms` for a next request that takes `cost` tokens. */
 static void show(struct limit *limit, uint64_t cost)
 {
     uint64_t full = limit->burst * limit->per_ms, wanted = limit->used + cost * limit->per_ms;
@@ -63,7 +66,7 @@ static bool is_full(const void *limit)
 SIMPLE_KEPT(KEY_LIMIT, KEY_LIMIT_KEPT, LIMITS_KEPT_MAX, is_full);
 SIMPLE_KIND(limit, "/limits/", "limits", limit_record, KEY_LIMIT, .kept = &kept, .look = look);
 
-/* --- who waits --- */
+/* --- waiters --- */
 
 static void wait_until(struct apply *apply, struct slice name, uint64_t at_ms)
 {
@@ -101,8 +104,8 @@ static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
     end_wait(apply, tag, OUTCOME_OK);
 }
 
-/* Who has waited as long as it would is a moment before its time, since its request took one to come here: it
- * waits on. */
+/* A wait can time out just before its tokens are due, because the request took some time to reach the log.
+ * Such a request continues to wait. */
 static void wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)
 {
     if (reason == END_TIMEOUT)
@@ -137,14 +140,15 @@ static const struct field take_fields[] = {
 };
 static const struct record take_record = RECORD("limit_take", take_args, take_fields);
 
-/* As many tokens, where each is of another number of parts. */
+/* Converts `parts` from `before` parts per token to `now` parts per token, rounding up. */
 static uint64_t recount(uint64_t parts, uint64_t before, uint64_t now)
 {
     return parts / before * now + (parts % before * now + before - 1) / before;
 }
 
-/* Of another rate as many tokens are missing, but no more than it holds and who waits has. Another burst
- * alone gives nothing back: some may ask with one, and some with another. */
+/* Applies the settings of the request. When the rate changes, the number of consumed tokens stays the
+ * same, but is capped at the new burst plus the tokens that waiters have reserved. A change of only the
+ * burst refills nothing, because clients may use different bursts at the same time. */
 static void adopt(const struct apply *apply, struct limit *limit, const struct take_args *args)
 {
     uint64_t burst = args->burst ? args->burst : args->rate;

@@ -13,18 +13,18 @@
 
 struct retry_scope {
     struct slice by;  /* The identity; empty for the common scope. */
-    uint64_t created; /* As in struct identity. */
-    uint64_t number;  /* It represents the identity in the names of rows; 0 for the common scope. */
+    uint64_t created; /* The log index at which the identity's token was created (struct identity). */
+    uint64_t number;  /* The number that represents the identity in row keys; 0 for the common scope. */
     uint64_t keys, large_bytes;
 };
 
 /* A scope without keys takes the index of the current entry as its number. */
 struct retry_scope retry_scope_load(struct apply *apply, struct slice by, uint64_t created);
 void retry_scope_save(struct apply *apply, const struct retry_scope *scope);
-/* The name under which the key is stored: the key itself in the common scope, and otherwise the key, a zero
- * byte and the scope's number. */
+/* Returns the name under which an idempotency key is stored: the key itself in the common scope, and
+ * otherwise the key, a zero byte and the scope's number. */
 struct slice retry_scope_name(struct arena *arena, const struct retry_scope *scope, struct slice key);
-/* The sums of `keys` and `large_bytes` over all scopes, for the consistency check. */
+/* Returns the sums of `keys` and `large_bytes` over all scopes, for the consistency check. */
 struct retry_scope retry_scope_totals(struct apply *apply);
 
 #endif

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "coord/primitive/blocked_request.h"
 
-enum { LISTED_BYTES = 512 * 1024 /* of rows in one page, and one more */ };
+enum { LISTED_BYTES = 512 * 1024 /* A page ends after the row that exceeds this size. */ };
 
 static const struct field name_fields[] = {SIMPLE_NAME_ARG(1, simple_name_args)};
 const struct record simple_name_record = RECORD("small_name", simple_name_args, name_fields);
@@ -58,7 +58,8 @@ void simple_save(struct apply *apply, const struct simple_kind *kind, void *obje
     struct simple_object *small = object;
     struct key key = key_with(kind->row, small->name);
     small->revision = apply->index;
-    bool is_new = row_put(apply, key_slice(&key), kind->record, object); /* or was forgotten just now */
+    /* The row is also new if the object was evicted after it was loaded. */
+    bool is_new = row_put(apply, key_slice(&key), kind->record, object);
     if (kind->kept && is_new)
         object_keep(apply, kind->kept, small->name);
     else if (kind->kept && kind->kept->idle(apply, small->name))

@@ -1,6 +1,7 @@
-/* Small primitives: each is one file, and each of its objects is one record. That is the row, what GET and
- * lists show, what operations answer and refusals tell, and the data of events; what only the row has is a
- * hidden field. */
+/* A framework for simple primitives, which fit in one file and describe each object with one record. That
+ * record serves as the stored row, as the response of reads, lists and commands, as the details of error
+ * responses, and as the data of events. Fields that only the row needs are marked FIELD_HIDDEN. counter.c
+ * is the shortest example. */
 #ifndef COORDD_COORD_PRIMITIVE_SIMPLE_OBJECT_H
 #define COORDD_COORD_PRIMITIVE_SIMPLE_OBJECT_H
 
@@ -10,9 +11,9 @@
 #include "coord/primitive/object.h"
 #include "coord/primitive/page.h"
 
-struct simple_object { /* every object begins with it */
+struct simple_object { /* The first member of every object's struct. */
     struct slice name;
-    uint64_t revision; /* of its last change; 0: there is no such object */
+    uint64_t revision; /* the revision of the last change; 0 if the object does not exist */
 };
 #define SIMPLE_NAME(place, phrase) FIELD(place, NAME, simple_object, name, "name", .about = phrase)
 #define SIMPLE_REVISION(place)                                                                               \
@@ -20,42 +21,47 @@ struct simple_object { /* every object begins with it */
 
 struct simple_kind {
     const struct primitive *primitive;
-    const struct record *record, *list; /* the object; a page of them */
-    const char *parent;                 /* "/counters/" */
+    const struct record *record, *list; /* the records of one object and of a page of objects */
+    const char *parent;                 /* the path prefix, such as "/counters/" */
     enum key_kind row;
-    const struct object_kind *kept; /* SIMPLE_KEPT: which are forgotten; NULL: none is */
-    /* What changes with time alone is brought up to now, in each that is loaded. NULL: nothing does. */
+    const struct object_kind *kept; /* the eviction rule from SIMPLE_KEPT; NULL disables eviction */
+    /* Brings the time-dependent fields of an object up to date whenever it is loaded. It may be NULL. */
     void (*look)(const struct apply *apply, void *object);
-    void (*check)(const void *object); /* aborts when it breaks an invariant; NULL: it has none */
+    void (*check)(const void *object); /* Aborts if the object violates an invariant. It may be NULL. */
 };
 
-/* False: there is none, and the object has its name and the initial values of its fields. */
+/* Loads an object. If it does not exist, returns false and initializes it with its name and default
+ * values. */
 bool simple_load(struct apply *apply, const struct simple_kind *kind, struct slice name, void *object);
-/* It has changed: its revision becomes the entry's, and `event` is told; 0: none. */
+/* Stores the object with the current log index as its revision, and emits `event` unless it is 0. */
 void simple_save(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event);
-/* The event tells of it as it was. */
+/* Deletes the object. If it existed, emits `event` with the object's last state. */
 void simple_delete(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event);
-/* Is it so of the object of that name? */
+/* Loads the named object and returns whether it satisfies the predicate `holds`. */
 bool simple_is(struct apply *apply, const struct simple_kind *kind, struct slice name,
                bool (*holds)(const void *object));
-/* As it is now. */
+/* Responds with a copy of the object, so later changes do not affect the response. */
 void simple_answer(struct apply *apply, const struct simple_kind *kind, enum outcome outcome,
                    const void *object);
 const void *simple_copy(struct apply *apply, const struct simple_kind *kind, const void *object);
 
-/* The same as a refusal, unless the request waits until it can be done: blocked_request_wait. */
+/* Blocks the request and returns true if the request may wait. Otherwise responds with `refusal` and the
+ * object, and returns false. See blocked_request_wait. */
 bool simple_later(struct apply *apply, const struct simple_kind *kind, const struct operation *operation,
                   const void *args, enum outcome refusal, const void *object);
 
-/* The object, or what it calls `id` if that is not empty, lives as long as the lease: `lease_ended` is told
- * of its name, and of a zero byte and the id. */
+/* Attaches the object to a lease or, if `id` is not empty, the part of the object that has this ID. When
+ * the lease ends, the primitive's `lease_ended` receives a tag that is the name, followed by a zero byte
+ * and the ID if there is one. */
 void simple_attach(struct apply *apply, const struct simple_kind *kind, struct slice name, struct slice id,
                    uint64_t lease);
 void simple_detach(struct apply *apply, const struct simple_kind *kind, struct slice name, struct slice id,
                    uint64_t lease);
 
-/* What a file says of its objects, behind their record: those that `idle` tells are forgotten when there are
- * too many; and SIMPLE_KIND(counter, "/counters/", "counters", counter_record, KEY_COUNTER, .kept = ...). */
+/* A primitive uses these two macros after it has defined its record. The optional SIMPLE_KEPT defines
+ * `kept`, which evicts objects that satisfy `idle` when there are more than `most` objects. SIMPLE_KIND
+ * defines `kind` and `list_record`:
+ *     SIMPLE_KIND(counter, "/counters/", "counters", counter_record, KEY_COUNTER, .kept = ...) */
 #define SIMPLE_KEPT(row_kind, list_kind, most, idle)                                                         \
     static const struct simple_kind kind;                                                                    \
     static bool is_surplus(struct apply *apply, struct slice name)                                           \
@@ -69,14 +75,14 @@ void simple_detach(struct apply *apply, const struct simple_kind *kind, struct s
     static const struct simple_kind kind = {&called##_primitive, &called##_record, &list_record,             \
                                             (parent_path),       (row_kind),       __VA_ARGS__}
 
-/* For the rows of their tables. */
+/* The arguments of operations that take only a name. */
 struct simple_name_args {
     struct slice name;
 };
 extern const struct record simple_name_record, simple_list_record;
 #define SIMPLE_NAME_ARG(place, structure)                                                                    \
     FIELD(place, NAME, structure, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the object")
-/* What waits, and what lives as long as a lease (object_lease_admits), takes. */
+/* The arguments of operations that grant something on a lease (see object_lease_admits) or that can wait. */
 #define SIMPLE_TTL_ARG(place, structure)                                                                     \
     FIELD(place, DURATION, structure, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_TTL_MAX_MS,       \
           .about = "of a lease of its own (30s unless given); not with lease")
@@ -87,11 +93,13 @@ extern const struct record simple_name_record, simple_list_record;
 
 void simple_get(struct apply *apply, const struct simple_kind *kind, const void *args);
 void simple_list(struct apply *apply, const struct simple_kind *kind, const void *args);
-/* Of its name, or of what is attached to a lease. */
+/* Returns the API path of an object, given its name or the tag of one of its attachments. */
 struct slice simple_path(struct apply *apply, const struct simple_kind *kind, struct slice tag);
-/* Of the first one on: each is right, and attached to its `lease` as its name, if it has one. */
+/* Checks the invariants of every object of the kind. An object whose `lease` field is set must be attached
+ * to that lease with its name as the tag. */
 void simple_check(struct rows *rows, struct arena *arena, const struct simple_kind *kind);
-/* The same as functions of a file whose objects are of `kind`, for its tables. */
+/* Defines the callbacks `get`, `list`, `path` and `check`, which bind the functions above to the file's
+ * `kind`. */
 #define SIMPLE_FUNCTIONS                                                                                     \
     static void get(struct apply *apply, const void *args)                                                   \
     {                                                                                                        \
@@ -110,14 +118,16 @@ void simple_check(struct rows *rows, struct arena *arena, const struct simple_ki
         simple_check(rows, arena, &kind);                                                                    \
     }
 
-/* SIMPLE_COMMAND(260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record, ...) */
+/* Declares a command in the table of operations:
+ *     SIMPLE_COMMAND(260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record, ...) */
 #define SIMPLE_COMMAND(place, called, verb, how, object_path, rest, shape, ...)                              \
     {                                                                                                        \
         .code = (place), .name = (called), .may = (verb), .on = (object_path), .method = (how),              \
         .path = "/v1" object_path rest, .kind = OPERATION_COMMAND, .level = 3, .result = &(shape),           \
         .refusal = &(shape), __VA_ARGS__                                                                     \
     }
-/* One of them, and all: SIMPLE_GET(263, "counter.get", "/counters/{name}", counter_record, ...) */
+/* SIMPLE_GET and SIMPLE_LIST declare the queries for one object and for a page of objects:
+ *     SIMPLE_GET(263, "counter.get", "/counters/{name}", counter_record, ...) */
 #define SIMPLE_GET(place, called, object_path, shape, ...)                                                   \
     {                                                                                                        \
         .code = (place), .name = (called), .may = MAY_READ, .on = (object_path), .method = "GET",            \
@@ -131,7 +141,7 @@ void simple_check(struct rows *rows, struct arena *arena, const struct simple_ki
         .result = &(shape), .apply = list, .object = parent_path "/{prefix}*", __VA_ARGS__                   \
     }
 
-/* Of a file that has `operations` and `events`. */
+/* Initializes the struct primitive of a file that defines the arrays `operations` and `events`. */
 #define SIMPLE_PRIMITIVE(called, number, ...)                                                                \
     {                                                                                                        \
         .name = (called), .code = (number), .operations = operations,                                        \

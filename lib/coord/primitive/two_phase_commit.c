@@ -1,7 +1,9 @@
-/* Two-phase commits whose coordinator cannot be lost: these rows are it. Operation codes 360 to 379.
+/* Two-phase commit with the replicated state as the coordinator, so that the coordinator cannot be lost.
+ * The operation codes are 360 to 379.
  *
- * Each participant makes ready what it can then do or drop whatever befalls it, and votes. The entry with the
- * last yes commits; one with a no, or behind the time, aborts. Votes and decisions never change. */
+ * Each participant prepares its work so that it can commit or roll back even after a crash, and then
+ * votes. The log entry with the last yes vote commits. A no vote or the timeout aborts. Votes and
+ * decisions are final. */
 #include "base/check.h"
 #include "coord/primitive/simple_object.h"
 
@@ -28,7 +30,7 @@ struct commit {
     struct simple_object small;
     struct slice meta;
     uint64_t state, since_ms, until_ms, decided_ms;
-    struct list participants, missing; /* struct participant, struct slice */
+    struct list participants, missing; /* lists of struct participant and of struct slice */
 };
 static const struct field commit_fields[] = {
     SIMPLE_NAME(1, "of the commit"),
@@ -114,7 +116,7 @@ static struct participant *find(const struct commit *commit, struct slice name)
     return NULL;
 }
 
-/* False: the request is answered. */
+/* Fills in the participants of `commit`. If a name occurs twice, responds with an error and returns false. */
 static bool take_names(struct apply *apply, struct list given, struct commit *commit)
 {
     struct participant *all = arena_alloc(apply->arena, given.count * sizeof *all);
@@ -130,7 +132,8 @@ static bool take_names(struct apply *apply, struct list given, struct commit *co
     return true;
 }
 
-/* Whoever comes first begins it: for the others, and for who asks again, it is there. */
+/* The first request creates the commit. Later requests with the same participants, including retries,
+ * receive the existing commit. */
 static void begin(struct apply *apply, const void *arguments)
 {
     const struct begin_args *args = arguments;
@@ -166,9 +169,11 @@ static const struct field part_fields[] = {
           .about = "yes: it can do its part whatever befalls it; no: nobody shall"),
 };
 static const struct record vote_record = RECORD("commit_vote", part_args, part_fields);
-static const struct record done_record = RECORD_ALL("commit_done", part_args, part_fields); /* no vote */
+/* It omits `vote`. */
+static const struct record done_record = RECORD_ALL("commit_done", part_args, part_fields);
 
-/* Who comes behind the time finds it aborted, though its timer is still to come. NULL: it is answered. */
+/* Loads the commit and returns the request's participant, or responds with an error and returns NULL. A
+ * commit whose deadline has passed is aborted here, even if its timer has not fired yet. */
 static struct participant *load(struct apply *apply, const struct part_args *args, struct commit *commit)
 {
     struct participant *who = NULL;
@@ -181,7 +186,7 @@ static struct participant *load(struct apply *apply, const struct part_args *arg
     return who;
 }
 
-/* A vote that comes too late is none: the answer says what was decided. */
+/* A vote that arrives after the decision is not recorded, and the response reports the decision. */
 static void vote(struct apply *apply, const void *arguments)
 {
     const struct part_args *args = arguments;

@@ -1,4 +1,5 @@
-/* Transactions and safe retries (Idempotency-Key, Coord-Fence): operations within an operation. */
+/* Operations that contain other operations: transactions (txn.c), and the wrapper that implements the
+ * headers Idempotency-Key and Coord-Fence (retry.c). */
 #ifndef COORDD_COORD_PRIMITIVE_TXN_H
 #define COORDD_COORD_PRIMITIVE_TXN_H
 
@@ -6,31 +7,34 @@
 
 enum {
     TXN_CODE = 7,
-    TXN_OPERATIONS_MAX = 128, /* conditions and operations, nested ones too */
+    TXN_OPERATIONS_MAX = 128, /* conditions and operations, including nested ones */
     TXN_DEPTH_MAX = 4,
-    TXN_ANSWER_MAX = 1536 * 1024, /* bytes of all results */
-    FENCE_MAX = 264,              /* bytes: "election/" and a name */
+    TXN_ANSWER_MAX = 1536 * 1024, /* the total size of all results, in bytes */
+    FENCE_MAX = 264,              /* the size of "election/" and a name, in bytes */
     RETRY_KEY_MAX = 255,
-    RETRY_KEPT_MS = 10 * 60 * 1000, /* how long a first answer is kept */
-    RETRY_KEPT_MAX = 1000 * 1000,   /* how many, for each identity */
-    RETRY_ANSWER_MAX = 1792 * 1024, /* bytes of one */
-    RETRY_SMALL_MAX = 1024,         /* larger ones are large, and have together: */
+    RETRY_KEPT_MS = 10 * 60 * 1000, /* how long the response to an idempotency key is stored */
+    RETRY_KEPT_MAX = 1000 * 1000,   /* the number of stored responses for each identity */
+    RETRY_ANSWER_MAX = 1792 * 1024, /* the size of one stored response, in bytes */
+    RETRY_SMALL_MAX = 1024,         /* Larger responses count toward RETRY_LARGE_BYTES. */
     RETRY_LARGE_BYTES = 64 * 1024 * 1024
 };
 
-/* Runs one operation in this entry and takes its answer out of apply->answers. False: it has none yet, it
- * waits. */
+/* Runs one operation within the current log entry, and moves its response from apply->answers to `result`.
+ * Returns false if the operation is waiting and has no response yet. */
 bool txn_run(struct apply *apply, const struct operation_item *item, struct operation_result *result,
              bool *replayed);
 
-/* Is that token current? `name` is a lock, or "election/" and the name of an election (since level 3). Locks
- * may be called so, too: no entry gives both the same token. */
+/* Returns whether a fencing token is current. `name` is the name of a lock or, from level 3, "election/"
+ * followed by the name of an election. A lock may also have a name of that form. This is unambiguous,
+ * because no log entry gives the same token to both the lock and the election. */
 bool fence_is_current(struct apply *apply, struct slice name, uint64_t token);
-/* Operations that are written down, to be done together by a later entry. False: the request is answered, as
- * they make no transaction, or its client may not do them. */
+/* Validates operations that are stored now and that a later log entry will run as one transaction.
+ * Responds with an error and returns false if they are not a valid transaction, or if the client may not
+ * run them. */
 bool txn_accepts(struct apply *apply, struct list operations);
-/* That entry, which is a node's own: with the rights that `by` has now, all or none. Empty, or what was
- * refused and why. */
+/* Runs such stored operations atomically, with the rights that `by` has now. The current log entry must
+ * come from a node, not from a client. Returns an empty string on success, or else which operation failed
+ * and why. */
 struct slice txn_together(struct apply *apply, const struct caller *by, struct list operations);
 
 /* Adds a successful operation to the journal if a client requested it and it is privileged (operation.h). */
@@ -39,24 +43,24 @@ void txn_note(struct apply *apply, const struct operation_item *item, const stru
  * result. Returns NULL if there is none. */
 const struct operation_result *txn_find_denial(const struct operation_result *result);
 
-/* The command around a command: it is done once for its key, only while the fence is current, and if `by` may
- * have it done. */
+/* The arguments of the command that wraps another operation. The inner operation runs at most once for
+ * each idempotency key, only while the fencing token is current, and only if `by` is authorized to run it. */
 struct guarded_args {
-    struct slice retry_key;  /* empty: none */
-    struct slice fence_lock; /* empty: none */
+    struct slice retry_key;  /* the idempotency key; empty if there is none */
+    struct slice fence_lock; /* empty if the request is not fenced */
     uint64_t fence_token;
     struct list operation;   /* one struct operation_item */
-    const struct caller *by; /* NULL: not asked */
+    const struct caller *by; /* the caller; NULL skips authorization */
 };
 extern const struct operation *const operation_guarded;
-/* The operation within; itself when there is none. */
+/* Returns the inner operation, or the wrapper's own operation if there is none. */
 const struct operation *guarded_operation(const struct guarded_args *args);
 void guarded_apply(struct apply *apply, const void *args);
 extern const struct record guarded_record;
 
-/* The requests that wait and have just been answered in this entry: their answers are kept. */
+/* Stores the responses that the current log entry gave to waiting requests, under their idempotency keys. */
 void retry_answered(struct apply *apply);
-/* The wait of the request of entry `index` ended without an answer: its key is free again. */
+/* Releases the idempotency key of the request with this log index, whose wait ended without a response. */
 void retry_forget(struct apply *apply, uint64_t index);
 void retry_timer(struct apply *apply, uint64_t at_ms, struct slice name);
 void retry_check(struct rows *rows, struct arena *arena);

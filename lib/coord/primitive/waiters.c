@@ -12,7 +12,8 @@ static uint64_t session_of(const struct apply *apply, struct waiter waiter)
     return waiter.lease && !attended ? 0 : waiter.session;
 }
 
-/* One that began at level 1 may have outlived its session: it leaves when its turn comes. */
+/* A waiter that began at level 1 may have outlived its session. It is then not attached to the session,
+ * and is removed when it reaches the front of the queue. */
 void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag)
 {
     uint64_t session = session_of(apply, waiter);
@@ -21,7 +22,7 @@ void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive,
     if (waiter.request) wait_register(apply, waiter.request, primitive, tag);
 }
 
-/* Nothing happens where it is not attached. */
+/* Detaching is harmless if the waiter is not attached. */
 void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag)
 {
     if (waiter.lease) lease_detach(apply, waiter.lease, primitive, tag);

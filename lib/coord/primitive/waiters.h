@@ -1,40 +1,42 @@
-/* Waiters: requests that wait for a lock, an election or tasks of a queue.
+/* Waiters are requests that wait, for example for a lock, an election or the tasks of a queue.
  *
- * Each has a row in the queue of what it waits for: KIND name 0 place -> the primitive's own record. The
- * order of places is that of the queue.
+ * Each waiter has a row in the queue of its object. `place` determines the order of the queue:
+ *     KIND name 0 place -> a record that the primitive defines
  *
- * A waiter is attached to the lease that it named and to the session of the node that has its client, so it
- * leaves the queue when either ends. At level 1 it was attached to the lease alone when there was one, and
- * whoever renewed that kept a dead wait alive.
+ * A waiter is attached to the lease that it named and to the session of the node that has its client's
+ * connection, so it leaves the queue when either ends. At cluster feature level 1, a waiter that named a
+ * lease was attached only to that lease, so renewing the lease kept an abandoned wait alive.
  *
- * Each primitive has its own way to choose who is served, and to answer. Locks and elections also remember
- * the place of a lease whose client has gone: lock_place.c, election_place.c. */
+ * Each primitive decides which waiter is served next, and how to respond. Locks and elections also
+ * remember the queue position of a lease whose client has disconnected (lock_place.c, election_place.c). */
 #ifndef COORDD_COORD_PRIMITIVE_WAITERS_H
 #define COORDD_COORD_PRIMITIVE_WAITERS_H
 
 #include "coord/apply.h"
 
-/* On what it depends. */
+/* The lease, session and request that a waiter depends on. */
 struct waiter {
-    uint64_t lease;   /* 0: it named none */
-    uint64_t session; /* 0: none, in tests */
-    uint64_t request; /* the entry whose request is answered; 0: nobody listens (waiter_stays) */
+    uint64_t lease;   /* 0 if the request named no lease */
+    uint64_t session; /* 0 only in tests */
+    uint64_t request; /* the log index of the request; 0 if its client has disconnected (waiter_stays) */
 };
 
-/* It joins a queue, or leaves it: `tag` is the primitive's key of the waiter, on leases and in the wait of
- * its request. */
+/* Call these when a waiter joins or leaves a queue. `tag` is the primitive's identifier for the waiter,
+ * and is used for its lease attachments and for the wait of its request. */
 void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag);
 void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag);
 
-/* The session of its node lives: without that nobody may begin to wait. */
+/* Returns whether the session of the waiter's node is alive. A request may start waiting only if it is. */
 bool waiter_is_heard(struct apply *apply, struct waiter waiter);
-/* Why it can be granted nothing any more; 0: it can. Asked before every grant. NOTHING: nobody is there to be
- * answered. */
+/* Returns why the waiter can no longer receive a grant, or 0 if it still can. Call it before every grant.
+ * OUTCOME_NOTHING means that there is no client to respond to. */
 enum outcome waiter_ended(struct apply *apply, struct waiter waiter);
-/* Its request has ended, but not its wait: at level 1 a lease kept the place of a client that had gone. */
+/* Returns whether the waiter stays in the queue although its request has ended. At level 1, a lease kept
+ * the position of a client that had disconnected. */
 bool waiter_stays(struct apply *apply, struct waiter waiter, enum end_reason reason);
 
-/* The next row of a queue (KIND name 0) behind `place`, which becomes that of the row; empty at first. */
+/* Loads the row that follows `place` in a queue, and advances `place` to that row. `queue` is the key
+ * prefix `KIND name 0`, and `place` starts empty. Returns false at the end of the queue. */
 bool waiters_next(struct apply *apply, struct slice queue, struct slice *place, const struct record *record,
                   void *row);
 

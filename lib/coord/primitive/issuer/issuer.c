@@ -65,7 +65,8 @@ static bool reject(struct apply *apply, enum outcome outcome, struct slice detai
     return false;
 }
 
-/* Tokens could have any name before the prefix of JWT identities was reserved. */
+/* Access tokens could have any name before the prefix of JWT identities was reserved, so an existing token
+ * may conflict with the issuer's identities. */
 static bool check_name(struct apply *apply, struct slice name)
 {
     if (memchr(name.data, ':', name.size))
@@ -141,8 +142,8 @@ static bool check_policy(struct apply *apply, struct slice name)
                                SLICE_ARGS(name)));
 }
 
-/* Whoever sets the keys can sign a JWT for any binding. So the caller must be allowed to grant the policies
- * of all bindings, including those that the request leaves unchanged. */
+/* A caller that sets the keys can sign a JWT for any binding. The caller must therefore be allowed to
+ * grant the policies of all bindings, including those that the request leaves unchanged. */
 static bool check_policies(struct apply *apply, const struct issuer *issuer)
 {
     const struct issuer_binding *bindings = issuer->bindings.items;

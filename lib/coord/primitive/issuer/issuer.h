@@ -43,9 +43,9 @@ struct issuer_verdict issuer_verify(struct apply *apply, struct slice text, uint
 
 struct issuer_identity {
     struct slice name;
-    const char *refusal;  /* why the proof no longer counts; NULL if it does */
+    const char *refusal;  /* why the proof is no longer valid; NULL if it is valid */
     struct list policies; /* struct slice */
-    uint64_t expires_ms;  /* a time of day */
+    uint64_t expires_ms;  /* in wall-clock time */
     uint64_t account;
 };
 
@@ -55,11 +55,12 @@ struct issuer_identity issuer_resolve(struct apply *apply, struct slice proof, b
 
 /* --- issuer_rows.c --- */
 
-/* A verdict can change only with the time or with this revision. */
+/* Returns the revision of the latest change to any issuer. A verdict can change only when this revision
+ * changes or time passes. */
 uint64_t issuers_revision(struct rows *rows);
 
 struct issuer_binding {
-    struct slice claims;  /* a pattern: base/jwt.h */
+    struct slice claims;  /* a claim pattern (base/jwt.h) */
     struct list policies; /* struct slice */
 };
 
@@ -71,7 +72,7 @@ struct issuer {
     uint64_t revision;
 };
 
-/* No two issuers have the same pair of iss and aud. */
+/* An address is a pair of iss and aud values. No two issuers have the same address. */
 struct issuer_address {
     struct slice name, issuer, audience;
     uint64_t since; /* the revision at which the issuer took this pair */
@@ -90,10 +91,12 @@ uint64_t issuer_account(struct rows *rows, struct slice name);
 void issuers_check(struct rows *rows, struct arena *arena);
 
 uint64_t issuer_binding_id(const struct issuer *issuer, const struct issuer_binding *binding);
-/* The common prefix of the addresses that have this iss, and the key of one address. */
+/* These return the common prefix of the row keys of all addresses with this iss, and the row key of one
+ * address. */
 struct key issuer_addresses_key(struct slice issuer);
 struct key issuer_address_key(struct slice issuer, struct slice audience);
-/* The common prefix of an issuer's keys or bindings, and the key of one of them. */
+/* These return the common prefix of the row keys of an issuer's keys or bindings, and the row key of one
+ * of them. */
 struct key issuer_parts_key(struct slice name, enum issuer_part part);
 struct key issuer_part_key(struct slice name, enum issuer_part part, uint64_t id);
 

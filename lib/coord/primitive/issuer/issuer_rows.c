@@ -1,4 +1,4 @@
-/* Stores issuers, and keeps their index rows in step with them. */
+/* Stores issuers, and keeps their index rows consistent with them. */
 #include "coord/primitive/issuer/issuer.h"
 
 #include "base/check.h"
@@ -216,9 +216,8 @@ static size_t count_rows(struct rows *rows, struct key from)
     return count;
 }
 
-/* Every issuer has its address, its account, a key and all of its bindings in the index, and the index has
- * nothing else.
- */
+/* Checks that the index has the address, the account, at least one key and all bindings of every issuer,
+ * and nothing else. */
 void issuers_check(struct rows *rows, struct arena *arena)
 {
     struct apply apply = {.rows = rows, .arena = arena};

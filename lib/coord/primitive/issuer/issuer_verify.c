@@ -33,8 +33,8 @@ static bool has_key(struct apply *apply, struct slice name, uint64_t key_id)
 
 /* --- from a JWT to a proof --- */
 
-/* If the audiences select several issuers, the oldest is used, so that nobody can take over or lock out the
- * clients of an existing issuer by creating another one. */
+/* If the audiences select several issuers, the oldest is used. Creating another issuer therefore cannot
+ * take over or lock out the clients of an existing one. */
 static const char *find_issuer(struct apply *apply, const struct jwt *jwt, struct slice *name)
 {
     struct issuer_address address;

@@ -1,20 +1,25 @@
-/* The clock was set: what becomes of the next nominal times.
+/* Adjusts the next nominal time of each schedule after the wall clock was set.
  *
- * Each schedule keeps by which clock its next time was reckoned (ahead_ms), and follows the new one before
- * anything else is done with it: the work that is deferred when the clock is set reaches all of them.
+ * Each schedule stores the clock offset with which its next time was computed (ahead_ms), and is adjusted
+ * to the new offset before anything else is done with it. Setting the clock also starts deferred work that
+ * visits all schedules.
  *
- * Who fires every so often, or by a pattern of every hour, keeps its pace: its next time goes with the clock,
- * forward and back.
+ * A schedule with a fixed interval, or with a pattern that matches every hour, keeps its pace: its next
+ * time moves with the clock in both directions.
  *
- * Any other pattern names times of the day. Set forward, what lies between was missed. Set back by up to
- * FAR_MS, what was met is not met again: a daily task runs once a day. Set back farther, one of the two
- * clocks was wrong, and waiting until it comes so far again would be worse: the schedule goes on by the new
- * one. But it remembers what it had met by the clock before (met_ms). When that one comes back, it was right:
- * the schedule goes on from there. So a machine that begins in 1970, until it is told the time, repeats
- * nothing.
+ * Any other pattern names times of day:
+ * - If the clock moves forward, the nominal times in between are missed.
+ * - If the clock moves back by at most FAR_MS, no nominal time is handled twice, so a daily task still
+ *   runs once a day.
+ * - If the clock moves back further, one of the two clocks was wrong. Waiting for the new clock to catch
+ *   up would be worse than repeating a run, so the schedule continues by the new clock. It remembers how
+ *   far it had come under the old clock (met_ms). If the old clock returns, it was the correct one, and
+ *   the schedule resumes from that point. A machine that boots in 1970 and learns the time later therefore
+ *   repeats nothing.
  *
- * Deferred work looks at SLICE_MAX schedules an entry. `tag`: the name of the last one that was looked at.
- * It also takes timers from before level 3 to the list of those by the time of day. */
+ * The deferred work visits about SLICE_MAX schedules in each log entry, and its tag is the name of the
+ * last schedule visited. It also moves timers that were set below level 3 to the list of wall-clock
+ * timers. */
 #include "coord/primitive/schedule/schedule.h"
 
 #include "base/mutant.h"
@@ -22,9 +27,11 @@
 
 enum { SLICE_MAX = 64, FAR_MS = 3 * 3600 * 1000 };
 
-/* It waits as long as before, but for half of what lies between two times. Who waits longer than that, for a
- * day or its start, looks for the next time anew. What was met is not met again, unless the clock shows it
- * again after it went back by more than half of that. */
+/* Returns the next nominal time of a schedule that keeps its pace, after the clock moved by `by_ms`. The
+ * remaining wait stays the same, to within half the interval between two nominal times. If the schedule
+ * had more than two intervals left to wait (for a certain day, or for its start time), its next time is
+ * computed again from the current time. A nominal time is handled twice only if the clock went back by
+ * more than half of the interval or of the remaining wait, whichever is longer. */
 static uint64_t at_the_same_pace(struct schedule *schedule, uint64_t nominal_ms, int64_t by_ms)
 {
     int64_t next_ms = (int64_t)nominal_ms, now_ms = (int64_t)wall_time_ms(schedule->apply);

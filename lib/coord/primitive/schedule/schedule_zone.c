@@ -1,9 +1,10 @@
-/* Newer rules of time zones for schedules that stand. The leader compares them with what its machine knows,
- * and proposes what differs. Nodes may have different versions of tzdata: the newest that a leader has had
- * counts, so schedules do not change back and forth with the leader. */
+/* Applies updated time zone rules to existing schedules. The leader compares the stored rules with the
+ * tzdata of its machine and proposes the differences. Nodes may have different tzdata versions. The newest
+ * version that any leader has had wins, so that schedules do not change back and forth when the leader
+ * changes. */
 #include "coord/primitive/schedule/schedule.h"
 
-enum { SEEN = 250 /* schedules at once */ };
+enum { SEEN = 250 /* the number of schedules compared per call */ };
 
 static const struct field zone_fields[] = {
     FIELD(1, NAME, schedule_zone, schedule, "schedule", .about = "its name"),
@@ -16,7 +17,7 @@ static const struct field zones_fields[] = {
 };
 const struct record schedule_zones_record = RECORD("schedule_zones", schedule_zones_args, zones_fields);
 
-/* --- the entry --- */
+/* --- applying the command --- */
 
 static struct slice newest_version(struct rows *rows)
 {
@@ -25,8 +26,8 @@ static struct slice newest_version(struct rows *rows)
     return rows_get(rows, key_slice(&key), &version) ? version : SLICE("");
 }
 
-/* Of the nominal times that were met the last; 0: none that is known. Later ones are of a clock that was set
- * back since. */
+/* Returns the latest nominal time before `next_ms` that was handled, or 0 if none is known. Runs with
+ * later nominal times date from before the clock was set back. */
 static uint64_t last_met_ms(const struct schedule_row *row, uint64_t next_ms)
 {
     const struct run *runs = row->runs.items;
@@ -35,7 +36,7 @@ static uint64_t last_met_ms(const struct schedule_row *row, uint64_t next_ms)
     return 0;
 }
 
-/* A time that the new rules put into the past, and that nobody has met, comes now. */
+/* If the new rules move an unhandled nominal time into the past, that time becomes due immediately. */
 static void set_zone(struct schedule *schedule, struct slice time_zone)
 {
     struct schedule_config *config = arena_alloc(schedule->apply->arena, sizeof *config);
@@ -46,7 +47,7 @@ static void set_zone(struct schedule *schedule, struct slice time_zone)
     *config = *schedule->row.config;
     config->time_zone = time_zone;
     if (next_ms && config->cron.size) {
-        schedule_after(schedule, next_ms); /* reads the pattern */
+        schedule_after(schedule, next_ms); /* This call parses the pattern into schedule->cron. */
         if (!zone_of(schedule->row.config->time_zone, &before) || !zone_of(time_zone, &after)) return;
         int64_t resume_s = cron_resume(&schedule->cron, &before, &after, (int64_t)(next_ms / 1000));
         next_ms = resume_s > 0 ? (uint64_t)resume_s * 1000 - 1 : 0;
@@ -80,9 +81,10 @@ void schedule_set_zones(struct apply *apply, const void *arguments)
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
 }
 
-/* --- what to propose --- */
+/* --- finding outdated schedules --- */
 
-/* What this node knows of the zone, if that is something else. A rule that was given as such stays. */
+/* Returns whether this node has different rules for the stored zone, and puts them in `known`. A zone that
+ * the client gave as a literal rule instead of a name is never updated. */
 static bool differs(struct apply *apply, struct slice stands, struct slice *known)
 {
     struct slice name = zone_shown(stands);
