@@ -15,7 +15,7 @@
 #define TTL_MAX_MS (3660ull * 24 * 3600 * 1000)
 enum { GRACE_DEFAULT_MS = 3600 * 1000 };
 
-static void senseless(struct apply *apply, struct slice why)
+static void reject_invalid(struct apply *apply, struct slice why)
 {
     apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
 }
@@ -57,8 +57,8 @@ static const struct record me_record = RECORD("auth_me", me, me_fields);
 static void who_am_i(struct apply *apply, const void *args)
 {
     (void)args;
-    const struct identity nobody = {.name = SLICE(ACCESS_ANONYMOUS)}, *known = access_identity(apply),
-                          *identity = known ? known : &nobody;
+    const struct identity anonymous = {.name = SLICE(ACCESS_ANONYMOUS)}, *known = access_identity(apply),
+                          *identity = known ? known : &anonymous;
     struct me *me = arena_alloc(apply->arena, sizeof *me);
     bool on = access_is_on(apply->rows);
     *me = (struct me){identity->name, on, !on || identity->all, identity->policies, identity->rules};
@@ -115,9 +115,9 @@ static void policy_put(struct apply *apply, const void *arguments)
     struct key key = key_with(KEY_POLICY, args->name);
     struct policy_row row = {args->rules, apply->index};
     for (size_t i = 0; i < args->rules.count; i++) {
-        struct slice complaint = access_rule_complaint(apply, &rules[i]);
-        if (!complaint.size) continue;
-        senseless(apply, complaint);
+        struct slice error = access_rule_complaint(apply, &rules[i]);
+        if (!error.size) continue;
+        reject_invalid(apply, error);
         return;
     }
     if (!auth_may_grant_rules(apply, args->rules)) return;
@@ -134,9 +134,9 @@ static void policy_get(struct apply *apply, const void *args)
 static void policy_delete(struct apply *apply, const void *args)
 {
     struct key key = key_with(KEY_POLICY, ((const struct policy *)args)->name);
-    bool there = rows_delete(apply->rows, key_slice(&key));
-    if (there) access_changed(apply);
-    apply_answer(apply, there ? OUTCOME_NOTHING : OUTCOME_POLICY_NOT_FOUND, NULL, NULL);
+    bool exists = rows_delete(apply->rows, key_slice(&key));
+    if (exists) access_changed(apply);
+    apply_answer(apply, exists ? OUTCOME_NOTHING : OUTCOME_POLICY_NOT_FOUND, NULL, NULL);
 }
 
 static void policy_list(struct apply *apply, const void *args)
@@ -190,13 +190,13 @@ static const struct record rotate_record = RECORD("token_rotate", token, rotate_
         FIELD(5, TEXT, token, by, "by", .about = "who made it")
 static const struct field token_fields[] = {TOKEN_FIELDS, ROTATION_FIELDS};
 static const struct record token_record = RECORD("token", token, token_fields);
-static const struct field made_fields[] = {
+static const struct field secret_fields[] = {
     TOKEN_FIELDS,
     FIELD(6, TEXT, token, token, "token", .flags = FIELD_NULL | FIELD_SECRET,
           .about = "for Authorization: Bearer TOKEN; shown this once"),
     ROTATION_FIELDS,
 };
-static const struct record made_record = RECORD("token_made", token, made_fields);
+static const struct record secret_record = RECORD("token_made", token, secret_fields);
 static const struct field tokens_fields[] = {
     PAGE_FIELDS("tokens", token_record, "in the order of their names")};
 static const struct record tokens_record = RECORD("tokens", page, tokens_fields);
@@ -217,23 +217,23 @@ static bool get_token(struct apply *apply, struct slice name, struct token *toke
     return true;
 }
 
-static bool may_make(struct apply *apply, const struct token *args)
+static bool may_create(struct apply *apply, const struct token *args)
 {
     struct key key = key_with(KEY_TOKEN, args->name), policy;
     const struct slice *policies = args->policies.items;
     struct slice value;
     if (args->token.size != ACCESS_DIGEST_SIZE) {
-        senseless(apply, SLICE("a token is made by a request of its own, in no transaction"));
+        reject_invalid(apply, SLICE("a token is made by a request of its own, in no transaction"));
         return false;
     }
     if (slice_is(args->name, ACCESS_ADMIN) || slice_is(args->name, ACCESS_ANONYMOUS) ||
         slice_starts_with(args->name, SLICE("cert:"))) {
-        senseless(apply, SLICE("admin, anonymous and cert:... are names of others than tokens"));
+        reject_invalid(apply, SLICE("admin, anonymous and cert:... are names of others than tokens"));
         return false;
     }
     if (rule_holds(apply, RULE_JWT_NAMES_RESERVED) &&
         slice_starts_with(args->name, SLICE(ISSUER_IDENTITY_PREFIX))) {
-        senseless(apply, SLICE("names that start with jwt: are reserved for the identities of JWTs"));
+        reject_invalid(apply, SLICE("names that start with jwt: are reserved for the identities of JWTs"));
         return false;
     }
     if (rows_get(apply->rows, key_slice(&key), &value)) {
@@ -256,25 +256,25 @@ static bool may_make(struct apply *apply, const struct token *args)
 /* The node that has the client's connection adds the secret to the response. */
 static void answer_with_secret(struct apply *apply, enum outcome outcome, struct slice name)
 {
-    struct token *made = arena_alloc(apply->arena, sizeof *made);
-    CHECK(get_token(apply, name, made));
-    apply_answer(apply, outcome, &made_record, made);
+    struct token *created = arena_alloc(apply->arena, sizeof *created);
+    CHECK(get_token(apply, name, created));
+    apply_answer(apply, outcome, &secret_record, created);
 }
 
 static void token_create(struct apply *apply, const void *arguments)
 {
     const struct token *args = arguments;
     uint64_t expires_ms = args->ttl_ms ? apply->time_ms + args->ttl_ms : auth_latest_expiry_ms(apply);
-    if (!may_make(apply, args) || !auth_may_grant_until(apply, expires_ms)) return;
+    if (!may_create(apply, args) || !auth_may_grant_until(apply, expires_ms)) return;
     struct key key = key_with(KEY_TOKEN, args->name), credential = key_with(KEY_CREDENTIAL, args->token);
-    const struct identity *maker = access_identity(apply);
+    const struct identity *creator = access_identity(apply);
     struct token_row row = {.digest = args->token,
                             .policies = args->policies,
                             .created_ms = apply->time_ms,
                             .expires_ms = expires_ms,
                             .created = apply->index,
                             .account = access_inherited_account(apply),
-                            .by = maker ? maker->name : (struct slice){0}};
+                            .by = creator ? creator->name : (struct slice){0}};
     row_put(apply, key_slice(&key), &token_row_record, &row);
     rows_put(apply->rows, key_slice(&credential), args->name);
     if (row.expires_ms) timer_set(apply, row.expires_ms, AUTH_CODE, args->name);
@@ -314,9 +314,9 @@ static void token_rotate(struct apply *apply, const void *arguments)
         if (!auth_may_grant_policy(apply, policies[i])) return;
     uint64_t expires_ms = expiry_after_rotation(apply, args, &row);
     if (!auth_may_grant_until(apply, expires_ms)) return;
-    struct slice complaint = secrets_rotate(apply, args->name, &row, args->token, args->grace_ms);
-    if (complaint.size) {
-        senseless(apply, complaint);
+    struct slice error = secrets_rotate(apply, args->name, &row, args->token, args->grace_ms);
+    if (error.size) {
+        reject_invalid(apply, error);
         return;
     }
     row.rotated_ms = apply->time_ms;
@@ -342,9 +342,10 @@ static void token_delete(struct apply *apply, const void *args)
 {
     struct slice name = ((const struct token *)args)->name;
     struct token token;
-    bool there = get_token(apply, name, &token);
-    if (there && token.expires_ms) timer_clear(apply, token.expires_ms, AUTH_CODE, name);
-    apply_answer(apply, there && revoke(apply, name) ? OUTCOME_NOTHING : OUTCOME_TOKEN_NOT_FOUND, NULL, NULL);
+    bool exists = get_token(apply, name, &token);
+    if (exists && token.expires_ms) timer_clear(apply, token.expires_ms, AUTH_CODE, name);
+    apply_answer(apply, exists && revoke(apply, name) ? OUTCOME_NOTHING : OUTCOME_TOKEN_NOT_FOUND, NULL,
+                 NULL);
 }
 
 static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
@@ -467,7 +468,7 @@ static const struct operation operations[] = {
      .flags = OPERATION_GROWS,
      .level = 3,
      .args = &token_args_record,
-     .result = &made_record,
+     .result = &secret_record,
      .apply = token_create,
      .about = "Makes a token, and shows it this once."},
     {.code = 408,
@@ -514,7 +515,7 @@ static const struct operation operations[] = {
      .kind = OPERATION_COMMAND,
      .level = 5,
      .args = &rotate_record,
-     .result = &made_record,
+     .result = &secret_record,
      .apply = token_rotate,
      .about = "Gives a token a new secret and shows it once. The identity stays the same, and the old secret "
               "stays valid for a grace period."},

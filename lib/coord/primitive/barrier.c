@@ -12,30 +12,30 @@
 #include "coord/primitive/blocked_request.h"
 #include "coord/primitive/simple_object.h"
 
-enum { BARRIER_CODE = 24, PARTIES_MAX = 250, PEOPLE_MAX = 500, BARRIER_KEPT_MAX = 10000 };
+enum { BARRIER_CODE = 24, PARTIES_MAX = 250, PRESENT_MAX = 500, BARRIER_KEPT_MAX = 10000 };
 enum barrier_event { BARRIER_CHANGED = 1, BARRIER_OPENED, BARRIER_BROKE };
 
-struct person {
+struct party {
     struct slice id, by;
     /* `request` is the log index of the party's enter request while that request waits. */
     uint64_t since_ms, request, lease;
     bool inside;
 };
-static const struct field person_fields[] = {
-    FIELD(1, TEXT, person, id, "id", .about = "as given"),
-    FIELD(2, BOOL, person, inside, "inside", .about = "false: it waits for the others"),
-    FIELD(3, TIME, person, since_ms, "since", .about = "when it came"),
-    FIELD(4, UINT, person, request, "request", .flags = FIELD_HIDDEN),
-    FIELD(5, UINT, person, lease, "lease", .flags = FIELD_HIDDEN),
-    FIELD(6, TEXT, person, by, "by", .flags = FIELD_NULL, .about = "its identity, with access control"),
+static const struct field party_fields[] = {
+    FIELD(1, TEXT, party, id, "id", .about = "as given"),
+    FIELD(2, BOOL, party, inside, "inside", .about = "false: it waits for the others"),
+    FIELD(3, TIME, party, since_ms, "since", .about = "when it came"),
+    FIELD(4, UINT, party, request, "request", .flags = FIELD_HIDDEN),
+    FIELD(5, UINT, party, lease, "lease", .flags = FIELD_HIDDEN),
+    FIELD(6, TEXT, party, by, "by", .flags = FIELD_NULL, .about = "its identity, with access control"),
 };
-static const struct record person_record = RECORD("barrier_person", person, person_fields);
+static const struct record party_record = RECORD("barrier_person", party, party_fields);
 
 struct barrier {
-    struct simple_object small;
+    struct simple_object object;
     uint64_t parties, token, ended, broken, lease, expires_in_ms;
     struct slice broken_by;
-    struct list people; /* struct person; the parties that are inside come first */
+    struct list present; /* struct party; the parties that are inside come first */
 };
 static const struct field barrier_fields[] = {
     SIMPLE_NAME(1, "of the barrier"),
@@ -45,7 +45,7 @@ static const struct field barrier_fields[] = {
     FIELD(5, UINT, barrier, broken, "broken", .flags = FIELD_NULL, .about = "the last in which one died"),
     FIELD(6, TEXT, barrier, broken_by, "broken_by", .flags = FIELD_NULL, .about = "who died last"),
     SIMPLE_REVISION(7),
-    FIELD(8, LIST, barrier, people, "people", .record = &person_record, .about = "who has come"),
+    FIELD(8, LIST, barrier, present, "people", .record = &party_record, .about = "who has come"),
     FIELD(9, LEASE, barrier, lease, "lease", .about = "yours, by which you are inside; else null"),
     FIELD(10, REMAINING, barrier, expires_in_ms, "expires_in_ms", .about = "of that; else 0"),
 };
@@ -54,7 +54,7 @@ static const struct record barrier_record = RECORD("barrier", barrier, barrier_f
 
 static bool is_idle(const void *barrier)
 {
-    return !((const struct barrier *)barrier)->people.count;
+    return !((const struct barrier *)barrier)->present.count;
 }
 
 /* Positions in the table of operations, up to the last row that other code refers to. */
@@ -66,52 +66,52 @@ static const struct operation operations[4];
 
 /* Returns whether the caller owns the party, and responds with an error if it does not. A party that is
  * inside has a lease, and a party that waits has a request. */
-static bool is_own(struct apply *apply, const struct person *person)
+static bool is_own(struct apply *apply, const struct party *party)
 {
-    return access_is_own(apply, person->by,
-                         person->request ? person->request : person->lease >> LEASE_ENTRY_BITS);
+    return access_is_own(apply, party->by,
+                         party->request ? party->request : party->lease >> LEASE_ENTRY_BITS);
 }
 
 /* Finds the party that waits with `request`, or the party with that ID if `request` is 0. */
-static struct person *find(const struct barrier *barrier, struct slice id, uint64_t request)
+static struct party *find(const struct barrier *barrier, struct slice id, uint64_t request)
 {
-    struct person *people = barrier->people.items;
-    for (size_t i = 0; i < barrier->people.count; i++)
-        if (request ? people[i].request == request : slice_equal(people[i].id, id)) return &people[i];
+    struct party *present = barrier->present.items;
+    for (size_t i = 0; i < barrier->present.count; i++)
+        if (request ? present[i].request == request : slice_equal(present[i].id, id)) return &present[i];
     return NULL;
 }
 
-static bool gathers(const struct barrier *barrier)
+static bool is_gathering(const struct barrier *barrier)
 {
-    const struct person *people = barrier->people.items;
-    return barrier->people.count && !people[barrier->people.count - 1].inside;
+    const struct party *present = barrier->present.items;
+    return barrier->present.count && !present[barrier->present.count - 1].inside;
 }
 
-/* Removes the party `leaves` and adds the party `comes`; either may be NULL. When no party is inside any
+/* Removes the party `leaving` and adds the party `arriving`; either may be NULL. When no party is inside any
  * more, the round has ended and the next round may begin. A round's token is the index of the log entry,
  * so one entry can begin only one round. */
-static void change(struct apply *apply, struct barrier *barrier, const struct person *leaves,
-                   const struct person *comes)
+static void update_parties(struct apply *apply, struct barrier *barrier, const struct party *leaving,
+                           const struct party *arriving)
 {
-    const struct person *before = barrier->people.items;
-    struct person *people = arena_alloc(apply->arena, (barrier->people.count + 1) * sizeof *people);
+    const struct party *before = barrier->present.items;
+    struct party *present = arena_alloc(apply->arena, (barrier->present.count + 1) * sizeof *present);
     size_t count = 0;
-    for (size_t i = 0; i < barrier->people.count; i++)
-        if (&before[i] != leaves) people[count++] = before[i];
-    if (comes) people[count++] = *comes;
-    barrier->people = (struct list){people, count};
-    if (count && people->inside) return;
+    for (size_t i = 0; i < barrier->present.count; i++)
+        if (&before[i] != leaving) present[count++] = before[i];
+    if (arriving) present[count++] = *arriving;
+    barrier->present = (struct list){present, count};
+    if (count && present->inside) return;
     if (barrier->token != barrier->broken) barrier->ended = barrier->token;
     if (!count || count < barrier->parties || barrier->token == apply->index) return;
-    for (size_t i = 0; i < barrier->parties; i++) people[i].inside = true;
+    for (size_t i = 0; i < barrier->parties; i++) present[i].inside = true;
     barrier->token = apply->index;
 }
 
 static void save(struct apply *apply, struct barrier *barrier, enum barrier_event event)
 {
     simple_save(apply, &kind, barrier, barrier->token == apply->index ? BARRIER_OPENED : event);
-    blocked_request_retry(apply, &operations[OP_LEAVE], barrier->small.name);
-    blocked_request_retry(apply, &operations[OP_ENTER], barrier->small.name);
+    blocked_request_retry(apply, &operations[OP_LEAVE], barrier->object.name);
+    blocked_request_retry(apply, &operations[OP_ENTER], barrier->object.name);
 }
 
 struct barrier_args {
@@ -131,14 +131,16 @@ static void leave(struct apply *apply, const void *arguments)
     const struct barrier_args *args = arguments;
     struct barrier barrier;
     simple_load(apply, &kind, args->name, &barrier);
-    const struct person *me = find(&barrier, args->id, 0);
+    const struct party *me = find(&barrier, args->id, 0);
     bool current = args->token == barrier.token, inside = current && me && me->inside;
     if (inside && !is_own(apply, me)) return;
-    if (inside) change(apply, &barrier, me, NULL);
-    bool over = args->token == barrier.ended, broken = !over && (!current || args->token == barrier.broken);
-    if (over || broken || (!args->wait_ms && !apply->redo))
+    if (inside) update_parties(apply, &barrier, me, NULL);
+    bool finished = args->token == barrier.ended,
+         broken = !finished && (!current || args->token == barrier.broken);
+    if (finished || broken || (!args->wait_ms && !apply->redo))
         simple_answer(apply, &kind, broken ? OUTCOME_BARRIER_BROKEN : OUTCOME_OK, &barrier);
-    else if (!simple_later(apply, &kind, &operations[OP_LEAVE], args, OUTCOME_BARRIER_CLOSED, &barrier))
+    else if (!simple_wait_or_reject(apply, &kind, &operations[OP_LEAVE], args, OUTCOME_BARRIER_CLOSED,
+                                    &barrier))
         return;
     if (!inside) return;
     simple_detach(apply, &kind, args->name, me->id, me->lease);
@@ -158,30 +160,31 @@ static const struct record enter_record = RECORD("barrier_enter", barrier_args, 
 
 /* Adds the party of a new enter request. Returns true if the party is now inside. Otherwise the request is
  * waiting or has received a response. */
-static bool come(struct apply *apply, const struct barrier_args *args)
+static bool arrive(struct apply *apply, const struct barrier_args *args)
 {
     struct barrier barrier;
     if (!object_lease_admits(apply, args->lease, args->ttl_ms)) return false;
     simple_load(apply, &kind, args->name, &barrier);
-    struct person *before = find(&barrier, args->id, 0);
+    struct party *before = find(&barrier, args->id, 0);
     if (before && !is_own(apply, before)) return false;
     /* First report that its round broke. */
     if (before && before->inside && barrier.token == barrier.broken) {
         leave(apply, &(struct barrier_args){.name = args->name, .id = args->id, .token = barrier.token});
         return false;
     }
-    struct person me = {args->id, wait_by(apply, apply->index), apply->time_ms, .request = apply->index};
-    bool differs = gathers(&barrier) && barrier.parties != args->parties;
-    if (differs || barrier.people.count >= PEOPLE_MAX) {
+    struct party me = {args->id, wait_by(apply, apply->index), apply->time_ms, .request = apply->index};
+    bool differs = is_gathering(&barrier) && barrier.parties != args->parties;
+    if (differs || barrier.present.count >= PRESENT_MAX) {
         simple_answer(apply, &kind, differs ? OUTCOME_BARRIER_MISMATCH : OUTCOME_TOO_MANY_WAITERS, &barrier);
         return false;
     }
     barrier.parties = args->parties;
-    change(apply, &barrier, before, &me);
+    update_parties(apply, &barrier, before, &me);
     bool inside =
         /* The barrier may have opened only for other parties, which were waiting for this party to leave. */
         find(&barrier, args->id, 0)->inside;
-    if (!inside && !simple_later(apply, &kind, &operations[OP_ENTER], args, OUTCOME_BARRIER_CLOSED, &barrier))
+    if (!inside &&
+        !simple_wait_or_reject(apply, &kind, &operations[OP_ENTER], args, OUTCOME_BARRIER_CLOSED, &barrier))
         return false;
     if (before) blocked_request_replace(apply, &operations[OP_ENTER], args->name, before->request);
     if (before && (!inside || before->lease != args->lease))
@@ -194,9 +197,9 @@ static void enter(struct apply *apply, const void *arguments)
 {
     const struct barrier_args *args = arguments;
     struct barrier barrier;
-    if (!apply->redo && !come(apply, args)) return;
+    if (!apply->redo && !arrive(apply, args)) return;
     simple_load(apply, &kind, args->name, &barrier);
-    struct person *me = find(&barrier, args->id, apply->redo ? apply->redo->request : apply->index);
+    struct party *me = find(&barrier, args->id, apply->redo ? apply->redo->request : apply->index);
     if (!me) {
         simple_answer(apply, &kind, OUTCOME_BARRIER_BROKEN, &barrier);
     } else if (me->inside) {
@@ -206,9 +209,10 @@ static void enter(struct apply *apply, const void *arguments)
         simple_save(apply, &kind, &barrier, 0);
         barrier.lease = barrier.expires_in_ms = me->lease;
         simple_answer(apply, &kind, OUTCOME_CREATED, &barrier);
-    } else if (!simple_later(apply, &kind, &operations[OP_ENTER], args, OUTCOME_BARRIER_CLOSED, &barrier)) {
+    } else if (!simple_wait_or_reject(apply, &kind, &operations[OP_ENTER], args, OUTCOME_BARRIER_CLOSED,
+                                      &barrier)) {
         /* Removing a waiting party cannot unblock any other request, so none is retried. */
-        change(apply, &barrier, me, NULL);
+        update_parties(apply, &barrier, me, NULL);
         simple_save(apply, &kind, &barrier, BARRIER_CHANGED);
     }
 }
@@ -216,13 +220,14 @@ static void enter(struct apply *apply, const void *arguments)
 /* Removes a party whose lease or wait has ended. This breaks the barrier, unless the party was only
  * waiting and may return (its wait timed out or it lost its node). In that case the other parties continue
  * to wait. */
-static void lose(struct apply *apply, struct barrier *barrier, const struct person *person, bool returns)
+static void remove_lost_party(struct apply *apply, struct barrier *barrier, const struct party *party,
+                              bool may_return)
 {
-    bool breaks = person->inside || !returns;
-    if (person->inside) barrier->broken = barrier->token;
-    if (breaks) barrier->broken_by = person->id;
-    while (breaks && gathers(barrier)) barrier->people.count--;
-    change(apply, barrier, person, NULL);
+    bool breaks = party->inside || !may_return;
+    if (party->inside) barrier->broken = barrier->token;
+    if (breaks) barrier->broken_by = party->id;
+    while (breaks && is_gathering(barrier)) barrier->present.count--;
+    update_parties(apply, barrier, party, NULL);
     save(apply, barrier, breaks ? BARRIER_BROKE : BARRIER_CHANGED);
 }
 
@@ -231,18 +236,18 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, e
     struct barrier barrier;
     (void)reason;
     CHECK(simple_load(apply, &kind, slice_take_until(&tag, 0), &barrier));
-    const struct person *dead = find(&barrier, tag, 0);
+    const struct party *dead = find(&barrier, tag, 0);
     CHECK(dead && dead->lease == lease);
-    lose(apply, &barrier, dead, false);
+    remove_lost_party(apply, &barrier, dead, false);
 }
 
 static void wait_ended(struct apply *apply, uint64_t request, struct slice name, enum end_reason reason)
 {
     struct barrier barrier;
     simple_load(apply, &kind, name, &barrier);
-    const struct person *gone = find(&barrier, name, request);
-    bool returns = reason == END_TIMEOUT || (reason == END_CLIENT_GONE && apply->node_stops);
-    if (gone) lose(apply, &barrier, gone, returns);
+    const struct party *gone = find(&barrier, name, request);
+    bool may_return = reason == END_TIMEOUT || (reason == END_CLIENT_GONE && apply->node_stops);
+    if (gone) remove_lost_party(apply, &barrier, gone, may_return);
 }
 
 SIMPLE_FUNCTIONS

@@ -18,7 +18,7 @@
 /* Describes the blocked request that is being run again. `struct apply` points to it during the retry. */
 struct blocked_request {
     uint64_t request; /* the index of the log entry that contained the request */
-    bool over;        /* The wait has timed out, so the request must receive a response now. */
+    bool timed_out;   /* The wait has timed out, so the request must receive a response now. */
 };
 
 /* Blocks the current request if it is allowed to wait, or keeps it blocked if this is a retry. Returns

@@ -13,8 +13,13 @@
 #include "coord/level.h"
 #include "coord/primitive/simple_object.h"
 
-enum { BREAKER_CODE = 26, SPAN_MAX_MS = 24 * 3600 * 1000, CALLS_MAX = 1000000, BREAKERS_KEPT_MAX = 10000 };
-enum { PROBED_MS = 1000 /* the longest retry delay while probes are in flight */ };
+enum {
+    BREAKER_CODE = 26,
+    DURATION_MAX_MS = 24 * 3600 * 1000,
+    CALLS_MAX = 1000000,
+    BREAKERS_KEPT_MAX = 10000
+};
+enum { PROBE_RETRY_MS = 1000 /* the longest retry delay while probes are in flight */ };
 enum state { CLOSED = 1, OPEN, HALF_OPEN, SET }; /* These values are also the event codes. */
 static const char *const states[] = {"closed", "open", "half_open", NULL};
 struct settings {
@@ -23,13 +28,13 @@ struct settings {
 static const struct settings initial = {10000, 50, 20, 30000, 3};
 
 struct breaker {
-    struct simple_object small;
+    struct simple_object object;
     struct settings settings;
     uint64_t state, token;
     uint64_t until_ms; /* The end of the open state, or the deadline of the probes in the half-open state. */
     /* The number of the current bucket, and the call counts of that bucket and of the previous one. */
-    uint64_t half, good, bad, good_before, bad_before;
-    uint64_t given; /* the number of probes admitted */
+    uint64_t bucket, good, bad, good_before, bad_before;
+    uint64_t probes_admitted; /* the number of probes admitted */
     uint64_t retry_after_ms, ok, failed;
 };
 static const struct field breaker_fields[] = {
@@ -47,40 +52,41 @@ static const struct field breaker_fields[] = {
     FIELD(11, UINT, breaker, settings.probes, "probes", .about = "as set"),
     SIMPLE_REVISION(12),
     FIELD(13, UINT, breaker, until_ms, "until", .flags = FIELD_HIDDEN),
-    FIELD(14, UINT, breaker, half, "half", .flags = FIELD_HIDDEN),
+    FIELD(14, UINT, breaker, bucket, "half", .flags = FIELD_HIDDEN),
     FIELD(15, UINT, breaker, good, "good", .flags = FIELD_HIDDEN),
     FIELD(16, UINT, breaker, bad, "bad", .flags = FIELD_HIDDEN),
     FIELD(17, UINT, breaker, good_before, "good_before", .flags = FIELD_HIDDEN),
     FIELD(18, UINT, breaker, bad_before, "bad_before", .flags = FIELD_HIDDEN),
-    FIELD(19, UINT, breaker, given, "given", .flags = FIELD_HIDDEN),
+    FIELD(19, UINT, breaker, probes_admitted, "given", .flags = FIELD_HIDDEN),
 };
 static const struct record breaker_record = RECORD("breaker", breaker, breaker_fields);
 
-static void look(const struct apply *apply, void *object)
+static void refresh(const struct apply *apply, void *object)
 {
     struct breaker *breaker = object;
-    if (!breaker->small.revision) breaker->settings = initial;
-    uint64_t now_ms = apply->time_ms, half = now_ms * 2 / breaker->settings.window_ms;
-    if (breaker->state == CLOSED && half != breaker->half) {
-        bool next = half == breaker->half + 1;
+    if (!breaker->object.revision) breaker->settings = initial;
+    uint64_t now_ms = apply->time_ms, bucket = now_ms * 2 / breaker->settings.window_ms;
+    if (breaker->state == CLOSED && bucket != breaker->bucket) {
+        bool next = bucket == breaker->bucket + 1;
         breaker->good_before = next ? breaker->good : 0;
         breaker->bad_before = next ? breaker->bad : 0;
         breaker->good = breaker->bad = 0;
-        breaker->half = half;
+        breaker->bucket = bucket;
     }
     breaker->ok = breaker->good + breaker->good_before;
     breaker->failed = breaker->bad + breaker->bad_before;
     uint64_t left_ms = breaker->until_ms > now_ms ? breaker->until_ms - now_ms : 0;
-    if (breaker->state == HALF_OPEN && !left_ms) breaker->given = breaker->good;
-    if (breaker->state == HALF_OPEN && left_ms > PROBED_MS) left_ms = PROBED_MS;
-    bool probes = breaker->state == HALF_OPEN && breaker->given < breaker->settings.probes;
+    if (breaker->state == HALF_OPEN && !left_ms) breaker->probes_admitted = breaker->good;
+    if (breaker->state == HALF_OPEN && left_ms > PROBE_RETRY_MS) left_ms = PROBE_RETRY_MS;
+    bool probes = breaker->state == HALF_OPEN && breaker->probes_admitted < breaker->settings.probes;
     breaker->retry_after_ms = probes ? 0 : left_ms;
 }
 
 static void check_breaker(const void *object)
 {
     const struct breaker *breaker = object;
-    CHECK((breaker->state == CLOSED) == !breaker->until_ms && breaker->given <= breaker->settings.probes);
+    CHECK((breaker->state == CLOSED) == !breaker->until_ms &&
+          breaker->probes_admitted <= breaker->settings.probes);
     CHECK(breaker->state != HALF_OPEN || (!breaker->bad && breaker->good < breaker->settings.probes));
 }
 
@@ -92,22 +98,22 @@ static bool is_idle(const void *object)
 }
 
 SIMPLE_KEPT(KEY_BREAKER, KEY_BREAKER_KEPT, BREAKERS_KEPT_MAX, is_idle);
-SIMPLE_KIND(breaker, "/breakers/", "breakers", breaker_record, KEY_BREAKER, .kept = &kept, .look = look,
+SIMPLE_KIND(breaker, "/breakers/", "breakers", breaker_record, KEY_BREAKER, .kept = &kept, .refresh = refresh,
             .check = check_breaker);
 
-static void turn(struct apply *apply, struct breaker *breaker, enum state state)
+static void change_state(struct apply *apply, struct breaker *breaker, enum state state)
 {
     breaker->state = state;
     breaker->token = apply->index;
     breaker->until_ms = state == CLOSED ? 0 : apply->time_ms + breaker->settings.open_for_ms;
-    breaker->given = breaker->good = breaker->bad = breaker->good_before = breaker->bad_before = 0;
-    look(apply, breaker);
+    breaker->probes_admitted = breaker->good = breaker->bad = breaker->good_before = breaker->bad_before = 0;
+    refresh(apply, breaker);
     simple_save(apply, &kind, breaker, state);
 }
 
 static void answer(struct apply *apply, enum outcome outcome, struct breaker *breaker)
 {
-    look(apply, breaker);
+    refresh(apply, breaker);
     simple_answer(apply, &kind, outcome, breaker);
 }
 
@@ -116,10 +122,10 @@ static void ask(struct apply *apply, const void *arguments)
     const struct simple_name_args *args = arguments;
     struct breaker breaker;
     simple_load(apply, &kind, args->name, &breaker);
-    if (breaker.state == OPEN && !breaker.retry_after_ms) turn(apply, &breaker, HALF_OPEN);
-    bool probe = breaker.state == HALF_OPEN && breaker.given < breaker.settings.probes;
+    if (breaker.state == OPEN && !breaker.retry_after_ms) change_state(apply, &breaker, HALF_OPEN);
+    bool probe = breaker.state == HALF_OPEN && breaker.probes_admitted < breaker.settings.probes;
     if (probe) {
-        breaker.given++;
+        breaker.probes_admitted++;
         breaker.until_ms = apply->time_ms + breaker.settings.open_for_ms;
         simple_save(apply, &kind, &breaker, 0);
     }
@@ -151,9 +157,9 @@ static void report(struct apply *apply, const void *arguments)
     uint64_t bad = breaker.bad + breaker.bad_before, all = bad + breaker.good + breaker.good_before;
     bool fails = all >= breaker.settings.requests && bad * 100 >= breaker.settings.percent * all;
     if (counts && (probing ? bad > 0 : fails))
-        turn(apply, &breaker, OPEN);
+        change_state(apply, &breaker, OPEN);
     else if (probing && breaker.good >= breaker.settings.probes)
-        turn(apply, &breaker, CLOSED);
+        change_state(apply, &breaker, CLOSED);
     else if (counts)
         simple_save(apply, &kind, &breaker, 0);
     answer(apply, OUTCOME_OK, &breaker);
@@ -162,13 +168,13 @@ static void report(struct apply *apply, const void *arguments)
 static const struct field put_fields[] = {
     SIMPLE_NAME_ARG(1, simple_object),
     FIELD(2, DURATION, breaker, settings.window_ms, "window", .shown = "window_ms", .min = 2,
-          .max = SPAN_MAX_MS, .initial = 10000, .about = "calls of that time count"),
+          .max = DURATION_MAX_MS, .initial = 10000, .about = "calls of that time count"),
     FIELD(3, UINT, breaker, settings.percent, "percent", .min = 1, .max = 100, .initial = 50,
           .about = "it opens when so many of them fail"),
     FIELD(4, UINT, breaker, settings.requests, "requests", .min = 1, .max = CALLS_MAX, .initial = 20,
           .about = "and there were that many at least"),
     FIELD(5, DURATION, breaker, settings.open_for_ms, "open_for", .shown = "open_for_ms", .min = 1,
-          .max = SPAN_MAX_MS, .initial = 30000, .about = "then probes are let through"),
+          .max = DURATION_MAX_MS, .initial = 30000, .about = "then probes are let through"),
     FIELD(6, UINT, breaker, settings.probes, "probes", .min = 1, .max = CALLS_MAX, .initial = 3,
           .about = "so many; all must go well"),
     FIELD(7, CHOICE, breaker, state, "turn", .choices = states, .about = "it is that at once"),
@@ -180,12 +186,12 @@ static void put(struct apply *apply, const void *arguments)
 {
     const struct breaker *args = arguments;
     struct breaker breaker;
-    simple_load(apply, &kind, args->small.name, &breaker);
+    simple_load(apply, &kind, args->object.name, &breaker);
     breaker.settings = args->settings;
     /* A revision of 0 would make `refresh` replace the new settings with the defaults. */
-    if (rule_holds(apply, RULE_BREAKERS_TURNED)) breaker.small.revision = apply->index;
+    if (rule_holds(apply, RULE_BREAKERS_TURNED)) breaker.object.revision = apply->index;
     if (args->state || breaker.state == HALF_OPEN)
-        turn(apply, &breaker, args->state ? (enum state)args->state : HALF_OPEN);
+        change_state(apply, &breaker, args->state ? (enum state)args->state : HALF_OPEN);
     simple_save(apply, &kind, &breaker, SET);
     answer(apply, OUTCOME_OK, &breaker);
 }

@@ -8,7 +8,7 @@ enum { COUNTER_CODE = 21 };
 enum counter_event { COUNTER_CHANGED = 1, COUNTER_DELETED };
 
 struct counter {
-    struct simple_object small;
+    struct simple_object object;
     int64_t value, previous;
 };
 static const struct field counter_fields[] = {
@@ -75,7 +75,7 @@ static void set(struct apply *apply, const void *arguments)
     change(apply, &counter, args->value);
 }
 
-static void forget(struct apply *apply, const void *arguments)
+static void delete_counter(struct apply *apply, const void *arguments)
 {
     const struct simple_name_args *args = arguments;
     struct counter counter;
@@ -94,7 +94,7 @@ static const struct operation operations[] = {
                    .flags = OPERATION_GROWS, .args = &set_record, .apply = set, .plain = "value",
                    .about = "Sets a counter."),
     SIMPLE_COMMAND(262, "counter.delete", MAY_USE, "DELETE", "/counters/{name}", "", counter_record,
-                   .args = &simple_name_record, .apply = forget,
+                   .args = &simple_name_record, .apply = delete_counter,
                    .about = "Forgets a counter: it is 0 again."),
     SIMPLE_GET(263, "counter.get", "/counters/{name}", counter_record, .args = &simple_name_record,
                .apply = get, .plain = "value", .about = "A counter; 0 when nobody has counted yet."),
@@ -107,14 +107,14 @@ static const struct event_kind events[] = {
     {.code = COUNTER_DELETED, .name = "deleted", .kept = &counter_record},
 };
 
-static bool is_least(struct apply *apply, const struct condition *condition)
+static bool is_at_least(struct apply *apply, const struct condition *condition)
 {
     struct counter counter;
     simple_load(apply, &kind, condition->name, &counter);
     return counter.value >= (int64_t)condition->number;
 }
 
-static bool is_most(struct apply *apply, const struct condition *condition)
+static bool is_at_most(struct apply *apply, const struct condition *condition)
 {
     struct counter counter;
     simple_load(apply, &kind, condition->name, &counter);
@@ -122,8 +122,8 @@ static bool is_most(struct apply *apply, const struct condition *condition)
 }
 
 static const struct condition_kind conditions[] = {
-    {"counter", ">=", CONDITION_SIGNED, 3, "counter.get", is_least},
-    {"counter", "<=", CONDITION_SIGNED, 3, "counter.get", is_most},
+    {"counter", ">=", CONDITION_SIGNED, 3, "counter.get", is_at_least},
+    {"counter", "<=", CONDITION_SIGNED, 3, "counter.get", is_at_most},
     {.type = NULL},
 };
 

@@ -10,7 +10,8 @@
 #include "coord/primitive/watch.h"
 
 enum {
-    LOOKS_MAX = 1000,       /* the number of recent entries that are searched for a duplicate of a note */
+    DUPLICATE_SEARCH_MAX =
+        1000,               /* the number of recent entries that are searched for a duplicate of a note */
     PAGE_BYTES = 256 * 1024 /* A page ends when the arguments of its entries have reached this size. */
 };
 
@@ -44,7 +45,7 @@ static const struct record note_record = {"journal_note", sizeof(struct journal_
 
 /* --- writing --- */
 
-static struct slice cut(struct slice text)
+static struct slice truncated(struct slice text)
 {
     return text.size > JOURNAL_TEXT_MAX
                ? slice_of(text.data, utf8_size(slice_of(text.data, JOURNAL_TEXT_MAX)))
@@ -71,12 +72,12 @@ void journal_add(struct apply *apply, const struct journal_entry *entry)
     CHECK(entry->kind && entry->kind <= JOURNAL_KINDS);
     *kept = (struct journal_entry){.kind = entry->kind,
                                    .path = path_of(entry),
-                                   .operation = cut(entry->operation),
-                                   .by = cut(entry->by),
-                                   .address = cut(entry->address),
-                                   .reason = cut(entry->reason),
-                                   .request = cut(entry->request),
-                                   .detail = cut(entry->detail),
+                                   .operation = truncated(entry->operation),
+                                   .by = truncated(entry->by),
+                                   .address = truncated(entry->address),
+                                   .reason = truncated(entry->reason),
+                                   .request = truncated(entry->request),
+                                   .detail = truncated(entry->detail),
                                    .revision = apply->index,
                                    .time_ms = time_ms,
                                    .noted_ms = entry->time_ms,
@@ -99,20 +100,23 @@ void journal_access_enabled(struct apply *apply)
 
 /* Returns whether the journal already has this entry. After a leader change, a node may not know whether
  * its note was committed, so it proposes the note again. */
-static bool is_there(struct apply *apply, const struct journal_entry *entry)
+static bool is_duplicate(struct apply *apply, const struct journal_entry *entry)
 {
     uint64_t number = UINT64_MAX;
     struct journal_entry kept;
     enum journal_history history = journal_history_of(apply, entry);
-    for (int i = 0; entry->time_ms && i < LOOKS_MAX; i++) {
+    for (int i = 0; entry->time_ms && i < DUPLICATE_SEARCH_MAX; i++) {
         number = journal_number_before(apply->rows, history, number);
         if (!number) break;
         journal_load(apply, history, number, &kept);
         if (kept.noted_ms == entry->time_ms && kept.kind == entry->kind &&
-            slice_equal(kept.path, path_of(entry)) && slice_equal(kept.operation, cut(entry->operation)) &&
-            slice_equal(kept.by, cut(entry->by)) && slice_equal(kept.address, cut(entry->address)) &&
-            slice_equal(kept.reason, cut(entry->reason)) && slice_equal(kept.request, cut(entry->request)) &&
-            slice_equal(kept.detail, cut(entry->detail)))
+            slice_equal(kept.path, path_of(entry)) &&
+            slice_equal(kept.operation, truncated(entry->operation)) &&
+            slice_equal(kept.by, truncated(entry->by)) &&
+            slice_equal(kept.address, truncated(entry->address)) &&
+            slice_equal(kept.reason, truncated(entry->reason)) &&
+            slice_equal(kept.request, truncated(entry->request)) &&
+            slice_equal(kept.detail, truncated(entry->detail)))
             return true;
     }
     return false;
@@ -121,7 +125,7 @@ static bool is_there(struct apply *apply, const struct journal_entry *entry)
 static void note(struct apply *apply, const void *arguments)
 {
     const struct journal_entry *entry = arguments;
-    if (entry->kind && entry->kind <= JOURNAL_KINDS && !is_there(apply, entry)) journal_add(apply, entry);
+    if (entry->kind && entry->kind <= JOURNAL_KINDS && !is_duplicate(apply, entry)) journal_add(apply, entry);
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
 }
 
@@ -206,8 +210,8 @@ static void list(struct apply *apply, const void *arguments)
         events[journal->events.count++] = next;
         last = number;
     }
-    bool news = journal->events.count || !args->since || args->cursor.size;
-    apply_answer(apply, news ? OUTCOME_OK : OUTCOME_UNCHANGED, &journal_record, journal);
+    bool changed = journal->events.count || !args->since || args->cursor.size;
+    apply_answer(apply, changed ? OUTCOME_OK : OUTCOME_UNCHANGED, &journal_record, journal);
 }
 
 static void list_watch(struct arena *arena, const void *arguments, struct watch_request *request)

@@ -9,7 +9,7 @@ enum { LATCH_CODE = 22, LATCH_COUNT_MAX = 1000000000 };
 enum latch_event { LATCH_SET = 1, LATCH_DOWN, LATCH_OPENED, LATCH_DELETED };
 
 struct latch {
-    struct simple_object small;
+    struct simple_object object;
     uint64_t count;
     bool open;
 };
@@ -67,7 +67,7 @@ static void down(struct apply *apply, const void *arguments)
         change(apply, &latch, args->count < latch.count ? latch.count - args->count : 0, LATCH_DOWN);
 }
 
-static void forget(struct apply *apply, const void *arguments)
+static void delete_latch(struct apply *apply, const void *arguments)
 {
     const struct simple_name_args *args = arguments;
     struct latch latch;
@@ -90,7 +90,8 @@ static const struct operation operations[] = {
     SIMPLE_COMMAND(281, "latch.down", MAY_USE, "POST", "/latches/{name}", "/down", latch_record,
                    .args = &down_record, .apply = down, .about = "Counts a latch down; at 0 it opens."),
     SIMPLE_COMMAND(282, "latch.delete", MAY_USE, "DELETE", "/latches/{name}", "", latch_record,
-                   .args = &simple_name_record, .apply = forget, .about = "Forgets a latch: it is closed."),
+                   .args = &simple_name_record, .apply = delete_latch,
+                   .about = "Forgets a latch: it is closed."),
     SIMPLE_GET(283, "latch.get", "/latches/{name}", latch_record, .args = &simple_name_record, .apply = get,
                .settled = has_opened, .plain = "count",
                .about = "A latch; with wait alone the answer comes when it is open."),

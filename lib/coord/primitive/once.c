@@ -23,7 +23,7 @@ enum once_state { ONCE_OPEN = 1, ONCE_RUNNING, ONCE_DONE, ONCE_LOST };
 static const char *const state_choices[] = {"open", "running", "done", "lost", NULL};
 
 struct once {
-    struct simple_object small;
+    struct simple_object object;
     uint64_t state, token, lease, expires_in_ms, since_ms, ended_ms, reopens_ms, window_ms;
     struct slice owner, by, result;
     bool at_most_once;
@@ -84,7 +84,7 @@ static const struct record begin_record = RECORD("once_begin", begin_args, begin
 static void grant(struct apply *apply, struct once *once, const struct begin_args *args)
 {
     uint64_t lease = object_lease_for(apply, args->lease, args->ttl_ms, args->owner);
-    *once = (struct once){.small = once->small,
+    *once = (struct once){.object = once->object,
                           .state = ONCE_RUNNING,
                           .token = apply->index,
                           .lease = lease,
@@ -109,7 +109,7 @@ static void begin(struct apply *apply, const void *arguments)
     if (once.state >= ONCE_DONE)
         simple_answer(apply, &kind, OUTCOME_ALREADY_DONE, &once);
     else if (once.state == ONCE_RUNNING || once.token == apply->index)
-        simple_later(apply, &kind, &operations[OP_BEGIN], args, OUTCOME_ONCE_HELD, &once);
+        simple_wait_or_reject(apply, &kind, &operations[OP_BEGIN], args, OUTCOME_ONCE_HELD, &once);
     else
         grant(apply, &once, args);
 }
@@ -124,10 +124,10 @@ static void end(struct apply *apply, struct once *once, enum once_state state, e
     once->lease = once->expires_in_ms = 0;
     once->ended_ms = apply->time_ms;
     timer_move(apply, &once->reopens_ms, reopens ? apply->time_ms + once->window_ms : 0, ONCE_CODE,
-               once->small.name);
+               once->object.name);
     simple_save(apply, &kind, once, event);
-    simple_detach(apply, &kind, once->small.name, slice_of(NULL, 0), lease);
-    blocked_request_retry(apply, &operations[OP_BEGIN], once->small.name);
+    simple_detach(apply, &kind, once->object.name, slice_of(NULL, 0), lease);
+    blocked_request_retry(apply, &operations[OP_BEGIN], once->object.name);
 }
 
 struct end_args {
@@ -179,7 +179,7 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, e
 
 static void reopen(struct apply *apply, struct once *once)
 {
-    timer_move(apply, &once->reopens_ms, 0, ONCE_CODE, once->small.name);
+    timer_move(apply, &once->reopens_ms, 0, ONCE_CODE, once->object.name);
     once->state = ONCE_OPEN;
     simple_save(apply, &kind, once, ONCE_REOPENED);
 }

@@ -2,7 +2,7 @@
 
 #include "coord/access.h"
 
-enum { LOOKS_MAX = 10000 /* names inspected per page, whether listed or not */ };
+enum { INSPECTED_MAX = 10000 /* names inspected per page, whether listed or not */ };
 
 const struct field page_args_fields[3] = {PAGE_PREFIX(1), PAGE_LIMIT(2, "at most that many"),
                                           PAGE_CURSOR(3, 255)};
@@ -10,14 +10,14 @@ const struct field page_args_fields[3] = {PAGE_PREFIX(1), PAGE_LIMIT(2, "at most
 /* Appends as much of `text` as fits. Truncation is safe, because no name is as long as a full row key. */
 static void add(struct key *key, struct slice text)
 {
-    size_t room = KEY_SIZE_MAX - 1 - key->size;
-    key_bytes(key, slice_of(text.data, text.size < room ? text.size : room));
+    size_t capacity = KEY_SIZE_MAX - 1 - key->size;
+    key_bytes(key, slice_of(text.data, text.size < capacity ? text.size : capacity));
 }
 
 struct page *page_new(struct apply *apply, const struct page_args *args, struct key of, size_t item_size)
 {
     struct page *page = arena_alloc(apply->arena, sizeof *page);
-    bool goes_on = args->cursor.size && slice_compare(args->cursor, args->prefix) >= 0;
+    bool resumes = args->cursor.size && slice_compare(args->cursor, args->prefix) >= 0;
     *page = (struct page){.items = {arena_alloc(apply->arena, args->limit * item_size), 0},
                           .revision = apply->index,
                           .apply = apply,
@@ -26,8 +26,8 @@ struct page *page_new(struct apply *apply, const struct page_args *args, struct 
                           .head = of.size,
                           .limit = args->limit};
     add(&page->prefix, args->prefix);
-    add(&page->next, goes_on ? args->cursor : args->prefix);
-    if (goes_on) key_byte(&page->next, 0);
+    add(&page->next, resumes ? args->cursor : args->prefix);
+    if (resumes) key_byte(&page->next, 0);
     return page;
 }
 
@@ -48,11 +48,11 @@ static bool seek(struct page *page, struct slice *key)
     return false;
 }
 
-static bool look(struct page *page, struct slice *name)
+static bool inspect_next(struct page *page, struct slice *name)
 {
     struct slice key;
     if (!seek(page, &key)) return false;
-    if (page->items.count == page->limit || page->looks++ >= LOOKS_MAX) {
+    if (page->items.count == page->limit || page->looks++ >= INSPECTED_MAX) {
         page->cursor = page->last;
         return false;
     }
@@ -64,7 +64,7 @@ static bool look(struct page *page, struct slice *name)
 bool page_next(struct page *page, struct slice *name)
 {
     do {
-        if (!look(page, name)) return false;
+        if (!inspect_next(page, name)) return false;
     } while (!access_shows(page->apply, *name));
     return true;
 }

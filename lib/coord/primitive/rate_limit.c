@@ -19,7 +19,7 @@ enum { LIMIT_CODE = 25, TOKENS_MAX = 1000000, PER_MAX_MS = 24 * 3600 * 1000, LIM
 enum { LIMIT_REACHED = 1 };
 
 struct limit {
-    struct simple_object small;
+    struct simple_object object;
     uint64_t rate, per_ms, burst;
     uint64_t used, at_ms; /* `used` parts were consumed and not yet refilled at the time `at_ms`. */
     bool reached;         /* A request was rejected or had to wait since the bucket was last full. */
@@ -40,22 +40,22 @@ static const struct field limit_fields[] = {
 static const struct record limit_record = RECORD("limit", limit, limit_fields);
 
 /* Computes the response fields `left` and `retry_after_ms` for a next request that takes `cost` tokens. */
-static void show(struct limit *limit, uint64_t cost)
+static void compute_availability(struct limit *limit, uint64_t cost)
 {
     uint64_t full = limit->burst * limit->per_ms, wanted = limit->used + cost * limit->per_ms;
     limit->left = limit->used < full ? (full - limit->used) / limit->per_ms : 0;
     limit->retry_after_ms = wanted > full ? (wanted - full + limit->rate - 1) / limit->rate : 0;
 }
 
-static void look(const struct apply *apply, void *object)
+static void refresh(const struct apply *apply, void *object)
 {
     struct limit *limit = object;
     if (!limit->rate || apply->time_ms < limit->at_ms) return;
-    uint64_t back = (apply->time_ms - limit->at_ms) * limit->rate;
-    limit->used = limit->used > back ? limit->used - back : 0;
+    uint64_t refilled = (apply->time_ms - limit->at_ms) * limit->rate;
+    limit->used = limit->used > refilled ? limit->used - refilled : 0;
     limit->at_ms = apply->time_ms;
     limit->reached &= limit->used > 0;
-    show(limit, 1);
+    compute_availability(limit, 1);
 }
 
 static bool is_full(const void *limit)
@@ -64,7 +64,7 @@ static bool is_full(const void *limit)
 }
 
 SIMPLE_KEPT(KEY_LIMIT, KEY_LIMIT_KEPT, LIMITS_KEPT_MAX, is_full);
-SIMPLE_KIND(limit, "/limits/", "limits", limit_record, KEY_LIMIT, .kept = &kept, .look = look);
+SIMPLE_KIND(limit, "/limits/", "limits", limit_record, KEY_LIMIT, .kept = &kept, .refresh = refresh);
 
 /* --- waiters --- */
 
@@ -141,7 +141,7 @@ static const struct field take_fields[] = {
 static const struct record take_record = RECORD("limit_take", take_args, take_fields);
 
 /* Converts `parts` from `before` parts per token to `now` parts per token, rounding up. */
-static uint64_t recount(uint64_t parts, uint64_t before, uint64_t now)
+static uint64_t convert_parts(uint64_t parts, uint64_t before, uint64_t now)
 {
     return parts / before * now + (parts % before * now + before - 1) / before;
 }
@@ -149,20 +149,20 @@ static uint64_t recount(uint64_t parts, uint64_t before, uint64_t now)
 /* Applies the settings of the request. When the rate changes, the number of consumed tokens stays the
  * same, but is capped at the new burst plus the tokens that waiters have reserved. A change of only the
  * burst refills nothing, because clients may use different bursts at the same time. */
-static void adopt(const struct apply *apply, struct limit *limit, const struct take_args *args)
+static void apply_settings(const struct apply *apply, struct limit *limit, const struct take_args *args)
 {
     uint64_t burst = args->burst ? args->burst : args->rate;
     if (limit->rate && (limit->rate != args->rate || limit->per_ms != args->per_ms)) {
         uint64_t full = limit->burst * limit->per_ms, waiting = limit->used > full ? limit->used - full : 0;
-        uint64_t most = burst * args->per_ms + recount(waiting, limit->per_ms, args->per_ms);
-        limit->used = recount(limit->used, limit->per_ms, args->per_ms);
-        if (limit->used > most) limit->used = most;
+        uint64_t max_used = burst * args->per_ms + convert_parts(waiting, limit->per_ms, args->per_ms);
+        limit->used = convert_parts(limit->used, limit->per_ms, args->per_ms);
+        if (limit->used > max_used) limit->used = max_used;
     }
     limit->rate = args->rate;
     limit->per_ms = args->per_ms;
     limit->burst = burst;
     limit->at_ms = apply->time_ms;
-    show(limit, args->cost);
+    compute_availability(limit, args->cost);
 }
 
 static void take(struct apply *apply, const void *arguments)
@@ -170,9 +170,10 @@ static void take(struct apply *apply, const void *arguments)
     const struct take_args *args = arguments;
     struct limit limit;
     simple_load(apply, &kind, args->name, &limit);
-    adopt(apply, &limit, args);
-    uint64_t turn_ms = limit.retry_after_ms;
-    bool waits = turn_ms && turn_ms <= args->wait_ms && !apply->in_txn, news = turn_ms && !limit.reached;
+    apply_settings(apply, &limit, args);
+    uint64_t delay_ms = limit.retry_after_ms;
+    bool waits = delay_ms && delay_ms <= args->wait_ms && !apply->in_txn,
+         newly_reached = delay_ms && !limit.reached;
     if (args->cost > limit.burst) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
                             SLICE("it never holds so many: raise burst"));
@@ -182,17 +183,17 @@ static void take(struct apply *apply, const void *arguments)
         apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
         return;
     }
-    bool taken = !turn_ms || waits;
-    limit.reached |= news;
+    bool taken = !delay_ms || waits;
+    limit.reached |= newly_reached;
     if (taken) {
         limit.used += args->cost * limit.per_ms;
-        show(&limit, 1);
+        compute_availability(&limit, 1);
     }
-    if (taken || news) simple_save(apply, &kind, &limit, news ? LIMIT_REACHED : 0);
+    if (taken || newly_reached) simple_save(apply, &kind, &limit, newly_reached ? LIMIT_REACHED : 0);
     if (waits)
-        wait_until(apply, args->name, apply->time_ms + turn_ms);
+        wait_until(apply, args->name, apply->time_ms + delay_ms);
     else
-        simple_answer(apply, &kind, turn_ms ? OUTCOME_RATE_LIMITED : OUTCOME_OK, &limit);
+        simple_answer(apply, &kind, delay_ms ? OUTCOME_RATE_LIMITED : OUTCOME_OK, &limit);
 }
 
 SIMPLE_FUNCTIONS

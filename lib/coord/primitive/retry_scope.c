@@ -21,8 +21,8 @@ static struct key scope_key(struct slice by, uint64_t created)
 {
     struct key key = all_scopes();
     key_number(&key, created);
-    size_t room = KEY_SIZE_MAX - 1 - key.size;
-    key_bytes(&key, slice_of(by.data, by.size < room ? by.size : room));
+    size_t capacity = KEY_SIZE_MAX - 1 - key.size;
+    key_bytes(&key, slice_of(by.data, by.size < capacity ? by.size : capacity));
     return key;
 }
 

@@ -9,7 +9,7 @@ static const struct field name_fields[] = {SIMPLE_NAME_ARG(1, simple_name_args)}
 const struct record simple_name_record = RECORD("small_name", simple_name_args, name_fields);
 const struct record simple_list_record = PAGE_ARGS("small_list_args");
 
-static void begin(const struct record *record, void *object)
+static void set_defaults(const struct record *record, void *object)
 {
     memset(object, 0, record->size);
     for (size_t i = 0; i < record->field_count; i++) {
@@ -21,15 +21,15 @@ static void begin(const struct record *record, void *object)
 bool simple_load(struct apply *apply, const struct simple_kind *kind, struct slice name, void *object)
 {
     struct key key = key_with(kind->row, name);
-    bool there = row_get(apply, key_slice(&key), kind->record, object);
-    if (!there) begin(kind->record, object);
+    bool exists = row_get(apply, key_slice(&key), kind->record, object);
+    if (!exists) set_defaults(kind->record, object);
     ((struct simple_object *)object)->name = name;
-    if (kind->look) kind->look(apply, object);
-    return there;
+    if (kind->refresh) kind->refresh(apply, object);
+    return exists;
 }
 
-bool simple_is(struct apply *apply, const struct simple_kind *kind, struct slice name,
-               bool (*holds)(const void *object))
+bool simple_satisfies(struct apply *apply, const struct simple_kind *kind, struct slice name,
+                      bool (*holds)(const void *object))
 {
     void *object = arena_alloc(apply->arena, kind->record->size);
     simple_load(apply, kind, name, object);
@@ -47,7 +47,7 @@ struct slice simple_path(struct apply *apply, const struct simple_kind *kind, st
     return arena_printf(apply->arena, "%s%.*s", kind->parent, SLICE_ARGS(name));
 }
 
-static void tell(struct apply *apply, const struct simple_kind *kind, const void *object, unsigned event)
+static void emit(struct apply *apply, const struct simple_kind *kind, const void *object, unsigned event)
 {
     struct slice path = simple_path(apply, kind, ((const struct simple_object *)object)->name);
     event_add(apply, kind->primitive, (uint8_t)event, path, simple_copy(apply, kind, object), 0);
@@ -55,22 +55,22 @@ static void tell(struct apply *apply, const struct simple_kind *kind, const void
 
 void simple_save(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event)
 {
-    struct simple_object *small = object;
-    struct key key = key_with(kind->row, small->name);
-    small->revision = apply->index;
+    struct simple_object *header = object;
+    struct key key = key_with(kind->row, header->name);
+    header->revision = apply->index;
     /* The row is also new if the object was evicted after it was loaded. */
     bool is_new = row_put(apply, key_slice(&key), kind->record, object);
     if (kind->kept && is_new)
-        object_keep(apply, kind->kept, small->name);
-    else if (kind->kept && kind->kept->idle(apply, small->name))
+        object_keep(apply, kind->kept, header->name);
+    else if (kind->kept && kind->kept->idle(apply, header->name))
         object_forget_surplus(apply, kind->kept);
-    if (event) tell(apply, kind, object, event);
+    if (event) emit(apply, kind, object, event);
 }
 
 void simple_delete(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event)
 {
     struct key key = key_with(kind->row, ((struct simple_object *)object)->name);
-    if (rows_delete(apply->rows, key_slice(&key))) tell(apply, kind, object, event);
+    if (rows_delete(apply->rows, key_slice(&key))) emit(apply, kind, object, event);
 }
 
 void simple_answer(struct apply *apply, const struct simple_kind *kind, enum outcome outcome,
@@ -79,7 +79,7 @@ void simple_answer(struct apply *apply, const struct simple_kind *kind, enum out
     apply_answer(apply, outcome, kind->record, simple_copy(apply, kind, object));
 }
 
-static struct key attached_as(struct slice name, struct slice id)
+static struct key attachment_tag(struct slice name, struct slice id)
 {
     struct key key = {.size = 0};
     key_bytes(&key, name);
@@ -91,19 +91,20 @@ static struct key attached_as(struct slice name, struct slice id)
 void simple_attach(struct apply *apply, const struct simple_kind *kind, struct slice name, struct slice id,
                    uint64_t lease)
 {
-    struct key tag = attached_as(name, id);
+    struct key tag = attachment_tag(name, id);
     lease_attach(apply, lease, kind->primitive->code, key_slice(&tag));
 }
 
 void simple_detach(struct apply *apply, const struct simple_kind *kind, struct slice name, struct slice id,
                    uint64_t lease)
 {
-    struct key tag = attached_as(name, id);
+    struct key tag = attachment_tag(name, id);
     lease_detach(apply, lease, kind->primitive->code, key_slice(&tag));
 }
 
-bool simple_later(struct apply *apply, const struct simple_kind *kind, const struct operation *operation,
-                  const void *args, enum outcome refusal, const void *object)
+bool simple_wait_or_reject(struct apply *apply, const struct simple_kind *kind,
+                           const struct operation *operation, const void *args, enum outcome refusal,
+                           const void *object)
 {
     return blocked_request_wait(apply, operation, ((const struct simple_object *)object)->name, args, refusal,
                                 simple_copy(apply, kind, object));

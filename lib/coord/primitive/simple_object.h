@@ -26,7 +26,7 @@ struct simple_kind {
     enum key_kind row;
     const struct object_kind *kept; /* the eviction rule from SIMPLE_KEPT; NULL disables eviction */
     /* Brings the time-dependent fields of an object up to date whenever it is loaded. It may be NULL. */
-    void (*look)(const struct apply *apply, void *object);
+    void (*refresh)(const struct apply *apply, void *object);
     void (*check)(const void *object); /* Aborts if the object violates an invariant. It may be NULL. */
 };
 
@@ -38,8 +38,8 @@ void simple_save(struct apply *apply, const struct simple_kind *kind, void *obje
 /* Deletes the object. If it existed, emits `event` with the object's last state. */
 void simple_delete(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event);
 /* Loads the named object and returns whether it satisfies the predicate `holds`. */
-bool simple_is(struct apply *apply, const struct simple_kind *kind, struct slice name,
-               bool (*holds)(const void *object));
+bool simple_satisfies(struct apply *apply, const struct simple_kind *kind, struct slice name,
+                      bool (*holds)(const void *object));
 /* Responds with a copy of the object, so later changes do not affect the response. */
 void simple_answer(struct apply *apply, const struct simple_kind *kind, enum outcome outcome,
                    const void *object);
@@ -47,8 +47,9 @@ const void *simple_copy(struct apply *apply, const struct simple_kind *kind, con
 
 /* Blocks the request and returns true if the request may wait. Otherwise responds with `refusal` and the
  * object, and returns false. See blocked_request_wait. */
-bool simple_later(struct apply *apply, const struct simple_kind *kind, const struct operation *operation,
-                  const void *args, enum outcome refusal, const void *object);
+bool simple_wait_or_reject(struct apply *apply, const struct simple_kind *kind,
+                           const struct operation *operation, const void *args, enum outcome refusal,
+                           const void *object);
 
 /* Attaches the object to a lease or, if `id` is not empty, the part of the object that has this ID. When
  * the lease ends, the primitive's `lease_ended` receives a tag that is the name, followed by a zero byte
@@ -64,11 +65,11 @@ void simple_detach(struct apply *apply, const struct simple_kind *kind, struct s
  *     SIMPLE_KIND(counter, "/counters/", "counters", counter_record, KEY_COUNTER, .kept = ...) */
 #define SIMPLE_KEPT(row_kind, list_kind, most, idle)                                                         \
     static const struct simple_kind kind;                                                                    \
-    static bool is_surplus(struct apply *apply, struct slice name)                                           \
+    static bool is_evictable(struct apply *apply, struct slice name)                                         \
     {                                                                                                        \
-        return simple_is(apply, &kind, name, idle);                                                          \
+        return simple_satisfies(apply, &kind, name, idle);                                                   \
     }                                                                                                        \
-    static const struct object_kind kept = {(row_kind), (list_kind), (most), is_surplus}
+    static const struct object_kind kept = {(row_kind), (list_kind), (most), is_evictable}
 #define SIMPLE_KIND(called, parent_path, label, listed, row_kind, ...)                                       \
     static const struct field list_fields[] = {PAGE_FIELDS(label, listed, "in the order of their names")};   \
     static const struct record list_record = RECORD(#called "_list", page, list_fields);                     \

@@ -27,7 +27,7 @@ static const struct field participant_fields[] = {
 static const struct record participant_record = RECORD("commit_participant", participant, participant_fields);
 
 struct commit {
-    struct simple_object small;
+    struct simple_object object;
     struct slice meta;
     uint64_t state, since_ms, until_ms, decided_ms;
     struct list participants, missing; /* lists of struct participant and of struct slice */
@@ -82,7 +82,7 @@ static void decide(struct apply *apply, struct commit *commit, enum state state)
 {
     commit->state = state;
     commit->decided_ms = apply->time_ms;
-    timer_move(apply, &commit->until_ms, 0, COMMIT_CODE, commit->small.name);
+    timer_move(apply, &commit->until_ms, 0, COMMIT_CODE, commit->object.name);
     save(apply, commit, DECIDED);
 }
 
@@ -117,7 +117,7 @@ static struct participant *find(const struct commit *commit, struct slice name)
 }
 
 /* Fills in the participants of `commit`. If a name occurs twice, responds with an error and returns false. */
-static bool take_names(struct apply *apply, struct list given, struct commit *commit)
+static bool set_participants(struct apply *apply, struct list given, struct commit *commit)
 {
     struct participant *all = arena_alloc(apply->arena, given.count * sizeof *all);
     commit->participants = (struct list){all, 0};
@@ -137,16 +137,16 @@ static bool take_names(struct apply *apply, struct list given, struct commit *co
 static void begin(struct apply *apply, const void *arguments)
 {
     const struct begin_args *args = arguments;
-    struct commit commit, asked;
-    if (!take_names(apply, args->participants, &asked)) return;
+    struct commit commit, requested;
+    if (!set_participants(apply, args->participants, &requested)) return;
     if (simple_load(apply, &kind, args->name, &commit)) {
-        const struct participant *all = asked.participants.items;
-        bool same = asked.participants.count == commit.participants.count;
-        for (size_t i = 0; i < asked.participants.count; i++) same &= find(&commit, all[i].name) != NULL;
+        const struct participant *all = requested.participants.items;
+        bool same = requested.participants.count == commit.participants.count;
+        for (size_t i = 0; i < requested.participants.count; i++) same &= find(&commit, all[i].name) != NULL;
         simple_answer(apply, &kind, same ? OUTCOME_OK : OUTCOME_COMMIT_EXISTS, &commit);
         return;
     }
-    commit.participants = asked.participants;
+    commit.participants = requested.participants;
     commit.meta = args->meta;
     commit.state = PREPARING;
     commit.since_ms = apply->time_ms;
@@ -176,14 +176,14 @@ static const struct record done_record = RECORD_ALL("commit_done", part_args, pa
  * commit whose deadline has passed is aborted here, even if its timer has not fired yet. */
 static struct participant *load(struct apply *apply, const struct part_args *args, struct commit *commit)
 {
-    struct participant *who = NULL;
+    struct participant *participant = NULL;
     if (!simple_load(apply, &kind, args->name, commit))
         apply_answer(apply, OUTCOME_COMMIT_NOT_FOUND, NULL, NULL);
-    else if (!(who = find(commit, args->participant)))
+    else if (!(participant = find(commit, args->participant)))
         simple_answer(apply, &kind, OUTCOME_NO_PARTICIPANT, commit);
     else if (!is_settled(commit) && apply->time_ms >= commit->until_ms)
         decide(apply, commit, ABORTED);
-    return who;
+    return participant;
 }
 
 /* A vote that arrives after the decision is not recorded, and the response reports the decision. */
@@ -191,11 +191,11 @@ static void vote(struct apply *apply, const void *arguments)
 {
     const struct part_args *args = arguments;
     struct commit commit;
-    struct participant *who = load(apply, args, &commit);
-    if (!who) return;
-    bool differs = who->vote && who->vote != args->vote;
-    if (!is_settled(&commit) && !who->vote) {
-        who->vote = args->vote;
+    struct participant *participant = load(apply, args, &commit);
+    if (!participant) return;
+    bool differs = participant->vote && participant->vote != args->vote;
+    if (!is_settled(&commit) && !participant->vote) {
+        participant->vote = args->vote;
         save(apply, &commit, VOTED);
         if (args->vote == NO || !commit.missing.count)
             decide(apply, &commit, args->vote == NO ? ABORTED : COMMITTED);
@@ -206,11 +206,11 @@ static void vote(struct apply *apply, const void *arguments)
 static void done(struct apply *apply, const void *arguments)
 {
     struct commit commit;
-    struct participant *who = load(apply, arguments, &commit);
-    if (!who) return;
-    bool settled = is_settled(&commit), news = settled && !who->done;
-    who->done = settled;
-    if (news) save(apply, &commit, DONE);
+    struct participant *participant = load(apply, arguments, &commit);
+    if (!participant) return;
+    bool settled = is_settled(&commit), changed = settled && !participant->done;
+    participant->done = settled;
+    if (changed) save(apply, &commit, DONE);
     simple_answer(apply, &kind, settled ? OUTCOME_OK : OUTCOME_COMMIT_UNDECIDED, &commit);
 }
 
@@ -242,7 +242,7 @@ static const struct event_kind events[] = {
 
 static bool is_decided(struct apply *apply, const struct condition *condition)
 {
-    return simple_is(apply, &kind, condition->name, is_settled);
+    return simple_satisfies(apply, &kind, condition->name, is_settled);
 }
 static const struct condition_kind conditions[] = {
     {"commit", "decided", CONDITION_PLAIN, 3, "commit.get", is_decided}, {0}};

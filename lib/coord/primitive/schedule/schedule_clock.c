@@ -17,7 +17,7 @@
  *   the schedule resumes from that point. A machine that boots in 1970 and learns the time later therefore
  *   repeats nothing.
  *
- * The deferred work visits about SLICE_MAX schedules in each log entry, and its tag is the name of the
+ * The deferred work visits about BATCH_MAX schedules in each log entry, and its tag is the name of the
  * last schedule visited. It also moves timers that were set below level 3 to the list of wall-clock
  * timers. */
 #include "coord/primitive/schedule/schedule.h"
@@ -25,29 +25,29 @@
 #include "base/mutant.h"
 #include "coord/level.h"
 
-enum { SLICE_MAX = 64, FAR_MS = 3 * 3600 * 1000 };
+enum { BATCH_MAX = 64, FAR_MS = 3 * 3600 * 1000 };
 
 /* Returns the next nominal time of a schedule that keeps its pace, after the clock moved by `by_ms`. The
  * remaining wait stays the same, to within half the interval between two nominal times. If the schedule
  * had more than two intervals left to wait (for a certain day, or for its start time), its next time is
  * computed again from the current time. A nominal time is handled twice only if the clock went back by
  * more than half of the interval or of the remaining wait, whichever is longer. */
-static uint64_t at_the_same_pace(struct schedule *schedule, uint64_t nominal_ms, int64_t by_ms)
+static uint64_t next_keeping_pace(struct schedule *schedule, uint64_t nominal_ms, int64_t by_ms)
 {
     int64_t next_ms = (int64_t)nominal_ms, now_ms = (int64_t)wall_time_ms(schedule->apply);
     int64_t following_ms = (int64_t)schedule_after(schedule, nominal_ms);
-    int64_t apart_ms = following_ms ? following_ms - next_ms : 0, wait_ms = next_ms + by_ms - now_ms;
-    int64_t latest_ms = now_ms + wait_ms - 1, longer_ms = wait_ms > apart_ms ? wait_ms : apart_ms;
+    int64_t interval_ms = following_ms ? following_ms - next_ms : 0, wait_ms = next_ms + by_ms - now_ms;
+    int64_t latest_ms = now_ms + wait_ms - 1, longer_ms = wait_ms > interval_ms ? wait_ms : interval_ms;
     int64_t met_ms = by_ms > 0 ? next_ms - 1 : -by_ms <= longer_ms / 2 ? now_ms - by_ms : now_ms;
     int64_t after_ms =
-        following_ms && wait_ms > 2 * apart_ms ? now_ms : latest_ms - apart_ms / 2 + (by_ms < 0);
+        following_ms && wait_ms > 2 * interval_ms ? now_ms : latest_ms - interval_ms / 2 + (by_ms < 0);
     if (after_ms < met_ms) after_ms = met_ms;
     if (after_ms > latest_ms) after_ms = latest_ms;
     schedule->row.ahead_ms += (uint64_t)by_ms;
     return schedule_after(schedule, after_ms > 0 ? (uint64_t)after_ms : 0);
 }
 
-static uint64_t at_its_times(struct schedule *schedule, uint64_t next_ms, int64_t by_ms)
+static uint64_t next_by_time_of_day(struct schedule *schedule, uint64_t next_ms, int64_t by_ms)
 {
     struct schedule_row *row = &schedule->row;
     uint64_t now_ms = wall_time_ms(schedule->apply), before_ms = row->ahead_ms;
@@ -74,19 +74,19 @@ void schedule_follow_clock(struct schedule *schedule)
         if (rule_holds(schedule->apply, RULE_PAUSED_PACES)) row->left_ms = 0;
         return;
     }
-    next_ms = next_ms && schedule_keeps_pace(schedule) ? at_the_same_pace(schedule, next_ms, by_ms)
-                                                       : at_its_times(schedule, next_ms, by_ms);
+    next_ms = next_ms && schedule_keeps_pace(schedule) ? next_keeping_pace(schedule, next_ms, by_ms)
+                                                       : next_by_time_of_day(schedule, next_ms, by_ms);
     if (next_ms != row->next_ms || row->config->paused) schedule_set_next(schedule, next_ms, 0);
 }
 
-static void go_on(struct apply *apply, struct slice name)
+static void defer_after(struct apply *apply, struct slice name)
 {
     work_defer(apply, SCHEDULE_CODE, name);
 }
 
 void schedule_clock_set(struct apply *apply)
 {
-    if (schedule_count(apply->rows)) go_on(apply, (struct slice){0});
+    if (schedule_count(apply->rows)) defer_after(apply, (struct slice){0});
 }
 
 void schedule_deferred(struct apply *apply, struct slice tag)
@@ -96,7 +96,7 @@ void schedule_deferred(struct apply *apply, struct slice tag)
     struct slice name;
     key_bytes(&from, tag);
     if (tag.size) from = key_after(key_slice(&from));
-    for (int looked = 0; object_next(apply, &from, &name); looked++) {
+    for (int visited = 0; object_next(apply, &from, &name); visited++) {
         if (!name.size) continue;
         schedule_load(&schedule, apply, name);
         struct schedule_row *row = &schedule.row;
@@ -105,8 +105,8 @@ void schedule_deferred(struct apply *apply, struct slice tag)
             timer_move_wall_time(apply, &row->timer_ms, row->timer_ms, SCHEDULE_CODE,
                                  schedule_tag(&schedule, row->next_ms));
         schedule_save(&schedule);
-        if (looked < SLICE_MAX) continue;
-        go_on(apply, name);
+        if (visited < BATCH_MAX) continue;
+        defer_after(apply, name);
         return;
     }
 }

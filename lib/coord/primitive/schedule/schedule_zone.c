@@ -4,7 +4,7 @@
  * changes. */
 #include "coord/primitive/schedule/schedule.h"
 
-enum { SEEN = 250 /* the number of schedules compared per call */ };
+enum { BATCH_MAX = 250 /* the number of schedules compared per call */ };
 
 static const struct field zone_fields[] = {
     FIELD(1, NAME, schedule_zone, schedule, "schedule", .about = "its name"),
@@ -28,7 +28,7 @@ static struct slice newest_version(struct rows *rows)
 
 /* Returns the latest nominal time before `next_ms` that was handled, or 0 if none is known. Runs with
  * later nominal times date from before the clock was set back. */
-static uint64_t last_met_ms(const struct schedule_row *row, uint64_t next_ms)
+static uint64_t last_handled_ms(const struct schedule_row *row, uint64_t next_ms)
 {
     const struct run *runs = row->runs.items;
     for (size_t i = 0; i < row->runs.count; i++)
@@ -43,7 +43,7 @@ static void set_zone(struct schedule *schedule, struct slice time_zone)
     struct zone before, after;
     schedule_follow_clock(schedule);
     uint64_t next_ms = schedule_next(schedule, wall_time_ms(schedule->apply)),
-             from_ms = schedule->row.timer_ms, last_ms = last_met_ms(&schedule->row, next_ms);
+             from_ms = schedule->row.timer_ms, last_ms = last_handled_ms(&schedule->row, next_ms);
     *config = *schedule->row.config;
     config->time_zone = time_zone;
     if (next_ms && config->cron.size) {
@@ -73,9 +73,9 @@ void schedule_set_zones(struct apply *apply, const void *arguments)
         struct schedule schedule;
         schedule_load(&schedule, apply, items[i].schedule);
         if (!schedule.exists) continue;
-        struct slice stands = schedule.row.config->time_zone;
-        if (slice_equal(zone_shown(stands), zone_shown(items[i].time_zone)) &&
-            !slice_equal(stands, items[i].time_zone))
+        struct slice stored = schedule.row.config->time_zone;
+        if (slice_equal(zone_shown(stored), zone_shown(items[i].time_zone)) &&
+            !slice_equal(stored, items[i].time_zone))
             set_zone(&schedule, items[i].time_zone);
     }
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
@@ -85,25 +85,25 @@ void schedule_set_zones(struct apply *apply, const void *arguments)
 
 /* Returns whether this node has different rules for the stored zone, and puts them in `known`. A zone that
  * the client gave as a literal rule instead of a name is never updated. */
-static bool differs(struct apply *apply, struct slice stands, struct slice *known)
+static bool differs(struct apply *apply, struct slice stored, struct slice *known)
 {
-    struct slice name = zone_shown(stands);
-    return stands.size && !slice_equal(name, stands) &&
+    struct slice name = zone_shown(stored);
+    return stored.size && !slice_equal(name, stored) &&
            zone_source->find(name, apply->arena, known) == ZONE_KNOWN &&
            slice_equal(zone_shown(*known), name) &&
-           !zone_agrees(stands, *known, (int64_t)(wall_time_ms(apply) / 1000));
+           !zone_agrees(stored, *known, (int64_t)(wall_time_ms(apply) / 1000));
 }
 
 bool schedule_outdated_zones(struct apply *apply, struct key *from, struct schedule_zones_args *args)
 {
-    struct schedule_zone *items = arena_alloc(apply->arena, SEEN * sizeof *items);
+    struct schedule_zone *items = arena_alloc(apply->arena, BATCH_MAX * sizeof *items);
     struct slice name = {0}, known;
     *args = (struct schedule_zones_args){zone_source->version(apply->arena), {items, 0}};
     int newer = slice_compare(args->version, newest_version(apply->rows));
     if (newer < 0) return false;
     if (!from->size) *from = key_of(KEY_SCHEDULE);
     bool more = true;
-    for (size_t i = 0; i < SEEN && more; i++) {
+    for (size_t i = 0; i < BATCH_MAX && more; i++) {
         more = object_next(apply, from, &name);
         struct schedule schedule;
         if (!more || !name.size) continue;
