@@ -1,8 +1,7 @@
-/* Applying what is committed, a piece in each turn.
- *
- * A turn ends after some 50 ms of it and goes on in the next, so that heartbeats, votes and what others ask
- * do not wait for a heap of heavy entries. While this node is behind, it answers no question that must see
- * all that was committed, and decides nothing about leases or members that were perhaps renewed. */
+/* A turn stops applying after about 50 ms and continues in the next turn, so that a backlog of expensive
+ * entries does not delay heartbeats, votes and the requests of other nodes. While the node is behind, it
+ * serves no read that must see every committed entry. It also expires no lease and no group member,
+ * because an unapplied entry may renew them. */
 #include "coordd/node/applying.h"
 
 #include "api/metrics/figures.h"
@@ -31,9 +30,10 @@
 
 enum {
     APPLY_MS = 50,
-    HEAP_BYTES = 64 * 1024 * 1024, /* what waits is held in memory: more of it does not wait */
-    ENTRY_BYTES = 4096,            /* at least, of each */
-    LARGE_BYTES = 64 * 1024        /* such an entry makes a commit of the state long */
+    /* The backlog is held in memory, so a larger backlog is applied without a time limit. */
+    HEAP_BYTES = 64 * 1024 * 1024,
+    ENTRY_BYTES = 4096,     /* Added to the payload size of each entry in the backlog. */
+    LARGE_BYTES = 64 * 1024 /* An entry of this size makes the next commit of the state slow. */
 };
 
 static void watch_commands(struct node *node, const struct apply *apply, const struct command *command)
@@ -102,7 +102,7 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
     arena_reset(&node->arena);
 }
 
-/* --- how much of it in one turn --- */
+/* --- limiting the work of one turn --- */
 
 static bool is_a_heap(const struct node *node, uint64_t committed)
 {
@@ -112,8 +112,8 @@ static bool is_a_heap(const struct node *node, uint64_t committed)
     return bytes > HEAP_BYTES;
 }
 
-/* The longer it has been behind, the longer it applies: who is asked more than it can do must not be behind
- * for good. */
+/* The budget grows with the time that the node has been behind, so that an overloaded node does not stay
+ * behind permanently. */
 static uint64_t most_ms(const struct node *node)
 {
     uint64_t behind_ms = node->apply.behind_since_ms ? node->now_ms - node->apply.behind_since_ms : 0;
@@ -121,7 +121,8 @@ static uint64_t most_ms(const struct node *node)
     return wanted_ms < cap_ms ? wanted_ms : cap_ms;
 }
 
-/* By entries, where turns take no time: who was behind before this turn catches up. */
+/* The limit on the count is for the simulator. It does not apply to a node that was already behind before
+ * this turn, so that the node catches up. */
 static bool is_enough(const struct node *node, uint64_t spent_ms, size_t count)
 {
     bool was_behind = node->apply.behind_since_ms && node->apply.behind_since_ms != node->now_ms;
@@ -153,8 +154,9 @@ void applying_committed(struct node *node)
         node->apply.behind_since_ms = node->now_ms;
 }
 
-/* What this node hears of is applied later, when it is durable here. Where that takes long there is always
- * more to come: then it is known of an earlier moment. */
+/* A follower learns the leader's commit index before it has persisted and applied those entries. With a
+ * slow disk it never reaches the newest commit index, so it remembers an earlier one and the time at which
+ * that was current. The second iteration covers a node that has also reached the newest one. */
 void applying_note_current(struct node *node)
 {
     const struct raft_status *status = &node->status;

@@ -12,7 +12,7 @@ struct applying {
     uint64_t spent_ms;        /* The time spent on applying in this turn. */
     uint64_t large_bytes;     /* The total size of the large entries that this process has applied. */
     uint64_t behind_since_ms; /* Since when committed entries have been waiting; 0 if none is. */
-    uint64_t current_ms;      /* As far as this node knows, all that was committed by this time is applied. */
+    uint64_t current_ms;      /* As far as this node knows, every entry committed by this time is applied. */
     uint64_t next_index, next_current_ms; /* current_ms advances to this time when this entry is applied. */
     struct digests digests;
 };
@@ -23,8 +23,8 @@ void applying_start_at(struct node *node, uint64_t index, uint64_t term);
 void applying_begin_turn(struct node *node);
 /* Applies the committed entries, or as many of them as fit into this turn. */
 void applying_committed(struct node *node);
-/* Applies one entry to `state`. Without `answers`, as in a replay or for a copy of the state, neither the
- * clients nor the other modules are notified. */
+/* Applies one entry to `state`. If `notify` is false, as in a replay or for a copy of the state, neither
+ * the clients nor the other modules are notified. */
 void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool answers);
 /* Advances current_ms. Call it after the Raft status was refreshed. */
 void applying_note_current(struct node *node);

@@ -1,12 +1,11 @@
-/* Digests: every replica must come to the same state.
+/* After every DIGEST_ENTRIES entries, a node sends the digest of its state to the other members. If a
+ * quorum of the voters agrees on a different digest, this node has diverged. It exits, and leaves a marker
+ * file in its data directory so that it does not start again with the same data. If digests differ but no
+ * quorum agrees, the faulty node cannot be identified, so the nodes log an error and continue.
  *
- * After each DIGEST_ENTRIES entries a node tells the others the digest of its state. When a quorum of the
- * voters agrees on another one than this node has, it is this node that differs: it stops, and leaves a file
- * in its data directory so that it does not start again with them. When some differ and no quorum agrees,
- * nobody can tell who is right: an error is logged, and all go on.
- *
- * Leaders that know no levels put their word into the log instead, and end when another leader's there
- * differs from their own: so nothing goes into the log as long as there may be such nodes. */
+ * Leaders at cluster feature level 1 write their digest to the log instead, and exit when another leader's
+ * digest there differs from their own. For that reason, no digest is proposed while the cluster may still
+ * contain such nodes. */
 #include "coordd/node/digests.h"
 
 #include "base/mutant.h"
@@ -28,7 +27,7 @@ static size_t slot(uint64_t index)
     return index / DIGEST_ENTRIES % DIGESTS_KEPT;
 }
 
-/* --- the file that keeps it from starting again --- */
+/* --- the marker file that prevents a restart --- */
 
 static void mark_path(const struct node *node, char path[MARK_PATH_MAX])
 {
@@ -75,7 +74,7 @@ _Noreturn static void stop(const struct node *node, uint64_t index)
     _exit(1);
 }
 
-/* --- judging --- */
+/* --- comparing digests --- */
 
 static const struct digest *word_of(const struct node *node, uint64_t voter, uint64_t index)
 {
@@ -96,7 +95,7 @@ static void complain(struct node *node, uint64_t index, const char *names)
         {"so", "all go on: the one that differs from a quorum stops by itself, once a quorum agrees"});
 }
 
-/* How many of `count` say the same as the one most of them agree with. */
+/* Returns the size of the largest group of equal digests. */
 static size_t most_alike(const uint64_t *digests, size_t count)
 {
     size_t most = 0;
@@ -157,7 +156,7 @@ void digests_receive(struct node *node, uint64_t from, const struct wire_digest 
     hear(node, from, (struct digest){digest->index, digest->digest});
 }
 
-/* --- telling --- */
+/* --- sending digests --- */
 
 void digests_send(struct node *node)
 {
@@ -188,7 +187,8 @@ void digests_take(struct node *node, uint64_t index)
     judge(node, index);
 }
 
-/* In the log it also reaches members that are so far behind that the others have forgotten theirs. */
+/* Through the log, the digest also reaches members that are so far behind that the other members no longer
+ * have their digests for that index. */
 void digests_propose(struct node *node)
 {
     const struct digest *newest = &node->apply.digests.own[slot(node->apply.index)];

@@ -1,4 +1,4 @@
-/* Whether all nodes have the same state: a part of the node. */
+/* Detects a replica whose state has diverged, by comparing the state digests of the members. */
 #ifndef COORDD_NODE_DIGESTS_H
 #define COORDD_NODE_DIGESTS_H
 
@@ -23,18 +23,23 @@ struct digests {
         uint64_t node;
         struct digest reported[DIGESTS_KEPT];
     } others[RAFT_MEMBERS_MAX];
-    struct digest logged;   /* a leader's word in the entry being applied; index 0: none */
-    uint64_t logged_last;   /* the newest one proposed or seen in the log */
-    uint64_t complained_ms; /* 0: never */
+    /* The leader's digest in the entry that is being applied; index 0 if there is none. */
+    struct digest logged;
+    uint64_t logged_last;   /* The index of the newest digest that was proposed or seen in the log. */
+    uint64_t complained_ms; /* When a mismatch was last logged; 0 if never. */
 };
 
-void digests_take(struct node *node, uint64_t index);                    /* after that entry was applied */
-void digests_compare(struct node *node, const struct digest_args *args); /* a leader's word in the log */
+/* Called after the entry `index` was applied. Compares a digest that the entry carried, and records and
+ * sends this node's digest when one is due. */
+void digests_take(struct node *node, uint64_t index);
+/* Stores the leader's digest from the entry that is being applied, for digests_take. */
+void digests_compare(struct node *node, const struct digest_args *args);
 void digests_propose(struct node *node);
-void digests_send(struct node *node); /* the newest one, to all members */
+void digests_send(struct node *node); /* Sends the newest digest to all other members. */
 void digests_receive(struct node *node, uint64_t from, const struct wire_digest *digest);
 /* At startup: no digest up to the entry `index` is proposed again. */
 void digests_start_at(struct node *node, uint64_t index);
-bool digests_allow(const struct node *node, char *error, size_t error_size); /* to start with these data */
+/* Returns false, with a message in `error`, if the data directory is marked as diverged. */
+bool digests_allow(const struct node *node, char *error, size_t error_size);
 
 #endif

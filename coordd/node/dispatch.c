@@ -1,5 +1,4 @@
-/* What came from the other nodes: each frame to where it belongs. Whoever has no cluster yet may only ask to
- * be added. */
+/* See dispatch.h. A sender that belongs to no cluster yet may only request to join and report its version. */
 #include "coordd/node/dispatch.h"
 
 #include "coordd/log.h"
@@ -30,8 +29,8 @@ static void take_raft(struct node *node, const struct peer_frame *frame, struct 
     if (message.kind == RAFT_PRE_VOTE) members_notify_if_removed(node, frame->from);
     contacts_receive_message(node, &message);
     bool full = space_of(node) != SPACE_AVAILABLE;
-    if (message.kind != RAFT_TIMEOUT_NOW || !full) /* who has no room does not take over */
-        raft_receive(node->raft, &message, node->now_ms);
+    /* A node without free space must not accept a leadership transfer. */
+    if (message.kind != RAFT_TIMEOUT_NOW || !full) raft_receive(node->raft, &message, node->now_ms);
 }
 
 static void take_call(struct node *node, uint64_t from, const struct wire_call *wire)
@@ -129,7 +128,7 @@ static void take(struct node *node, const struct peer_frame *frame)
         LOG(WARN, "dropped a frame that cannot be read", {"from", node_member_name(node, frame->from)});
     } else if (kind == WIRE_JOIN) {
         if (members_accept_join(node, frame->from, data)) cluster_admin_add_joiner(node, frame->from, data);
-    } else if (kind == WIRE_ABOUT) { /* also of a node that wants to join */
+    } else if (kind == WIRE_ABOUT) { /* A node that wants to join sends this too. */
         levels_receive(node, frame->from, data);
     } else if (frame->cluster && kind == WIRE_INCARNATION) {
         incarnation_receive(node, frame, data);

@@ -1,4 +1,4 @@
-/* The turn of the node. */
+/* The event loop of the node. node_turn runs one iteration; README.md describes its phases. */
 #include "coordd/node/node.h"
 
 #include "base/check.h"
@@ -40,10 +40,11 @@
 #include "coordd/watch/watch.h"
 #include "raft/message.h"
 
-/* --- the only look at the world --- */
+/* --- collecting the input --- */
 
-/* Large commands take a turn some 8 ms for each MiB, which all beside them wait for. Where a flush takes long
- * they go together, or most of the time would pass in flushes. Beside a flush they would pile up. */
+/* Returns how many bytes of large commands this turn takes from the mailbox. They cost about 8 ms per MiB,
+ * which delays every other request of the turn. A slow disk gets larger batches, because most of the time
+ * would otherwise be spent in flushes. None are taken during a flush, because they would only accumulate. */
 static size_t large_bytes(const struct node *node)
 {
     enum { LEAST = 256 * 1024, EACH_US = 1024 };
@@ -52,10 +53,9 @@ static size_t large_bytes(const struct node *node)
     return bytes < PROPOSED_BYTES_MAX ? (size_t)bytes : PROPOSED_BYTES_MAX;
 }
 
-/* A loop that stood still could not hear renewals: step 5 of lib/coord/primitive/lease/README.md. An expiry
- * under way goes on: what was due when it began was due after all that had been heard by then, and whoever
- * leads since has another term.
- */
+/* A stalled event loop could not receive renewals, so the lease deadlines are extended by the stall (step
+ * 5 in lib/coord/primitive/lease/README.md). An expiry that is in progress continues: its leases were due
+ * after all the input received by then had been handled, and any later leader has a different term. */
 static struct mail gather(struct node *node)
 {
     peers_wait(node->peers, wakeup_next_ms(node));
@@ -77,9 +77,10 @@ static struct mail gather(struct node *node)
     return mail;
 }
 
-/* --- step --- */
+/* --- processing the input --- */
 
-/* Members that are behind, but not too far, get entries from the log on disk. */
+/* Reads entries from the log on disk for members that are behind, but not so far that they need a
+ * snapshot. */
 static void supply(struct node *node)
 {
     uint64_t to, first;
@@ -98,7 +99,8 @@ static void supply(struct node *node)
 static void step(struct node *node, struct mail mail, const struct peer_frame *frames)
 {
     struct notice *gone = requests_notices(node, mail.notices);
-    if (node->disk.saving.blocked) { /* frames are lost: whoever sent them sends again, but for greetings */
+    /* Frames are dropped while the log cannot be written. Their senders repeat them, except for greetings. */
+    if (node->disk.saving.blocked) {
         dispatch_greetings(node, frames);
         requests_calls(node, mail.calls);
         requests_gone(node, gone);
@@ -109,7 +111,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     dispatch_frames(node, frames);
     raft_tick(node->raft, node->now_ms);
     leadership_refresh(node);
-    if (mail.calls) authorize_refresh(node); /* a snapshot, or a restart, may have turned it on */
+    if (mail.calls) authorize_refresh(node); /* A snapshot or a restart may have turned access control on. */
     requests_calls(node, mail.calls);
     requests_gone(node, gone);
     requests_keep_session(node);
@@ -130,7 +132,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     saving_take_output(node);
 }
 
-/* --- send --- */
+/* --- sending Raft messages --- */
 
 static void send(struct node *node, const struct raft_message *messages, size_t count)
 {
@@ -145,10 +147,11 @@ static void send(struct node *node, const struct raft_message *messages, size_t 
     peers_flush(node->peers);
 }
 
-/* --- the end --- */
+/* --- shutting down and responding --- */
 
-/* Waits are ended by the log, so that nobody is granted a lock after it was told that the node stops; what
- * was proposed is answered when it comes round. Then a leader hands over. All of it has a limit. */
+/* During a shutdown, waits are cancelled through the log, so that no client is granted a lock after it was
+ * notified that the node is stopping. Proposed commands get their responses when they are applied. A
+ * leader then transfers its leadership. The whole sequence has a time limit. */
 static bool still_has_work(struct node *node)
 {
     bool others = raft_config_in_force(node->raft)->member_count > 1;
@@ -174,7 +177,7 @@ static void stop_when_idle(struct node *node)
     node_mark_stopped(node);
 }
 
-/* A leader answers from what it has applied, which must be all that was committed by then. */
+/* A leader serves reads from its applied state, so it must first have applied every committed entry. */
 static void answer_asks(struct node *node)
 {
     if (node->leader.term && node->apply.behind_since_ms) return;
@@ -182,8 +185,8 @@ static void answer_asks(struct node *node)
     leader_tasks_confirmed(node);
 }
 
-/* What a quorum has acknowledged and this node has saved before does not wait for the flush of what came
- * since. A follower's acknowledgement comes first. */
+/* On the leader, entries that are already committed and persisted do not wait for the flush of newer
+ * entries. A follower does not respond early, because its acknowledgement to the leader has priority. */
 static void answer_early(struct node *node)
 {
     node_refresh_clock(node);
@@ -216,11 +219,12 @@ bool node_turn(struct node *node)
         applying_note_current(node);
     }
     if (node->status.commit != node->view.commit && !node_is_alone(node))
-        node_run_again(node); /* the others are to know */
+        node_run_again(node); /* The followers must learn the new commit index. */
     if (node->apply.behind_since_ms) node_run_again(node);
     node_publish_state(node);
     answer_asks(node);
-    if (saved) requests_hold(node); /* after the answers: a slow turn does not refuse what it can answer */
+    /* This runs after the responses, so that a slow turn does not reject a call that it can serve. */
+    if (saved) requests_hold(node);
     watches_expire(node->watches, node_read_time_ms(node));
     watches_turn(node->watches);
     requests_again(node, watches_due(node->watches));

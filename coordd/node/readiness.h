@@ -1,5 +1,4 @@
-/* Decides what /readyz reports: whether a client that sends a write to this node can expect it to complete.
- */
+/* Decides what /readyz reports: whether a write that is sent to this node can be expected to complete. */
 #ifndef COORDD_READINESS_H
 #define COORDD_READINESS_H
 
@@ -10,8 +9,10 @@ struct node;
 
 struct readiness {
     uint64_t oldest,
-        oldest_since_ms;         /* the oldest command in flight, and since when; time 0: there is none */
-    uint64_t following_since_ms; /* since when a leader has been reachable; 0: none is */
+        /* The number of the oldest command in flight, and since when it has been the oldest; 0 if there is
+         * none. */
+        oldest_since_ms;
+    uint64_t following_since_ms; /* Since when a leader has been reachable; 0 if none is. */
     bool stalled;
 };
 

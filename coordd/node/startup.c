@@ -1,4 +1,4 @@
-/* Starting: what the data directory holds becomes a node. */
+/* Builds a node from the contents of its data directory, and frees it again. */
 #include "coordd/node/startup.h"
 
 #include "base/check.h"
@@ -40,8 +40,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The core needs the payloads of what is not applied yet; the log gave the entries without. False when this
- * version knows too little for them, or for the state. */
+/* The log returns its entries without payloads, but Raft needs the payloads of those that are not applied
+ * yet. Returns false if these entries or the state need a newer version of coordd. */
 static bool load_payloads(struct node *node, struct raftlog_found *found, uint64_t applied,
                           struct arena *arena, char *error, size_t error_size)
 {
@@ -83,7 +83,7 @@ static bool names_other_nodes(const struct node *node)
     return node->settings.join || node->cluster.addresses.named.member_count > self;
 }
 
-/* The node stays without a cluster until it knows what the others hold (restored.h). */
+/* The node stays without a cluster until it knows which backups the other nodes hold (cluster/restored.h). */
 static bool postpone_restored(struct node *node, const struct restore_origin *origin, char *error,
                               size_t error_size)
 {
@@ -115,14 +115,16 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     }
     node->identity.cluster = found->identity.cluster;
     node->identity.node = found->identity.node;
-    if (strcmp(node->identity.name, found->identity.name) != 0) /* else others may be reading it: node_name */
+    /* The name is written only if it differs, because other threads may be reading it through node_name. */
+    if (strcmp(node->identity.name, found->identity.name) != 0)
         memcpy(node->identity.name, found->identity.name, sizeof node->identity.name);
     applying_start_at(node, mark.applied, mark.term);
     digests_start_at(node, mark.applied);
     levels_begin(node);
     bool fits = incarnation_open(node, error, error_size) &&
                 load_payloads(node, found, node->apply.index, &arena, error, error_size);
-    state_commit(node->contents.state); /* of nothing: the node's thread is to begin the next transaction */
+    /* This commit is empty. It ends the open transaction, so that the node thread begins the next one. */
+    state_commit(node->contents.state);
     if (!fits) {
         arena_free(&arena);
         return false;
@@ -138,9 +140,12 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     return true;
 }
 
-/* Where the others reach it: only a cluster of one that was never told about a peer port has none. With data,
- * --peer-listen beats --initial-cluster unless it is every address: version 0.1.0 did not look at the list
- * there, so an old one may have stayed on the command line of a node that has moved. */
+/* Chooses the peer addresses and opens the peer port. Only a single-node cluster for which no peer address
+ * was ever configured has no peer port.
+ *
+ * For a node that has data, --peer-listen takes precedence over --initial-cluster, unless it is a wildcard
+ * address. The release at cluster feature level 1 ignored --initial-cluster on such a node, so an outdated
+ * list may still be on the command line of a node that has moved. */
 static bool open_peers(struct node *node, char *error, size_t error_size)
 {
     const struct node_settings *settings = &node->settings;
@@ -211,7 +216,8 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
     node->watches = watches_new(node->pending, node->leases);
     proposals_open(node);
     requests_open(node);
-    /* What a leader still tells the process before this one answers no question of this one. */
+    /* Request numbers start at a random value, so that a late reply to the previous process does not match
+     * a request of this one. */
     uint64_t last_number = random_number() >> 16;
     read_index_open(node, last_number);
     cluster_admin_open(node, last_number);
@@ -227,7 +233,7 @@ bool node_serves_at_once(const struct node *node)
     return node_is_alone(node) && foreign_peers_allow_serving(node);
 }
 
-/* Whatever of it was opened. */
+/* This also handles a node that was only partly opened. */
 void node_close(struct node *node)
 {
     snapshot_sender_close(node);

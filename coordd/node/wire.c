@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "coord/primitive/lease/lease.h"
 
-/* Bytes travel as FIELD_TEXT: the binary form takes any. */
+/* Binary data uses FIELD_TEXT, because the binary encoding accepts any bytes there. */
 static const struct field proposal_fields[] = {
     FIELD(1, UINT, wire_proposal, code, "code"),
     FIELD(2, UINT, wire_proposal, number, "number"),

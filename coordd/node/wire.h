@@ -1,9 +1,10 @@
-/* What nodes say to each other beside the links' own greetings: one byte of kind, then a record (a Raft
- * message has its own form, raft/message.h).
+/* The frames that nodes exchange, apart from the greetings of the links. A frame is one byte for the kind,
+ * followed by a record. Raft messages have their own encoding (raft/message.h).
  *
- * Records decode strictly, so once a kind was released its record never changes: an older node would drop the
- * frame. What is new goes in a kind of its own, which older nodes drop without harm; or in a record that a
- * frame carries (arguments, results), encoded for the level that its receiver can read (peer_info_level). */
+ * Records are decoded strictly, so the record of a released kind must never change: an older node would
+ * drop the frame. New data goes into a new kind, which older nodes safely ignore. It can also go into a
+ * record that a frame carries (arguments or results), which is encoded for the receiver's feature level
+ * (peer_info_level). */
 #ifndef COORDD_WIRE_H
 #define COORDD_WIRE_H
 
@@ -12,56 +13,56 @@
 
 enum wire_kind {
     WIRE_RAFT = 1,
-    WIRE_PROPOSE,    /* to the leader: commands, in a stream without gaps */
-    WIRE_EXPECT,     /* the leader: which one of the stream comes next */
-    WIRE_REFUSE,     /* the leader: this one is not in the log and will not be */
-    WIRE_SESSION,    /* to the leader: open a session for me */
-    WIRE_READ_INDEX, /* to the leader: a read round; leases to renew or to tell of */
+    WIRE_PROPOSE,    /* A follower sends commands to the leader, as a stream without gaps. */
+    WIRE_EXPECT,     /* The leader reports which position of the stream it expects next. */
+    WIRE_REFUSE,     /* The leader reports that a command is not in the log and never will be. */
+    WIRE_SESSION,    /* A node requests a session from the leader. */
+    WIRE_READ_INDEX, /* A follower requests a read round, with leases to renew or to report on. */
     WIRE_READ_INDEX_REPLY,
-    WIRE_CALL, /* to the leader: an operation on the cluster itself, or one that only it can answer */
+    WIRE_CALL, /* A follower forwards a cluster operation, or a query that only the leader can run. */
     WIRE_ANSWER,
-    WIRE_JOIN,        /* to a member: I want to be one */
-    WIRE_FOUNDED,     /* to a node without a cluster: the one you belong to */
-    WIRE_CHUNK,       /* a part of a snapshot */
-    WIRE_CHUNK_TAKEN, /* how far the receiver is */
-    WIRE_REMOVED,     /* to a node of this cluster that is no member: it may not have heard of it */
-    /* from level 2 on: */
-    WIRE_ABOUT,       /* what the sender can do */
-    WIRE_DIGEST,      /* what the sender's state was after an entry */
-    WIRE_INCARNATION, /* the sender's newest run, and the receiver's, as the sender knows it (runs.c) */
-    WIRE_ADDRESSES,   /* where members are that have moved */
-    WIRE_FOUNDING,    /* between nodes without a cluster: who is to found it */
-    /* from level 3 on: */
-    WIRE_REMAINING_TTLS, /* from a leader that hands over: what leases have left */
-    WIRE_CLOCK,          /* what the sender's clocks say */
-    /* from level 5 on (the first three: contacts.h): */
+    WIRE_JOIN,        /* A node requests membership from a member. */
+    WIRE_FOUNDED,     /* A node without a cluster is notified of the cluster that it belongs to. */
+    WIRE_CHUNK,       /* A part of a snapshot. */
+    WIRE_CHUNK_TAKEN, /* The receiver of a snapshot reports its progress. */
+    WIRE_REMOVED,     /* A former member is notified of its removal, which it may have missed. */
+    /* From cluster feature level 2 on: */
+    WIRE_ABOUT,       /* The sender's version, feature level and disk health. */
+    WIRE_DIGEST,      /* The digest of the sender's state after an entry. */
+    WIRE_INCARNATION, /* The newest incarnations of both nodes, as the sender knows them. */
+    WIRE_ADDRESSES,   /* The new addresses of members that have moved. */
+    WIRE_FOUNDING,    /* Nodes without a cluster agree on which of them bootstraps it. */
+    /* From level 3 on: */
+    WIRE_REMAINING_TTLS, /* A leader that transfers leadership sends the remaining TTLs of the leases. */
+    WIRE_CLOCK,          /* The readings of the sender's clocks. */
+    /* From level 5 on. leader/contacts.h explains the first three. */
     WIRE_RENEWALS,         /* The leader announces the leases that a read round renews. */
     WIRE_CONTACTS_REQUEST, /* A follower asks the leader when each lease was last renewed. */
     WIRE_CONTACTS,         /* The leader responds with those times, or a voter sends them with its vote. */
-    WIRE_RESTORED,         /* A node without a cluster reports which backup it holds (restored.h). */
-    /* from level 5 on (runs.c): */
+    WIRE_RESTORED,         /* A node without a cluster reports which backup it holds (cluster/restored.h). */
+    /* Also from level 5 on (cluster/incarnation.c): */
     WIRE_RELAYED_INCARNATION /* A third node forwards a request for a WIRE_INCARNATION, or the response. */
 };
 
 struct wire_proposal {
-    uint64_t code, number; /* the operation's; the request's */
-    struct slice args;     /* encoded */
+    uint64_t code, number; /* The operation code and the request number. */
+    struct slice args;     /* The encoded arguments. */
 };
 
-/* The stream of one session in one term. `first` is the place of the first one in it, counted from 1; without
- * commands it asks how far the leader is. */
+/* A part of the command stream of one session in one term. `first` is the position of the first command,
+ * counted from 1. A frame without commands requests the leader's position. */
 struct wire_propose {
     uint64_t term, session, first;
     struct list proposals; /* struct wire_proposal */
 };
 
 struct wire_expect {
-    uint64_t term, session, next; /* session 0: whatever yours is */
+    uint64_t term, session, next; /* Session 0 matches any session of the receiver. */
 };
 
 struct wire_refuse {
     uint64_t session, number, outcome;
-    uint64_t term; /* in which it was proposed: in another one the command may have gone again since */
+    uint64_t term; /* The term of the proposal. The command may since have been sent again in a later term. */
 };
 
 struct wire_session {
@@ -73,12 +74,14 @@ struct wire_read_index {
     bool renews;
     struct list leases; /* uint64_t */
     struct list
-        notes; /* struct slice: of each lease what its member says (struct heartbeat_note); or none at all */
+        /* struct slice: the member's heartbeat note for each lease (struct heartbeat_note), or an empty
+         * list. */
+        notes;
 };
 
-/* A quorum has confirmed a round that began after the question came; what was committed then is at most
- * index. `remaining_ms` says of each lease how many ms it has left: 0 when it is over, or could not be
- * renewed. */
+/* A quorum has confirmed a read round that began after the request arrived. `index` is at least the commit
+ * index at that time. `remaining_ms` has the remaining TTL of each lease, which is 0 if the lease has
+ * expired or could not be renewed. */
 struct wire_read_index_reply {
     uint64_t number, index;
     struct list remaining_ms; /* uint64_t */
@@ -86,14 +89,14 @@ struct wire_read_index_reply {
 
 struct wire_call {
     uint64_t number, code;
-    struct slice args; /* encoded */
+    struct slice args; /* The encoded arguments. */
 };
 
 enum wire_shape { WIRE_NOTHING, WIRE_RESULT, WIRE_REFUSAL };
 
 struct wire_answer {
     uint64_t number, outcome, shape, revision;
-    struct slice data, detail; /* data: encoded as shape says */
+    struct slice data, detail; /* `data` is encoded as the record that `shape` selects. */
 };
 
 struct wire_join {
@@ -102,35 +105,37 @@ struct wire_join {
 
 struct wire_founded {
     uint64_t cluster;
-    struct slice config;    /* in force (raft_config_encode) */
-    struct slice bootstrap; /* what the log began with; empty when it has been trimmed since */
+    struct slice config;    /* The current configuration (raft_config_encode). */
+    struct slice bootstrap; /* The configuration with which the log began; empty if it has been trimmed. */
 };
 
 struct wire_chunk {
-    uint64_t term, index, log_term; /* the leader's term; the last entry in the snapshot and its term */
-    uint64_t number, count;         /* of the chunk, from 0; of all chunks */
+    /* The leader's term, and the index and term of the snapshot's last entry. */
+    uint64_t term, index, log_term;
+    uint64_t number, count; /* The number of this chunk, from 0, and the total number of chunks. */
     struct slice bytes;
 };
 
 enum wire_intake { WIRE_TAKING = 1, WIRE_HAS, WIRE_BAD, WIRE_NO_ROOM };
 
 struct wire_chunk_taken {
-    uint64_t term, index, next, status; /* next: the chunk that is wanted; status: enum wire_intake */
+    /* `next` is the chunk to send next; `status` is an enum wire_intake. */
+    uint64_t term, index, next, status;
 };
 
 struct wire_removed {
-    uint64_t index; /* of the committed configuration that does not hold the receiver */
+    uint64_t index; /* The index of the committed configuration that excludes the receiver. */
 };
 
 struct wire_about {
-    uint64_t level;   /* the most that it can do (coord/level.h) */
-    uint64_t cluster; /* the cluster's, as far as it has applied the log */
+    uint64_t level;   /* The highest feature level that the sender supports (coord/level.h). */
+    uint64_t cluster; /* The cluster feature level in the sender's applied state. */
     uint64_t tables;  /* level_tables(cluster) */
     struct slice version;
-    bool wants_reply;  /* it does not know this of the receiver */
-    uint64_t flush_ms; /* how long its disk takes for a flush, and 1 ms; 0: not known yet */
-    bool full;         /* its disk */
-    uint64_t wall_ms;  /* its wall clock, for versions that know no WIRE_CLOCK */
+    bool wants_reply;  /* The sender lacks this information about the receiver. */
+    uint64_t flush_ms; /* The flush time of the sender's disk plus 1 ms; 0 if it is not known yet. */
+    bool full;         /* The sender's disk is full. */
+    uint64_t wall_ms;  /* The sender's wall clock, for versions that do not know WIRE_CLOCK. */
 };
 
 struct wire_digest {
@@ -138,11 +143,13 @@ struct wire_digest {
 };
 
 struct wire_incarnation {
-    struct incarnation newest; /* of the sender; id 0: it has begun none yet */
+    struct incarnation newest; /* The sender's newest incarnation; the ID is 0 if it has begun none yet. */
     struct incarnation
-        past; /* of the sender, the newest that the receiver has said it knows: the sender has it */
-    struct incarnation known; /* of the receiver, the newest that the sender knows */
-    struct list voters;       /* uint64_t: in the sender's configuration */
+        /* The sender's newest incarnation that the receiver has reported knowing. The sender's data
+         * contains it. */
+        past;
+    struct incarnation known; /* The receiver's newest incarnation that the sender knows. */
+    struct list voters;       /* uint64_t: the voters in the sender's configuration. */
 };
 
 struct wire_address {
@@ -154,24 +161,28 @@ struct wire_addresses {
 };
 
 struct wire_founding {
-    struct slice names;   /* of all founding members, in their order, with a comma behind each */
-    struct slice founder; /* by whom the cluster is to be made; empty: not by the sender, whoever it is */
-    bool alone;           /* no member of a cluster has called the sender for long enough */
+    struct slice names; /* The names of all initial members in order, each followed by a comma. */
+    /* The node that is to bootstrap the cluster; empty if the sender only knows that it will not do so
+     * itself. */
+    struct slice founder;
+    bool alone; /* The sender has waited long enough without being contacted by a member of a cluster. */
 };
 
 struct wire_restored {
     uint64_t first_index, index, term,
-        time_ms;        /* struct restore_origin; all 0: the data directory is empty */
-    struct slice names; /* as in struct wire_founding; empty without --initial-cluster */
+        time_ms;        /* The fields of struct restore_origin; all are 0 if the data directory is empty. */
+    struct slice names; /* As in struct wire_founding; empty without --initial-cluster. */
 };
 
 struct wire_clock {
     uint64_t wall_ms, steady_ms;
-    uint64_t back_ms, kept_ms; /* the receiver's steady clock by its newest word, 0: none; since that came */
+    /* These measure the round trip. back_ms repeats the steady_ms of the receiver's newest report, or is
+     * 0. kept_ms is the time since that report arrived. */
+    uint64_t back_ms, kept_ms;
 };
 
 struct wire_remaining_ttls {
-    uint64_t last, last_term; /* the last entry of the sender's log */
+    uint64_t last, last_term; /* The index and term of the last entry in the sender's log. */
     struct list items;        /* struct lease_silent_item */
 };
 
@@ -198,16 +209,16 @@ struct wire_contacts {
 
 /* A request for a WIRE_INCARNATION, or the response, between two nodes that have no link with each other. */
 struct wire_relayed_incarnation {
-    uint64_t from, to; /* the two ends; a third node forwards the frame */
-    uint64_t nonce;    /* of the process that asks; the response repeats it */
+    uint64_t from, to; /* The two endpoints. A third node forwards the frame. */
+    uint64_t nonce;    /* Identifies the requesting process. The response repeats it. */
     bool response;
-    struct wire_incarnation run; /* only in a response */
+    struct wire_incarnation run; /* Set only in a response. */
 };
 
-/* The record of a kind; NULL for WIRE_RAFT and what is unknown. */
+/* Returns the record of a kind, or NULL for WIRE_RAFT and for unknown kinds. */
 const struct record *wire_record(enum wire_kind kind);
 void wire_encode(enum wire_kind kind, const void *data, struct buffer *out);
-/* Takes the kind off the body, 0 when there is none. */
+/* Removes the kind from the front of `body` and returns it. Returns 0 if the kind is missing or unknown. */
 enum wire_kind wire_take_kind(struct slice *body);
 
 #endif

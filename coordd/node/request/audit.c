@@ -13,19 +13,19 @@
 
 enum {
     PAIRS_MAX = 24,
-    LINES_A_SECOND = 50,    /* of the audited operations that need neither `manage` nor `operate` */
-    REFUSALS_A_CLIENT = 10, /* of the AUDIT_REFUSALS_MAX of one minute */
+    LINES_A_SECOND = 50,    /* Limits the audited operations that need neither `manage` nor `operate`. */
+    REFUSALS_A_CLIENT = 10, /* One client's share of the AUDIT_REFUSALS_MAX lines per minute. */
     REFUSAL_TEXT_MAX = 1000,
     MINUTE_MS = 60000
 };
 
 struct line {
-    struct log_pair pairs[PAIRS_MAX]; /* the first one is no pair: see log_pairs */
+    struct log_pair pairs[PAIRS_MAX]; /* The first element is unused; see log_pairs. */
     unsigned count;
     struct arena *arena;
 };
 
-/* A result repeats names of the arguments: each stands there once. */
+/* A result may repeat field names of the arguments. Only the first value of each key is logged. */
 static void add(struct line *line, const char *key, const char *value)
 {
     for (unsigned i = 1; i < line->count; i++)
@@ -38,7 +38,7 @@ static void add_text(struct line *line, const char *key, struct slice text)
     if (text.size) add(line, key, (const char *)arena_printf(line->arena, "%.*s", SLICE_ARGS(text)).data);
 }
 
-/* Names and numbers; what is not given is left out. */
+/* Adds the string and number fields of a record, except for those that are empty, zero, hidden or secret. */
 static void add_fields(struct line *line, const struct record *record, const void *data)
 {
     for (size_t i = 0; record && data && i < record->field_count; i++) {
@@ -81,7 +81,7 @@ static struct list list_of(const struct record *record, const void *data, const 
 static void look(struct audit *audit, struct call *call, const struct operation_item *item,
                  const struct operation_result *result);
 
-/* The branch that was done, each operation with its result. */
+/* Logs each operation of the branch that the transaction ran, with its result. */
 static void look_into_txn(struct audit *audit, struct call *call, const struct operation_item *txn,
                           const struct record *shape, const void *result)
 {
@@ -140,7 +140,7 @@ void audit_on_expire(const struct command *command, const struct event *events, 
     }
 }
 
-/* --- refusals --- */
+/* --- denied requests --- */
 
 static struct slice identity_of(const struct audit *audit, struct call *call)
 {
@@ -152,7 +152,7 @@ static struct slice identity_of(const struct audit *audit, struct call *call)
     return identity->unknown ? (struct slice){0} : identity->name;
 }
 
-/* Each pair of identity and address has a share, so that one noisy client does not hide the others. */
+/* Each pair of identity and address has a quota, so that one noisy client does not hide the others. */
 static bool take_share(struct audit *audit, struct slice identity, struct slice address)
 {
     uint64_t client = hash_bytes(hash_byte(hash_bytes(HASH_BEGIN, identity), 0), address);
@@ -186,7 +186,7 @@ static bool log_refusal(struct audit *audit, struct call *call, const struct ope
     return true;
 }
 
-/* A minute begins with its first refusal. */
+/* The one-minute window begins with its first denied request. */
 static void note_refusal(struct audit *audit, struct call *call, const struct operation_result *denial,
                          uint64_t now_ms)
 {

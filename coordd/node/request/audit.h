@@ -7,19 +7,20 @@
 #include "api/call/mailbox.h"
 #include "coord/coord.h"
 
-enum { AUDIT_REFUSALS_MAX = 100 }; /* lines in one minute */
+enum { AUDIT_REFUSALS_MAX = 100 }; /* The most denied requests that are logged in one minute. */
 
 struct audit {
-    struct rows *const *rows;  /* where the node keeps its current rows, to identify rejected clients */
-    uint64_t second_ms, lines; /* the start of the current second, and its rate-limited action lines */
-    uint64_t unsaid;           /* action lines that were dropped since the last one was written */
-    uint64_t minute_ms;        /* the start of the current minute of refusals */
-    uint64_t refused_clients[AUDIT_REFUSALS_MAX]; /* a hash of the client of each line of that minute */
+    struct rows *const *rows; /* Points to the node's current rows, which identify rejected clients. */
+    /* The start of the current second, and its count of rate-limited action lines. */
+    uint64_t second_ms, lines;
+    uint64_t unsaid;    /* Action lines that were dropped since the last one was written. */
+    uint64_t minute_ms; /* The start of the current one-minute window for denied requests. */
+    uint64_t refused_clients[AUDIT_REFUSALS_MAX]; /* A hash of the client of each line in that window. */
     size_t refusal_count, suppressed_refusals;
 };
 
-/* Takes a chain of calls that are answered and about to be delivered. Call it regularly even without calls.
- */
+/* Logs a list of completed calls that are about to be delivered. Call it regularly even without calls, so
+ * that it can report suppressed lines. */
 void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms);
 /* Logs the actions that an applied entry ran for the on_expire of a lease. No call exists for them, so every
  * node logs them. */

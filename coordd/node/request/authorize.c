@@ -1,5 +1,5 @@
-/* Access control (coord/access.h) at the node that has the client: it puts who asks into the entry, which
- * checks it, and checks by itself what goes through no entry. */
+/* A command carries its caller into the log entry, and the state machine checks the permission when it
+ * applies the entry. The node itself checks the calls that have no log entry. */
 #include "coordd/node/request/authorize.h"
 
 #include "coord/access.h"
@@ -25,7 +25,8 @@ void authorize_identify(struct node *node, struct call *call)
     call->by = access_identity(&apply)->name;
 }
 
-/* This node has an admin token, and the cluster is about to hear of it: nobody is served before. */
+/* Whether this node has an admin token and is about to turn access control on. It serves no client until
+ * then. */
 static bool is_coming(const struct node *node)
 {
     return node->settings.admin && !node->request.authorization.begun && levels_coming(node, ACCESS_LEVEL);
@@ -50,7 +51,7 @@ bool authorize_holds(struct node *node, struct call *call)
     return true;
 }
 
-/* What is read or renewed is checked when that is done. */
+/* Local reads and renewals are checked when they are executed. */
 static bool is_checked_later(const struct call *call)
 {
     const struct operation *operation = call->operation;
@@ -59,7 +60,8 @@ static bool is_checked_later(const struct call *call)
            (operation->kind == OPERATION_QUERY && !elsewhere && operation != operation_backup);
 }
 
-/* It changes the cluster, or takes all there is, and no entry or read checks it. */
+/* Whether the call changes the cluster or downloads the whole state. No later log entry or read checks
+ * such a call. */
 static bool is_grave(const struct call *call)
 {
     const struct operation *operation = call->operation;
@@ -79,7 +81,8 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
     return !admits || (apply.restricted && is_grave(call));
 }
 
-/* Once for each start: whoever turns it off then means it. */
+/* Turns access control on at most once per process, so that it stays off if an operator disables it
+ * afterwards. */
 static void begin(struct node *node)
 {
     static const struct auth_begin_args args;

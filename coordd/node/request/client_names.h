@@ -1,5 +1,5 @@
-/* Tells the peer port which certificates belong to clients, for clusters in which one CA issues both kinds.
- */
+/* Reports to the peer port which certificates belong to clients, for clusters in which one CA issues both
+ * client and peer certificates. */
 #ifndef COORDD_NODE_REQUEST_CLIENT_NAMES_H
 #define COORDD_NODE_REQUEST_CLIENT_NAMES_H
 

@@ -1,5 +1,5 @@
-/* What this node tells the journal (coord/primitive/journal.h): of its disk and its leadership; as leader, of
- * the members. What came while no leader was known is told when one is. */
+/* Every node records events about its disk and its leadership, and the leader also records membership
+ * changes. An event that occurs while no leader is known is proposed once there is one. */
 #include "coordd/node/request/journal_writer.h"
 
 #include "coord/access.h"

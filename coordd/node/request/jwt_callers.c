@@ -18,7 +18,7 @@ enum { GENERATION_MAX = 32768, QUEUE_MAX = 4096, TURN_BUDGET_US = 2000 };
 
 struct cached {
     uint8_t digest[ACCESS_DIGEST_SIZE];
-    uint64_t revision; /* issuers_revision when the proof was made */
+    uint64_t revision; /* The value of issuers_revision when the proof was created. */
     uint64_t key_id;
     size_t proof_size;
     uint8_t proof[];

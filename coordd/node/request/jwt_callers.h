@@ -16,10 +16,10 @@ struct node;
 
 /* A struct of zeroes is ready for use. */
 struct jwt_callers {
-    struct map recent, older; /* two generations of the cache, by the start of the JWT's digest */
+    struct map recent, older; /* Two generations of the cache, keyed by the start of the JWT's digest. */
     struct call *first, *last;
     size_t queued;
-    uint64_t turn_ms, spent_us; /* the time spent on verifying in the iteration that began at turn_ms */
+    uint64_t turn_ms, spent_us; /* The time spent on verifying in the iteration that began at turn_ms. */
 };
 
 /* Takes a chain of new calls, and returns a chain of the calls that can proceed, including earlier ones. */

@@ -8,17 +8,17 @@
 #include "coordd/watch/held.h"
 
 struct wait {
-    struct call *call; /* in whose arena this lies */
+    struct call *call; /* The call in whose arena this struct is allocated. */
     uint64_t origin;
-    struct timer deadline; /* of a waiting one; not in the heap once a cancel was proposed */
+    struct timer deadline; /* In the heap while the call waits, until its cancellation is proposed. */
     bool gone, cancelling;
     bool node_stops; /* The client was still connected when the node began to shut down. */
 };
 
 struct pending {
-    struct map by_number, by_index; /* struct wait, in the arena of its call */
+    struct map by_number, by_index; /* The values are struct wait. */
     struct heap deadlines;
-    struct buffer offered; /* uint64_t: entries whose requests were offered something, to be taken */
+    struct buffer offered; /* uint64_t: the entry indexes of the calls that have an offer to accept. */
     struct call *answered, **answered_end, *granted;
     struct unresolved *unresolved, **unresolved_end;
     const struct lease_clock *clock;
@@ -60,19 +60,19 @@ void pending_wall_time(struct pending *pending, uint64_t ahead_ms)
     pending->ahead_ms = ahead_ms;
 }
 
-/* --- leases in answers --- */
+/* --- remaining TTLs in responses --- */
 
-/* Walking over the leases that an answer names, in its order. */
+/* The state of a pass over the leases that a response names, in their order in the response. */
 struct looking {
     const struct pending *pending;
     const struct lease_change *changes;
-    bool unknown; /* how long one of them holds */
+    bool unknown; /* The remaining TTL of at least one lease is unknown. */
     uint64_t *leases;
     size_t count;
     const uint64_t *lefts_ms;
 };
 
-/* The answer keeps naming its leases. */
+/* Returns the lease unchanged, so that the response keeps the ID until its TTL is known. */
 static uint64_t collect_lease(void *context, uint64_t lease)
 {
     struct looking *looking = context;
@@ -87,8 +87,8 @@ static uint64_t put_left(void *context, uint64_t lease)
     return looking->lefts_ms[looking->count++];
 }
 
-/* A lease that the request itself began or touched holds for its whole time, counted from when the client
- * sent the request. */
+/* A lease that the request itself created or renewed has its full TTL, counted from when the client sent
+ * the request. */
 static bool known_by_changes(const struct lease_change *changes, uint64_t lease, uint64_t *left_ms)
 {
     bool known = false;
@@ -118,7 +118,7 @@ static uint64_t put_known(void *context, uint64_t lease)
     return left_ms;
 }
 
-/* --- out --- */
+/* --- completing calls --- */
 
 static void leave(struct pending *pending, struct call *call)
 {
@@ -160,7 +160,8 @@ static void set_aside(struct pending *pending, struct call *call, const struct l
     pending->unresolved_end = &unresolved->next;
 }
 
-/* Makes the result the call's own. False when the leader must be asked first. */
+/* Copies the result into the call's arena and fills in the remaining TTLs. Returns false if they must be
+ * requested from the leader first. */
 static bool resolve_here(struct pending *pending, struct call *call, const struct lease_change *changes)
 {
     struct looking looking = {.pending = pending, .changes = changes};
@@ -257,7 +258,7 @@ void pending_deliver(struct pending *pending)
     if (calls) mailbox_deliver(calls);
 }
 
-/* --- in, and along --- */
+/* --- tracking calls in flight --- */
 
 void pending_add(struct pending *pending, struct call *call)
 {
@@ -300,8 +301,8 @@ void pending_answer(struct pending *pending, const struct answer *answer, uint64
                     const struct lease_change *changes)
 {
     struct wait *wait = map_get(&pending->by_index, answer->to_index);
-    /* What waits for a later entry began long before it: its leases may have been touched at any time since.
-     */
+    /* A call that waited for a later entry was sent long before that entry. The entry's lease changes
+     * therefore do not give TTLs that count from the request. */
     bool at_once = answer->to_index == revision;
     if (wait && answer->offered)
         buffer_add(&pending->offered, &answer->to_index, sizeof answer->to_index);
@@ -315,8 +316,9 @@ void pending_applied(struct pending *pending, uint64_t index)
     if (wait) heap_set(&pending->deadlines, &wait->deadline, wait->gone ? 0 : call_wait_end_ms(wait->call));
 }
 
-/* Its end is proposed, unless that is under way; of one whose entry is still to be applied it is then. One
- * that was offered something as its time ran out has no deadline any more. */
+/* Schedules the cancellation of the wait, unless one is in flight. If the call's entry is not applied yet,
+ * pending_applied schedules it. The deadline may have to be inserted again, because a call that received
+ * an offer just as it timed out has none. */
 static void end_wait(struct pending *pending, struct wait *wait)
 {
     wait->gone = true;
@@ -341,7 +343,8 @@ bool pending_next_cancel(struct pending *pending, uint64_t now_ms, struct wait_c
     return true;
 }
 
-/* Not when an end of the wait is under way, or due: that decides what becomes of the offer. */
+/* Skips the waits whose cancellation is due or in flight, because the cancellation decides what happens to
+ * their offers. */
 bool pending_next_take(struct pending *pending, struct wait_take_args *take)
 {
     struct buffer *offered = &pending->offered;
@@ -354,7 +357,8 @@ bool pending_next_take(struct pending *pending, struct wait_take_args *take)
     return false;
 }
 
-/* The offer crossed the end of the wait's time: it is taken now, or refused if the client went meanwhile. */
+/* An offer raced with the timeout of the wait. It is accepted now, or declined if the client has
+ * disconnected in the meantime. */
 static void decide_offer(struct pending *pending, struct wait *wait)
 {
     wait->cancelling = false;
@@ -410,7 +414,7 @@ void pending_stop_sent(struct pending *pending)
 
 void pending_stop(struct pending *pending, enum outcome waiting, enum outcome proposed)
 {
-    /* A removal moves a later wait into the free slot: look again until it stays free. */
+    /* A removal can move a later wait into the freed slot, so each slot is checked until it stays empty. */
     struct wait *wait;
     for (size_t i = 0; i < pending->by_number.capacity; i++)
         while ((wait = pending->by_number.slots[i].value))

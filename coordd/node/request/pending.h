@@ -1,16 +1,21 @@
-/* Requests between the mailbox and their answers: the only door by which an answer leaves.
+/* Tracks calls from the mailbox to their responses. Every response leaves the node through this file.
  *
- * A command's call is known by its number until its entry is applied, and by the entry's index after that. It
- * leaves because its entry was applied, a later entry answered it, its deadline passed or its client went
- * away (both: by a logged wait.cancel, so that the log decides between the grant and the end of the wait), or
- * because its fate cannot be known any more. What a later entry offers it (offer.h) is taken by a logged
- * wait.take while its client is still there.
+ * The call of a command is identified by its number until its entry is applied, and by the entry's index
+ * after that. It completes in one of these ways:
+ * - Its own entry or a later entry produces the response.
+ * - Its deadline passes or its client disconnects. Both go through a wait.cancel entry, so that the log
+ *   decides between the grant and the end of the wait.
+ * - Its outcome can no longer be determined.
  *
- * Answers say how long leases still hold (FIELD_REMAINING). Only the leader knows; on other nodes such an
- * answer is set aside as unresolved until the leader has told.
+ * If a later entry makes a provisional grant to the call (an offer, see coord/offer.h), the node accepts
+ * it with a wait.take entry, provided that the client is still connected.
  *
- * Invariants: 1. a call handed in by pending_add is delivered exactly once. 2. A call whose entry waits is in
- * `by_index` until it is answered. */
+ * Responses report the remaining TTLs of leases (FIELD_REMAINING), which only the leader knows. Other
+ * nodes set such a response aside as unresolved until the leader has reported them.
+ *
+ * Invariants:
+ * 1. A call that was passed to pending_add is delivered exactly once.
+ * 2. A call that waits after its entry was applied is in `by_index` until it has a response. */
 #ifndef COORDD_NODE_REQUEST_PENDING_H
 #define COORDD_NODE_REQUEST_PENDING_H
 
@@ -24,83 +29,86 @@ struct pending;
 struct pending *pending_new(void);
 void pending_free(struct pending *pending);
 
-/* What fills FIELD_REMAINING in answers, while it leads. */
+/* Sets the lease clock and the time from which the leader fills in FIELD_REMAINING. */
 void pending_clock(struct pending *pending, const struct lease_clock *clock, uint64_t now_ms);
 /* Sets where the node keeps its current rows, so that the audit log can name rejected clients. */
 void pending_rows(struct pending *pending, struct rows *const *rows);
-/* By how much the time of day is ahead of the times in answers (coord/wall_time.h). */
+/* Sets how far the wall time is ahead of the times in responses (coord/wall_time.h). */
 void pending_wall_time(struct pending *pending, uint64_t ahead_ms);
 
-/* A call is to be proposed; it is sent under `origin` (again, if it was before). */
+/* pending_add registers a call that will be proposed. pending_sent records the session `origin` under
+ * which it is sent, each time that it is sent. */
 void pending_add(struct pending *pending, struct call *call);
 void pending_sent(struct pending *pending, uint64_t number, uint64_t origin);
-/* Entry `index` carries (origin, request) and was applied; then pending_answer for each of its answers; then
- * pending_applied. */
+/* Reports that the applied entry `index` carries the command (origin, request). Call pending_answer for
+ * each of the entry's responses next, and then pending_applied. */
 void pending_reached(struct pending *pending, uint64_t origin, uint64_t request, uint64_t index);
 /* Returns the unanswered call whose entry has that index, or NULL. */
 struct call *pending_call_at(const struct pending *pending, uint64_t index);
 void pending_answer(struct pending *pending, const struct answer *answer, uint64_t revision,
                     const struct lease_change *changes);
-/* The entry at index left its request waiting, if it is one of ours and still here. */
+/* Starts the deadline of the call at `index`, if it belongs to this node and is still waiting. */
 void pending_applied(struct pending *pending, uint64_t index);
-/* That was applied: a call whose client is gone leaves now. One whose time is over was answered before, or
- * offered something. */
+/* Called when a wait.cancel entry was applied. A call whose client has disconnected completes now. A call
+ * that timed out already has either its response or an offer. */
 void pending_cancelled(struct pending *pending, const struct wait_cancel_args *cancel);
 
 void pending_gone(struct pending *pending, uint64_t number);
 
-/* The next wait to be cancelled by a command, marked so; false when there is none. */
+/* Returns the next wait that needs a wait.cancel command and marks it as being cancelled, or returns
+ * false. */
 bool pending_next_cancel(struct pending *pending, uint64_t now_ms, struct wait_cancel_args *cancel);
-/* The next offer to be taken by a command; false when there is none. */
+/* Returns the next offer that needs a wait.take command, or returns false. */
 bool pending_next_take(struct pending *pending, struct wait_take_args *take);
-/* When there is one of them; UINT64_MAX: none. */
+/* Returns when the next cancellation or offer is due, or UINT64_MAX if there is none. */
 uint64_t pending_next_ms(const struct pending *pending);
 
-/* Answers a call at once, one that was never added. */
+/* These respond immediately to a call that was never passed to pending_add. */
 void pending_refuse(struct pending *pending, struct call *call, enum outcome outcome, const char *detail);
 void pending_reply(struct pending *pending, struct call *call, const struct answer *answer,
                    uint64_t revision);
 
-/* An answer that names leases whose remaining time must be asked for. `leases` are in the order in which the
- * answer names them. */
+/* A response that lacks the remaining TTLs of its leases. `leases` lists them in their order in the
+ * response. */
 struct unresolved {
     struct unresolved *next;
     struct call *call;
     const uint64_t *leases;
     size_t count;
 };
-/* Those set aside since the last call, as a chain. Each goes to pending_resolve once, with what the leases
- * have left. */
+/* Returns the list of the responses that were set aside since this was last called. Pass each to
+ * pending_resolve exactly once, with the remaining TTLs. */
 struct unresolved *pending_unresolved(struct pending *pending);
 void pending_resolve(struct pending *pending, struct unresolved *unresolved, const uint64_t *lefts_ms);
 
-/* Calls of streams that hold something (held.h), granted since the last call, as a chain: their streams can
- * begin. */
+/* Returns the list of the streaming calls (coordd/watch/held.h) that received their grant since this was
+ * last called. Their streams can now begin. */
 struct call *pending_granted(struct pending *pending);
 bool pending_has_granted(const struct pending *pending);
 
-/* The node stops: every wait is to be ended by a command (pending_next_cancel), and whoever is not granted
- * before that is told so. */
+/* Begins the shutdown. Every wait will be cancelled by a command (pending_next_cancel), and a client that
+ * gets no grant before then is notified that the node is stopping. */
 void pending_break(struct pending *pending);
 
-/* The fate of an added call became unknown, or it was never proposed. False: it is not here. */
+/* Fails an added call that is not in the log or whose outcome is unknown. Returns false if there is no
+ * such call. */
 bool pending_end(struct pending *pending, uint64_t number, enum outcome outcome, const char *detail);
 
-/* As pending_reply, at once: how long leases hold is left unknown unless this node leads. */
+/* Like pending_reply, but never waits for the leader. On other nodes, the remaining TTLs are left unknown. */
 void pending_reply_stale(struct pending *pending, struct call *call, const struct answer *answer,
                          uint64_t revision);
-/* As pending_reply; `changes` tell how long leases hold that were heard of since the call arrived. */
+/* Like pending_reply. `changes` supplies the remaining TTLs that were learned after the call arrived. */
 void pending_reply_knowing(struct pending *pending, struct call *call, const struct answer *answer,
                            uint64_t revision, const struct lease_change *changes);
 
-/* Everything that was sent or whose entry waits is answered OUTCOME_UNKNOWN: it cannot be followed any more.
- */
+/* Fails every call that waits after its entry was applied with OUTCOME_OUTCOME_UNKNOWN, because the node
+ * can no longer track it. */
 void pending_stop_sent(struct pending *pending);
-/* Everything still here is answered with `waiting` when its entry waits and `proposed` when its fate is open.
- */
+/* Fails all remaining calls: with `waiting` if the call's entry was applied, and with `proposed`
+ * otherwise. */
 void pending_stop(struct pending *pending, enum outcome waiting, enum outcome proposed);
 
-/* Hands all answered calls to their api threads. */
+/* Passes all completed calls to their API threads. */
 void pending_deliver(struct pending *pending);
 size_t pending_waiting(const struct pending *pending);
 

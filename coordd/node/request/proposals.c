@@ -1,15 +1,18 @@
-/* Commands on their way into the log. See struct proposal in proposals.h.
+/* See struct proposal in proposals.h for the protocol.
  *
- * Invariants
- * 1. A proposal is in `queued` or in `sent`, in `sent` exactly when its term is not 0 and it is in by_number.
- * 2. Terms never fall along `sent`.
- * 3. Numbers of the node's own commands lie above those of calls.
+ * Invariants:
+ * 1. A proposal is either in `queued` or in `sent`. It is in `sent` exactly when its term is not 0 and it
+ *    is in by_number.
+ * 2. Terms never decrease along `sent`.
+ * 3. The numbers of the node's own commands are higher than the numbers of calls.
  *
- * The node's own commands (the end of a wait, of a grant that nobody received) have nobody who would ask
- * again, and do no harm twice: they are proposed until their entry is applied here.
+ * The node's own commands, such as the cancellation of a wait or the release of an undelivered grant, have
+ * no client that would retry them. They are idempotent, so the node proposes them until it has applied
+ * their entry.
  *
- * Streams go into the log in order. So of what was sent before a command that is applied here, whatever is
- * not applied was refused: it makes no difference whether the leader's word of that arrived. */
+ * A stream enters the log in order. When a command is applied here, every earlier command of its stream
+ * that is not applied must therefore have been rejected, whether or not the leader's WIRE_REFUSE has
+ * arrived. */
 #include "coordd/node/request/proposals.h"
 
 #include "base/check.h"
@@ -73,7 +76,8 @@ static void add(struct node *node, struct proposal *proposal)
     ring_add(&node->request.proposals.queued, proposal);
 }
 
-/* With who asks, where access control or the journal wants to know. NULL: none. */
+/* Returns the call's guard, with the caller added if access control or the journal needs it. Returns NULL
+ * if the command needs no guard. */
 static const void *guard_of(const struct node *node, struct call *call)
 {
     bool wanted = call->caller && (node->request.authorization.on || call->caller->request.size);
@@ -115,7 +119,7 @@ void proposals_add_own(struct node *node, const struct operation *operation, con
     add(node, proposal);
 }
 
-/* Takes it out of its ring; a call's lives on with the call. */
+/* Removes the proposal from its ring. The proposal of a call is freed later, with the call. */
 static void drop(struct node *node, struct proposal *proposal)
 {
     ring_remove(proposal);
@@ -136,7 +140,8 @@ static void queue_again(struct node *node, struct proposal *proposal, struct pro
     ring_add(before, proposal);
 }
 
-/* It is not in the log, or nobody can tell any more. */
+/* Fails a proposal that is not in the log or whose outcome is unknown. A command of the node itself is
+ * queued again instead. */
 static void end(struct node *node, struct proposal *proposal, enum outcome outcome, const char *detail)
 {
     uint64_t number = proposal->number;
@@ -179,7 +184,7 @@ static bool queues_up(struct node *node, const struct call *call)
 
 static bool only_queue(struct node *node)
 {
-    enum { LOOKED_AT = 8 }; /* of more a flush is worth it */
+    enum { LOOKED_AT = 8 }; /* More commands than this justify a flush. */
     const struct proposal *head = &node->request.proposals.queued;
     int count = 0;
     for (const struct proposal *at = head->next; at != head; at = at->next)
@@ -187,9 +192,9 @@ static bool only_queue(struct node *node)
     return count > 0;
 }
 
-/* Whoever joins a queue is in no hurry, but a flush for it alone is one that all others wait for: when a lock
- * is handed on, the next release comes right behind the request of who had it. So it goes with what comes
- * next. */
+/* Whether the leader delays the queued commands to batch them with the next one. A command that only joins
+ * a wait queue is not urgent, but a flush for it alone would delay all other commands. On a contended
+ * lock, for example, the next release arrives right after the previous holder's new acquire. */
 static bool rests(struct node *node)
 {
     uint64_t until_ms = node->request.proposals.rest_until_ms;
@@ -199,7 +204,8 @@ static bool rests(struct node *node)
     return rest;
 }
 
-/* What is proposed between two writes fits one frame of the log; the rest stays queued. */
+/* The commands that are proposed between two writes must fit into one frame of the log. The rest stay
+ * queued. */
 static bool is_enough(const struct node *node)
 {
     return node->request.proposals.proposed_bytes - node->disk.saving.proposed_bytes_seen >=
@@ -223,15 +229,15 @@ static void propose_here(struct node *node)
     }
 }
 
-/* The node's own commands pass a full stream, because a marker may be needed to empty it. */
+/* The node's own commands may enter a full stream, because a marker may be needed to empty it. */
 static bool stream_takes_next(const struct proposals *proposals)
 {
     const struct proposal *next = proposals->queued.next;
     return next != &proposals->queued && (proposals->stream_bytes < STREAM_BYTES_MAX || !next->call);
 }
 
-/* Moves the next queued proposal to the stream and returns it. Returns the head of `sent` if none can move.
- */
+/* Moves the next queued proposal to the stream and returns it, or returns the head of `sent` if none can
+ * move. */
 static struct proposal *extend_stream(struct node *node)
 {
     struct proposals *proposals = &node->request.proposals;
@@ -240,8 +246,8 @@ static struct proposal *extend_stream(struct node *node)
     return proposals->sent.previous;
 }
 
-/* One frame: the proposals from `from` on that belong to the own stream and lie side by side in it. Returns
- * the one after the last. With `first_time`, queued proposals join the stream as they are needed. */
+/* Sends one frame with the proposals from `from` on that are consecutive in this node's stream, and
+ * returns the proposal after them. With `first_time`, queued proposals join the stream as they are needed. */
 static struct proposal *tell(struct node *node, struct proposal *from, bool first_time)
 {
     struct proposals *proposals = &node->request.proposals;
@@ -285,18 +291,19 @@ static bool stream_has_open_ones(const struct proposals *proposals)
     return last != &proposals->sent && last->term == proposals->term && last->place;
 }
 
-/* Something that changes nothing, for the log to tell by it what became of those before it. */
+/* Queues a command that changes nothing. Once it is applied, the outcome of all earlier commands of the
+ * stream is known. */
 static void add_marker(struct node *node)
 {
     struct wait_cancel_args nothing = {node->request.session.id >> LEASE_ENTRY_BITS, END_TIMEOUT, false};
     proposals_add_own(node, operation_wait_cancel, &nothing);
     struct proposal *queued = &node->request.proposals.queued, *marker = queued->previous;
     ring_remove(marker);
-    ring_add(queued->next, marker); /* before the commands that wait for room in the stream */
+    ring_add(queued->next, marker); /* It goes before the commands that wait for capacity in the stream. */
 }
 
-/* Nothing was heard for a while: a frame may be lost. Asks where the leader is; the answer tells what to send
- * again. */
+/* If the stream has made no progress for a while, a frame may have been lost. This requests the leader's
+ * position, and the reply shows what must be sent again. */
 static void ask_again(struct node *node)
 {
     struct proposals *proposals = &node->request.proposals;
@@ -323,8 +330,8 @@ static void send_to_leader(struct node *node)
     for (struct proposal *at = extend_stream(node); at != &proposals->sent;) at = tell(node, at, true);
 }
 
-/* The leader takes nothing more that goes under a session before the present one; what it took before may
- * still be on its way here. When nothing has come for a while, nobody can tell. */
+/* The leader accepts no more commands from an earlier session, but entries that it has already accepted
+ * may still arrive here. After a timeout, the outcome of the remaining commands is reported as unknown. */
 static void give_up_former(struct node *node)
 {
     struct proposal *head = &node->request.proposals.sent;
@@ -366,7 +373,7 @@ uint64_t proposals_next_ms(const struct node *node)
     return questions ? proposals->moved_ms + 2 * node->settings.heartbeat_ms : UINT64_MAX;
 }
 
-/* --- what became of them --- */
+/* --- the outcome of sent commands --- */
 
 static void end_refused_before(struct node *node, const struct proposal *applied)
 {
@@ -386,8 +393,8 @@ void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
     drop(node, proposal);
 }
 
-/* Entries of earlier terms that are not applied now never will be. What was sent in them goes again, before
- * what is queued. */
+/* Entries of earlier terms that are not applied by now never will be. The commands that were sent in those
+ * terms are proposed again, before the queued ones. */
 void proposals_term_applied(struct node *node, uint64_t term)
 {
     struct proposals *proposals = &node->request.proposals;
@@ -428,7 +435,8 @@ static struct follower_stream *stream_of(struct node *node, uint64_t from)
     for (size_t i = 0; i < proposals->stream_count; i++)
         if (proposals->streams[i].node == from) return &proposals->streams[i];
     if (!raft_config_member(raft_config_in_force(node->raft), from)) return NULL;
-    if (proposals->stream_count == RAFT_MEMBERS_MAX) { /* somebody there is no member any more */
+    /* The table is full, so one stream belongs to a former member. */
+    if (proposals->stream_count == RAFT_MEMBERS_MAX) {
         size_t gone = 0;
         while (raft_config_member(raft_config_in_force(node->raft), proposals->streams[gone].node)) gone++;
         proposals->streams[gone] = proposals->streams[--proposals->stream_count];
@@ -453,8 +461,9 @@ static bool session_lives(struct node *node, uint64_t opened_at)
     return lives;
 }
 
-/* A question that was answered before, perhaps by another leader: it came twice, or late. Nodes of level 1 do
- * not say which session theirs is to follow; then only what was asked in this leadership is known. */
+/* Whether a session request is a duplicate or arrived late, because this or another leader has already
+ * served it. At cluster feature level 1, the nonce does not name the previous session, so only the
+ * requests from the current leadership term are recognized. */
 static bool is_answered(struct node *node, const struct follower_stream *stream, uint64_t nonce)
 {
     if (level_of(node->rows) < SESSION_ORDER_LEVEL)
@@ -462,13 +471,15 @@ static bool is_answered(struct node *node, const struct follower_stream *stream,
     return !session_follows(nonce, lease_session_of(node->rows, stream->node)) && !MUTANT(144);
 }
 
-/* A process asks for its session; again when the entry that opens it takes long to get there. One more would
- * end the session by which it holds something by then. */
+/* A process repeats its session request if the entry that opens the session is slow to reach it. The
+ * repetition must not open a second session, because that would end the first one, which may already hold
+ * grants. */
 void proposals_session(struct node *node, uint64_t from, const struct wire_session *session)
 {
     struct follower_stream *stream = node->leader.term ? stream_of(node, from) : NULL;
     if (!stream || is_answered(node, stream, session->nonce)) return;
-    if (stream->opens_at > node->apply.index && !MUTANT(76)) return; /* it is under way */
+    /* An entry that opens a session is in flight. */
+    if (stream->opens_at > node->apply.index && !MUTANT(76)) return;
     struct lease_session_args args = {from, session->nonce, SESSION_TTL_MS};
     stream->nonce = session->nonce;
     stream->opens_at = node_propose(node, operation_lease_session, &args, 0, 0);
@@ -512,7 +523,7 @@ void proposals_receive(struct node *node, uint64_t from, const struct wire_propo
         stream->next++;
 }
 
-/* Who sent before this node led was not heard. */
+/* Commands that were sent before this node became the leader were dropped, so it requests them again. */
 void proposals_leadership(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);

@@ -1,4 +1,4 @@
-/* Commands on their way into the log: a part of the node. */
+/* Gets commands into the Raft log: the leader appends them, and a follower forwards them to the leader. */
 #ifndef COORDD_NODE_REQUEST_PROPOSALS_H
 #define COORDD_NODE_REQUEST_PROPOSALS_H
 
@@ -12,40 +12,43 @@ enum {
     HELD_MAX = 65536                      /* The most commands that may wait to be committed. */
 };
 
-/* A command of this node's clients, or of the node itself, until its entry is applied here.
+/* A command of a client of this node, or of the node itself, until this node has applied its entry.
  *
- * On a follower it goes to the leader in a stream: (term, session) and its place in it. The leader takes a
- * stream in order and without gaps, each place once, so it can be sent again when a frame was lost. What was
- * sent in one term and is not applied when an entry of a later term is, can never be any more: then, and only
- * then, it is proposed anew. */
+ * A follower sends its commands to the leader as a stream. The term and the session identify the stream,
+ * and each command has a position in it. The leader accepts each position once, in order and without gaps,
+ * so a command can safely be sent again after a frame was lost.
+ *
+ * If a command is still not applied when an entry of a later term is, it can never be applied. Only then
+ * is it proposed again as a new command. */
 struct proposal {
     struct proposal *previous, *next;
     const struct operation *operation;
     const void *args;
-    struct call *call; /* in whose arena this lies; NULL: the node's own, in `arena` */
-    uint64_t number;   /* of the request */
-    uint64_t session;  /* under which it was sent */
-    uint64_t term;     /* in which it was sent, 0: not yet */
-    uint64_t place;    /* in the stream; 0: this node was leader */
-    size_t bytes;      /* that it adds to stream_bytes */
+    struct call *call; /* The call whose arena holds this struct; NULL for the node's own commands. */
+    uint64_t number;   /* The request number. */
+    uint64_t session;  /* The session under which it was sent. */
+    uint64_t term;     /* The term in which it was sent; 0 if it is still queued. */
+    uint64_t place;    /* The position in the stream; 0 if this node was the leader. */
+    size_t bytes;      /* Its share of stream_bytes. */
     struct arena arena;
 };
 
-struct follower_stream { /* of commands from another node, as the leader sees it */
+struct follower_stream { /* The leader's view of the command stream of another node. */
     uint64_t node, session, next;
-    uint64_t nonce, opens_at; /* the entry that opens the session last asked for, and its nonce */
+    /* The nonce of the last session request, and the entry that opens that session. */
+    uint64_t nonce, opens_at;
 };
 
 struct proposals {
-    struct proposal queued, sent; /* heads of rings; both in the order in which they are to go */
-    struct map by_number;         /* the sent ones */
-    size_t count;                 /* of both */
-    uint64_t own_number;          /* last given to a command of the node itself */
-    uint64_t term, session, next; /* the own stream */
-    size_t stream_bytes;          /* of the proposals that were sent to a leader and are still in `sent` */
-    uint64_t moved_ms;            /* when it was last heard to move, or asked about */
-    uint64_t rest_until_ms;       /* what is queued waits for more until then; 0: it does not */
-    uint64_t proposed_bytes;      /* The total that this node has appended to the log for its own clients. */
+    struct proposal queued, sent; /* The heads of two circular lists, both in sending order. */
+    struct map by_number;         /* The proposals in `sent`. */
+    size_t count;                 /* The number of proposals in both lists. */
+    uint64_t own_number;          /* The number of the node's newest own command. */
+    uint64_t term, session, next; /* This node's stream, and the next position in it. */
+    size_t stream_bytes; /* The size of the proposals that were sent to a leader and are still in `sent`. */
+    uint64_t moved_ms;   /* When the stream last made progress, was sent or was probed. */
+    uint64_t rest_until_ms;  /* The queued commands wait for others until this time; 0 if they do not wait. */
+    uint64_t proposed_bytes; /* The total that this node has appended to the log for its own clients. */
     struct follower_stream streams[RAFT_MEMBERS_MAX];
     size_t stream_count;
 };
@@ -53,13 +56,17 @@ struct proposals {
 void proposals_open(struct node *node);
 void proposals_add_call(struct node *node, struct call *call);
 void proposals_add_own(struct node *node, const struct operation *operation, const void *args);
-void proposals_send(struct node *node); /* into the log or to the leader, as far as can be now */
+/* Appends the queued commands to the log or sends them to the leader, as far as that is possible now. */
+void proposals_send(struct node *node);
 void proposals_applied(struct node *node, uint64_t origin, uint64_t number);
 void proposals_term_applied(struct node *node, uint64_t term);
-void proposals_leadership(struct node *node); /* taken: the others may send again */
+/* Called when this node has become the leader. Requests that the other members resend their commands. */
+void proposals_leadership(struct node *node);
 void proposals_refuse(struct node *node, enum outcome outcome, const char *detail, bool all);
-void proposals_forget_sent(struct node *node); /* their fate cannot be seen any more */
-bool proposals_idle(const struct node *node);  /* nothing to send, or nobody to send it to */
+/* Fails all sent commands, because their outcome can no longer be observed. */
+void proposals_forget_sent(struct node *node);
+/* Whether there is nothing to send, or sending is not possible now. */
+bool proposals_idle(const struct node *node);
 uint64_t proposals_next_ms(const struct node *node);
 void proposals_session(struct node *node, uint64_t from, const struct wire_session *session);
 void proposals_receive(struct node *node, uint64_t from, const struct wire_propose *propose);

@@ -1,9 +1,8 @@
-/* The read index: what only the leader can tell, that a read is not stale, that a lease is renewed, how long
- * one still holds. A question is answered by a read round that begins after it came; on another node than the
- * leader it goes there first. Asking twice does no harm, so a question that got no answer is sent again.
+/* See read_index.h. Sending a request twice is harmless, so a follower repeats a request that got no
+ * reply.
  *
- * lib/coord/primitive/lease/README.md: steps 2 and 3. The conditions of a renewal are looked at again after
- * the round. */
+ * Renewals follow steps 2 and 3 in lib/coord/primitive/lease/README.md. Their conditions are checked again
+ * after the round. */
 #include "coordd/node/request/read_index.h"
 
 #include "base/check.h"
@@ -30,7 +29,8 @@
 #include <stdlib.h>
 
 _Static_assert(FORWARDED_RESULT_MAX + 64 * 1024 <= PEERS_FRAME_MAX, "a result must fit into a frame");
-#define PASSED_ON (UINT64_C(1) << 62) /* in the numbers of calls, apart from those of cluster_admin.c */
+/* This bit distinguishes the numbers of these forwarded calls from those of cluster/cluster_admin.c. */
+#define PASSED_ON (UINT64_C(1) << 62)
 
 void read_index_open(struct node *node, uint64_t last_number)
 {
@@ -39,7 +39,8 @@ void read_index_open(struct node *node, uint64_t last_number)
     read_index->last_number = last_number;
 }
 
-/* What is still said to the question as it was answers it no more: it was about other leases or times. */
+/* Gives the request a new number, so that a late reply to the earlier attempt is ignored. That reply may
+ * be about different leases or times. */
 static void begin_anew(struct read_index *read_index, struct read_request *request)
 {
     map_remove(&read_index->by_number, request->number);
@@ -98,14 +99,14 @@ static void query(struct node *node, struct apply *apply, const struct operation
     coord_query(apply, operation, args);
 }
 
-/* It is the leader's to answer, wherever its client is. */
+/* Whether only the leader can run the query, regardless of which node has the client. */
 static bool is_for_leader(const struct read_request *request)
 {
     return request->kind == READ_REMOTE_CALL || (request->kind == READ_CALL && !request->call->doubted &&
                                                  (request->call->operation->flags & OPERATION_AT_LEADER));
 }
 
-/* --- asking the leader --- */
+/* --- sending requests to the leader --- */
 
 static void want(struct read_request *request, const uint64_t *leases, size_t count, bool renews)
 {
@@ -138,7 +139,8 @@ static void want_renewals(struct read_request *request, const struct apply *appl
     if (notes_any) want_notes(request, notes);
 }
 
-/* Which leases it is about, as far as this node's rows tell; the answer says whether they told right. */
+/* Determines the request's leases from this node's rows. These may be stale, so the leases are checked
+ * again after the reply. */
 static void prepare(struct node *node, struct read_request *request)
 {
     struct apply apply;
@@ -225,7 +227,7 @@ void read_index_restart(struct node *node)
         next = request->next;
         begin_anew(&node->request.read_index, request);
         if (request->kind == READ_REMOTE || request->kind == READ_REMOTE_CALL)
-            discard(node, request); /* whoever asked asks the next leader */
+            discard(node, request); /* The follower will send the request to the next leader. */
         else
             append(&node->request.read_index, request);
     }
@@ -269,8 +271,8 @@ bool read_index_receive_response(struct node *node, const struct wire_answer *wi
     return true;
 }
 
-/* What is left was counted when the leader spoke; until the answer leaves, time has passed. 1: it was
- * renewed, and that is about all. */
+/* Subtracts the time since the request was first sent from the TTLs that the leader reported. A live lease
+ * keeps at least 1 ms, because 0 would mean that its renewal failed. */
 static void age_lefts(const struct node *node, struct read_request *request)
 {
     uint64_t since_ms = node->saved_ms - request->first_sent_ms;
@@ -283,8 +285,8 @@ static void age_lefts(const struct node *node, struct read_request *request)
 
 /* --- the leader's side --- */
 
-/* There is no limit on the leases, since a transaction's response can name a hundred thousand. They take less
- * room in the question than in that response, so the question fits into a frame. */
+/* The number of leases is not limited, because a transaction's response can name a hundred thousand. They
+ * take less space in the request than in that response, so the request fits into a frame. */
 void read_index_receive(struct node *node, uint64_t from, const struct wire_read_index *wire)
 {
     if (!node->leader.term) return;
@@ -337,9 +339,9 @@ static void answer_remote_call(struct node *node, struct read_request *request)
     arena_reset(&node->arena);
 }
 
-/* --- answering the clients --- */
+/* --- responding to clients --- */
 
-/* A revision that the leader has not reached either is nothing to wait for. */
+/* Rejects a min_revision that the leader has not reached either, instead of waiting for it. */
 static bool refuse_revision(const struct node *node, const struct read_request *request, struct apply *apply)
 {
     uint64_t reached = node->leader.term ? node->status.last_index : request->index;
@@ -360,7 +362,7 @@ static void answer_doubted(struct node *node, struct call *call)
     call->doubted = false;
     call->admitted = true;
     node_run_again(node);
-    postponed_add(node, call); /* it comes again with the next turn's */
+    postponed_add(node, call); /* The call is submitted again in the next turn. */
 }
 
 static bool answer_call(struct node *node, struct read_request *request)
@@ -412,7 +414,8 @@ static void answer_passed_on(struct node *node, struct read_request *request)
     begin_apply(node, &apply);
     apply.caller = call->caller;
     bool admitted =
-        access_admits(&apply, call->operation, call->args); /* the leader does not know who asks */
+        /* The leader does not know the caller, so this node checks the permission. */
+        access_admits(&apply, call->operation, call->args);
     if (admitted) apply.answers = request->answer;
     if (!admitted)
         pending_reply(node->pending, call, apply.answers, node->apply.index);
@@ -463,9 +466,10 @@ static bool answer_one(struct node *node, struct read_request *request)
 static bool is_ready(struct node *node, const struct read_request *request)
 {
     bool reads = request->kind == READ_CALL && request->call->operation->kind == OPERATION_QUERY;
-    if (reads && node_is_crowded(node)) return false; /* its answer may be one more large one */
+    if (reads && node_is_crowded(node)) return false; /* The response could be another large one. */
     if (MUTANT(60) && node->leader.term) return true;
-    /* Whether something has changed since then, this node's own events tell. */
+    /* The leader's response need not wait for the local state, unless access control or `since` depends on
+     * it. This node's own events will show whether anything changes later. */
     if (request->answer && !node->request.authorization.on && !request->call->since_given) return true;
     if (node->leader.term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
     if (node->leader.term) return request->round && request->round <= raft_round_confirmed(node->raft);
@@ -500,7 +504,7 @@ void read_index_respond(struct node *node)
     take_unresolved(node);
 }
 
-/* --- giving up --- */
+/* --- timeouts and disconnects --- */
 
 void read_index_client_gone(struct node *node, uint64_t number)
 {
@@ -508,7 +512,7 @@ void read_index_client_gone(struct node *node, uint64_t number)
         if (request->kind == READ_CALL && request->call->number == number) request->call->last_look = true;
 }
 
-/* A renewal is refused after a third of the shortest TTL: its holder must have time to act. */
+/* A renewal fails after a third of its shortest TTL at the latest, so that the holder has time to react. */
 static uint64_t give_up_ms(struct node *node, struct read_request *request)
 {
     struct apply apply;
@@ -548,7 +552,7 @@ void read_index_reject(struct node *node, enum outcome outcome, const char *deta
             continue;
         }
         struct call *call = request->kind == READ_CALL ? request->call : request->unresolved->call;
-        /* An answer whose leases nobody could tell of belongs to a command that was done. */
+        /* An unresolved response belongs to a command that was executed, so it must not report a failure. */
         pending_refuse(node->pending, call, request->kind == READ_CALL ? outcome : OUTCOME_OUTCOME_UNKNOWN,
                        detail);
         discard(node, request);

@@ -2,8 +2,8 @@
  * leases.
  *
  * A request is served after a quorum has confirmed a read round that began after the request arrived. The
- * leader opens that round itself. A follower sends the request to the leader, and repeats it until it has a
- * reply. */
+ * leader opens that round itself. A follower sends the request to the leader, and repeats it until it has
+ * a reply. */
 #ifndef COORDD_NODE_REQUEST_READ_INDEX_H
 #define COORDD_NODE_REQUEST_READ_INDEX_H
 

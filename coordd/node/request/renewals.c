@@ -1,5 +1,4 @@
-/* Renewals of clients: which leases they are about, and what became of them. The questions by which the
- * leader hears of them are in read_index.c. */
+/* See renewals.h. */
 #include "coordd/node/request/renewals.h"
 
 #include "coord/access.h"
@@ -12,7 +11,6 @@
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/wire.h"
 
-/* Which leases the call renews, if it may; else it is answered. */
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply)
 {
     apply->caller = call->caller;
@@ -46,7 +44,7 @@ static bool any_waits(struct node *node, const struct apply *apply, uint64_t cam
     return waits;
 }
 
-/* False: it waits for the log, or for another round. */
+/* Returns false if the renewal must wait for a log entry or for another round. */
 static bool renew_here(struct node *node, struct read_request *request, struct apply *apply)
 {
     struct call *call = request->call;
@@ -59,7 +57,8 @@ static bool renew_here(struct node *node, struct read_request *request, struct a
         struct renewal *renewal = &apply->renewals[i];
         renewal->renewed = lease_clock_renew(node->leases, renewal->lease, call->arrived_ms);
         node->view.renewals += renewal->renewed;
-        node->view.heartbeats += renewal->renewed && renewal->note.size; /* only heartbeats have one */
+        /* Only group heartbeats carry a note. */
+        node->view.heartbeats += renewal->renewed && renewal->note.size;
         if (renewal->renewed)
             heartbeats_hear(node->heartbeats, renewal->lease, call->arrived_ms, renewal->note);
     }
@@ -67,8 +66,8 @@ static bool renew_here(struct node *node, struct read_request *request, struct a
     return true;
 }
 
-/* The leader has renewed what was asked. False when the rows say by now that the call is about other leases.
- */
+/* Completes a renewal with the leader's reply. Returns false if the current rows show that the call is
+ * about different leases from those that the leader renewed. */
 static bool renewed_there(struct node *node, struct read_request *request, struct apply *apply)
 {
     struct call *call = request->call;
@@ -86,7 +85,6 @@ static bool renewed_there(struct node *node, struct read_request *request, struc
     return false;
 }
 
-/* How long the leases hold that the answer to a renewal names: the leader has just told of them. */
 void renewals_reply(struct node *node, struct read_request *request, const struct answer *answer)
 {
     struct lease_change *changes = arena_alloc(&node->turn, request->count * sizeof *changes);
@@ -103,7 +101,7 @@ bool renewals_done(struct node *node, struct read_request *request, struct apply
     return node->leader.term ? renew_here(node, request, apply) : renewed_there(node, request, apply);
 }
 
-/* Step 3 for another node's question; false while its leases wait for the log. */
+/* This is step 3 in lib/coord/primitive/lease/README.md. */
 bool renewals_serve_remote(struct node *node, struct read_request *request)
 {
     bool waits = false;

@@ -1,4 +1,5 @@
-/* Requests on their way in: commands to the log, queries and renewals to the leader's round, and notices. */
+/* Commands go to proposals.c, and linearizable reads and renewals go to read_index.c. Stale reads and
+ * notices are handled here. */
 #include "coordd/node/request/requests.h"
 
 #include "base/check.h"
@@ -31,7 +32,7 @@
 
 /* --- stale reads --- */
 
-/* How old the state may be. */
+/* Returns an upper bound on how stale the local state is. */
 static uint64_t age_ms(const struct node *node)
 {
     if (node->leader.term && raft_config_in_force(node->raft)->member_count == 1) return 0;
@@ -106,7 +107,8 @@ static void take_read(struct node *node, struct call *call)
         call->next = NULL;
         *node->request.stale_reads.end = call;
         node->request.stale_reads.end = &call->next;
-    } else if (is_held_too_long(node)) /* what is missing comes with the leader's word */
+        /* A stale read gets here too if it needs a revision that only the leader can supply. */
+    } else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
     else
         read_index_add_call(node, call);
@@ -115,7 +117,8 @@ static void take_read(struct node *node, struct call *call)
 static bool is_blocked(const struct node *node, const struct call *call)
 {
     bool command = call->operation->kind == OPERATION_COMMAND;
-    if (call->operation->kind == OPERATION_STREAM) return false; /* from what is applied */
+    /* Streams are served from the applied state. */
+    if (call->operation->kind == OPERATION_STREAM) return false;
     return node->disk.saving.blocked &&
            (command ? (call->operation->flags & OPERATION_GROWS) != 0 : !call->stale);
 }
@@ -148,8 +151,8 @@ void requests_calls(struct node *node, struct call *calls)
     answer_stale_ones(node);
 }
 
-/* A client whose wait is over is told of the newest state: the time that it has waited does not count. The
- * leader's word on it is asked for in the next turn, which is not to wait for anything. */
+/* A client whose wait has ended gets the newest state, and the time that it has waited does not count
+ * toward its timeout. The read round is requested in the next turn, so that turn must start immediately. */
 void requests_again(struct node *node, struct call *calls)
 {
     if (calls) node_run_again(node);
@@ -171,7 +174,7 @@ void requests_refuse_all(struct node *node, enum outcome outcome, const char *de
     jwt_callers_refuse(node, outcome, detail);
 }
 
-/* Renewals have a limit of their own even while a leader is known. */
+/* Renewals have their own timeout, which applies even while a leader is known. */
 void requests_hold(struct node *node)
 {
     if (is_held_too_long(node)) {
@@ -211,7 +214,7 @@ void requests_keep_session(struct node *node)
     }
 }
 
-/* The end of a wait goes the way of the wait itself. */
+/* The cancellation of a wait takes the same path into the log as the command that began the wait. */
 void requests_propose_cancels(struct node *node)
 {
     enum { CANCEL_BATCH = 1024 };
@@ -222,7 +225,7 @@ void requests_propose_cancels(struct node *node)
 
 /* --- notices --- */
 
-/* Without what the cluster's level does not know. */
+/* Encoding and decoding the arguments removes those that the cluster feature level does not support. */
 static void propose_undo(struct node *node, const struct operation *undo, const void *args)
 {
     struct buffer bytes = {0};
@@ -233,8 +236,9 @@ static void propose_undo(struct node *node, const struct operation *undo, const 
     proposals_add_own(node, undo, known);
 }
 
-/* Others of its lease may have been told of the same grant. The state machine knows, where the undo can say
- * which request was never told; where it has no such argument, nobody else ever is. */
+/* Whether the undo is safe if other clients of the same lease have received the same grant. The state
+ * machine can decide that if the `request` argument names the undelivered request. An operation without
+ * that argument never gives one grant to several clients. */
 static bool spares_others(const struct node *node, const struct operation *undo)
 {
     for (size_t i = 0; i < undo->args->field_count; i++)
@@ -243,8 +247,9 @@ static bool spares_others(const struct node *node, const struct operation *undo)
     return true;
 }
 
-/* What was granted is taken back; else, and in transactions, only what is attached to no lease that the
- * client named and may still count on. */
+/* Proposes the release of the grants in a result. `own` means that the client named no lease, so no other
+ * client can rely on the grant. Otherwise, and inside transactions, a grant is released only if
+ * spares_others allows it. */
 static void undo(struct node *node, const struct operation_result *done, bool own, uint64_t request)
 {
     for (size_t i = 0; done->shape && i < done->shape->field_count; i++) {
@@ -260,7 +265,8 @@ static void undo(struct node *node, const struct operation_result *done, bool ow
         propose_undo(node, back, undo_args(&node->turn, back, done->shape, done->data, request));
 }
 
-/* Nobody received the answer. With a key for safe retries who asks again is told of it. */
+/* No client received this response. With an idempotency key the grant is kept, because a retry will
+ * receive it. */
 static void take_back(struct node *node, const struct call *call)
 {
     const struct guarded_args *guard = call->guard;
@@ -280,7 +286,7 @@ static void stop(struct node *node)
     pending_break(node->pending);
 }
 
-/* What streams held that have ended is given back. */
+/* Releases the grants of the streams that have ended. */
 static void give_back(struct node *node)
 {
     for (struct held *held = watches_ended(node->watches), *next; held; held = next) {
@@ -290,14 +296,13 @@ static void give_back(struct node *node)
     }
 }
 
-/* What clients that are still there were offered since the last turn. */
+/* Accepts the offers that connected clients have received since the last turn. */
 static void take_offers(struct node *node)
 {
     struct wait_take_args take;
     while (pending_next_take(node->pending, &take)) proposals_add_own(node, operation_wait_take, &take);
 }
 
-/* After the calls: a client may have gone as soon as it had come. */
 void requests_gone(struct node *node, struct notice *gone)
 {
     for (struct notice *notice = gone, *next; notice; notice = next) {

@@ -1,15 +1,17 @@
-/* The node's session: the lease to which is attached what this process has clients for: waits, and what
- * streams hold. The others give that away as soon as the session is over, so nothing here may outlive it.
+/* When a session ends, the cluster immediately gives its waits and grants to other clients. No client of
+ * this process may therefore rely on them beyond the session.
  *
- * 1. `session_until_ms` is what a leader surely keeps to: its time counts from the first asking for the
- *    session, then from the first sending of a renewal that was confirmed.
- * 2. Streams that hold something are told of its end before that time, by the node or else by the api threads
- *    (api/http/http_stream.c); and before another session is asked for, whose beginning ends the one before. A
- *    frozen or dead process can tell nothing, so keepalive events give clients that time in advance
- *    (watch_hold.c), and a session that still holds a grant outlives its successor's beginning until it
- *    expires (open_session in lease_operations.c).
- * 3. Each session follows a certain one, which the nonce names. So a question for one that comes late, twice,
- *    or to the next leader ends no session that was opened since (proposals_session). */
+ * Invariants:
+ * 1. Every leader keeps the session at least until `until_ms`. The TTL counts from the first request for
+ *    the session, and later from the first sending of a renewal that was confirmed.
+ * 2. Streams that hold a grant are notified of the session's end before that time, by the node or else by
+ *    the API threads (api/http/http_stream.c). They are also notified before the node requests another
+ *    session, because opening one ends the previous one. A frozen or dead process cannot notify its
+ *    clients, so keepalive events carry the deadline in advance (coordd/watch/watch_hold.c), and a session
+ *    that still holds a grant lives until it expires even after its successor was opened (open_session in
+ *    lease_operations.c).
+ * 3. The nonce of a request names the session that the new one succeeds. A request that arrives late,
+ *    twice or at the next leader therefore ends no session that was opened since (proposals_session). */
 #include "coordd/node/request/session.h"
 
 #include "base/mutant.h"
@@ -18,9 +20,11 @@
 #include "coordd/watch/watch.h"
 
 enum {
-    TELL_MS = 250, /* for the api threads to tell clients of an end */
+    TELL_MS = 250, /* The time that the API threads need to notify clients of the session's end. */
     NODE_TELLS_MS = 2 * TELL_MS,
-    CHANCE_BITS = 24 /* of a nonce: which asking it is; above them the entry that opened the session before */
+    /* The low bits of a nonce identify the request. The bits above them hold the index of the entry that
+     * opened the previous session. */
+    CHANCE_BITS = 24
 };
 
 static uint64_t nonce_after(uint64_t session)
@@ -34,7 +38,7 @@ bool session_follows(uint64_t nonce, uint64_t session)
     return ((session >> LEASE_ENTRY_BITS << CHANCE_BITS) ^ nonce) >> CHANCE_BITS == 0;
 }
 
-/* Whenever the leader opens it, that is later than the first asking. */
+/* The TTL counts from the first request, because the leader cannot open the session any earlier. */
 bool session_begin_request(struct node *node)
 {
     uint64_t last = lease_session_of(node->rows, node->identity.node);
@@ -83,17 +87,20 @@ void session_renewed(struct node *node, uint64_t session, uint64_t until_ms)
         node->request.session.until_ms = until_ms;
 }
 
-/* The node ends such streams first, the api threads a little later. */
+/* The node ends the streams first. The API threads end them a little later if the node has not done so. */
 void session_publish(struct node *node)
 {
     uint64_t until_ms = node->request.session.id ? node->request.session.until_ms - NODE_TELLS_MS : 0;
     uint64_t held_until_ms = MUTANT(146) ? UINT64_MAX : until_ms ? until_ms + TELL_MS : 0;
-    bool sure = node->saved_ms < until_ms; /* a save may have taken long */
+    bool sure = node->saved_ms < until_ms; /* The save may have taken long, so now_ms would be too early. */
     if (node->request.session.id != node->request.session.published)
-        node->request.session.renewed_ms = 0; /* it may be open since long */
+        /* The session may have been opened long ago, so it is renewed immediately. */
+        node->request.session.renewed_ms = 0;
     node->request.session.published = node->request.session.id;
     if (watches_session(node->watches, sure ? node->request.session.id : 0, until_ms))
-        node->request.session.requested_ms = node->saved_ms; /* the next one: they are told before */
+        /* Delay the request for the next session, so that the clients of the ended streams are notified
+         * first. */
+        node->request.session.requested_ms = node->saved_ms;
     if (node->view.held_until_ms == held_until_ms) return;
     node->view.held_until_ms = held_until_ms;
     mailbox_show(node->settings.mailbox, &node->view);
