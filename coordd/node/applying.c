@@ -31,12 +31,12 @@
 enum {
     APPLY_MS = 50,
     /* The backlog is held in memory, so a larger backlog is applied without a time limit. */
-    HEAP_BYTES = 64 * 1024 * 1024,
+    BACKLOG_BYTES_MAX = 64 * 1024 * 1024,
     ENTRY_BYTES = 4096,     /* Added to the payload size of each entry in the backlog. */
     LARGE_BYTES = 64 * 1024 /* An entry of this size makes the next commit of the state slow. */
 };
 
-static void watch_commands(struct node *node, const struct apply *apply, const struct command *command)
+static void handle_node_commands(struct node *node, const struct apply *apply, const struct command *command)
 {
     if (command->operation == operation_lease_session) {
         const struct lease_session_args *args = command->args;
@@ -54,7 +54,7 @@ static void watch_commands(struct node *node, const struct apply *apply, const s
         if (change->ttl_ms == 0 && change->lease == node->request.session.id) session_end(node);
 }
 
-static void answer(struct node *node, const struct apply *apply, const struct command *command)
+static void notify_modules(struct node *node, const struct apply *apply, const struct command *command)
 {
     proposals_applied(node, command->origin, command->request);
     pending_reached(node->pending, command->origin, command->request, apply->index);
@@ -69,10 +69,10 @@ static void answer(struct node *node, const struct apply *apply, const struct co
     for (const struct answer *each = apply->answers; each; each = each->next)
         pending_answer(node->pending, each, apply->index, apply->lease_changes);
     pending_applied(node->pending, apply->index);
-    watch_commands(node, apply, command);
+    handle_node_commands(node, apply, command);
 }
 
-void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool answers)
+void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool notify)
 {
     uint64_t time_ms = state_mark(state).time_ms;
     if (entry->kind == RAFT_COMMAND) {
@@ -84,12 +84,12 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
                   (unsigned long long)entry->index);
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &node->arena, entry->index, entry->term, time_ms);
-        bool timed = answers && command.operation == operation_deferred;
+        bool timed = notify && command.operation == operation_deferred;
         uint64_t began_ms = timed ? boottime_ms() : 0;
         coord_apply(&apply, &command);
         if (timed) deferred_work_took(node, boottime_ms() - began_ms);
-        if (answers) {
-            answer(node, &apply, &command);
+        if (notify) {
+            notify_modules(node, &apply, &command);
             watches_expire(node->watches, time_ms);
             watches_applied(node->watches, &node->arena, entry->index, apply.events, apply.lease_changes);
             audit_on_expire(&command, apply.events, &node->arena);
@@ -104,17 +104,17 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
 
 /* --- limiting the work of one turn --- */
 
-static bool is_a_heap(const struct node *node, uint64_t committed)
+static bool backlog_is_too_large(const struct node *node, uint64_t committed)
 {
     size_t bytes = 0;
-    for (uint64_t index = node->apply.index + 1; index <= committed && bytes <= HEAP_BYTES; index++)
+    for (uint64_t index = node->apply.index + 1; index <= committed && bytes <= BACKLOG_BYTES_MAX; index++)
         bytes += ENTRY_BYTES + raft_entry_at(node->raft, index)->payload.size;
-    return bytes > HEAP_BYTES;
+    return bytes > BACKLOG_BYTES_MAX;
 }
 
 /* The budget grows with the time that the node has been behind, so that an overloaded node does not stay
  * behind permanently. */
-static uint64_t most_ms(const struct node *node)
+static uint64_t budget_ms(const struct node *node)
 {
     uint64_t behind_ms = node->apply.behind_since_ms ? node->now_ms - node->apply.behind_since_ms : 0;
     uint64_t wanted_ms = APPLY_MS + behind_ms / 4, cap_ms = node->settings.election_ms / 2;
@@ -123,10 +123,10 @@ static uint64_t most_ms(const struct node *node)
 
 /* The limit on the count is for the simulator. It does not apply to a node that was already behind before
  * this turn, so that the node catches up. */
-static bool is_enough(const struct node *node, uint64_t spent_ms, size_t count)
+static bool budget_is_spent(const struct node *node, uint64_t spent_ms, size_t count)
 {
     bool was_behind = node->apply.behind_since_ms && node->apply.behind_since_ms != node->now_ms;
-    return spent_ms >= most_ms(node) || (count >= APPLY_ENTRIES && !was_behind);
+    return spent_ms >= budget_ms(node) || (count >= APPLY_ENTRIES && !was_behind);
 }
 
 void applying_committed(struct node *node)
@@ -134,7 +134,7 @@ void applying_committed(struct node *node)
     uint64_t committed = raft_committed(node->raft), began_ms = boottime_ms(),
              spent_ms = node->apply.spent_ms;
     for (size_t count = 0; node->apply.index < committed; count++) {
-        if (is_enough(node, spent_ms, count) && !is_a_heap(node, committed)) break;
+        if (budget_is_spent(node, spent_ms, count) && !backlog_is_too_large(node, committed)) break;
         const struct raft_entry *entry = raft_entry_at(node->raft, node->apply.index + 1);
         CHECK(entry);
         if (entry->term > node->apply.term) proposals_term_applied(node, entry->term);

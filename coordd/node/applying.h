@@ -25,7 +25,7 @@ void applying_begin_turn(struct node *node);
 void applying_committed(struct node *node);
 /* Applies one entry to `state`. If `notify` is false, as in a replay or for a copy of the state, neither
  * the clients nor the other modules are notified. */
-void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool answers);
+void applying_entry(struct node *node, struct state *state, const struct raft_entry *entry, bool notify);
 /* Advances current_ms. Call it after the Raft status was refreshed. */
 void applying_note_current(struct node *node);
 

@@ -20,7 +20,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { TELL_AGAIN_MS = 1000, COMPLAINT_MS = 60000, ADVICE_MAX = 400, MARK_PATH_MAX = 1024 };
+enum { MISMATCH_LOG_INTERVAL_MS = 60000, ADVICE_MAX = 400, MARKER_PATH_MAX = 1024 };
 
 static size_t slot(uint64_t index)
 {
@@ -29,15 +29,15 @@ static size_t slot(uint64_t index)
 
 /* --- the marker file that prevents a restart --- */
 
-static void mark_path(const struct node *node, char path[MARK_PATH_MAX])
+static void marker_path(const struct node *node, char path[MARKER_PATH_MAX])
 {
-    snprintf(path, MARK_PATH_MAX, "%s/differs", node->settings.data_dir);
+    snprintf(path, MARKER_PATH_MAX, "%s/differs", node->settings.data_dir);
 }
 
-static void write_mark(const struct node *node, const char *text)
+static void write_marker(const struct node *node, const char *text)
 {
-    char path[MARK_PATH_MAX];
-    mark_path(node, path);
+    char path[MARKER_PATH_MAX];
+    marker_path(node, path);
     int file = disk_open(path, true);
     int error = file < 0 ? file : disk_write(file, 0, slice_text(text));
     if (!error) error = disk_sync(file);
@@ -48,8 +48,8 @@ static void write_mark(const struct node *node, const char *text)
 
 bool digests_allow(const struct node *node, char *error, size_t error_size)
 {
-    char path[MARK_PATH_MAX], text[ADVICE_MAX] = "";
-    mark_path(node, path);
+    char path[MARKER_PATH_MAX], text[ADVICE_MAX] = "";
+    marker_path(node, path);
     int file = disk_open(path, false);
     if (file == -ENOENT) return true;
     int64_t size = file < 0 ? 0 : disk_size(file);
@@ -59,7 +59,7 @@ bool digests_allow(const struct node *node, char *error, size_t error_size)
     return false;
 }
 
-_Noreturn static void stop(const struct node *node, uint64_t index)
+_Noreturn static void exit_diverged(const struct node *node, uint64_t index)
 {
     char text[ADVICE_MAX];
     snprintf(
@@ -70,44 +70,46 @@ _Noreturn static void stop(const struct node *node, uint64_t index)
         "HOST:7401; or delete this file to start it as it is",
         (unsigned long long)index, node->identity.name);
     LOG(ERROR, "this node stops and keeps its data", {"why", text});
-    write_mark(node, text);
+    write_marker(node, text);
     _exit(1);
 }
 
 /* --- comparing digests --- */
 
-static const struct digest *word_of(const struct node *node, uint64_t voter, uint64_t index)
+static const struct digest *reported_by(const struct node *node, uint64_t voter, uint64_t index)
 {
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
-        const struct digest *said = &node->apply.digests.others[i].reported[slot(index)];
-        if (node->apply.digests.others[i].node == voter && (said->index == index || MUTANT(150))) return said;
+        const struct digest *reported = &node->apply.digests.others[i].reported[slot(index)];
+        if (node->apply.digests.others[i].node == voter && (reported->index == index || MUTANT(150)))
+            return reported;
     }
     return NULL;
 }
 
-static void complain(struct node *node, uint64_t index, const char *names)
+static void log_mismatch(struct node *node, uint64_t index, const char *names)
 {
     struct digests *digests = &node->apply.digests;
-    if (digests->complained_ms && node->now_ms < digests->complained_ms + COMPLAINT_MS) return;
-    digests->complained_ms = node->now_ms;
+    if (digests->mismatch_logged_ms && node->now_ms < digests->mismatch_logged_ms + MISMATCH_LOG_INTERVAL_MS)
+        return;
+    digests->mismatch_logged_ms = node->now_ms;
     LOG(ERROR, "the states of members differ: the data of one of them are damaged",
         {"after", log_number(index)}, {"differ_from_this", names},
         {"so", "all go on: the one that differs from a quorum stops by itself, once a quorum agrees"});
 }
 
 /* Returns the size of the largest group of equal digests. */
-static size_t most_alike(const uint64_t *digests, size_t count)
+static size_t largest_agreement(const uint64_t *digests, size_t count)
 {
     size_t most = 0;
     for (size_t i = 0; i < count; i++) {
-        size_t alike = 0;
-        for (size_t k = 0; k < count; k++) alike += digests[k] == digests[i];
-        if (alike > most) most = alike;
+        size_t equal = 0;
+        for (size_t k = 0; k < count; k++) equal += digests[k] == digests[i];
+        if (equal > most) most = equal;
     }
     return most;
 }
 
-static void judge(struct node *node, uint64_t index)
+static void check_divergence(struct node *node, uint64_t index)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     const struct digest *own = &node->apply.digests.own[slot(index)];
@@ -119,41 +121,41 @@ static void judge(struct node *node, uint64_t index)
         const struct raft_member *member = &config->members[i];
         if (member->membership != RAFT_VOTER) continue;
         voters++;
-        const struct digest *word = word_of(node, member->node, index);
-        if (!word || word->digest == own->digest) continue;
+        const struct digest *other = reported_by(node, member->node, index);
+        if (!other || other->digest == own->digest) continue;
         buffer_printf(&names, "%s%s", count ? ", " : "", member->name);
-        differing[count++] = word->digest;
+        differing[count++] = other->digest;
     }
-    if (most_alike(differing, count) >= voters / 2 + 1) stop(node, index);
+    if (largest_agreement(differing, count) >= voters / 2 + 1) exit_diverged(node, index);
     buffer_add_byte(&names, 0);
-    if (count) complain(node, index, (const char *)names.data);
+    if (count) log_mismatch(node, index, (const char *)names.data);
     buffer_free(&names);
 }
 
-static void hear(struct node *node, uint64_t from, struct digest said)
+static void record_report(struct node *node, uint64_t from, struct digest reported)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct digests *digests = &node->apply.digests;
-    size_t place = RAFT_MEMBERS_MAX;
+    size_t position = RAFT_MEMBERS_MAX;
     if (!raft_config_member(config, from)) return;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         if (digests->others[i].node == from) {
-            place = i;
+            position = i;
             break;
         }
-        if (!raft_config_member(config, digests->others[i].node)) place = i;
+        if (!raft_config_member(config, digests->others[i].node)) position = i;
     }
-    if (place == RAFT_MEMBERS_MAX) return;
-    if (digests->others[place].node != from)
-        memset(&digests->others[place], 0, sizeof digests->others[place]);
-    digests->others[place].node = from;
-    digests->others[place].reported[slot(said.index)] = said;
-    judge(node, said.index);
+    if (position == RAFT_MEMBERS_MAX) return;
+    if (digests->others[position].node != from)
+        memset(&digests->others[position], 0, sizeof digests->others[position]);
+    digests->others[position].node = from;
+    digests->others[position].reported[slot(reported.index)] = reported;
+    check_divergence(node, reported.index);
 }
 
 void digests_receive(struct node *node, uint64_t from, const struct wire_digest *digest)
 {
-    hear(node, from, (struct digest){digest->index, digest->digest});
+    record_report(node, from, (struct digest){digest->index, digest->digest});
 }
 
 /* --- sending digests --- */
@@ -177,14 +179,14 @@ void digests_compare(struct node *node, const struct digest_args *args)
 void digests_take(struct node *node, uint64_t index)
 {
     struct digest logged = node->apply.digests.logged;
-    bool present = node->status.leader && node->status.term == node->apply.term;
+    bool in_current_term = node->status.leader && node->status.term == node->apply.term;
     node->apply.digests.logged = (struct digest){0};
-    if (logged.index && present && node->status.leader != node->identity.node)
-        hear(node, node->status.leader, logged);
+    if (logged.index && in_current_term && node->status.leader != node->identity.node)
+        record_report(node, node->status.leader, logged);
     if (index % DIGEST_ENTRIES != 0) return;
     node->apply.digests.own[slot(index)] = (struct digest){index, state_mark(node->contents.state).digest};
     digests_send(node);
-    judge(node, index);
+    check_divergence(node, index);
 }
 
 /* Through the log, the digest also reaches members that are so far behind that the other members no longer

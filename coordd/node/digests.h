@@ -25,8 +25,8 @@ struct digests {
     } others[RAFT_MEMBERS_MAX];
     /* The leader's digest in the entry that is being applied; index 0 if there is none. */
     struct digest logged;
-    uint64_t logged_last;   /* The index of the newest digest that was proposed or seen in the log. */
-    uint64_t complained_ms; /* When a mismatch was last logged; 0 if never. */
+    uint64_t logged_last;        /* The index of the newest digest that was proposed or seen in the log. */
+    uint64_t mismatch_logged_ms; /* When a mismatch was last logged; 0 if never. */
 };
 
 /* Called after the entry `index` was applied. Compares a digest that the entry carried, and records and

@@ -22,7 +22,7 @@
 #include "coordd/peers/peers.h"
 #include "raft/message.h"
 
-static void take_raft(struct node *node, const struct peer_frame *frame, struct slice body)
+static void dispatch_raft(struct node *node, const struct peer_frame *frame, struct slice body)
 {
     struct raft_message message;
     if (!raft_message_decode(body, &node->turn, &message) || message.from != frame->from) return;
@@ -33,7 +33,7 @@ static void take_raft(struct node *node, const struct peer_frame *frame, struct 
     if (message.kind != RAFT_TIMEOUT_NOW || !full) raft_receive(node->raft, &message, node->now_ms);
 }
 
-static void take_call(struct node *node, uint64_t from, const struct wire_call *wire)
+static void dispatch_call(struct node *node, uint64_t from, const struct wire_call *wire)
 {
     const struct operation *operation = operation_by_code(wire->code);
     if (operation && (operation->flags & OPERATION_AT_LEADER))
@@ -42,7 +42,7 @@ static void take_call(struct node *node, uint64_t from, const struct wire_call *
         cluster_admin_receive(node, from, wire);
 }
 
-static void take_record(struct node *node, uint64_t from, enum wire_kind kind, const void *data)
+static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kind, const void *data)
 {
     switch (kind) {
     case WIRE_PROPOSE:
@@ -64,7 +64,7 @@ static void take_record(struct node *node, uint64_t from, enum wire_kind kind, c
         read_index_receive_reply(node, data);
         break;
     case WIRE_CALL:
-        take_call(node, from, data);
+        dispatch_call(node, from, data);
         break;
     case WIRE_ANSWER:
         if (!read_index_receive_response(node, data)) cluster_admin_receive_response(node, data);
@@ -113,12 +113,12 @@ static void take_record(struct node *node, uint64_t from, enum wire_kind kind, c
     }
 }
 
-static void take(struct node *node, const struct peer_frame *frame)
+static void dispatch_frame(struct node *node, const struct peer_frame *frame)
 {
     struct slice body = frame->body;
     enum wire_kind kind = wire_take_kind(&body);
     if (kind == WIRE_RAFT) {
-        if (frame->cluster) take_raft(node, frame, body);
+        if (frame->cluster) dispatch_raft(node, frame, body);
         return;
     }
     const struct record *record = kind ? wire_record(kind) : NULL;
@@ -133,11 +133,11 @@ static void take(struct node *node, const struct peer_frame *frame)
     } else if (frame->cluster && kind == WIRE_INCARNATION) {
         incarnation_receive(node, frame, data);
     } else if (frame->cluster) {
-        take_record(node, frame->from, kind, data);
+        dispatch_record(node, frame->from, kind, data);
     }
 }
 
-static void take_greeting(struct node *node, const struct peer_frame *frame)
+static void dispatch_greeting(struct node *node, const struct peer_frame *frame)
 {
     if (frame->cluster) incarnation_greeted(node, frame);
     levels_greeted(node, frame->from);
@@ -150,9 +150,9 @@ void dispatch_frames(struct node *node, const struct peer_frame *frames)
         if (frame->gone)
             leadership_peer_exited(node, frame->from);
         else if (frame->greeting)
-            take_greeting(node, frame);
+            dispatch_greeting(node, frame);
         else
-            take(node, frame);
+            dispatch_frame(node, frame);
         leadership_refresh(node);
     }
 }
@@ -160,5 +160,5 @@ void dispatch_frames(struct node *node, const struct peer_frame *frames)
 void dispatch_greetings(struct node *node, const struct peer_frame *frames)
 {
     for (const struct peer_frame *frame = frames; frame; frame = frame->next)
-        if (frame->greeting) take_greeting(node, frame);
+        if (frame->greeting) dispatch_greeting(node, frame);
 }

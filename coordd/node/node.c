@@ -47,16 +47,16 @@
  * would otherwise be spent in flushes. None are taken during a flush, because they would only accumulate. */
 static size_t large_bytes(const struct node *node)
 {
-    enum { LEAST = 256 * 1024, EACH_US = 1024 };
+    enum { MIN_BYTES = 256 * 1024, BYTES_PER_FLUSH_US = 1024 };
     if (node->disk.saving.flushing && !raftlog_flush_is_over(node->contents.log)) return 0;
-    uint64_t bytes = LEAST + node->disk.saving.flush_us * EACH_US;
+    uint64_t bytes = MIN_BYTES + node->disk.saving.flush_us * BYTES_PER_FLUSH_US;
     return bytes < PROPOSED_BYTES_MAX ? (size_t)bytes : PROPOSED_BYTES_MAX;
 }
 
 /* A stalled event loop could not receive renewals, so the lease deadlines are extended by the stall (step
  * 5 in lib/coord/primitive/lease/README.md). An expiry that is in progress continues: its leases were due
  * after all the input received by then had been handled, and any later leader has a different term. */
-static struct mail gather(struct node *node)
+static struct mail collect_input(struct node *node)
 {
     peers_wait(node->peers, wakeup_next_ms(node));
     struct mail mail = mailbox_take(node->settings.mailbox, large_bytes(node));
@@ -81,7 +81,7 @@ static struct mail gather(struct node *node)
 
 /* Reads entries from the log on disk for members that are behind, but not so far that they need a
  * snapshot. */
-static void supply(struct node *node)
+static void supply_entries(struct node *node)
 {
     uint64_t to, first;
     while (raft_wants_entries(node->raft, &to, &first)) {
@@ -127,7 +127,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     incarnation_tick(node);
     snapshot_sender_send(node);
     snapshot_receiver_tick(node);
-    supply(node);
+    supply_entries(node);
     lease_handoff_tick(node);
     saving_take_output(node);
 }
@@ -155,10 +155,10 @@ static void send(struct node *node, const struct raft_message *messages, size_t 
 static bool still_has_work(struct node *node)
 {
     bool others = raft_config_in_force(node->raft)->member_count > 1;
-    bool open = node->request.proposals.count > 0 || pending_waiting(node->pending) > 0;
+    bool in_flight = node->request.proposals.count > 0 || pending_waiting(node->pending) > 0;
     if (node->disk.saving.blocked) return true;
-    if (node->now_ms >= node->stopping_ms + node_hold_ms(node) / 2 && (others || !open)) return false;
-    if (open || raft_transferring(node->raft)) return true;
+    if (node->now_ms >= node->stopping_ms + node_hold_ms(node) / 2 && (others || !in_flight)) return false;
+    if (in_flight || raft_transferring(node->raft)) return true;
     if (!others || !node->leader.term || node->leader.succession.tried_at_shutdown) return false;
     succession_at_shutdown(node);
     node_run_again(node);
@@ -178,7 +178,7 @@ static void stop_when_idle(struct node *node)
 }
 
 /* A leader serves reads from its applied state, so it must first have applied every committed entry. */
-static void answer_asks(struct node *node)
+static void serve_read_rounds(struct node *node)
 {
     if (node->leader.term && node->apply.behind_since_ms) return;
     read_index_respond(node);
@@ -187,12 +187,12 @@ static void answer_asks(struct node *node)
 
 /* On the leader, entries that are already committed and persisted do not wait for the flush of newer
  * entries. A follower does not respond early, because its acknowledgement to the leader has priority. */
-static void answer_early(struct node *node)
+static void respond_early(struct node *node)
 {
     node_refresh_clock(node);
     applying_committed(node);
     node_publish_state(node);
-    answer_asks(node);
+    serve_read_rounds(node);
     pending_deliver(node->pending);
     watches_post(node->watches);
     peers_flush(node->peers);
@@ -202,12 +202,12 @@ bool node_turn(struct node *node)
 {
     if (node->cluster.bootstrap) return bootstrap_turn(node);
     saving_wait(node);
-    struct mail mail = gather(node);
+    struct mail mail = collect_input(node);
     saving_poll(node);
     step(node, mail, peers_take(node->peers));
     if (!node->disk.saving.blocked) {
         send(node, node->disk.saving.output.now, node->disk.saving.output.now_count);
-        if (node->leader.term) answer_early(node);
+        if (node->leader.term) respond_early(node);
     }
     bool saved = saving_turn(node);
     node_refresh_clock(node);
@@ -222,12 +222,12 @@ bool node_turn(struct node *node)
         node_run_again(node); /* The followers must learn the new commit index. */
     if (node->apply.behind_since_ms) node_run_again(node);
     node_publish_state(node);
-    answer_asks(node);
+    serve_read_rounds(node);
     /* This runs after the responses, so that a slow turn does not reject a call that it can serve. */
-    if (saved) requests_hold(node);
+    if (saved) requests_reject_overdue(node);
     watches_expire(node->watches, node_read_time_ms(node));
     watches_turn(node->watches);
-    requests_again(node, watches_due(node->watches));
+    requests_rerun_reads(node, watches_due(node->watches));
     backups_write(node);
     pending_deliver(node->pending);
     watches_post(node->watches);

@@ -17,7 +17,7 @@ static bool has_lasted(const struct node *node, uint64_t since_ms, uint64_t dura
     return since_ms && node->now_ms >= since_ms + duration_ms;
 }
 
-static uint64_t patience_ms(const struct node *node)
+static uint64_t stall_timeout_ms(const struct node *node)
 {
     return node_hold_ms(node) > REQUEST_TIMEOUT_MS ? node_hold_ms(node) : REQUEST_TIMEOUT_MS;
 }
@@ -34,7 +34,7 @@ static bool is_stuck(struct node *node, bool has_leader)
         readiness->oldest = oldest->number;
         readiness->oldest_since_ms = node->now_ms;
     }
-    return has_lasted(node, readiness->oldest_since_ms, patience_ms(node));
+    return has_lasted(node, readiness->oldest_since_ms, stall_timeout_ms(node));
 }
 
 /* A follower responds to a write when it has applied the entry itself. It cannot do so in time while it is
@@ -46,8 +46,8 @@ static bool is_lagging(struct node *node, bool follows)
         readiness->following_since_ms = 0;
     else if (!readiness->following_since_ms)
         readiness->following_since_ms = node->now_ms;
-    return has_lasted(node, readiness->following_since_ms, patience_ms(node)) &&
-           has_lasted(node, node->apply.current_ms, patience_ms(node));
+    return has_lasted(node, readiness->following_since_ms, stall_timeout_ms(node)) &&
+           has_lasted(node, node->apply.current_ms, stall_timeout_ms(node));
 }
 
 static void report_stall(struct node *node, bool stuck, bool lagging)

@@ -100,9 +100,9 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
 {
     struct arena arena = {0};
     struct restore_origin origin;
-    struct datadir_settings where = {.name = bootstrap ? node->identity.name : node->settings.name,
-                                     .bootstrap = bootstrap};
-    if (!datadir_open(node->directory, &where, &arena, &node->contents, error, error_size)) {
+    struct datadir_settings directory_settings = {
+        .name = bootstrap ? node->identity.name : node->settings.name, .bootstrap = bootstrap};
+    if (!datadir_open(node->directory, &directory_settings, &arena, &node->contents, error, error_size)) {
         arena_free(&arena);
         return false;
     }
@@ -153,8 +153,10 @@ static bool open_peers(struct node *node, char *error, size_t error_size)
     const struct raft_member *self = config ? raft_config_member(config, node->identity.node) : NULL;
     const char *known = self && self->address[0] ? self->address : NULL;
     const char *named = addresses_named(node, node->identity.name);
-    bool several = node->cluster.bootstrap || !config || config->member_count != 1 || known || named;
-    const char *listen = settings->peer_listen ? settings->peer_listen : several ? "127.0.0.1:7401" : NULL;
+    bool needs_peer_port = node->cluster.bootstrap || !config || config->member_count != 1 || known || named;
+    const char *listen = settings->peer_listen ? settings->peer_listen
+                         : needs_peer_port     ? "127.0.0.1:7401"
+                                               : NULL;
     const char *advertise = settings->advertise_peer;
     if (named) known = named;
     if (!advertise && (node->cluster.bootstrap || !settings->peer_listen)) advertise = known;

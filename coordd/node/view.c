@@ -21,7 +21,7 @@ static const char *role(const struct node *node)
     return self && self->membership == RAFT_OBSERVER ? "observer" : "learner";
 }
 
-static void show_watches(const struct node *node, struct node_view *view)
+static void set_watch_counts(const struct node *node, struct node_view *view)
 {
     struct watches_counts counts = watches_counts(node->watches);
     view->watches = counts.streams;
@@ -33,7 +33,7 @@ static void show_watches(const struct node *node, struct node_view *view)
 void view_publish(struct node *node)
 {
     struct node_view *view = &node->view;
-    show_watches(node, view);
+    set_watch_counts(node, view);
     node_refresh_status(node);
     const struct raft_status *status = &node->status;
     view->phase = node->stopping                            ? NODE_STOPPING

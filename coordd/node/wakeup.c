@@ -22,7 +22,7 @@ static void earliest(uint64_t *until_ms, uint64_t at_ms)
     if (at_ms < *until_ms) *until_ms = at_ms;
 }
 
-static bool works_at_once(struct node *node)
+static bool has_immediate_work(struct node *node)
 {
     if (node->run_again || !proposals_idle(node)) return true;
     if (!node->request.session.id && !node->request.session.requested_ms && node_open_term(node)) return true;
@@ -33,7 +33,7 @@ uint64_t wakeup_next_ms(struct node *node)
 {
     uint64_t now_ms = node->now_ms, until_ms = now_ms + 1000;
     if (node->disk.saving.blocked) return now_ms + 100;
-    if (works_at_once(node)) return 0;
+    if (has_immediate_work(node)) return 0;
     if (node->crowded || answers_pile_up()) return now_ms + 1;
     earliest(&until_ms, raft_next_ms(node->raft));
     earliest(&until_ms, saving_next_ms(node));

@@ -39,20 +39,21 @@ static const struct field session_fields[] = {
 };
 static const struct record session_record = RECORD("wire_session", wire_session, session_fields);
 
-static const struct field ask_fields[] = {
+static const struct field read_index_fields[] = {
     FIELD(1, UINT, wire_read_index, number, "number"),
     FIELD(2, BOOL, wire_read_index, renews, "renews"),
     FIELD(3, LEASES, wire_read_index, leases, "leases"),
     FIELD(4, TEXTS, wire_read_index, notes, "notes"),
 };
-static const struct record ask_record = RECORD("wire_ask", wire_read_index, ask_fields);
+static const struct record read_index_record = RECORD("wire_ask", wire_read_index, read_index_fields);
 
-static const struct field told_fields[] = {
+static const struct field read_index_reply_fields[] = {
     FIELD(1, UINT, wire_read_index_reply, number, "number"),
     FIELD(2, UINT, wire_read_index_reply, index, "index"),
     FIELD(3, LEASES, wire_read_index_reply, remaining_ms, "lefts"),
 };
-static const struct record told_record = RECORD("wire_told", wire_read_index_reply, told_fields);
+static const struct record read_index_reply_record =
+    RECORD("wire_told", wire_read_index_reply, read_index_reply_fields);
 
 static const struct field call_fields[] = {
     FIELD(1, UINT, wire_call, number, "number"),
@@ -124,7 +125,7 @@ static const struct field digest_fields[] = {
 };
 static const struct record digest_record = RECORD("wire_digest", wire_digest, digest_fields);
 
-static const struct field run_fields[] = {
+static const struct field incarnation_fields[] = {
     FIELD(1, UINT, wire_incarnation, newest.number, "newest"),
     FIELD(2, UINT, wire_incarnation, newest.id, "newest_id"),
     FIELD(3, UINT, wire_incarnation, past.number, "past"),
@@ -133,9 +134,9 @@ static const struct field run_fields[] = {
     FIELD(6, UINT, wire_incarnation, known.id, "known_id"),
     FIELD(7, LEASES, wire_incarnation, voters, "voters"),
 };
-static const struct record run_record = RECORD("wire_run", wire_incarnation, run_fields);
+static const struct record incarnation_record = RECORD("wire_run", wire_incarnation, incarnation_fields);
 
-static const struct field relayed_run_fields[] = {
+static const struct field relayed_incarnation_fields[] = {
     FIELD(1, UINT, wire_relayed_incarnation, from, "from"),
     FIELD(2, UINT, wire_relayed_incarnation, to, "to"),
     FIELD(3, UINT, wire_relayed_incarnation, nonce, "nonce"),
@@ -148,8 +149,8 @@ static const struct field relayed_run_fields[] = {
     FIELD(10, UINT, wire_relayed_incarnation, run.known.id, "known_id"),
     FIELD(11, LEASES, wire_relayed_incarnation, run.voters, "voters"),
 };
-static const struct record relayed_run_record =
-    RECORD("wire_relayed_run", wire_relayed_incarnation, relayed_run_fields);
+static const struct record relayed_incarnation_record =
+    RECORD("wire_relayed_run", wire_relayed_incarnation, relayed_incarnation_fields);
 
 static const struct field address_fields[] = {
     FIELD(1, UINT, wire_address, node, "node"),
@@ -178,19 +179,21 @@ static const struct field restored_fields[] = {
 };
 static const struct record restored_record = RECORD("wire_restored", wire_restored, restored_fields);
 
-static const struct field left_fields[] = {
+static const struct field remaining_ttl_fields[] = {
     FIELD(1, LEASE, lease_silent_item, lease, "lease"),
     FIELD(2, UINT, lease_silent_item, generation, "generation"),
     FIELD(3, UINT, lease_silent_item, left_ms, "left_ms"),
 };
-static const struct record left_record = RECORD("wire_left", lease_silent_item, left_fields);
+static const struct record remaining_ttl_record =
+    RECORD("wire_left", lease_silent_item, remaining_ttl_fields);
 
-static const struct field lefts_fields[] = {
+static const struct field remaining_ttls_fields[] = {
     FIELD(1, UINT, wire_remaining_ttls, last, "last"),
     FIELD(2, UINT, wire_remaining_ttls, last_term, "last_term"),
-    FIELD(3, LIST, wire_remaining_ttls, items, "items", .record = &left_record),
+    FIELD(3, LIST, wire_remaining_ttls, items, "items", .record = &remaining_ttl_record),
 };
-static const struct record lefts_record = RECORD("wire_lefts", wire_remaining_ttls, lefts_fields);
+static const struct record remaining_ttls_record =
+    RECORD("wire_lefts", wire_remaining_ttls, remaining_ttls_fields);
 
 static const struct field renewals_fields[] = {
     FIELD(1, UINT, wire_renewals, term, "term"),
@@ -230,8 +233,8 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_EXPECT] = &expect_record,
         [WIRE_REFUSE] = &refuse_record,
         [WIRE_SESSION] = &session_record,
-        [WIRE_READ_INDEX] = &ask_record,
-        [WIRE_READ_INDEX_REPLY] = &told_record,
+        [WIRE_READ_INDEX] = &read_index_record,
+        [WIRE_READ_INDEX_REPLY] = &read_index_reply_record,
         [WIRE_CALL] = &call_record,
         [WIRE_ANSWER] = &answer_record,
         [WIRE_JOIN] = &join_record,
@@ -243,14 +246,14 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_DIGEST] = &digest_record,
         [WIRE_ADDRESSES] = &addresses_record,
         [WIRE_FOUNDING] = &founding_record,
-        [WIRE_INCARNATION] = &run_record,
-        [WIRE_REMAINING_TTLS] = &lefts_record,
+        [WIRE_INCARNATION] = &incarnation_record,
+        [WIRE_REMAINING_TTLS] = &remaining_ttls_record,
         [WIRE_CLOCK] = &clock_record,
         [WIRE_RENEWALS] = &renewals_record,
         [WIRE_CONTACTS_REQUEST] = &contacts_request_record,
         [WIRE_CONTACTS] = &contacts_record,
         [WIRE_RESTORED] = &restored_record,
-        [WIRE_RELAYED_INCARNATION] = &relayed_run_record,
+        [WIRE_RELAYED_INCARNATION] = &relayed_incarnation_record,
     };
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;
 }

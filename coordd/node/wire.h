@@ -162,8 +162,8 @@ struct wire_addresses {
 
 struct wire_founding {
     struct slice names; /* The names of all initial members in order, each followed by a comma. */
-    /* The node that is to bootstrap the cluster; empty if the sender only knows that it will not do so
-     * itself. */
+    /* The node that the sender expects to bootstrap the cluster. It is empty if the sender cannot be that
+     * node itself and accepts any other. */
     struct slice founder;
     bool alone; /* The sender has waited long enough without being contacted by a member of a cluster. */
 };

@@ -9,12 +9,12 @@
 #include "coord/primitive/txn.h"
 #include "coordd/log.h"
 
-#define ACTION_FACT "taken or removed on request"
+#define ACTION_MESSAGE "taken or removed on request"
 
 enum {
     PAIRS_MAX = 24,
-    LINES_A_SECOND = 50,    /* Limits the audited operations that need neither `manage` nor `operate`. */
-    REFUSALS_A_CLIENT = 10, /* One client's share of the AUDIT_REFUSALS_MAX lines per minute. */
+    LINES_PER_SECOND = 50,    /* Limits the audited operations that need neither `manage` nor `operate`. */
+    REFUSALS_PER_CLIENT = 10, /* One client's share of the AUDIT_REFUSALS_MAX lines per minute. */
     REFUSAL_TEXT_MAX = 1000,
     MINUTE_MS = 60000
 };
@@ -43,15 +43,15 @@ static void add_fields(struct line *line, const struct record *record, const voi
 {
     for (size_t i = 0; record && data && i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
-        const char *place = (const char *)data + field->offset;
+        const char *field_data = (const char *)data + field->offset;
         struct slice text;
         uint64_t number;
         if (field->flags & (FIELD_HIDDEN | FIELD_SECRET)) continue;
         if (field->type == FIELD_TEXT || field->type == FIELD_NAME || field->type == FIELD_BYTES) {
-            memcpy(&text, place, sizeof text);
+            memcpy(&text, field_data, sizeof text);
             add_text(line, field->name, text);
         } else if (field->type == FIELD_UINT || field->type == FIELD_LEASE) {
-            memcpy(&number, place, sizeof number);
+            memcpy(&number, field_data, sizeof number);
             if (!number) continue;
             add(line, field->name,
                 field->type == FIELD_UINT
@@ -63,11 +63,11 @@ static void add_fields(struct line *line, const struct record *record, const voi
 
 /* --- actions --- */
 
-static bool may_say(struct audit *audit)
+static bool rate_limit_allows(struct audit *audit)
 {
-    bool may = audit->lines++ < LINES_A_SECOND;
-    audit->unsaid += !may;
-    return may;
+    bool allowed = audit->lines++ < LINES_PER_SECOND;
+    audit->suppressed_lines += !allowed;
+    return allowed;
 }
 
 static struct list list_of(const struct record *record, const void *data, const char *name)
@@ -78,48 +78,49 @@ static struct list list_of(const struct record *record, const void *data, const 
     return list;
 }
 
-static void look(struct audit *audit, struct call *call, const struct operation_item *item,
-                 const struct operation_result *result);
+static void log_action(struct audit *audit, struct call *call, const struct operation_item *item,
+                       const struct operation_result *result);
 
 /* Logs each operation of the branch that the transaction ran, with its result. */
-static void look_into_txn(struct audit *audit, struct call *call, const struct operation_item *txn,
-                          const struct record *shape, const void *result)
+static void log_txn_actions(struct audit *audit, struct call *call, const struct operation_item *txn,
+                            const struct record *shape, const void *result)
 {
     bool succeeded;
     memcpy(&succeeded, (const char *)result + record_field(shape, SLICE("succeeded"))->offset,
            sizeof succeeded);
-    struct list done = list_of(txn->operation->args, txn->args, succeeded ? "then" : "else");
+    struct list branch = list_of(txn->operation->args, txn->args, succeeded ? "then" : "else");
     struct list results = list_of(shape, result, "results");
-    const struct operation_item *items = done.items;
+    const struct operation_item *items = branch.items;
     const struct operation_result *each = results.items;
-    for (size_t i = 0; i < done.count && i < results.count; i++) look(audit, call, &items[i], &each[i]);
+    for (size_t i = 0; i < branch.count && i < results.count; i++)
+        log_action(audit, call, &items[i], &each[i]);
 }
 
-static void look(struct audit *audit, struct call *call, const struct operation_item *item,
-                 const struct operation_result *result)
+static void log_action(struct audit *audit, struct call *call, const struct operation_item *item,
+                       const struct operation_result *result)
 {
     struct line line = {.count = 1, .arena = &call->arena};
     if (!operation_has_audited(item->operation, item->args)) return;
     if (item->operation->may == MAY_PARTS) {
-        look_into_txn(audit, call, item, result->shape, result->data);
+        log_txn_actions(audit, call, item, result->shape, result->data);
         return;
     }
     bool privileged = operation_is_privileged(item->operation, item->args, result->detail);
-    if (!privileged && !may_say(audit)) return;
+    if (!privileged && !rate_limit_allows(audit)) return;
     add(&line, "operation", item->operation->name);
     add_text(&line, "by", call->by);
     add_text(&line, "client", call->caller->address);
     add_text(&line, "request", call->caller->request);
     add_text(&line, "reason", call->caller->reason);
-    if (audit->unsaid) add(&line, "unsaid_before", log_number(audit->unsaid));
-    audit->unsaid = 0;
+    if (audit->suppressed_lines) add(&line, "unsaid_before", log_number(audit->suppressed_lines));
+    audit->suppressed_lines = 0;
     if (privileged)
         add_text(&line, "arguments",
                  journal_arguments(line.arena, LEVEL_NEWEST, item->operation, item->args));
     add_fields(&line, item->operation->args, item->args);
     add_fields(&line, result->shape, result->data);
     if (item->operation->flags & OPERATION_AUDITED) add_text(&line, "detail", result->detail);
-    log_pairs(LOG_INFO, ACTION_FACT, line.pairs, line.count);
+    log_pairs(LOG_INFO, ACTION_MESSAGE, line.pairs, line.count);
 }
 
 void audit_on_expire(const struct command *command, const struct event *events, struct arena *arena)
@@ -136,7 +137,7 @@ void audit_on_expire(const struct command *command, const struct event *events, 
         add_text(&line, "arguments", entry->arguments);
         add_text(&line, "detail", entry->detail);
         add(&line, "on_expire_revision", log_number(entry->revision));
-        log_pairs(LOG_INFO, ACTION_FACT, line.pairs, line.count);
+        log_pairs(LOG_INFO, ACTION_MESSAGE, line.pairs, line.count);
     }
 }
 
@@ -153,12 +154,12 @@ static struct slice identity_of(const struct audit *audit, struct call *call)
 }
 
 /* Each pair of identity and address has a quota, so that one noisy client does not hide the others. */
-static bool take_share(struct audit *audit, struct slice identity, struct slice address)
+static bool take_client_quota(struct audit *audit, struct slice identity, struct slice address)
 {
     uint64_t client = hash_bytes(hash_byte(hash_bytes(HASH_BEGIN, identity), 0), address);
     size_t logged = 0;
     for (size_t i = 0; i < audit->refusal_count; i++) logged += audit->refused_clients[i] == client;
-    if (logged >= REFUSALS_A_CLIENT) return false;
+    if (logged >= REFUSALS_PER_CLIENT) return false;
     audit->refused_clients[audit->refusal_count++] = client;
     return true;
 }
@@ -173,7 +174,7 @@ static bool log_refusal(struct audit *audit, struct call *call, const struct ope
 {
     if (audit->refusal_count == AUDIT_REFUSALS_MAX) return false;
     struct slice identity = identity_of(audit, call);
-    if (!take_share(audit, identity, call->address)) return false;
+    if (!take_client_quota(audit, identity, call->address)) return false;
     struct line line = {.count = 1, .arena = &call->arena};
     add(&line, "status", log_number((uint64_t)outcome_facts(denial->outcome)->status));
     add(&line, "operation", denial->operation->name);
@@ -215,6 +216,6 @@ void audit_calls(struct audit *audit, struct call *calls, uint64_t now_ms)
         const struct operation_result *denial = txn_find_denial(&result);
         if (denial) note_refusal(audit, call, denial, now_ms);
         if (call->by.size && !call->replayed && outcome_facts(call->outcome)->status < 300)
-            look(audit, call, &(struct operation_item){call->operation, call->args}, &result);
+            log_action(audit, call, &(struct operation_item){call->operation, call->args}, &result);
     }
 }

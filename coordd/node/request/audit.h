@@ -13,8 +13,8 @@ struct audit {
     struct rows *const *rows; /* Points to the node's current rows, which identify rejected clients. */
     /* The start of the current second, and its count of rate-limited action lines. */
     uint64_t second_ms, lines;
-    uint64_t unsaid;    /* Action lines that were dropped since the last one was written. */
-    uint64_t minute_ms; /* The start of the current one-minute window for denied requests. */
+    uint64_t suppressed_lines; /* Action lines that were dropped since the last one was written. */
+    uint64_t minute_ms;        /* The start of the current one-minute window for denied requests. */
     uint64_t refused_clients[AUDIT_REFUSALS_MAX]; /* A hash of the client of each line in that window. */
     size_t refusal_count, suppressed_refusals;
 };

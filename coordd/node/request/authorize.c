@@ -27,21 +27,21 @@ void authorize_identify(struct node *node, struct call *call)
 
 /* Whether this node has an admin token and is about to turn access control on. It serves no client until
  * then. */
-static bool is_coming(const struct node *node)
+static bool is_activation_pending(const struct node *node)
 {
     return node->settings.admin && !node->request.authorization.begun && levels_coming(node, ACCESS_LEVEL);
 }
 
 bool authorize_is_ready(const struct node *node)
 {
-    return !is_coming(node) && foreign_peers_allow_serving(node);
+    return !is_activation_pending(node) && foreign_peers_allow_serving(node);
 }
 
 bool authorize_holds(struct node *node, struct call *call)
 {
     if (call->page) return false; /* Metrics must not wait for a quorum. */
     if (foreign_peers_hold(node, call)) return true;
-    if (!is_coming(node)) return false;
+    if (!is_activation_pending(node)) return false;
     if (members_removed(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, MEMBERS_REMOVED);
     else if (node->now_ms < call->arrived_ms + node_hold_ms(node))
@@ -55,14 +55,14 @@ bool authorize_holds(struct node *node, struct call *call)
 static bool is_checked_later(const struct call *call)
 {
     const struct operation *operation = call->operation;
-    bool elsewhere = (operation->flags & OPERATION_AT_LEADER) && !call->stale;
+    bool runs_on_leader = (operation->flags & OPERATION_AT_LEADER) && !call->stale;
     return operation->kind == OPERATION_RENEWAL ||
-           (operation->kind == OPERATION_QUERY && !elsewhere && operation != operation_backup);
+           (operation->kind == OPERATION_QUERY && !runs_on_leader && operation != operation_backup);
 }
 
 /* Whether the call changes the cluster or downloads the whole state. No later log entry or read checks
  * such a call. */
-static bool is_grave(const struct call *call)
+static bool is_sensitive(const struct call *call)
 {
     const struct operation *operation = call->operation;
     return operation == operation_backup
@@ -78,25 +78,25 @@ bool authorize_needs_read_index(struct node *node, const struct call *call)
     apply.caller = call->caller;
     bool admits = access_admits(&apply, call->operation, call->args);
     arena_reset(&node->arena);
-    return !admits || (apply.restricted && is_grave(call));
+    return !admits || (apply.restricted && is_sensitive(call));
 }
 
 /* Turns access control on at most once per process, so that it stays off if an operator disables it
  * afterwards. */
-static void begin(struct node *node)
+static void activate(struct node *node)
 {
     static const struct auth_begin_args args;
-    struct authorization *admission = &node->request.authorization;
-    if (!node->settings.admin || admission->begun || !node->request.session.id) return;
-    admission->begun = admission->on;
+    struct authorization *authorization = &node->request.authorization;
+    if (!node->settings.admin || authorization->begun || !node->request.session.id) return;
+    authorization->begun = authorization->on;
     if (node->cluster.levels.cluster < ACCESS_LEVEL) {
-        if (!admission->warned && !levels_coming(node, ACCESS_LEVEL))
+        if (!authorization->warned && !levels_coming(node, ACCESS_LEVEL))
             LOG(WARN, "access control begins when all members of the cluster run this version",
                 {"level", log_number(node->cluster.levels.cluster)});
-        admission->warned = true;
-    } else if (!admission->proposed) {
+        authorization->warned = true;
+    } else if (!authorization->proposed) {
         proposals_add_own(node, operation_auth_begin, &args);
-        admission->proposed = true;
+        authorization->proposed = true;
     }
 }
 
@@ -110,15 +110,15 @@ void authorize_set_admins(struct node *node, const struct admin_ids *admins)
 /* Keeps the state informed of this node's admin tokens (coord/access_admins.h). */
 static void report_admins(struct node *node)
 {
-    struct authorization *admission = &node->request.authorization;
+    struct authorization *authorization = &node->request.authorization;
     struct node_admins report = {node->identity.node,
-                                 slice_of(admission->admins.bytes, admission->admins.size)};
+                                 slice_of(authorization->admins.bytes, authorization->admins.size)};
     struct apply apply;
     bool loaded = !node->settings.admin || report.ids.size;
-    if (!loaded || !node->request.session.id || node->request.session.id == admission->compared_session ||
+    if (!loaded || !node->request.session.id || node->request.session.id == authorization->compared_session ||
         node->cluster.levels.cluster < ACCESS_ADMINS_LEVEL)
         return;
-    admission->compared_session = node->request.session.id;
+    authorization->compared_session = node->request.session.id;
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, 0);
     bool reported = access_admins_reported(&apply, &report);
     arena_reset(&node->arena);
@@ -127,20 +127,20 @@ static void report_admins(struct node *node)
 
 void authorize_refresh(struct node *node)
 {
-    struct authorization *admission = &node->request.authorization;
+    struct authorization *authorization = &node->request.authorization;
     uint64_t changed = access_revision(node->rows);
-    if (changed == admission->changed) return;
+    if (changed == authorization->changed) return;
     bool on = access_is_on(node->rows);
-    if (on != admission->on)
+    if (on != authorization->on)
         LOG(INFO, on ? "access control is on" : "access control is off: everybody may do everything",
             {"revision", log_number(changed)});
-    if (on && !admission->on && !node->settings.admin)
+    if (on && !authorization->on && !node->settings.admin)
         LOG(WARN, "access control is on, but this node has no admin token",
             {"hint", "start it with --admin-token-file"});
-    admission->metrics_protected = metrics_are_protected(node->rows);
-    admission->on = on;
-    admission->changed = changed;
-    admission->compared_session = 0;
+    authorization->metrics_protected = metrics_are_protected(node->rows);
+    authorization->on = on;
+    authorization->changed = changed;
+    authorization->compared_session = 0;
     watches_access(node->watches);
 }
 
@@ -149,5 +149,5 @@ void authorize_tick(struct node *node)
     foreign_peers_tick(node);
     authorize_refresh(node);
     report_admins(node);
-    begin(node);
+    activate(node);
 }

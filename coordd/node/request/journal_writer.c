@@ -8,9 +8,9 @@
 #include "coordd/node/context.h"
 #include "coordd/node/request/proposals.h"
 
-enum { NOTES_A_SECOND = 4 };
+enum { EVENTS_PER_SECOND = 4 };
 
-static void tell(struct node *node, const struct journal_entry *entry)
+static void propose_event(struct node *node, const struct journal_entry *entry)
 {
     if (node->request.journal_writer.removing_self)
         node_propose(node, operation_journal_note, entry, 0, 0);
@@ -21,7 +21,7 @@ static void tell(struct node *node, const struct journal_entry *entry)
 static void add(struct node *node, enum journal_kind kind, struct slice member, const char *reason,
                 struct slice detail)
 {
-    struct journal_writer *notes = &node->request.journal_writer;
+    struct journal_writer *writer = &node->request.journal_writer;
     struct journal_entry entry = {.kind = kind,
                                   .path =
                                       arena_printf(&node->turn, "/cluster/members/%.*s", SLICE_ARGS(member)),
@@ -29,11 +29,11 @@ static void add(struct node *node, enum journal_kind kind, struct slice member, 
                                   .detail = detail};
     if (level_of(node->rows) < operation_journal_note->level) return;
     entry.time_ms = node_read_time_ms(node);
-    if (node->now_ms >= notes->second_ms + 1000) {
-        notes->second_ms = node->now_ms;
-        notes->count = 0;
+    if (node->now_ms >= writer->second_ms + 1000) {
+        writer->second_ms = node->now_ms;
+        writer->count = 0;
     }
-    if (notes->count++ < NOTES_A_SECOND) tell(node, &entry);
+    if (writer->count++ < EVENTS_PER_SECOND) propose_event(node, &entry);
 }
 
 void journal_writer_add(struct node *node, enum journal_kind kind, const char *reason, struct slice detail)
@@ -43,7 +43,8 @@ void journal_writer_add(struct node *node, enum journal_kind kind, const char *r
 
 /* --- members --- */
 
-static void compare(struct node *node, const struct raft_member *before, const struct raft_member *now)
+static void record_member_change(struct node *node, const struct raft_member *before,
+                                 const struct raft_member *now)
 {
     static const char *const roles[] = {[RAFT_VOTER] = "votes",
                                         [RAFT_LEARNER] = "is to vote once it has caught up",
@@ -58,7 +59,7 @@ static void compare(struct node *node, const struct raft_member *before, const s
                          roles[now->membership]));
 }
 
-static void note_removed(struct node *node, const struct raft_member *member)
+static void record_removal(struct node *node, const struct raft_member *member)
 {
     add(node, JOURNAL_MEMBER, slice_text(member->name), "removed",
         arena_printf(&node->turn, "%016llx at %s", (unsigned long long)member->node, member->address));
@@ -67,7 +68,7 @@ static void note_removed(struct node *node, const struct raft_member *member)
 void journal_writer_self_removal(struct node *node, const struct raft_member *self, const struct call *call)
 {
     node->request.journal_writer.removing_self = true;
-    note_removed(node, self);
+    record_removal(node, self);
     if (call) journal_writer_action(node, call);
     node->request.journal_writer.removing_self = false;
 }
@@ -78,11 +79,11 @@ void journal_writer_members(struct node *node, const struct raft_entry *entry)
     const struct raft_config *before = raft_config_at(node->raft, entry->index - 1),
                              *now = raft_config_at(node->raft, entry->index);
     for (size_t i = 0; i < now->member_count; i++)
-        compare(node, raft_config_member(before, now->members[i].node), &now->members[i]);
+        record_member_change(node, raft_config_member(before, now->members[i].node), &now->members[i]);
     for (size_t i = 0; i < before->member_count; i++)
         if (!raft_config_member(now, before->members[i].node) &&
             before->members[i].node != node->identity.node)
-            note_removed(node, &before->members[i]);
+            record_removal(node, &before->members[i]);
 }
 
 void journal_writer_action(struct node *node, const struct call *call)
@@ -101,5 +102,5 @@ void journal_writer_action(struct node *node, const struct call *call)
                                   .time_ms = node_read_time_ms(node)};
     if (named) memcpy(&entry.detail, (const char *)call->args + named->offset, sizeof entry.detail);
     entry.arguments = journal_arguments(&node->turn, level_of(node->rows), operation, call->args);
-    tell(node, &entry);
+    propose_event(node, &entry);
 }

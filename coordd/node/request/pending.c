@@ -23,7 +23,7 @@ struct pending {
     struct unresolved *unresolved, **unresolved_end;
     const struct lease_clock *clock;
     uint64_t now_ms, ahead_ms;
-    bool breaking;
+    bool shutting_down;
     struct audit audit;
 };
 
@@ -63,64 +63,64 @@ void pending_wall_time(struct pending *pending, uint64_t ahead_ms)
 /* --- remaining TTLs in responses --- */
 
 /* The state of a pass over the leases that a response names, in their order in the response. */
-struct looking {
+struct lease_walk {
     const struct pending *pending;
     const struct lease_change *changes;
     bool unknown; /* The remaining TTL of at least one lease is unknown. */
     uint64_t *leases;
     size_t count;
-    const uint64_t *lefts_ms;
+    const uint64_t *remaining_ttls_ms;
 };
 
 /* Returns the lease unchanged, so that the response keeps the ID until its TTL is known. */
 static uint64_t collect_lease(void *context, uint64_t lease)
 {
-    struct looking *looking = context;
-    looking->leases[looking->count++] = lease;
+    struct lease_walk *walk = context;
+    walk->leases[walk->count++] = lease;
     return lease;
 }
 
-static uint64_t put_left(void *context, uint64_t lease)
+static uint64_t put_remaining_ttl(void *context, uint64_t lease)
 {
-    struct looking *looking = context;
+    struct lease_walk *walk = context;
     (void)lease;
-    return looking->lefts_ms[looking->count++];
+    return walk->remaining_ttls_ms[walk->count++];
 }
 
 /* A lease that the request itself created or renewed has its full TTL, counted from when the client sent
  * the request. */
-static bool known_by_changes(const struct lease_change *changes, uint64_t lease, uint64_t *left_ms)
+static bool ttl_from_changes(const struct lease_change *changes, uint64_t lease, uint64_t *remaining_ms)
 {
     bool known = false;
     for (; changes; changes = changes->next) {
         if (changes->lease != lease) continue;
         known = true;
-        *left_ms = changes->ttl_ms;
+        *remaining_ms = changes->ttl_ms;
     }
     return known;
 }
 
 static bool known(const struct pending *pending, const struct lease_change *changes, uint64_t lease,
-                  uint64_t *left_ms)
+                  uint64_t *remaining_ms)
 {
-    if (known_by_changes(changes, lease, left_ms)) return true;
+    if (ttl_from_changes(changes, lease, remaining_ms)) return true;
     if (!lease_clock_is_leading(pending->clock)) return false;
-    *left_ms = lease_clock_remaining(pending->clock, lease, pending->now_ms);
+    *remaining_ms = lease_clock_remaining(pending->clock, lease, pending->now_ms);
     return true;
 }
 
-static uint64_t put_known(void *context, uint64_t lease)
+static uint64_t put_local_ttl(void *context, uint64_t lease)
 {
-    struct looking *looking = context;
-    uint64_t left_ms = 0;
-    looking->count++;
-    looking->unknown |= !known(looking->pending, looking->changes, lease, &left_ms);
-    return left_ms;
+    struct lease_walk *walk = context;
+    uint64_t remaining_ms = 0;
+    walk->count++;
+    walk->unknown |= !known(walk->pending, walk->changes, lease, &remaining_ms);
+    return remaining_ms;
 }
 
 /* --- completing calls --- */
 
-static void leave(struct pending *pending, struct call *call)
+static void queue_response(struct pending *pending, struct call *call)
 {
     call->ahead_ms = pending->ahead_ms;
     if (call->hold && held_granted(call)) {
@@ -146,16 +146,16 @@ bool pending_has_granted(const struct pending *pending)
     return pending->granted;
 }
 
-static void put_lefts(struct call *call, const uint64_t *lefts_ms)
+static void put_remaining_ttls(struct call *call, const uint64_t *remaining_ttls_ms)
 {
-    struct looking looking = {.lefts_ms = lefts_ms};
-    call->result = record_copy(call->shape, call->result, &call->arena, put_left, &looking);
+    struct lease_walk walk = {.remaining_ttls_ms = remaining_ttls_ms};
+    call->result = record_copy(call->shape, call->result, &call->arena, put_remaining_ttl, &walk);
 }
 
-static void set_aside(struct pending *pending, struct call *call, const struct looking *looking)
+static void set_aside(struct pending *pending, struct call *call, const struct lease_walk *walk)
 {
     struct unresolved *unresolved = arena_alloc(&call->arena, sizeof *unresolved);
-    *unresolved = (struct unresolved){.call = call, .leases = looking->leases, .count = looking->count};
+    *unresolved = (struct unresolved){.call = call, .leases = walk->leases, .count = walk->count};
     *pending->unresolved_end = unresolved;
     pending->unresolved_end = &unresolved->next;
 }
@@ -164,14 +164,14 @@ static void set_aside(struct pending *pending, struct call *call, const struct l
  * requested from the leader first. */
 static bool resolve_here(struct pending *pending, struct call *call, const struct lease_change *changes)
 {
-    struct looking looking = {.pending = pending, .changes = changes};
+    struct lease_walk walk = {.pending = pending, .changes = changes};
     const void *result = call->result;
-    call->result = record_copy(call->shape, result, &call->arena, put_known, &looking);
-    if (!looking.unknown) return true;
-    looking.leases = arena_alloc(&call->arena, looking.count * sizeof *looking.leases);
-    looking.count = 0;
-    call->result = record_copy(call->shape, result, &call->arena, collect_lease, &looking);
-    set_aside(pending, call, &looking);
+    call->result = record_copy(call->shape, result, &call->arena, put_local_ttl, &walk);
+    if (!walk.unknown) return true;
+    walk.leases = arena_alloc(&call->arena, walk.count * sizeof *walk.leases);
+    walk.count = 0;
+    call->result = record_copy(call->shape, result, &call->arena, collect_lease, &walk);
+    set_aside(pending, call, &walk);
     return false;
 }
 
@@ -183,10 +183,11 @@ struct unresolved *pending_unresolved(struct pending *pending)
     return first;
 }
 
-void pending_resolve(struct pending *pending, struct unresolved *unresolved, const uint64_t *lefts_ms)
+void pending_resolve(struct pending *pending, struct unresolved *unresolved,
+                     const uint64_t *remaining_ttls_ms)
 {
-    put_lefts(unresolved->call, lefts_ms);
-    leave(pending, unresolved->call);
+    put_remaining_ttls(unresolved->call, remaining_ttls_ms);
+    queue_response(pending, unresolved->call);
 }
 
 static uint64_t unknown_remaining(void *context, uint64_t lease)
@@ -195,7 +196,7 @@ static uint64_t unknown_remaining(void *context, uint64_t lease)
     return RECORD_UNKNOWN;
 }
 
-static void set(struct call *call, const struct answer *answer, uint64_t revision)
+static void set_response(struct call *call, const struct answer *answer, uint64_t revision)
 {
     call->outcome = answer->outcome;
     call->shape = answer->shape;
@@ -208,20 +209,20 @@ static void set(struct call *call, const struct answer *answer, uint64_t revisio
 void pending_reply_stale(struct pending *pending, struct call *call, const struct answer *answer,
                          uint64_t revision)
 {
-    set(call, answer, revision);
+    set_response(call, answer, revision);
     if (call->shape && !lease_clock_is_leading(pending->clock))
         call->result = record_copy(call->shape, call->result, &call->arena, unknown_remaining, NULL);
     else if (call->shape)
         CHECK(resolve_here(pending, call, NULL));
-    leave(pending, call);
+    queue_response(pending, call);
 }
 
 static void reply(struct pending *pending, struct call *call, const struct answer *answer, uint64_t revision,
                   const struct lease_change *changes)
 {
-    set(call, answer, revision);
+    set_response(call, answer, revision);
     if (call->shape && !resolve_here(pending, call, changes)) return;
-    leave(pending, call);
+    queue_response(pending, call);
 }
 
 void pending_reply(struct pending *pending, struct call *call, const struct answer *answer, uint64_t revision)
@@ -229,8 +230,8 @@ void pending_reply(struct pending *pending, struct call *call, const struct answ
     reply(pending, call, answer, revision, NULL);
 }
 
-void pending_reply_knowing(struct pending *pending, struct call *call, const struct answer *answer,
-                           uint64_t revision, const struct lease_change *changes)
+void pending_reply_with_ttls(struct pending *pending, struct call *call, const struct answer *answer,
+                             uint64_t revision, const struct lease_change *changes)
 {
     reply(pending, call, answer, revision, changes);
 }
@@ -303,11 +304,11 @@ void pending_answer(struct pending *pending, const struct answer *answer, uint64
     struct wait *wait = map_get(&pending->by_index, answer->to_index);
     /* A call that waited for a later entry was sent long before that entry. The entry's lease changes
      * therefore do not give TTLs that count from the request. */
-    bool at_once = answer->to_index == revision;
+    bool from_own_entry = answer->to_index == revision;
     if (wait && answer->offered)
         buffer_add(&pending->offered, &answer->to_index, sizeof answer->to_index);
     else if (wait)
-        finish(pending, wait, answer, revision, at_once ? changes : NULL);
+        finish(pending, wait, answer, revision, from_own_entry ? changes : NULL);
 }
 
 void pending_applied(struct pending *pending, uint64_t index)
@@ -377,7 +378,7 @@ void pending_cancelled(struct pending *pending, const struct wait_cancel_args *c
         return;
     }
     CHECK(wait->gone);
-    enum outcome outcome = pending->breaking ? OUTCOME_SHUTTING_DOWN : OUTCOME_WAIT_BROKEN_OFF;
+    enum outcome outcome = pending->shutting_down ? OUTCOME_SHUTTING_DOWN : OUTCOME_WAIT_BROKEN_OFF;
     finish(pending, wait, &(struct answer){.outcome = outcome}, cancel->index, NULL);
 }
 
@@ -393,9 +394,9 @@ size_t pending_waiting(const struct pending *pending)
     return pending->by_index.count;
 }
 
-void pending_break(struct pending *pending)
+void pending_begin_shutdown(struct pending *pending)
 {
-    pending->breaking = true;
+    pending->shutting_down = true;
     for (size_t i = 0; i < pending->by_number.capacity; i++) {
         struct wait *wait = pending->by_number.slots[i].value;
         if (!wait) continue;

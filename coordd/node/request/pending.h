@@ -79,7 +79,8 @@ struct unresolved {
 /* Returns the list of the responses that were set aside since this was last called. Pass each to
  * pending_resolve exactly once, with the remaining TTLs. */
 struct unresolved *pending_unresolved(struct pending *pending);
-void pending_resolve(struct pending *pending, struct unresolved *unresolved, const uint64_t *lefts_ms);
+void pending_resolve(struct pending *pending, struct unresolved *unresolved,
+                     const uint64_t *remaining_ttls_ms);
 
 /* Returns the list of the streaming calls (coordd/watch/held.h) that received their grant since this was
  * last called. Their streams can now begin. */
@@ -88,7 +89,7 @@ bool pending_has_granted(const struct pending *pending);
 
 /* Begins the shutdown. Every wait will be cancelled by a command (pending_next_cancel), and a client that
  * gets no grant before then is notified that the node is stopping. */
-void pending_break(struct pending *pending);
+void pending_begin_shutdown(struct pending *pending);
 
 /* Fails an added call that is not in the log or whose outcome is unknown. Returns false if there is no
  * such call. */
@@ -98,8 +99,8 @@ bool pending_end(struct pending *pending, uint64_t number, enum outcome outcome,
 void pending_reply_stale(struct pending *pending, struct call *call, const struct answer *answer,
                          uint64_t revision);
 /* Like pending_reply. `changes` supplies the remaining TTLs that were learned after the call arrived. */
-void pending_reply_knowing(struct pending *pending, struct call *call, const struct answer *answer,
-                           uint64_t revision, const struct lease_change *changes);
+void pending_reply_with_ttls(struct pending *pending, struct call *call, const struct answer *answer,
+                             uint64_t revision, const struct lease_change *changes);
 
 /* Fails every call that waits after its entry was applied with OUTCOME_OUTCOME_UNKNOWN, because the node
  * can no longer track it. */

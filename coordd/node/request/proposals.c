@@ -32,7 +32,7 @@
 
 #include <stdlib.h>
 
-enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, REST_MS = 2 };
+enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, BATCH_DELAY_MS = 2 };
 
 /* A follower has at most this much, and one more command, in flight to the leader. The rest stays queued.
  * Without the limit, a backlog would overflow the link's send queue and be encoded again for every resend. */
@@ -142,7 +142,8 @@ static void queue_again(struct node *node, struct proposal *proposal, struct pro
 
 /* Fails a proposal that is not in the log or whose outcome is unknown. A command of the node itself is
  * queued again instead. */
-static void end(struct node *node, struct proposal *proposal, enum outcome outcome, const char *detail)
+static void fail_proposal(struct node *node, struct proposal *proposal, enum outcome outcome,
+                          const char *detail)
 {
     uint64_t number = proposal->number;
     if (!proposal->call && !MUTANT(128)) {
@@ -156,25 +157,25 @@ static void end(struct node *node, struct proposal *proposal, enum outcome outco
 
 /* --- sending --- */
 
-static void mark_sent(struct node *node, struct proposal *proposal, uint64_t term, uint64_t place)
+static void mark_sent(struct node *node, struct proposal *proposal, uint64_t term, uint64_t position)
 {
     ring_remove(proposal);
     proposal->term = term;
-    proposal->place = place;
+    proposal->position = position;
     proposal->session = node->request.session.id;
     ring_add(&node->request.proposals.sent, proposal);
     map_put(&node->request.proposals.by_number, proposal->number, proposal);
     if (proposal->call) pending_sent(node->pending, proposal->number, node->request.session.id);
 }
 
-static const char *no_room(struct node *node, const struct operation *operation, const void *args)
+static const char *space_error(struct node *node, const struct operation *operation, const void *args)
 {
     return space_refusal(node, operation == operation_guarded ? guarded_operation(args) : operation);
 }
 
-static bool queues_up(struct node *node, const struct call *call)
+static bool would_wait(struct node *node, const struct call *call)
 {
-    if (!call || !call->operation->queues || call->wait_ms < REST_MS) return false;
+    if (!call || !call->operation->queues || call->wait_ms < BATCH_DELAY_MS) return false;
     struct apply apply;
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, node->apply.term, 0);
     bool queues = call->operation->queues(&apply, call->args);
@@ -182,31 +183,31 @@ static bool queues_up(struct node *node, const struct call *call)
     return queues;
 }
 
-static bool only_queue(struct node *node)
+static bool all_would_wait(struct node *node)
 {
-    enum { LOOKED_AT = 8 }; /* More commands than this justify a flush. */
+    enum { DELAYED_MAX = 8 }; /* More commands than this justify a flush. */
     const struct proposal *head = &node->request.proposals.queued;
     int count = 0;
     for (const struct proposal *at = head->next; at != head; at = at->next)
-        if (++count > LOOKED_AT || !queues_up(node, at->call)) return false;
+        if (++count > DELAYED_MAX || !would_wait(node, at->call)) return false;
     return count > 0;
 }
 
 /* Whether the leader delays the queued commands to batch them with the next one. A command that only joins
  * a wait queue is not urgent, but a flush for it alone would delay all other commands. On a contended
  * lock, for example, the next release arrives right after the previous holder's new acquire. */
-static bool rests(struct node *node)
+static bool delays_for_batch(struct node *node)
 {
-    uint64_t until_ms = node->request.proposals.rest_until_ms;
-    if (!until_ms) until_ms = node->now_ms + REST_MS;
-    bool rest = node->leader.term && node->now_ms < until_ms && only_queue(node);
-    node->request.proposals.rest_until_ms = rest ? until_ms : 0;
-    return rest;
+    uint64_t until_ms = node->request.proposals.batch_until_ms;
+    if (!until_ms) until_ms = node->now_ms + BATCH_DELAY_MS;
+    bool delay = node->leader.term && node->now_ms < until_ms && all_would_wait(node);
+    node->request.proposals.batch_until_ms = delay ? until_ms : 0;
+    return delay;
 }
 
 /* The commands that are proposed between two writes must fit into one frame of the log. The rest stay
  * queued. */
-static bool is_enough(const struct node *node)
+static bool batch_is_full(const struct node *node)
 {
     return node->request.proposals.proposed_bytes - node->disk.saving.proposed_bytes_seen >=
            PROPOSED_BYTES_MAX;
@@ -215,11 +216,11 @@ static bool is_enough(const struct node *node)
 static void propose_here(struct node *node)
 {
     struct proposal *head = &node->request.proposals.queued;
-    while (head->next != head && !is_enough(node) && !raft_transferring(node->raft)) {
+    while (head->next != head && !batch_is_full(node) && !raft_transferring(node->raft)) {
         struct proposal *proposal = head->next;
-        const char *refusal = proposal->call ? no_room(node, proposal->operation, proposal->args) : NULL;
+        const char *refusal = proposal->call ? space_error(node, proposal->operation, proposal->args) : NULL;
         if (refusal) {
-            end(node, proposal, OUTCOME_STORAGE_FULL, refusal);
+            fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, refusal);
             continue;
         }
         mark_sent(node, proposal, node->leader.term, 0);
@@ -248,17 +249,17 @@ static struct proposal *extend_stream(struct node *node)
 
 /* Sends one frame with the proposals from `from` on that are consecutive in this node's stream, and
  * returns the proposal after them. With `first_time`, queued proposals join the stream as they are needed. */
-static struct proposal *tell(struct node *node, struct proposal *from, bool first_time)
+static struct proposal *send_frame(struct node *node, struct proposal *from, bool first_time)
 {
     struct proposals *proposals = &node->request.proposals;
     struct wire_proposal items[FRAME_PROPOSALS];
     struct wire_propose propose = {.term = proposals->term,
                                    .session = proposals->session,
-                                   .first = from->place,
+                                   .first = from->position,
                                    .proposals = {items, 0}};
     size_t bytes = 0;
     while (from != &proposals->sent && propose.proposals.count < FRAME_PROPOSALS && bytes < FRAME_BYTES &&
-           from->place == propose.first + propose.proposals.count) {
+           from->position == propose.first + propose.proposals.count) {
         node->payload.size = 0;
         record_encode_at(from->operation->args, from->args, level_of(node->rows), &node->payload);
         struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
@@ -274,21 +275,21 @@ static struct proposal *tell(struct node *node, struct proposal *from, bool firs
     return from;
 }
 
-static void tell_from(struct node *node, uint64_t place)
+static void resend_from(struct node *node, uint64_t position)
 {
     struct proposals *proposals = &node->request.proposals;
     struct proposal *at = proposals->sent.next;
     while (at != &proposals->sent &&
-           (at->term != proposals->term || at->session != proposals->session || at->place < place))
+           (at->term != proposals->term || at->session != proposals->session || at->position < position))
         at = at->next;
-    while (at != &proposals->sent) at = tell(node, at, false);
-    proposals->moved_ms = node->now_ms;
+    while (at != &proposals->sent) at = send_frame(node, at, false);
+    proposals->activity_ms = node->now_ms;
 }
 
-static bool stream_has_open_ones(const struct proposals *proposals)
+static bool stream_has_unapplied(const struct proposals *proposals)
 {
     const struct proposal *last = proposals->sent.previous;
-    return last != &proposals->sent && last->term == proposals->term && last->place;
+    return last != &proposals->sent && last->term == proposals->term && last->position;
 }
 
 /* Queues a command that changes nothing. Once it is applied, the outcome of all earlier commands of the
@@ -304,17 +305,17 @@ static void add_marker(struct node *node)
 
 /* If the stream has made no progress for a while, a frame may have been lost. This requests the leader's
  * position, and the reply shows what must be sent again. */
-static void ask_again(struct node *node)
+static void probe_leader(struct node *node)
 {
     struct proposals *proposals = &node->request.proposals;
     const struct call *last = proposals->sent.previous->call;
-    if (!stream_has_open_ones(proposals) || proposals->term != node->status.term ||
-        node->now_ms < proposals->moved_ms + 2 * node->settings.heartbeat_ms)
+    if (!stream_has_unapplied(proposals) || proposals->term != node->status.term ||
+        node->now_ms < proposals->activity_ms + 2 * node->settings.heartbeat_ms)
         return;
-    struct wire_propose question = {
+    struct wire_propose probe = {
         .term = proposals->term, .session = proposals->session, .first = proposals->next};
-    node_send(node, node->status.leader, WIRE_PROPOSE, &question);
-    proposals->moved_ms = node->now_ms;
+    node_send(node, node->status.leader, WIRE_PROPOSE, &probe);
+    proposals->activity_ms = node->now_ms;
     if (last && node->now_ms >= last->arrived_ms + node_hold_ms(node)) add_marker(node);
 }
 
@@ -326,35 +327,35 @@ static void send_to_leader(struct node *node)
         proposals->session = node->request.session.id;
         proposals->next = 1;
     }
-    if (stream_takes_next(proposals)) proposals->moved_ms = node->now_ms;
-    for (struct proposal *at = extend_stream(node); at != &proposals->sent;) at = tell(node, at, true);
+    if (stream_takes_next(proposals)) proposals->activity_ms = node->now_ms;
+    for (struct proposal *at = extend_stream(node); at != &proposals->sent;) at = send_frame(node, at, true);
 }
 
 /* The leader accepts no more commands from an earlier session, but entries that it has already accepted
  * may still arrive here. After a timeout, the outcome of the remaining commands is reported as unknown. */
-static void give_up_former(struct node *node)
+static void fail_old_sessions(struct node *node)
 {
     struct proposal *head = &node->request.proposals.sent;
     if (node->now_ms < node->request.session.since_ms + node_hold_ms(node)) return;
     while (head->next != head && head->next->session != node->request.session.id)
-        end(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
+        fail_proposal(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
 }
 
 void proposals_send(struct node *node)
 {
-    if (rests(node)) return;
+    if (delays_for_batch(node)) return;
     if (!node_open_term(node)) return;
     if (!node->request.session.id) {
         if (session_is_late(node)) proposals_refuse(node, OUTCOME_STARTING, NO_SESSION_DETAIL, false);
         return;
     }
-    give_up_former(node);
+    fail_old_sessions(node);
     if (node->leader.term) {
         propose_here(node);
         return;
     }
     send_to_leader(node);
-    ask_again(node);
+    probe_leader(node);
 }
 
 bool proposals_idle(const struct node *node)
@@ -362,25 +363,25 @@ bool proposals_idle(const struct node *node)
     bool has_next = node->leader.term ? node->request.proposals.queued.next != &node->request.proposals.queued
                                       : stream_takes_next(&node->request.proposals);
     return !has_next || !node->request.session.id || !node_open_term(node) || raft_transferring(node->raft) ||
-           node->request.proposals.rest_until_ms || is_enough(node);
+           node->request.proposals.batch_until_ms || batch_is_full(node);
 }
 
 uint64_t proposals_next_ms(const struct node *node)
 {
     const struct proposals *proposals = &node->request.proposals;
-    if (proposals->rest_until_ms) return proposals->rest_until_ms;
-    bool questions = !node->leader.term && node_open_term(node) && stream_has_open_ones(proposals);
-    return questions ? proposals->moved_ms + 2 * node->settings.heartbeat_ms : UINT64_MAX;
+    if (proposals->batch_until_ms) return proposals->batch_until_ms;
+    bool probes = !node->leader.term && node_open_term(node) && stream_has_unapplied(proposals);
+    return probes ? proposals->activity_ms + 2 * node->settings.heartbeat_ms : UINT64_MAX;
 }
 
 /* --- the outcome of sent commands --- */
 
-static void end_refused_before(struct node *node, const struct proposal *applied)
+static void fail_rejected_before(struct node *node, const struct proposal *applied)
 {
     struct proposal *at = applied->previous, *before;
-    for (; at->place && at->term == applied->term && at->session == applied->session; at = before) {
+    for (; at->position && at->term == applied->term && at->session == applied->session; at = before) {
         before = at->previous;
-        end(node, at, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
+        fail_proposal(node, at, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
     }
 }
 
@@ -388,8 +389,8 @@ void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
 {
     struct proposal *proposal = number ? map_get(&node->request.proposals.by_number, number) : NULL;
     if (!proposal || proposal->session != origin) return;
-    node->request.proposals.moved_ms = node->now_ms;
-    if (proposal->place && !MUTANT(145)) end_refused_before(node, proposal);
+    node->request.proposals.activity_ms = node->now_ms;
+    if (proposal->position && !MUTANT(145)) fail_rejected_before(node, proposal);
     drop(node, proposal);
 }
 
@@ -409,14 +410,14 @@ void proposals_refuse(struct node *node, enum outcome outcome, const char *detai
     for (struct proposal *at = head->next, *next; at != head; at = next) {
         next = at->next;
         if (at->call && (all || node->now_ms >= at->call->arrived_ms + node_hold_ms(node)))
-            end(node, at, outcome, detail);
+            fail_proposal(node, at, outcome, detail);
     }
 }
 
 void proposals_forget_sent(struct node *node)
 {
     struct proposal *head = &node->request.proposals.sent;
-    while (head->next != head) end(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
+    while (head->next != head) fail_proposal(node, head->next, OUTCOME_OUTCOME_UNKNOWN, "");
 }
 
 void proposals_free(struct node *node)
@@ -452,7 +453,7 @@ static void expect(struct node *node, const struct follower_stream *stream)
     node_send(node, stream->node, WIRE_EXPECT, &expect);
 }
 
-static bool session_lives(struct node *node, uint64_t opened_at)
+static bool session_is_alive(struct node *node, uint64_t opened_at)
 {
     struct lease_row row;
     uint64_t session = opened_at << LEASE_ENTRY_BITS;
@@ -464,10 +465,10 @@ static bool session_lives(struct node *node, uint64_t opened_at)
 /* Whether a session request is a duplicate or arrived late, because this or another leader has already
  * served it. At cluster feature level 1, the nonce does not name the previous session, so only the
  * requests from the current leadership term are recognized. */
-static bool is_answered(struct node *node, const struct follower_stream *stream, uint64_t nonce)
+static bool is_duplicate_request(struct node *node, const struct follower_stream *stream, uint64_t nonce)
 {
     if (level_of(node->rows) < SESSION_ORDER_LEVEL)
-        return stream->nonce == nonce && session_lives(node, stream->opens_at) && !MUTANT(76);
+        return stream->nonce == nonce && session_is_alive(node, stream->opens_at) && !MUTANT(76);
     return !session_follows(nonce, lease_session_of(node->rows, stream->node)) && !MUTANT(144);
 }
 
@@ -477,7 +478,7 @@ static bool is_answered(struct node *node, const struct follower_stream *stream,
 void proposals_session(struct node *node, uint64_t from, const struct wire_session *session)
 {
     struct follower_stream *stream = node->leader.term ? stream_of(node, from) : NULL;
-    if (!stream || is_answered(node, stream, session->nonce)) return;
+    if (!stream || is_duplicate_request(node, stream, session->nonce)) return;
     /* An entry that opens a session is in flight. */
     if (stream->opens_at > node->apply.index && !MUTANT(76)) return;
     struct lease_session_args args = {from, session->nonce, SESSION_TTL_MS};
@@ -494,7 +495,7 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
     bool too_large = item->args.size > COMMAND_ARGS_MAX;
     if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
     /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
-    if (too_large || no_room(node, operation, args)) {
+    if (too_large || space_error(node, operation, args)) {
         struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader.term};
         node_send(node, stream->node, WIRE_REFUSE, &refuse);
         return true;
@@ -542,7 +543,7 @@ void proposals_expected(struct node *node, const struct wire_expect *expect)
     bool mine = expect->session == proposals->session || expect->session == 0;
     if (node->leader.term || expect->term != proposals->term || expect->term != node->status.term || !mine)
         return;
-    if (expect->next < proposals->next) tell_from(node, expect->next);
+    if (expect->next < proposals->next) resend_from(node, expect->next);
 }
 
 void proposals_refused(struct node *node, const struct wire_refuse *refuse)
@@ -550,5 +551,5 @@ void proposals_refused(struct node *node, const struct wire_refuse *refuse)
     struct proposal *proposal = map_get(&node->request.proposals.by_number, refuse->number);
     if (!proposal || proposal->session != refuse->session || refuse->outcome != OUTCOME_STORAGE_FULL) return;
     if (proposal->term != refuse->term && !MUTANT(74)) return;
-    end(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
+    fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
 }

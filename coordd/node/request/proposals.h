@@ -9,7 +9,7 @@
 
 enum {
     PROPOSED_BYTES_MAX = 2 * 1024 * 1024, /* The most that is proposed between two writes of the log. */
-    HELD_MAX = 65536                      /* The most commands that may wait to be committed. */
+    PROPOSALS_MAX = 65536                 /* The most commands that may wait to be committed. */
 };
 
 /* A command of a client of this node, or of the node itself, until this node has applied its entry.
@@ -28,7 +28,7 @@ struct proposal {
     uint64_t number;   /* The request number. */
     uint64_t session;  /* The session under which it was sent. */
     uint64_t term;     /* The term in which it was sent; 0 if it is still queued. */
-    uint64_t place;    /* The position in the stream; 0 if this node was the leader. */
+    uint64_t position; /* The position in the stream; 0 if this node was the leader. */
     size_t bytes;      /* Its share of stream_bytes. */
     struct arena arena;
 };
@@ -45,9 +45,9 @@ struct proposals {
     size_t count;                 /* The number of proposals in both lists. */
     uint64_t own_number;          /* The number of the node's newest own command. */
     uint64_t term, session, next; /* This node's stream, and the next position in it. */
-    size_t stream_bytes; /* The size of the proposals that were sent to a leader and are still in `sent`. */
-    uint64_t moved_ms;   /* When the stream last made progress, was sent or was probed. */
-    uint64_t rest_until_ms;  /* The queued commands wait for others until this time; 0 if they do not wait. */
+    size_t stream_bytes;  /* The size of the proposals that were sent to a leader and are still in `sent`. */
+    uint64_t activity_ms; /* When the stream last made progress, was sent or was probed. */
+    uint64_t batch_until_ms; /* The queued commands wait for others until this time; 0 if they do not wait. */
     uint64_t proposed_bytes; /* The total that this node has appended to the log for its own clients. */
     struct follower_stream streams[RAFT_MEMBERS_MAX];
     size_t stream_count;

@@ -30,7 +30,7 @@
 
 _Static_assert(FORWARDED_RESULT_MAX + 64 * 1024 <= PEERS_FRAME_MAX, "a result must fit into a frame");
 /* This bit distinguishes the numbers of these forwarded calls from those of cluster/cluster_admin.c. */
-#define PASSED_ON (UINT64_C(1) << 62)
+#define FORWARDED_BIT (UINT64_C(1) << 62)
 
 void read_index_open(struct node *node, uint64_t last_number)
 {
@@ -41,7 +41,7 @@ void read_index_open(struct node *node, uint64_t last_number)
 
 /* Gives the request a new number, so that a late reply to the earlier attempt is ignored. That reply may
  * be about different leases or times. */
-static void begin_anew(struct read_index *read_index, struct read_request *request)
+static void reset_request(struct read_index *read_index, struct read_request *request)
 {
     map_remove(&read_index->by_number, request->number);
     if (!MUTANT(143)) request->number = ++read_index->last_number;
@@ -108,7 +108,7 @@ static bool is_for_leader(const struct read_request *request)
 
 /* --- sending requests to the leader --- */
 
-static void want(struct read_request *request, const uint64_t *leases, size_t count, bool renews)
+static void set_leases(struct read_request *request, const uint64_t *leases, size_t count, bool renews)
 {
     arena_reset(&request->arena);
     request->renews = renews;
@@ -119,13 +119,13 @@ static void want(struct read_request *request, const uint64_t *leases, size_t co
     if (count) memcpy(request->leases, leases, count * sizeof *leases);
 }
 
-static void want_notes(struct read_request *request, const struct slice *notes)
+static void set_notes(struct read_request *request, const struct slice *notes)
 {
     request->notes = arena_alloc(&request->arena, request->count * sizeof *request->notes);
     for (size_t i = 0; i < request->count; i++) request->notes[i] = arena_copy(&request->arena, notes[i]);
 }
 
-static void want_renewals(struct read_request *request, const struct apply *apply)
+static void set_renewals(struct read_request *request, const struct apply *apply)
 {
     uint64_t *leases = arena_alloc(apply->arena, apply->renewal_count * sizeof *leases);
     struct slice *notes = arena_alloc(apply->arena, apply->renewal_count * sizeof *notes);
@@ -135,8 +135,8 @@ static void want_renewals(struct read_request *request, const struct apply *appl
         notes[i] = apply->renewals[i].note;
         notes_any |= notes[i].size > 0;
     }
-    want(request, leases, apply->renewal_count, true);
-    if (notes_any) want_notes(request, notes);
+    set_leases(request, leases, apply->renewal_count, true);
+    if (notes_any) set_notes(request, notes);
 }
 
 /* Determines the request's leases from this node's rows. These may be stale, so the leases are checked
@@ -146,17 +146,17 @@ static void prepare(struct node *node, struct read_request *request)
     struct apply apply;
     switch (request->kind) {
     case READ_SESSION:
-        want(request, &(uint64_t){node->request.session.id}, 1, true);
+        set_leases(request, &(uint64_t){node->request.session.id}, 1, true);
         break;
     case READ_UNRESOLVED:
-        want(request, request->unresolved->leases, request->unresolved->count, false);
+        set_leases(request, request->unresolved->leases, request->unresolved->count, false);
         break;
     case READ_CALL:
-        want(request, NULL, 0, false);
+        set_leases(request, NULL, 0, false);
         if (request->call->operation->kind != OPERATION_RENEWAL) break;
         begin_apply(node, &apply);
         renewals_collect(node, request->call, &apply);
-        if (!apply.answers) want_renewals(request, &apply);
+        if (!apply.answers) set_renewals(request, &apply);
         arena_reset(&node->arena);
         break;
     case READ_REMOTE:
@@ -171,7 +171,7 @@ static void forward(struct node *node, const struct read_request *request)
     node->payload.size = 0;
     record_encode_at(call->operation->args, call->args, level_of(node->rows), &node->payload);
     struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
-    struct wire_call wire = {request->number | PASSED_ON, call->operation->code, args};
+    struct wire_call wire = {request->number | FORWARDED_BIT, call->operation->code, args};
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 
@@ -225,7 +225,7 @@ void read_index_restart(struct node *node)
     node->request.read_index.end = &node->request.read_index.first;
     for (struct read_request *next; request; request = next) {
         next = request->next;
-        begin_anew(&node->request.read_index, request);
+        reset_request(&node->request.read_index, request);
         if (request->kind == READ_REMOTE || request->kind == READ_REMOTE_CALL)
             discard(node, request); /* The follower will send the request to the next leader. */
         else
@@ -249,8 +249,9 @@ void read_index_receive_reply(struct node *node, const struct wire_read_index_re
 
 bool read_index_receive_response(struct node *node, const struct wire_answer *wire)
 {
-    if (!(wire->number & PASSED_ON)) return false;
-    struct read_request *request = map_get(&node->request.read_index.by_number, wire->number & ~PASSED_ON);
+    if (!(wire->number & FORWARDED_BIT)) return false;
+    struct read_request *request =
+        map_get(&node->request.read_index.by_number, wire->number & ~FORWARDED_BIT);
     if (!request || !is_for_leader(request) || node->leader.term || !outcome_exists(wire->outcome))
         return true;
     struct call *call = request->call;
@@ -273,12 +274,12 @@ bool read_index_receive_response(struct node *node, const struct wire_answer *wi
 
 /* Subtracts the time since the request was first sent from the TTLs that the leader reported. A live lease
  * keeps at least 1 ms, because 0 would mean that its renewal failed. */
-static void age_lefts(const struct node *node, struct read_request *request)
+static void age_remaining_ttls(const struct node *node, struct read_request *request)
 {
     uint64_t since_ms = node->saved_ms - request->first_sent_ms;
     for (size_t i = 0; i < request->count; i++) {
-        uint64_t left_ms = request->remaining_ms[i];
-        request->remaining_ms[i] = left_ms == 0 ? 0 : left_ms > since_ms + 1 ? left_ms - since_ms : 1;
+        uint64_t ttl_ms = request->remaining_ms[i];
+        request->remaining_ms[i] = ttl_ms == 0 ? 0 : ttl_ms > since_ms + 1 ? ttl_ms - since_ms : 1;
     }
     request->first_sent_ms = node->saved_ms;
 }
@@ -293,8 +294,8 @@ void read_index_receive(struct node *node, uint64_t from, const struct wire_read
     struct read_request *request = add(node, READ_REMOTE);
     request->from = from;
     request->remote_number = wire->number;
-    want(request, wire->leases.items, wire->leases.count, wire->renews);
-    if (wire->notes.count && wire->notes.count == wire->leases.count) want_notes(request, wire->notes.items);
+    set_leases(request, wire->leases.items, wire->leases.count, wire->renews);
+    if (wire->notes.count && wire->notes.count == wire->leases.count) set_notes(request, wire->notes.items);
 }
 
 void read_index_receive_call(struct node *node, uint64_t from, const struct operation *operation,
@@ -316,7 +317,7 @@ void read_index_receive_call(struct node *node, uint64_t from, const struct oper
         request->operation = NULL;
 }
 
-static void answer_remote_call(struct node *node, struct read_request *request)
+static void serve_remote_call(struct node *node, struct read_request *request)
 {
     struct apply apply;
     struct buffer data = {0};
@@ -350,7 +351,7 @@ static bool refuse_revision(const struct node *node, const struct read_request *
     return true;
 }
 
-static void answer_doubted(struct node *node, struct call *call)
+static void recheck_permission(struct node *node, struct call *call)
 {
     struct apply apply;
     begin_apply(node, &apply);
@@ -365,12 +366,12 @@ static void answer_doubted(struct node *node, struct call *call)
     postponed_add(node, call); /* The call is submitted again in the next turn. */
 }
 
-static bool answer_call(struct node *node, struct read_request *request)
+static bool serve_call(struct node *node, struct read_request *request)
 {
     struct call *call = request->call;
     if (jwt_callers_retry(node, call)) return true;
     if (call->doubted) {
-        answer_doubted(node, call);
+        recheck_permission(node, call);
         return true;
     }
     if (backups_take(node, call)) return true;
@@ -383,7 +384,7 @@ static bool answer_call(struct node *node, struct read_request *request)
     if (renewal) {
         done = renewals_done(node, request, &apply);
         if (!done && !node->leader.term) {
-            begin_anew(&node->request.read_index, request);
+            reset_request(&node->request.read_index, request);
             node_run_again(node);
         }
     } else if (call->min_revision > node->apply.index)
@@ -406,7 +407,7 @@ static bool answer_call(struct node *node, struct read_request *request)
     return done;
 }
 
-static void answer_passed_on(struct node *node, struct read_request *request)
+static void deliver_forwarded_response(struct node *node, struct read_request *request)
 {
     struct call *call = request->call;
     struct apply apply;
@@ -426,20 +427,20 @@ static void answer_passed_on(struct node *node, struct read_request *request)
     arena_reset(&node->arena);
 }
 
-static bool answer_one(struct node *node, struct read_request *request)
+static bool serve_request(struct node *node, struct read_request *request)
 {
-    if (!node->leader.term && request->confirmed) age_lefts(node, request);
+    if (!node->leader.term && request->confirmed) age_remaining_ttls(node, request);
     if (request->answer) {
-        answer_passed_on(node, request);
+        deliver_forwarded_response(node, request);
         return true;
     }
     switch (request->kind) {
     case READ_CALL:
-        return answer_call(node, request);
+        return serve_call(node, request);
     case READ_REMOTE:
         return renewals_serve_remote(node, request);
     case READ_REMOTE_CALL:
-        answer_remote_call(node, request);
+        serve_remote_call(node, request);
         return true;
     case READ_SESSION:
         if (node->leader.term && !renewals_may_renew(node, request, 0, node->request.session.id))
@@ -483,7 +484,7 @@ static void take_unresolved(struct node *node)
         next = unresolved->next;
         struct read_request *request = add(node, READ_UNRESOLVED);
         request->unresolved = unresolved;
-        want(request, unresolved->leases, unresolved->count, false);
+        set_leases(request, unresolved->leases, unresolved->count, false);
         node_run_again(node);
     }
 }
@@ -496,7 +497,7 @@ void read_index_respond(struct node *node)
     node->request.read_index.end = &node->request.read_index.first;
     for (struct read_request *next; request; request = next) {
         next = request->next;
-        if (is_ready(node, request) && answer_one(node, request))
+        if (is_ready(node, request) && serve_request(node, request))
             discard(node, request);
         else
             append(&node->request.read_index, request);
@@ -527,7 +528,7 @@ static uint64_t give_up_ms(struct node *node, struct read_request *request)
     return request->arrived_ms + wait_ms;
 }
 
-static bool gives_up(struct node *node, struct read_request *request)
+static bool has_timed_out(struct node *node, struct read_request *request)
 {
     if (request->kind != READ_CALL) return false;
     if (node->now_ms < request->arrived_ms + node->settings.heartbeat_ms) return false;
@@ -535,8 +536,8 @@ static bool gives_up(struct node *node, struct read_request *request)
         if (!request->give_up_ms) request->give_up_ms = give_up_ms(node, request);
         return node->now_ms >= request->give_up_ms;
     }
-    bool able = !node->leader.unknown_since_ms && !session_is_late(node);
-    return !able && node->now_ms >= request->arrived_ms + node_hold_ms(node);
+    bool can_serve = !node->leader.unknown_since_ms && !session_is_late(node);
+    return !can_serve && node->now_ms >= request->arrived_ms + node_hold_ms(node);
 }
 
 void read_index_reject(struct node *node, enum outcome outcome, const char *detail, bool all)
@@ -547,7 +548,7 @@ void read_index_reject(struct node *node, enum outcome outcome, const char *deta
     for (struct read_request *next; request; request = next) {
         next = request->next;
         bool calls = request->kind == READ_CALL || (all && request->kind == READ_UNRESOLVED);
-        if (!calls || !(all || gives_up(node, request))) {
+        if (!calls || !(all || has_timed_out(node, request))) {
             append(&node->request.read_index, request);
             continue;
         }
@@ -572,9 +573,9 @@ uint64_t read_index_next_ms(const struct node *node)
         if (!node->leader.term && request->sent_ms && !request->confirmed)
             earliest(&until_ms, request->sent_ms + resend_ms(node));
         if (request->kind != READ_CALL) continue;
-        uint64_t look_ms = request->arrived_ms + node->settings.heartbeat_ms;
-        if (node->now_ms < look_ms)
-            earliest(&until_ms, look_ms);
+        uint64_t check_ms = request->arrived_ms + node->settings.heartbeat_ms;
+        if (node->now_ms < check_ms)
+            earliest(&until_ms, check_ms);
         else
             earliest(&until_ms,
                      request->give_up_ms ? request->give_up_ms : request->arrived_ms + node_hold_ms(node));

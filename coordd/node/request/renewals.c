@@ -27,8 +27,8 @@ void renewals_announce(struct node *node, struct read_request *request)
 
 bool renewals_may_renew(struct node *node, struct read_request *request, size_t position, uint64_t lease)
 {
-    bool asked = request->renews && position < request->count && request->leases[position] == lease;
-    if (asked && request->announced[position]) return true;
+    bool requested = request->renews && position < request->count && request->leases[position] == lease;
+    if (requested && request->announced[position]) return true;
     if (lease_clock_standing(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
     if (node_is_alone(node)) return contacts_add_renewal(node, lease);
     request->round = 0;
@@ -36,23 +36,23 @@ bool renewals_may_renew(struct node *node, struct read_request *request, size_t 
     return false;
 }
 
-static bool any_waits(struct node *node, const struct apply *apply, uint64_t came_ms)
+static bool any_is_delayed(struct node *node, const struct apply *apply, uint64_t arrived_ms)
 {
     bool waits = false;
     for (size_t i = 0; i < apply->renewal_count; i++)
-        waits |= lease_handoff_delays_renewal(node, apply->renewals[i].lease, came_ms);
+        waits |= lease_handoff_delays_renewal(node, apply->renewals[i].lease, arrived_ms);
     return waits;
 }
 
 /* Returns false if the renewal must wait for a log entry or for another round. */
-static bool renew_here(struct node *node, struct read_request *request, struct apply *apply)
+static bool renew_on_leader(struct node *node, struct read_request *request, struct apply *apply)
 {
     struct call *call = request->call;
     renewals_collect(node, call, apply);
     if (apply->answers) return true;
     for (size_t i = 0; i < apply->renewal_count; i++)
         if (!renewals_may_renew(node, request, i, apply->renewals[i].lease)) return false;
-    if (any_waits(node, apply, call->arrived_ms)) return false;
+    if (any_is_delayed(node, apply, call->arrived_ms)) return false;
     for (size_t i = 0; i < apply->renewal_count; i++) {
         struct renewal *renewal = &apply->renewals[i];
         renewal->renewed = lease_clock_renew(node->leases, renewal->lease, call->arrived_ms);
@@ -68,7 +68,7 @@ static bool renew_here(struct node *node, struct read_request *request, struct a
 
 /* Completes a renewal with the leader's reply. Returns false if the current rows show that the call is
  * about different leases from those that the leader renewed. */
-static bool renewed_there(struct node *node, struct read_request *request, struct apply *apply)
+static bool complete_on_follower(struct node *node, struct read_request *request, struct apply *apply)
 {
     struct call *call = request->call;
     renewals_collect(node, call, apply);
@@ -92,13 +92,14 @@ void renewals_reply(struct node *node, struct read_request *request, const struc
         changes[i] = (struct lease_change){.next = i + 1 < request->count ? &changes[i + 1] : NULL,
                                            .lease = request->leases[i],
                                            .ttl_ms = request->remaining_ms[i]};
-    pending_reply_knowing(node->pending, request->call, answer, node->apply.index,
-                          request->count ? changes : NULL);
+    pending_reply_with_ttls(node->pending, request->call, answer, node->apply.index,
+                            request->count ? changes : NULL);
 }
 
 bool renewals_done(struct node *node, struct read_request *request, struct apply *apply)
 {
-    return node->leader.term ? renew_here(node, request, apply) : renewed_there(node, request, apply);
+    return node->leader.term ? renew_on_leader(node, request, apply)
+                             : complete_on_follower(node, request, apply);
 }
 
 /* This is step 3 in lib/coord/primitive/lease/README.md. */
@@ -121,8 +122,8 @@ bool renewals_serve_remote(struct node *node, struct read_request *request)
         request->remaining_ms[i] =
             holds ? lease_clock_remaining(node->leases, request->leases[i], node->saved_ms) : 0;
     }
-    struct wire_read_index_reply told = {
+    struct wire_read_index_reply reply = {
         request->remote_number, node->apply.index, {request->remaining_ms, request->count}};
-    node_send(node, request->from, WIRE_READ_INDEX_REPLY, &told);
+    node_send(node, request->from, WIRE_READ_INDEX_REPLY, &reply);
     return true;
 }

@@ -39,7 +39,7 @@ static uint64_t age_ms(const struct node *node)
     return node->now_ms > node->apply.current_ms ? node->now_ms - node->apply.current_ms : 0;
 }
 
-static void answer_stale(struct node *node, struct call *call)
+static void serve_stale_read(struct node *node, struct call *call)
 {
     if (backups_take(node, call)) return;
     struct apply apply;
@@ -54,18 +54,18 @@ static void answer_stale(struct node *node, struct call *call)
     arena_reset(&node->arena);
 }
 
-static void answer_stale_ones(struct node *node)
+static void serve_stale_reads(struct node *node)
 {
     while (node->request.stale_reads.first && !node_is_crowded(node)) {
         struct call *call = node->request.stale_reads.first;
         node->request.stale_reads.first = call->next;
         if (!node->request.stale_reads.first)
             node->request.stale_reads.end = &node->request.stale_reads.first;
-        answer_stale(node, call);
+        serve_stale_read(node, call);
     }
 }
 
-static void refuse_stale_ones(struct node *node, enum outcome outcome, const char *detail)
+static void reject_stale_reads(struct node *node, enum outcome outcome, const char *detail)
 {
     for (struct call *call = node->request.stale_reads.first, *next; call; call = next) {
         next = call->next;
@@ -88,20 +88,20 @@ static bool is_held_too_long(const struct node *node)
            (node->now_ms >= node->leader.unknown_since_ms + node_hold_ms(node) || members_removed(node));
 }
 
-static void take_command(struct node *node, struct call *call)
+static void submit_command(struct node *node, struct call *call)
 {
     const char *keys_error = issuer_keys_error(call->operation, call->args);
     if (keys_error)
         pending_refuse(node->pending, call, OUTCOME_SENSELESS, keys_error);
     else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
-    else if (node->request.proposals.count >= HELD_MAX)
+    else if (node->request.proposals.count >= PROPOSALS_MAX)
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many requests wait to be committed");
     else
         proposals_add_call(node, call);
 }
 
-static void take_read(struct node *node, struct call *call)
+static void submit_read(struct node *node, struct call *call)
 {
     if (call->stale && call->min_revision <= node->apply.index) {
         call->next = NULL;
@@ -140,28 +140,28 @@ void requests_calls(struct node *node, struct call *calls)
         else if ((call->doubted = authorize_needs_read_index(node, call)))
             read_index_add_call(node, call);
         else if (call->operation->kind == OPERATION_COMMAND)
-            take_command(node, call);
+            submit_command(node, call);
         else if (call->operation->kind == OPERATION_CLUSTER)
             cluster_admin_take(node, call);
         else if (call->operation->kind == OPERATION_STREAM)
             watches_open(node->watches, call);
         else
-            take_read(node, call);
+            submit_read(node, call);
     }
-    answer_stale_ones(node);
+    serve_stale_reads(node);
 }
 
 /* A client whose wait has ended gets the newest state, and the time that it has waited does not count
  * toward its timeout. The read round is requested in the next turn, so that turn must start immediately. */
-void requests_again(struct node *node, struct call *calls)
+void requests_rerun_reads(struct node *node, struct call *calls)
 {
     if (calls) node_run_again(node);
     for (struct call *call = calls, *next; call; call = next) {
         next = call->next;
         call->arrived_ms = node->now_ms;
-        take_read(node, call);
+        submit_read(node, call);
     }
-    answer_stale_ones(node);
+    serve_stale_reads(node);
 }
 
 void requests_refuse_all(struct node *node, enum outcome outcome, const char *detail)
@@ -170,12 +170,12 @@ void requests_refuse_all(struct node *node, enum outcome outcome, const char *de
     read_index_reject(node, outcome, detail, true);
     cluster_admin_end(node, outcome);
     backups_refuse(node, outcome);
-    refuse_stale_ones(node, outcome, detail);
+    reject_stale_reads(node, outcome, detail);
     jwt_callers_refuse(node, outcome, detail);
 }
 
 /* Renewals have their own timeout, which applies even while a leader is known. */
-void requests_hold(struct node *node)
+void requests_reject_overdue(struct node *node)
 {
     if (is_held_too_long(node)) {
         proposals_refuse(node, OUTCOME_NO_LEADER, members_missing(node), false);
@@ -260,14 +260,14 @@ static void undo(struct node *node, const struct operation_result *done, bool ow
         for (size_t k = 0; k < results.count; k++) undo(node, &each[k], false, request);
     }
     if (!done->operation->undo || !done->data || done->shape != done->operation->result) return;
-    const struct operation *back = operation_by_name(slice_text(done->operation->undo));
-    if (own || spares_others(node, back))
-        propose_undo(node, back, undo_args(&node->turn, back, done->shape, done->data, request));
+    const struct operation *inverse = operation_by_name(slice_text(done->operation->undo));
+    if (own || spares_others(node, inverse))
+        propose_undo(node, inverse, undo_args(&node->turn, inverse, done->shape, done->data, request));
 }
 
 /* No client received this response. With an idempotency key the grant is kept, because a retry will
  * receive it. */
-static void take_back(struct node *node, const struct call *call)
+static void undo_undelivered(struct node *node, const struct call *call)
 {
     const struct guarded_args *guard = call->guard;
     struct operation_result done = {call->operation, call->outcome, call->shape, call->result, call->detail};
@@ -275,7 +275,7 @@ static void take_back(struct node *node, const struct call *call)
     if (!guard || !guard->retry_key.size) undo(node, &done, own, call->index);
 }
 
-static void stop(struct node *node)
+static void begin_shutdown(struct node *node)
 {
     LOG(INFO, "stopping: waiting requests are answered 503",
         {"waiting", log_number(pending_waiting(node->pending))});
@@ -283,11 +283,11 @@ static void stop(struct node *node)
         journal_writer_add(node, JOURNAL_LEADER, "stopping", SLICE("stops, and hands leadership over"));
     node_begin_stopping(node);
     watches_stop(node->watches);
-    pending_break(node->pending);
+    pending_begin_shutdown(node->pending);
 }
 
 /* Releases the grants of the streams that have ended. */
-static void give_back(struct node *node)
+static void release_stream_grants(struct node *node)
 {
     for (struct held *held = watches_ended(node->watches), *next; held; held = next) {
         next = held->next;
@@ -297,7 +297,7 @@ static void give_back(struct node *node)
 }
 
 /* Accepts the offers that connected clients have received since the last turn. */
-static void take_offers(struct node *node)
+static void accept_offers(struct node *node)
 {
     struct wait_take_args take;
     while (pending_next_take(node->pending, &take)) proposals_add_own(node, operation_wait_take, &take);
@@ -317,8 +317,8 @@ void requests_gone(struct node *node, struct notice *gone)
             call->last_look |= call->number == notice->number;
         free(notice);
     }
-    give_back(node);
-    take_offers(node);
+    release_stream_grants(node);
+    accept_offers(node);
 }
 
 struct notice *requests_notices(struct node *node, struct notice *notices)
@@ -336,7 +336,7 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
             watches_credit(node->watches, notice->number, notice->bytes);
             break;
         case NOTICE_UNDELIVERED:
-            take_back(node, notice->call);
+            undo_undelivered(node, notice->call);
             call_free(notice->call);
             break;
         case NOTICE_BARRIER:
@@ -346,11 +346,11 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
             authorize_set_admins(node, &notice->admins);
             break;
         case NOTICE_STOP:
-            stop(node);
+            begin_shutdown(node);
             break;
         }
         free(notice);
     }
-    give_back(node);
+    release_stream_grants(node);
     return gone;
 }

@@ -19,11 +19,11 @@ struct notice *requests_notices(struct node *node, struct notice *notices);
 void requests_calls(struct node *node, struct call *calls);
 void requests_gone(struct node *node, struct notice *gone);
 /* Runs reads again whose wait for a change has ended. */
-void requests_again(struct node *node, struct call *calls);
+void requests_rerun_reads(struct node *node, struct call *calls);
 /* Submits the calls of postponed.h again. */
 void requests_retry_postponed(struct node *node);
 /* Rejects the calls that have waited too long for a leader, a session or a quorum. */
-void requests_hold(struct node *node);
+void requests_reject_overdue(struct node *node);
 void requests_refuse_all(struct node *node, enum outcome outcome, const char *detail);
 
 /* Requests or renews this node's session when that is due. */

@@ -20,22 +20,22 @@
 #include "coordd/watch/watch.h"
 
 enum {
-    TELL_MS = 250, /* The time that the API threads need to notify clients of the session's end. */
-    NODE_TELLS_MS = 2 * TELL_MS,
+    NOTIFY_MS = 250, /* The time that the API threads need to notify clients of the session's end. */
+    NODE_NOTIFY_MS = 2 * NOTIFY_MS,
     /* The low bits of a nonce identify the request. The bits above them hold the index of the entry that
      * opened the previous session. */
-    CHANCE_BITS = 24
+    RANDOM_BITS = 24
 };
 
 static uint64_t nonce_after(uint64_t session)
 {
-    uint64_t chance = random_number() % ((uint64_t)1 << CHANCE_BITS);
-    return session >> LEASE_ENTRY_BITS << CHANCE_BITS | chance | 1;
+    uint64_t random_bits = random_number() % ((uint64_t)1 << RANDOM_BITS);
+    return session >> LEASE_ENTRY_BITS << RANDOM_BITS | random_bits | 1;
 }
 
 bool session_follows(uint64_t nonce, uint64_t session)
 {
-    return ((session >> LEASE_ENTRY_BITS << CHANCE_BITS) ^ nonce) >> CHANCE_BITS == 0;
+    return ((session >> LEASE_ENTRY_BITS << RANDOM_BITS) ^ nonce) >> RANDOM_BITS == 0;
 }
 
 /* The TTL counts from the first request, because the leader cannot open the session any earlier. */
@@ -90,14 +90,15 @@ void session_renewed(struct node *node, uint64_t session, uint64_t until_ms)
 /* The node ends the streams first. The API threads end them a little later if the node has not done so. */
 void session_publish(struct node *node)
 {
-    uint64_t until_ms = node->request.session.id ? node->request.session.until_ms - NODE_TELLS_MS : 0;
-    uint64_t held_until_ms = MUTANT(146) ? UINT64_MAX : until_ms ? until_ms + TELL_MS : 0;
-    bool sure = node->saved_ms < until_ms; /* The save may have taken long, so now_ms would be too early. */
+    uint64_t until_ms = node->request.session.id ? node->request.session.until_ms - NODE_NOTIFY_MS : 0;
+    uint64_t held_until_ms = MUTANT(146) ? UINT64_MAX : until_ms ? until_ms + NOTIFY_MS : 0;
+    bool is_valid =
+        node->saved_ms < until_ms; /* The save may have taken long, so now_ms would be too early. */
     if (node->request.session.id != node->request.session.published)
         /* The session may have been opened long ago, so it is renewed immediately. */
         node->request.session.renewed_ms = 0;
     node->request.session.published = node->request.session.id;
-    if (watches_session(node->watches, sure ? node->request.session.id : 0, until_ms))
+    if (watches_session(node->watches, is_valid ? node->request.session.id : 0, until_ms))
         /* Delay the request for the next session, so that the clients of the ended streams are notified
          * first. */
         node->request.session.requested_ms = node->saved_ms;
