@@ -22,7 +22,7 @@
 /* The simulator defines smaller values, so that its short runs reach these limits. */
 #ifndef KEPT_ENTRIES
 #define KEPT_ENTRIES 1024 /* Applied entries that stay in memory for members that are a little behind. */
-#define APPEND_BYTES_MAX (1024 * 1024) /* The size of the entries in one Raft message. */
+#define APPEND_BYTES_MAX ((size_t)1024 * 1024) /* The size of the entries in one Raft message. */
 #endif
 
 struct node {

@@ -255,6 +255,7 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_RESTORED] = &restored_record,
         [WIRE_RELAYED_INCARNATION] = &relayed_incarnation_record,
     };
+    // NOLINTNEXTLINE(bugprone-sizeof-expression): the elements of the array are pointers
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;
 }
 

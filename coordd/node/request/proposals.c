@@ -424,6 +424,7 @@ void proposals_free(struct node *node)
 {
     struct proposal *heads[] = {&node->request.proposals.queued, &node->request.proposals.sent};
     for (size_t i = 0; i < 2; i++)
+        // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): drop unlinks a proposal before it frees it
         while (heads[i]->next && heads[i]->next != heads[i]) drop(node, heads[i]->next);
     map_free(&node->request.proposals.by_number);
 }
