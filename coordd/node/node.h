@@ -20,10 +20,9 @@ struct node_settings {
     struct figures *figures; /* The counters for /metrics, or NULL if they are not wanted. */
     /* The following strings are NULL if they are not set. */
     const char *peer_listen, *advertise_peer; /* HOST:PORT */
-    const char
-        /* "n1=HOST:PORT,n2=HOST:PORT". It bootstraps the cluster, and on later starts it locates the
-         * members. */
-        *initial_cluster;
+    /* "n1=HOST:PORT,n2=HOST:PORT". It bootstraps the cluster, and on later starts it locates the
+     * members. */
+    const char *initial_cluster;
     /* The HOST:PORT of a member. The node joins its cluster, and on later starts uses it to find the
      * cluster. */
     const char *join;

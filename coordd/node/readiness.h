@@ -8,10 +8,9 @@
 struct node;
 
 struct readiness {
-    uint64_t oldest,
-        /* The number of the oldest command in flight, and since when it has been the oldest; 0 if there is
-         * none. */
-        oldest_since_ms;
+    /* The number of the oldest command in flight, and since when it has been the oldest; 0 if there is
+     * none. */
+    uint64_t oldest, oldest_since_ms;
     uint64_t following_since_ms; /* Since when a leader has been reachable; 0 if none is. */
     bool stalled;
 };

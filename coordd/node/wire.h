@@ -73,10 +73,9 @@ struct wire_read_index {
     uint64_t number;
     bool renews;
     struct list leases; /* uint64_t */
-    struct list
-        /* struct slice: the member's heartbeat note for each lease (struct heartbeat_note), or an empty
-         * list. */
-        notes;
+    /* struct slice: the member's heartbeat note for each lease (struct heartbeat_note), or an empty
+     * list. */
+    struct list notes;
 };
 
 /* A quorum has confirmed a read round that began after the request arrived. `index` is at least the commit
@@ -144,10 +143,9 @@ struct wire_digest {
 
 struct wire_incarnation {
     struct incarnation newest; /* The sender's newest incarnation; the ID is 0 if it has begun none yet. */
-    struct incarnation
-        /* The sender's newest incarnation that the receiver has reported knowing. The sender's data
-         * contains it. */
-        past;
+    /* The sender's newest incarnation that the receiver has reported knowing. The sender's data
+     * contains it. */
+    struct incarnation past;
     struct incarnation known; /* The receiver's newest incarnation that the sender knows. */
     struct list voters;       /* uint64_t: the voters in the sender's configuration. */
 };
@@ -169,8 +167,8 @@ struct wire_founding {
 };
 
 struct wire_restored {
-    uint64_t first_index, index, term,
-        time_ms;        /* The fields of struct restore_origin; all are 0 if the data directory is empty. */
+    /* The fields of struct restore_origin; all are 0 if the data directory is empty. */
+    uint64_t first_index, index, term, time_ms;
     struct slice names; /* As in struct wire_founding; empty without --initial-cluster. */
 };
 

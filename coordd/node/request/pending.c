@@ -62,7 +62,7 @@ void pending_wall_time(struct pending *pending, uint64_t ahead_ms)
 
 /* --- remaining TTLs in responses --- */
 
-/* The state of a pass over the leases that a response names, in their order in the response. */
+/* The state of an iteration over the leases that a response names, in their order in the response. */
 struct lease_walk {
     const struct pending *pending;
     const struct lease_change *changes;

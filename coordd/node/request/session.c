@@ -92,15 +92,14 @@ void session_publish(struct node *node)
 {
     uint64_t until_ms = node->request.session.id ? node->request.session.until_ms - NODE_NOTIFY_MS : 0;
     uint64_t held_until_ms = MUTANT(146) ? UINT64_MAX : until_ms ? until_ms + NOTIFY_MS : 0;
-    bool is_valid =
-        node->saved_ms < until_ms; /* The save may have taken long, so now_ms would be too early. */
-    if (node->request.session.id != node->request.session.published)
-        /* The session may have been opened long ago, so it is renewed immediately. */
-        node->request.session.renewed_ms = 0;
+    /* The save may have taken long, so now_ms would be too early. */
+    bool is_valid = node->saved_ms < until_ms;
+    /* The session may have been opened long ago, so it is renewed immediately. */
+    if (node->request.session.id != node->request.session.published) node->request.session.renewed_ms = 0;
     node->request.session.published = node->request.session.id;
+    /* Delay the request for the next session, so that the clients of the ended streams are notified
+     * first. */
     if (watches_session(node->watches, is_valid ? node->request.session.id : 0, until_ms))
-        /* Delay the request for the next session, so that the clients of the ended streams are notified
-         * first. */
         node->request.session.requested_ms = node->saved_ms;
     if (node->view.held_until_ms == held_until_ms) return;
     node->view.held_until_ms = held_until_ms;
