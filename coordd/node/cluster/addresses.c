@@ -1,7 +1,7 @@
-/* Where the members are. The configuration says it of all of them, and the leader keeps it right; but when
- * too many have come back at other addresses there is no leader. So each node also dials what it knows beside
- * the configuration: what its command line says, what a member said itself when it greeted, and what another
- * one was told so. Only what a member says itself goes into the configuration. */
+/* Raft's configuration has the address of every member, and the leader keeps it up to date. But when too
+ * many members have come back at different addresses, there is no leader. So each node also dials the
+ * addresses that it knows from other sources: its command line, a member's own greeting, and greetings
+ * that other members relay. Only an address that a member advertises itself goes into the configuration. */
 #include "coordd/node/cluster/addresses.h"
 
 #include "base/json_read.h"
@@ -66,7 +66,7 @@ bool addresses_read(struct node *node, char *error, size_t error_size)
 {
     if (read_flags(node, error, error_size)) return true;
     if (datadir_fresh(node->directory)) return false;
-    /* Version 0.1.0 looked at neither flag once there were data. */
+    /* Released versions at feature level 1 ignored both flags once there was data, so this is not fatal. */
     LOG(WARN, "the node starts with what it has: a flag cannot be read", {"why", error});
     node_ignore_cluster_flags(node);
     node->cluster.addresses.named = (struct raft_config){0};
@@ -81,7 +81,7 @@ const char *addresses_named(const struct node *node, const char *name)
     return NULL;
 }
 
-/* --- what is heard --- */
+/* --- addresses learned from peers --- */
 
 static const struct known_address *known(const struct node *node, uint64_t member)
 {
@@ -96,7 +96,8 @@ const char *addresses_advertised(const struct node *node, uint64_t member)
     return heard ? heard->advertised : "";
 }
 
-/* The place for what is known of that member; NULL: it is none. */
+/* Returns the slot for another member, and assigns one if necessary. Returns NULL for this node and for
+ * non-members. */
 static struct known_address *place_of(struct node *node, uint64_t member)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
@@ -112,8 +113,8 @@ static struct known_address *place_of(struct node *node, uint64_t member)
     return place;
 }
 
-/* The configuration had what a member said here, and has another address now: it has moved since, and said so
- * to another node. */
+/* If the configuration used to have the address that a member advertised to this node, and now has a
+ * different one, the member has moved since and told another node. The advertised address is then stale. */
 static void forget_old(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
@@ -151,8 +152,9 @@ void addresses_receive(struct node *node, const struct wire_addresses *moved)
     }
 }
 
-/* Members that have moved say so to whom they reach: the others may need it to find each other. Only of those
- * that are linked now, so that nothing old goes round; nothing once the configuration is right. */
+/* A member that has moved tells only the nodes that it reaches, and the others may need its address to
+ * find it. Only the addresses of connected members are relayed, so that stale ones do not circulate.
+ * Nothing is sent once the configuration is correct. */
 void addresses_broadcast(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
@@ -172,7 +174,7 @@ void addresses_broadcast(struct node *node)
             node_send(node, config->members[i].node, WIRE_ADDRESSES, &moved);
 }
 
-/* --- whom to dial --- */
+/* --- addresses to dial --- */
 
 static size_t add(struct peers_target *targets, size_t count, uint64_t node, const char *address)
 {
@@ -183,7 +185,8 @@ static size_t add(struct peers_target *targets, size_t count, uint64_t node, con
     return count + 1;
 }
 
-/* Whoever lives at --join may know where the others are, when they are not found where they were. */
+/* When no leader has been found for a while, the node at --join may know the current addresses of the
+ * members. */
 static bool seeks(const struct node *node)
 {
     return node->settings.join && node->leader.unknown_since_ms &&
@@ -200,8 +203,8 @@ bool addresses_changed(struct node *node)
     return changed;
 }
 
-/* Who was added, and has moved before it had any entry, knows no member by name, and nobody knows where it
- * is. */
+/* Adds the addresses of --initial-cluster. A node that was added, and moved before it received any entry,
+ * needs them: it knows no member, and no member knows its address. */
 static size_t add_named(const struct node *node, struct peers_target *targets)
 {
     const struct raft_config *named = &node->cluster.addresses.named;

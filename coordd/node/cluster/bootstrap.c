@@ -1,23 +1,25 @@
-/* A node whose data directory is empty: it founds a cluster with others (--initial-cluster), or enters one
- * that is there, by either flag.
+/* A node with an empty data directory either bootstraps a new cluster together with other nodes
+ * (--initial-cluster), or joins an existing cluster (--initial-cluster or --join).
  *
- * Founding: all greet each other. One of them, once it knows the ids of all, makes the cluster's id and the
- * bootstrap configuration, and its log with it; every other takes them from whoever has them. It is the one
- * whose name is least, in whatever order they are given. Version 0.1.0 takes the first named, and says
- * nothing of it: while one of them is of that version, so do the others. So that there are never two, nobody
- * founds a cluster before each of the newer ones has said that it knows the same members, and is not about to
- * do it.
+ * Bootstrapping. The nodes of --initial-cluster greet each other. When one of them, the founder, knows the
+ * IDs of all, it creates the cluster ID, the bootstrap configuration and its log. Every other node adopts
+ * the ID and the configuration from any node that has them. These rules prevent a second cluster:
  *
- * All of them may have lost their disks, while others that joined later live and have the data. Nobody here
- * knows those; but they go on calling the members that they miss, each at least every LISTEN_MS, and whoever
- * has no cluster is told of theirs. So each founder listens for so long, and says so, before one of them
- * founds the cluster. Version 0.1.0 does not wait: a newer node enters what it has made only after listening,
- * too.
+ * 1. The founder is the node whose name sorts first, regardless of the order of the list. A node that
+ *    supports only feature level 1 (a legacy node) picks the first node of the list instead, and does not
+ *    announce its choice. If there is a legacy node among them, the others follow its rule.
+ * 2. The founder waits until each node that is not a legacy node has reported that it has the same list of
+ *    names and is not about to bootstrap the cluster itself.
+ * 3. All named nodes may have lost their disks while members that joined later are alive and have the
+ *    data. The empty nodes do not know those members. But each member dials its missing peers at least
+ *    every LISTEN_MS, and tells a node without a cluster about its own. So every named node listens for
+ *    that long, and reports that it found no live cluster, before the founder proceeds. A legacy node does
+ *    not wait, so a newer node also listens before it enters a cluster that was bootstrapped with it.
  *
- * Entering: it asks to be added, and begins as a learner. When the cluster has a member of its name with
- * another id, that one's disk was lost, or it is elsewhere. This node never votes as who it was: the leader
- * removes the old id when it does not hear it any more (cluster_admin.c). Whoever is alive is not replaced.
- */
+ * Joining. The node asks to be added, and starts as a learner. If the cluster has a member with the same
+ * name and a different ID, that member has lost its disk or is running elsewhere. This node never votes
+ * under the old ID. The leader replaces the old member once it has become unreachable (cluster_admin.c),
+ * and never replaces a member that it can reach. */
 #include "coordd/node/cluster/bootstrap.h"
 
 #include "base/memory.h"
@@ -44,35 +46,36 @@
 
 enum {
     TURN_MS = 200,
-    LISTEN_MS = 2000, /* a dial without an answer takes 1000 ms, the longest pause before the next one 500 */
+    /* An unanswered dial takes 1000 ms, and the pause before the next one is at most 500 ms. */
+    LISTEN_MS = 2000,
     ASK_MS = 1000,
     LOG_MS = 10000,
     FOUNDING_LEVEL = 2,
     NAMES_SIZE = 512
 };
 
-struct founder {    /* one of --initial-cluster, as it greeted */
-    uint64_t node;  /* 0: it has not, or it has a cluster */
-    uint64_t level; /* the most that it can do; 0: not known */
-    bool was_empty; /* it greeted without a cluster: what it had before is lost */
-    bool said;      /* struct wire_founding: */
+struct founder {    /* What is known about another node of --initial-cluster. */
+    uint64_t node;  /* 0 if the node has not greeted, or if it belongs to a cluster. */
+    uint64_t level; /* The highest feature level that it supports; 0 if unknown. */
+    bool was_empty; /* It has greeted without a cluster, so any earlier data of it is lost. */
+    bool said;      /* It has sent a struct wire_founding, which the fields below hold. */
     bool alone;
     char names[NAMES_SIZE], whom[RAFT_NAME_SIZE];
 };
 
 struct bootstrap {
-    struct restored *restored;                /* NULL: the data directory is empty */
-    struct founder founders[RAFT_VOTERS_MAX]; /* as in addresses.named */
-    uint64_t listened_ms;                     /* for how long members of a cluster could call this node */
-    struct raft_config cluster;               /* which is there already; no members: none is known */
-    uint64_t member;                          /* somebody who is in it */
-    uint64_t untold;    /* somebody who is in a cluster, and has not said yet in which */
-    uint64_t neighbour; /* the same, living at an address of --initial-cluster */
-    uint64_t founded;   /* the cluster that another one has founded with this node; 0: none */
+    struct restored *restored;                /* NULL if the data directory is empty. */
+    struct founder founders[RAFT_VOTERS_MAX]; /* Parallel to addresses.named. */
+    uint64_t listened_ms; /* How long the members of an existing cluster have had to connect to this node. */
+    struct raft_config cluster; /* The configuration of an existing cluster; empty if none is known. */
+    uint64_t member;            /* The last peer that greeted as a member of a cluster. */
+    uint64_t untold;            /* The same peer, until it has sent its configuration; then 0. */
+    uint64_t neighbour;         /* The last such peer whose address is in --initial-cluster. */
+    uint64_t founded; /* The ID of a cluster that another node has bootstrapped with this one, or 0. */
     struct raft_config founding;
-    bool has_old;              /* members of version 0.1.0 */
-    bool differ;               /* the lists of --initial-cluster */
-    char whom[RAFT_NAME_SIZE]; /* as the others were last told */
+    bool has_old;              /* The existing cluster has members that support only feature level 1. */
+    bool differ;               /* Another node has reported a different --initial-cluster. */
+    char whom[RAFT_NAME_SIZE]; /* This and `alone` are what this node last announced. */
     bool alone;
     uint64_t asked_ms, said_ms, told_ms;
     size_t asked;
@@ -120,7 +123,7 @@ static bool is_self(const struct node *node, const char *name)
     return strcmp(name, node->identity.name) == 0;
 }
 
-/* The member of this node's name in the cluster that is there, or NULL. */
+/* Returns the member of the existing cluster that has this node's name, or NULL. */
 static const struct raft_member *namesake(const struct node *node)
 {
     const struct raft_config *cluster = &node->cluster.bootstrap->cluster;
@@ -129,7 +132,7 @@ static const struct raft_member *namesake(const struct node *node)
     return NULL;
 }
 
-/* --- who founds --- */
+/* --- choosing the founder --- */
 
 static int compare_names(const void *a, const void *b)
 {
@@ -156,7 +159,7 @@ static const char *least_name(const struct raft_config *named)
     return least;
 }
 
-/* NULL: somebody has not greeted. */
+/* Returns the name of the founder, or NULL if a named node has not greeted yet. */
 static const char *founder(const struct node *node)
 {
     const struct raft_config *named = &node->cluster.addresses.named;
@@ -170,7 +173,9 @@ static const char *founder(const struct node *node)
     return old ? named->members[0].name : least_name(named);
 }
 
-/* Whom this node lets do it. Who could do it by neither rule lets anybody. */
+/* Returns the name of the node that this node allows to bootstrap the cluster. A node that neither rule
+ * could choose returns "", which allows any node. A possible founder names itself until it knows the
+ * choice. */
 static const char *whom(const struct node *node)
 {
     const struct raft_config *named = &node->cluster.addresses.named;
@@ -195,7 +200,8 @@ static struct founder *founder_named(const struct node *node, const char *name)
     return NULL;
 }
 
-/* Some member has its data, or may have them and come back: all but those that are here without. */
+/* Whether a member of an existing cluster has its data, or may have it and come back. This is assumed of
+ * every other member, except for those that have greeted this node with an empty data directory. */
 static bool cluster_lives(const struct node *node)
 {
     const struct raft_config *cluster = &node->cluster.bootstrap->cluster;
@@ -246,7 +252,7 @@ static void say_whom(struct node *node)
             node_send(node, bootstrap->founders[i].node, WIRE_FOUNDING, &founding);
 }
 
-/* --- while it waits --- */
+/* --- waiting for a cluster --- */
 
 static size_t add_target(struct peers_target *targets, size_t count, uint64_t node, const char *address)
 {
@@ -256,8 +262,8 @@ static size_t add_target(struct peers_target *targets, size_t count, uint64_t no
     return count + 1;
 }
 
-/* Who was named, whoever lives there now; and the members of the cluster where they are said to be, also the
- * one of this node's name: it may be alive. */
+/* Dials the addresses in the flags, whichever node is there now, and the members of the existing cluster
+ * at their configured addresses. This includes the member with this node's name, because it may be alive. */
 static void follow(struct node *node)
 {
     const struct raft_config *named = &node->cluster.addresses.named,
@@ -393,20 +399,22 @@ static void found(struct node *node)
     members_founded(node);
 }
 
-/* The cluster is there without this node, which asks to be added from now on. */
+/* Records a cluster that exists without this node. From now on the node asks to be added to it. */
 static void know_cluster(struct node *node, uint64_t from, const struct raft_config *config)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     bool known = node->settings.join != NULL;
     for (size_t i = 0; i < config->member_count; i++)
         known |= addresses_named(node, config->members[i].name) != NULL;
-    if (!known && from != bootstrap->neighbour) return; /* of whoever had this node's address before */
+    /* That cluster is dialing a previous user of this node's address. */
+    if (!known && from != bootstrap->neighbour) return;
     if (!known) {
         LOG(ERROR, "refused to start: another cluster lives at the addresses of --initial-cluster",
             {"why", "it has no member that is named there"}, {"name", node->identity.name});
         _exit(1);
     }
-    if (!bootstrap->cluster.member_count) bootstrap->told_ms = 0; /* it waits for something else now */
+    /* Log the new reason for waiting immediately. */
+    if (!bootstrap->cluster.member_count) bootstrap->told_ms = 0;
     bootstrap->cluster = *config;
 }
 
@@ -427,7 +435,7 @@ static void take_founded(struct node *node, uint64_t from, const struct wire_fou
     }
 }
 
-/* --- what the others say --- */
+/* --- frames from other nodes --- */
 
 static bool is_named_there(const struct node *node, const char *address)
 {
@@ -466,7 +474,7 @@ static void take_founding(struct node *node, uint64_t from, const struct wire_fo
         snprintf(other->whom, sizeof other->whom, "%.*s", SLICE_ARGS(founding->founder));
         if (strcmp(other->names, names) == 0 || bootstrap->differ) continue;
         bootstrap->differ = true;
-        bootstrap->told_ms = 0; /* that is worth a line at once */
+        bootstrap->told_ms = 0; /* Log the mismatch immediately. */
     }
 }
 
@@ -492,9 +500,9 @@ static void take_frame(struct node *node, const struct peer_frame *frame)
     }
 }
 
-/* --- being added --- */
+/* --- joining --- */
 
-/* Two nodes of one name: whoever came second gives way. */
+/* If two running nodes have the same name, the one that came second exits. */
 static void check_namesake(const struct node *node)
 {
     const struct raft_member *old = namesake(node);
@@ -506,7 +514,7 @@ static void check_namesake(const struct node *node)
     _exit(1);
 }
 
-/* One member after the other, as far as they are linked. */
+/* Picks the connected members in rotation. */
 static uint64_t next_member(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
@@ -526,11 +534,13 @@ static void ask_to_join(struct node *node)
     bootstrap->asked_ms = node->now_ms;
     struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers))};
     uint64_t member = next_member(node);
-    levels_send(node, member); /* whether it may */
+    /* The member checks this node's feature level before it accepts the request. */
+    levels_send(node, member);
     node_send(node, member, WIRE_JOIN, &join);
 }
 
-/* A node that discards its copy reconnects, so that it learns about the others as any empty node does. */
+/* A node that discards its restored copy reconnects, so that it learns about the others as any empty node
+ * does. */
 static void tend_restored(struct node *node, uint64_t elapsed_ms)
 {
     char names[NAMES_SIZE], error[512] = "";
@@ -547,7 +557,8 @@ static void tend_restored(struct node *node, uint64_t elapsed_ms)
     peers_identify(node->peers, 0);
 }
 
-/* Not while the process was stopped. */
+/* A turn counts for at most TURN_MS, so time during which the process was suspended does not count as
+ * listening. */
 static void listen(struct node *node, uint64_t now_ms)
 {
     uint64_t time_ms = now_ms - node->now_ms;
@@ -555,7 +566,6 @@ static void listen(struct node *node, uint64_t now_ms)
     node_set_time(node, now_ms);
 }
 
-/* A turn of a node without a cluster. */
 bool bootstrap_turn(struct node *node)
 {
     follow(node);
@@ -573,7 +583,7 @@ bool bootstrap_turn(struct node *node)
         enter(node, node->cluster.bootstrap->founded, &node->cluster.bootstrap->founding);
     struct mail mail = mailbox_take(node->settings.mailbox, PROPOSED_BYTES_MAX);
     take_notices(node, mail.notices);
-    if (!node->cluster.bootstrap) { /* it is a member since a moment ago */
+    if (!node->cluster.bootstrap) { /* The node has become a member in this turn. */
         node_publish_state(node);
         requests_calls(node, mail.calls);
         return !node->stopped;

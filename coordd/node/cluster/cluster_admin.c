@@ -1,5 +1,5 @@
-/* Operations on the cluster itself: the leader does them, other nodes pass them on to it and bring the answer
- * back. A change of members is answered once its entry is applied here. */
+/* The leader runs the operations on the cluster itself. Other nodes forward them to the leader and relay
+ * its response. The response to a membership change is sent when its entry has been applied. */
 #include "coordd/node/cluster/cluster_admin.h"
 
 #include "base/memory.h"
@@ -18,7 +18,7 @@
 
 #include <stdlib.h>
 
-/* --- answering --- */
+/* --- responses --- */
 
 static void answer(struct node *node, const struct cluster_request *call, enum outcome outcome,
                    const void *result, const char *detail)
@@ -55,7 +55,7 @@ static void keep(struct node *node, struct cluster_request call)
     node->cluster.admin.first = kept;
 }
 
-/* --- looking --- */
+/* --- queries --- */
 
 static void view(struct node *node, const struct cluster_request *call)
 {
@@ -74,7 +74,7 @@ static void can_stop(struct node *node, const struct cluster_request *call)
         answer(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
 }
 
-/* --- changing --- */
+/* --- membership changes and leadership transfers --- */
 
 static void refuse(struct node *node, const struct cluster_request *call, enum raft_refusal why)
 {
@@ -124,17 +124,18 @@ static void change(struct node *node, struct cluster_request call, const struct 
         {"node", log_hex(call.member.node)}, {"index", log_number(call.index)});
     if (call.removes && call.member.node == node->identity.node)
         journal_writer_self_removal(node, &call.member, call.call);
-    node_refresh_status(node); /* others of this turn look at it */
+    node_refresh_status(node); /* Later requests in this turn must see the change. */
     keep(node, call);
 }
 
-/* The configuration in force is committed, and its change applied here. */
+/* Whether the configuration in force is committed and applied on this node. */
 static bool is_settled(const struct node *node)
 {
     return node->status.change_index <= node->apply.index;
 }
 
-/* What is asked for is so already; but nothing is said of what is not committed yet. */
+/* Responds to a request for a change that is already in effect. It reports success only if the
+ * configuration is committed. */
 static void answer_so(struct node *node, struct cluster_request call)
 {
     if (!is_settled(node)) {
@@ -163,13 +164,13 @@ static void take_away(struct node *node, struct cluster_request call, struct raf
     change(node, call, &next);
 }
 
-/* A node with an empty directory that asks for itself, not an operator. */
+/* Whether the request comes from an empty node that wants to join, and not from an operator. */
 static bool asks_for_itself(const struct cluster_request *call)
 {
     return !call->call && !call->from;
 }
 
-/* Without a link for so long that it was not just interrupted. */
+/* Whether the member has been disconnected for longer than a brief interruption. */
 static bool is_gone(const struct node *node, uint64_t member)
 {
     struct peer_link_state link = peers_state(node->peers, member);
@@ -189,8 +190,9 @@ static bool read_new(const struct cluster_add_args *args, struct raft_member *me
     return true;
 }
 
-/* A member's disk was lost, and its machine is back under its name. One change takes the old id away for good
- * and brings the new one, as an observer if the old one was: whoever leads later need not remember it. */
+/* Replaces a member that has lost its disk by the empty node that has come back under its name. A single
+ * change removes the old ID permanently and adds the new one, as an observer if the old member was one. A
+ * later leader therefore has no half-finished replacement to remember. */
 static void replace(struct node *node, struct cluster_request call, struct raft_config next, size_t place)
 {
     struct raft_member *member = &next.members[place];
@@ -217,13 +219,14 @@ static void add(struct node *node, struct cluster_request call)
         const struct raft_member *each = &next.members[i];
         bool named = strcmp(each->name, member->name) == 0;
         bool there = strcmp(each->address, member->address) == 0;
-        if (each->node == member->node && named) { /* asked twice */
+        if (each->node == member->node && named) { /* The request is a retry. */
             call.member = *each;
             answer_so(node, call);
             return;
         }
         if (named && itself) place = i;
-        bool gives_way = itself && (named || is_gone(node, each->node)); /* with its name and address */
+        /* A joining node may take the name of an old member, and the address of one that is unreachable. */
+        bool gives_way = itself && (named || is_gone(node, each->node));
         if (each->node == member->node || (!gives_way && (named || there))) {
             answer(node, &call, OUTCOME_MEMBER_EXISTS, NULL,
                    "remove the old member first (DELETE /v1/cluster/members/NAME)");
@@ -305,7 +308,7 @@ static void perform(struct node *node, struct cluster_request call)
         change_named(node, call);
 }
 
-/* --- passing on --- */
+/* --- forwarding --- */
 
 static void forward(struct node *node, struct cluster_request *call)
 {
@@ -330,7 +333,7 @@ static void take(struct node *node, struct cluster_request call)
     if (node->leader.term) {
         perform(node, call);
     } else if (!leader && call.operation == operation_cluster_get) {
-        view(node, &call); /* what this node knows by itself */
+        view(node, &call); /* Without a leader, report this node's own view. */
     } else if (call.call) {
         call.number = ++node->cluster.admin.last_number;
         if (leader) forward(node, &call);
@@ -373,7 +376,7 @@ void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_c
         answer(node, &call, OUTCOME_NO_LEADER, NULL, "");
 }
 
-/* --- ends --- */
+/* --- completing requests --- */
 
 static void drop(struct cluster_request **at)
 {
@@ -419,7 +422,7 @@ void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
     }
 }
 
-/* True when it is over. */
+/* Returns true when the transfer has ended and the response is sent. */
 static bool tend_transfer(struct node *node, const struct cluster_request *call)
 {
     uint64_t leader = node->status.leader;
@@ -434,7 +437,8 @@ static bool tend_transfer(struct node *node, const struct cluster_request *call)
     return over;
 }
 
-/* The leader that was to remove itself may be gone before its answer is: the configuration tells. */
+/* A leader that removes itself may exit before it has sent the response, so the configuration is checked
+ * for the result. */
 static bool was_removed(struct node *node, struct cluster_request *call)
 {
     if (!call->removes || !is_settled(node) ||

@@ -58,7 +58,6 @@ static struct slice link_text(struct node *node, uint64_t id)
     return arena_printf(&node->turn, "%s", link.error[0] ? link.error : "not connected yet");
 }
 
-/* What each can do is known on every node: also where the leader does not tell it. */
 void cluster_view_add_peer_info(struct node *node, struct cluster_view *view)
 {
     struct cluster_member *members = view->members.items;

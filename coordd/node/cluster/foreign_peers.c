@@ -8,7 +8,7 @@
 #include "coordd/node/request/postponed.h"
 #include "coordd/peers/peers.h"
 
-enum { PROBE_MS = 1000 }; /* the timeout of a connection attempt */
+enum { PROBE_MS = 1000 }; /* The timeout of a connection attempt. */
 
 #define PROBLEM "peers named by --initial-cluster or --join belong to another cluster"
 
@@ -62,7 +62,7 @@ bool foreign_peers_allow_serving(const struct node *node)
     return node->cluster.foreign_peers.stage == FOREIGN_SERVING;
 }
 
-/* The operator needs these to compare the clusters and to save the data of the one that is given up. */
+/* The operator needs these calls to compare the clusters and to back up the one that will be abandoned. */
 static bool is_for_diagnosis(const struct call *call)
 {
     const struct operation *operation = call->operation;

@@ -21,16 +21,17 @@ struct node;
 enum foreign_peers_stage { FOREIGN_SERVING, FOREIGN_PROBING, FOREIGN_REFUSING };
 struct foreign_peers {
     enum foreign_peers_stage stage;
-    uint64_t dialed_ms; /* when the first connection attempts began; 0: not yet */
+    uint64_t dialed_ms; /* When the first connection attempts began; 0 before that. */
 };
 
-void foreign_peers_begin(struct node *node); /* after the peer port was opened */
+void foreign_peers_begin(struct node *node); /* Call this after the peer port has been opened. */
 
 /* Whether the peers that the flags name are to be dialed for this check. */
 bool foreign_peers_wanted(const struct node *node);
 void foreign_peers_tick(struct node *node);
 bool foreign_peers_allow_serving(const struct node *node);
-/* True if the call was taken: it is rejected, or waits for the first connection attempts. */
+/* Returns true if it has taken the call, which is then rejected or waits for the first connection
+ * attempts. */
 bool foreign_peers_hold(struct node *node, struct call *call);
 
 #endif

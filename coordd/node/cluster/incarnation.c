@@ -1,37 +1,45 @@
-/* Data that went back in time: a member whose data directory was replaced by an older copy of itself has
- * forgotten what it voted for and what it acknowledged, so it must not go on as if nothing had happened.
+/* A member whose data directory was replaced by an older copy of itself has forgotten the votes that it
+ * cast and the entries that it acknowledged. It must not take part in Raft as if nothing had happened.
  *
- * A run of a node is a part of its life, with a number and a random id (storage/incarnation_file.h). One begins with each
- * start, and another one from time to time, so that copies of a running node's disk are told apart as well.
- * The others keep on their disks the newest run that they know of each node, and tell the node of it. When
- * its own data do not have that run, they are an older copy: it stops. Otherwise the other node vouches for
- * it from then on. Of Raft it says only what these rules allow:
+ * An incarnation is a period in the life of a node, with a number and a random ID
+ * (storage/incarnation_file.h). A new one begins at each start, and also periodically, so that copies of a
+ * running node's disk are detected too. Each peer persists the newest incarnation that it knows of the
+ * node, and reports it back to the node. If the node's own data lacks that incarnation, the data is an
+ * older copy and the node exits. Otherwise that peer vouches for the node from then on.
  *
- *   Requests (for votes, with entries): a quorum of its own configuration vouches for it, itself included.
- *   Answers: a quorum of the configuration of whoever asked does, which every node tells the others. One that
- *   is no voter by that configuration always answers: nobody counts it.
+ * The node sends a Raft message only if these rules allow it:
  *
- * So the configuration that decides is always the one by which the node's word is counted. Which changes of
- * the members it has missed, and which ones are under way, does not matter:
+ * 1. It sends a request (for a vote, or with entries) only if a quorum of its own configuration vouches
+ *    for it. The node counts as vouching for itself.
+ * 2. It sends a response only if the requester vouches for it, and so does a quorum of the requester's
+ *    configuration. Every node reports its voters to its peers for this purpose. A node that is not a
+ *    voter in that configuration needs no quorum, because its response counts toward none.
  *
- *   - Nobody is kept silent. A node that can be elected is linked with a quorum of its own configuration. The
- *     members of that quorum vouch for each other, directly or through that node, and then all of them may
- *     vote for it.
- *   - No node counts whose data went back, when every quorum that it could be part of has another member that
- *     knows a run which is not in the copy. That is so when as many of the others as make a quorum know one,
- *     on disks that did not go back, and there were as many voters when the copy was made. Then nothing is
- *     lost, and no term has two leaders.
+ * The deciding configuration is therefore always the one in which the node's message is counted. It does
+ * not matter which membership changes the node has missed, or which ones are in progress. Two properties
+ * follow:
  *
- * Two voters that have no link exchange the same information through a third node. A relayed response counts
- * only if it repeats the nonce of the process that asked. So, like a frame on a direct link, it was written
- * after that process started, and cannot hide a run that its sender had learned of by then.
+ * - Liveness: the rules block no election. A node that can be elected is connected to a quorum of its own
+ *   configuration. The members of that quorum vouch for each other, directly or through that node, and
+ *   then all of them may vote for it.
+ * - Safety: a node with rolled-back data is never counted, provided that every quorum that it could be
+ *   part of has another member that knows an incarnation which the copy lacks. This holds if enough other
+ *   voters to form a quorum know such an incarnation, their own disks were not rolled back, and the number
+ *   of voters was the same when the copy was made. Then no committed entry is lost, and no term has two
+ *   leaders.
  *
- * Nobody can notice it when the copy has the newest run that the others know, or when all who are there never
- * knew a later one. Nodes of version 0.1.0 know no runs: they vouch for everybody, and everybody answers
- * them.
+ * Two voters that have no link exchange the same information through a third node. A relayed response
+ * counts only if it repeats the nonce of the requesting process. Like a frame on a direct link, it was
+ * therefore written after that process started, and cannot hide an incarnation that its sender had learned
+ * of by then.
  *
- * A copied directory beside the one it was made of is no matter of runs: the links refuse the second process
- * (peers.c). A node that is refused somewhere says nothing of Raft anywhere, and ends when that goes on. */
+ * A rollback cannot be detected if the copy contains the newest incarnation that the peers know, or if
+ * none of the reachable peers ever learned of a later one. Nodes that support only feature level 1 have no
+ * incarnations: they vouch for every node, and responses to them need no quorum.
+ *
+ * Incarnations do not cover a copied directory that runs at the same time as its original. In that case
+ * the peer links reject the second process (coordd/peers). A process that any member rejects sends no Raft
+ * messages at all, and exits if the rejection persists. */
 #include "coordd/node/cluster/incarnation.h"
 
 #include "base/mutant.h"
@@ -54,8 +62,9 @@ static const struct incarnation_report *word_of(const struct node *node, uint64_
     return NULL;
 }
 
-/* Of a member for good; else until somebody needs it, who was not heard first. There are places for all
- * members by this node's configuration and as many others. */
+/* Returns the peer's slot, and assigns one if it has none. A member never loses its slot. A free slot is
+ * used first, then that of a non-member that has not vouched, then that of any other non-member. There are
+ * slots for all members of this node's configuration and for as many other nodes. */
 static size_t place_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
@@ -80,7 +89,7 @@ static size_t place_of(struct node *node, uint64_t id)
     return place;
 }
 
-/* --- who vouches --- */
+/* --- vouching --- */
 
 static struct voters voters_of(const struct raft_config *config)
 {
@@ -97,7 +106,7 @@ static bool has(const struct voters *voters, uint64_t id)
     return false;
 }
 
-/* This node for itself, too. */
+/* This node counts as vouching for itself if it is one of the voters. */
 static bool quorum_vouches(const struct node *node, const struct voters *voters)
 {
     size_t count = has(voters, node->identity.node);
@@ -123,7 +132,7 @@ bool incarnation_may_send(const struct node *node, const struct raft_message *me
     return asker->legacy || !has(&asker->voters, node->identity.node) || quorum_vouches(node, &asker->voters);
 }
 
-/* --- this node's own runs --- */
+/* --- this node's incarnations --- */
 
 static struct wire_incarnation word_for(struct incarnation_state *state, size_t place)
 {
@@ -140,8 +149,9 @@ static void tell(struct node *node, size_t place)
     node_send(node, node->cluster.incarnation.incarnations.met[place].node, WIRE_INCARNATION, &wire);
 }
 
-/* An older copy that is started again and again must not come to have so many runs that nobody can tell any
- * more (incarnations_contain). */
+/* A new incarnation begins only when a quorum of this node's or a peer's configuration vouches for the
+ * node. Otherwise an older copy that is restarted repeatedly could accumulate so many incarnations that
+ * the rollback could no longer be detected (see incarnations_contain). */
 static bool may_begin(const struct node *node)
 {
     const struct incarnation_state *state = &node->cluster.incarnation;
@@ -156,7 +166,7 @@ static void begin(struct node *node)
     struct incarnations next = state->incarnations;
     incarnations_add(&next, random_number());
     if (!incarnation_file_save(&state->file, &next))
-        return; /* the disk is full: again when it is looked at next */
+        return; /* The disk is full, so a later tick tries again. */
     state->incarnations = next;
     state->began_ms = node->now_ms;
 }
@@ -174,9 +184,10 @@ _Noreturn static void stop_back(const struct node *node, uint64_t from, struct i
     _exit(1);
 }
 
-/* --- the others' --- */
+/* --- the incarnations of peers --- */
 
-/* The newest one that it has begun, if it has the one that is known here. */
+/* Persists the peer's newest incarnation, but only if the peer confirms that its data contains the
+ * incarnation that is currently stored here. */
 static void keep(struct node *node, size_t place, const struct wire_incarnation *report)
 {
     struct incarnation_state *state = &node->cluster.incarnation;
@@ -230,7 +241,8 @@ static void relay(struct node *node, uint64_t via, const struct wire_relayed_inc
     if (peer_info_level(node, via) >= RELAY_LEVEL) node_send(node, via, WIRE_RELAYED_INCARNATION, relayed);
 }
 
-/* The node at `place` may become leader, and then needs its voters to vouch for this node. */
+/* The peer in `slot` may become the leader, and then needs its voters to vouch for this node. So this node
+ * asks, through that peer, each of those voters to which it has no link. */
 static void ask_through(struct node *node, size_t place)
 {
     struct incarnation_state *state = &node->cluster.incarnation;
@@ -246,8 +258,8 @@ static void ask_through(struct node *node, size_t place)
     }
 }
 
-/* A node that is linked with the other end ignores the frame. It may come from a second process with the same
- * identity, which the link would have refused. */
+/* A node that has a link to the originator ignores the frame. The frame may come from a second process
+ * with the same identity, which the link would have rejected. */
 void incarnation_receive_relayed(struct node *node, uint64_t via,
                                  const struct wire_relayed_incarnation *relayed)
 {
@@ -267,9 +279,11 @@ void incarnation_receive_relayed(struct node *node, uint64_t via,
     }
 }
 
-/* --- two processes that are one node --- */
+/* --- two processes with the same identity --- */
 
-/* The one that began earlier is patient for longer: it may have lost but one link to the other. */
+/* Exits if a member keeps rejecting this process as a duplicate. A process that has already begun an
+ * incarnation waits twice as long, because it is probably the original and may have lost only one link to
+ * the duplicate. */
 static void look_for_twin(struct node *node)
 {
     struct incarnation_state *state = &node->cluster.incarnation;

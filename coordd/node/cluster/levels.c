@@ -1,10 +1,10 @@
-/* The cluster's level, as the nodes find it together (coord/level.h has what it means).
+/* The nodes negotiate the cluster feature level, which coord/level.h defines.
  *
- * Each node tells all members what it can do: when it greets or is greeted, and again from time to time,
- * since frames may be lost. A greeting makes the receiver forget what it knew of that node, which may run
- * another version by now, but for its clock. Who says nothing is of a version that knows no levels. The
- * leader raises the cluster's level to the least that a member can do, once all are linked and have said so.
- */
+ * Each node reports its highest supported level to all members. It does so after each greeting, and again
+ * periodically because frames may be lost. A greeting makes the receiver forget everything about the
+ * sender except its clock, because the sender may now run a different version. A node that reports nothing
+ * supports only level 1. When all members are connected and have reported, the leader raises the cluster's
+ * level to the lowest level among their reports. */
 #include "coordd/node/cluster/levels.h"
 
 #include "base/mutant.h"
@@ -30,7 +30,7 @@ enum { TELL_MS = 1000 };
 
 #define INSTALL "install the version that the others run"
 
-/* --- what the others can do --- */
+/* --- reports between nodes --- */
 
 void levels_send(struct node *node, uint64_t to)
 {
@@ -45,7 +45,8 @@ void levels_send(struct node *node, uint64_t to)
     struct wire_clock clock = {0};
     wall_clocks_report(heard, &clock);
     about.wall_ms = clock.wall_ms;
-    node_send(node, to, WIRE_CLOCK, &clock); /* first: the answer to what is about it says when it came */
+    /* The clock goes first, so that the reply to WIRE_ABOUT can report when it arrived. */
+    node_send(node, to, WIRE_CLOCK, &clock);
     node_send(node, to, WIRE_ABOUT, &about);
 }
 
@@ -55,7 +56,9 @@ void levels_greeted(struct node *node, uint64_t from)
     levels_send(node, from);
 }
 
-/* A version that forgot to raise its level would end the others by the first entry that they cannot read. */
+/* Exits if a majority of the voters has different operations or fields at the same level. A build that
+ * changed them without raising its level would crash the others with the first entry that they cannot
+ * read. */
 static void check_build(const struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
@@ -90,10 +93,10 @@ static void tell_all(struct node *node)
     if (!node->cluster.levels.began_ms) node->cluster.levels.began_ms = node->now_ms;
     for (size_t i = 0; i < config->member_count; i++)
         if (config->members[i].node != node->identity.node) levels_send(node, config->members[i].node);
-    digests_send(node); /* a frame may have been lost */
+    digests_send(node); /* An earlier frame may have been lost. */
 }
 
-/* --- the cluster's --- */
+/* --- the cluster's level --- */
 
 static bool is_able(const struct node *node, uint64_t id, uint64_t level)
 {
@@ -110,7 +113,8 @@ static bool all_are_able(const struct node *node, uint64_t level)
     return all || MUTANT(151);
 }
 
-/* Who is removed gets the log for a while longer, and may be able to do less than those who stay. */
+/* A removed member receives the log for a while longer, and may support a lower level than the remaining
+ * members. So the leader waits after a membership change before it raises the level. */
 static bool is_settled(struct node *node)
 {
     struct levels *levels = &node->cluster.levels;
@@ -170,7 +174,7 @@ static void follow(struct node *node, uint64_t cluster)
         {"level", log_number(cluster)});
 }
 
-/* --- requests that need more --- */
+/* --- requests that need a higher level --- */
 
 static uint64_t needed_by(const struct call *call)
 {
@@ -179,7 +183,7 @@ static uint64_t needed_by(const struct call *call)
     return guard > level ? guard : level;
 }
 
-/* The cluster's level as the one says who is furthest: this node may be behind. */
+/* Returns the highest cluster level that this node or any peer knows, because this node may be behind. */
 static uint64_t furthest(const struct node *node)
 {
     uint64_t cluster = level_of(node->rows);
@@ -189,7 +193,7 @@ static uint64_t furthest(const struct node *node)
     return cluster;
 }
 
-/* Of whom nothing was heard yet, as right after the founding. */
+/* Whether the member has not reported its level yet but may still do so, as right after the bootstrap. */
 static bool is_unknown(const struct node *node, uint64_t id)
 {
     const struct peer_info *heard = peer_info_find(node, id);
@@ -258,7 +262,7 @@ bool levels_hold_or_reject(struct node *node, struct call *call)
     return true;
 }
 
-/* It would get what nobody waits for. */
+/* If the call stayed postponed, it could later acquire something for a client that is no longer waiting. */
 void levels_client_gone(struct node *node, uint64_t number)
 {
     struct call *call = postponed_remove(node, number);
@@ -275,8 +279,7 @@ bool levels_may_join(struct node *node, uint64_t from, struct slice name)
 {
     const struct peer_info *heard = peer_info_find(node, from);
     uint64_t cluster = furthest(node);
-    if (!node->request.session.id)
-        return false; /* this node may not have heard yet at which level the cluster is */
+    if (!node->request.session.id) return false; /* This node may not know the cluster's level yet. */
     if (cluster == LEVEL_OLDEST || (heard && heard->level >= cluster)) return true;
     if (heard && heard->level)
         LOG(WARN, "a node that wants to join is not added: it can do less than the cluster",

@@ -1,6 +1,6 @@
-/* The cluster itself: the links follow the configuration, new nodes are told where they belong and old ones
- * that they were removed, members that say another address than the configuration knows are put right,
- * learners that have caught up become voters. */
+/* Keeps the peer links in line with the configuration, sends the configuration to new nodes, and notifies
+ * removed nodes. On the leader, it also records the new addresses of members and promotes learners that
+ * have caught up. */
 #include "coordd/node/cluster/members.h"
 
 #include "coordd/log.h"
@@ -12,7 +12,7 @@
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 
-/* --- what is missing --- */
+/* --- unreachable voters --- */
 
 static void add_voter(struct node *node, const struct raft_member *member, struct buffer *text,
                       size_t *reached)
@@ -50,15 +50,16 @@ const char *members_missing(struct node *node)
     return (const char *)missing.data;
 }
 
-/* --- who was removed --- */
+/* --- removed members --- */
 
 static const struct raft_member *self_in(const struct node *node, const struct raft_config *config)
 {
     return raft_config_member(config, node->identity.node);
 }
 
-/* A member that is behind does not know who was added since, so only an index beyond one's own counts: of two
- * configurations the later one tells. A node that catches up goes through configurations without itself. */
+/* A peer that is behind does not know the members that were added since, so its notice counts only if it
+ * refers to a later configuration than this node's. A new node passes through configurations without
+ * itself while it catches up, which is why `was_member` is required. */
 bool members_removed(const struct node *node)
 {
     const struct members *members = &node->cluster.members;
@@ -87,7 +88,8 @@ static void say_removed(struct node *node)
     const struct raft_config *config = raft_config_in_force(node->raft);
     uint64_t index = node->status.change_index;
     if (!members->links_set && index)
-        config = raft_config_at(node->raft, index - 1); /* right after the start */
+        /* At startup, check the previous configuration, because the newest one may have removed this node. */
+        config = raft_config_at(node->raft, index - 1);
     members->was_member |= self_in(node, config) != NULL;
     bool removed = members_removed(node);
     if (removed && !members->logged_removal)
@@ -128,7 +130,7 @@ static void follow(struct node *node)
     members->links_set = true;
 }
 
-/* --- who greets --- */
+/* --- greetings --- */
 
 static void tell_founded(struct node *node, uint64_t to)
 {
@@ -160,8 +162,9 @@ static void change(struct node *node, const struct raft_config *next, const char
         LOG(INFO, what, {"name", member->name}, {"peer", member->address}, {"node", log_hex(member->node)});
 }
 
-/* A member whose address is another one by now: after a restart elsewhere. What it said on a link that has
- * ended may be older than what the configuration has. */
+/* Returns the member's current address if it differs from the configuration, as after a restart elsewhere,
+ * or NULL. An address from a link that has since closed is ignored, because it may be older than the
+ * configuration. */
 static const char *new_address(const struct node *node, const struct raft_member *member)
 {
     bool self = member->node == node->identity.node;
@@ -191,7 +194,8 @@ static void tend_members(struct node *node)
     }
 }
 
-/* The first leader of a new cluster need not wait for the time after which an old one would be given up. */
+/* A new cluster has no previous leader to wait for, so its founder starts the first election without
+ * waiting for the election timeout. */
 static void elect_first(struct node *node)
 {
     struct members *members = &node->cluster.members;
@@ -219,7 +223,7 @@ void members_tick(struct node *node)
         tend_members(node);
 }
 
-/* --- nodes that want to be members --- */
+/* --- join requests --- */
 
 bool members_accept_join(struct node *node, uint64_t from, const struct wire_join *join)
 {

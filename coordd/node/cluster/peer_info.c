@@ -15,7 +15,8 @@ const struct peer_info *peer_info_find(const struct node *node, uint64_t id)
     return NULL;
 }
 
-/* Its place, or that of somebody who is no member. */
+/* Returns the peer's slot. If it has none, it gets a free slot or that of the non-member that greeted
+ * longest ago. */
 static struct peer_info *place_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
@@ -39,7 +40,8 @@ struct peer_info peer_info_of(const struct node *node, uint64_t id)
         return found;
     }
     const struct peer_info *heard = peer_info_find(node, id);
-    if (!heard || !peers_state(node->peers, id).up) return found; /* it may come back as another version */
+    /* A disconnected peer may come back as a different version. */
+    if (!heard || !peers_state(node->peers, id).up) return found;
     found = *heard;
     if (!found.level && node->now_ms >= found.greeted_ms + PEER_INFO_SILENT_MS) found.level = LEVEL_OLDEST;
     return found;
@@ -56,7 +58,7 @@ void peer_info_greeted(struct node *node, uint64_t id)
     struct peer_info *peer = place_of(node, id);
     struct peer_clock clock = peer->clock;
     clock.steady_ms = clock.received_ms =
-        0; /* They describe the last report, which belongs to the old link. */
+        0; /* These two describe the last report, which belongs to the old link. */
     *peer = (struct peer_info){.node = id, .greeted_ms = node->now_ms, .clock = clock};
 }
 

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 enum {
-    LISTEN_MS = 2000, /* longer than the interval at which a member redials a missing peer */
+    LISTEN_MS = 2000, /* This exceeds the interval at which a member redials a missing peer. */
     ASK_MS = 200,
     LOG_MS = 10000,
     PEERS_MAX = 2 * RAFT_MEMBERS_MAX,
@@ -22,13 +22,13 @@ struct peer {
     uint64_t node, process;
     char name[RAFT_NAME_SIZE];
     enum holding holding;
-    uint64_t first_index; /* of its restored copy */
+    uint64_t first_index; /* The first index of the peer's restored copy. */
 };
 
 struct restored {
     struct restore_origin origin;
     struct peer peers[PEERS_MAX];
-    uint64_t quiet_ms; /* for how long no member of a cluster has been connected */
+    uint64_t quiet_ms; /* How long no member of a cluster has been connected. */
     uint64_t asked_ms, logged_ms;
     char reason[REASON_SIZE];
 };
@@ -46,7 +46,7 @@ const char *restored_reason(const struct restored *restored)
     return restored->reason;
 }
 
-/* --- what the others hold --- */
+/* --- what the other nodes hold --- */
 
 static bool is_connected(const struct node *node, const struct peer *peer)
 {
@@ -94,7 +94,7 @@ void restored_take(struct node *node, struct restored *restored, const struct pe
     struct wire_restored report = {0};
     struct wire_founding founding = {0};
     if (!peer || frame->cluster || peer->holding == OTHER_CLUSTER) return;
-    /* Only empty nodes send WIRE_FOUNDING. It is all that older versions send. */
+    /* Only empty nodes send WIRE_FOUNDING, and older versions send no other report. */
     if (kind == WIRE_FOUNDING && record_decode(wire_record(kind), &founding, body, &node->turn))
         report.names = founding.names;
     else if (kind != WIRE_RESTORED || !record_decode(wire_record(kind), &report, body, &node->turn))
@@ -107,7 +107,7 @@ void restored_answer(struct node *node, const struct peer_frame *frame, const ch
 {
     struct wire_restored report = {0};
     bool good = record_decode(wire_record(WIRE_RESTORED), &report, slice_skip(frame->body, 1), &node->turn);
-    if (good && report.first_index) /* Two empty nodes must not answer each other forever. */
+    if (good && report.first_index) /* Two empty nodes must not reply to each other forever. */
         node_send(node, frame->from, WIRE_RESTORED, &(struct wire_restored){.names = slice_text(names)});
 }
 
@@ -127,10 +127,10 @@ static void ask(struct node *node, struct restored *restored, const char *names)
 /* --- the decision --- */
 
 struct survey {
-    const struct peer *conflict;       /* a node that holds something incompatible; a cluster comes first */
-    const struct peer *better;         /* the highest-ranking copy of the backup, unless it is this node's */
-    const struct raft_member *missing; /* a named node that has not reported */
-    bool copies;                       /* another node holds the same backup */
+    const struct peer *conflict; /* A node with incompatible data; a running cluster takes precedence. */
+    const struct peer *better;   /* The highest-ranking copy of the backup, unless it is this node's. */
+    const struct raft_member *missing; /* A named node that has not reported. */
+    bool copies;                       /* Another node holds the same backup. */
 };
 
 static bool outranks(const struct peer *peer, uint64_t first_index, const char *name)

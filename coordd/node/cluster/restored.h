@@ -1,18 +1,20 @@
 /* The first start of a restored data directory whose --initial-cluster names other nodes.
  *
- * `coordd restore` creates a cluster of one, and operators often run it on every member. Such a node does not
- * start its cluster yet. It greets the named nodes as a node without a cluster, and asks what they hold:
+ * `coordd restore` creates a cluster of one, and operators often run it on every member. Such a node does
+ * not start its cluster yet. It greets the named nodes as a node without a cluster, and asks what they
+ * hold:
  *
- * 1. It starts its cluster only when every other named node is connected and has an empty data directory. The
- *    others then join in the usual way. Two restored nodes that name each other cannot both satisfy this.
- * 2. It deletes its copy and becomes an empty node when every other named node is connected, each is empty or
- *    holds the same backup, and one of them ranks higher. The copy with the highest first index ranks
- * highest, because its fencing tokens are above those of the other copies. That copy is never deleted.
- * 3. It does neither until LISTEN_MS have passed without a connection to a member of any cluster. Members of
- *    the old cluster that are not named make themselves known in that time, as in bootstrap.c.
+ * 1. It starts its cluster only when every other named node is connected and has an empty data directory.
+ *    The others then join in the usual way. Two restored nodes that name each other cannot both satisfy
+ *    this.
+ * 2. It deletes its copy and becomes an empty node when every other named node is connected, each is empty
+ *    or holds the same backup, and one of them ranks higher. The copy with the highest first index ranks
+ *    highest, because its fencing tokens are above those of the other copies. That copy is never deleted.
+ * 3. It does neither until LISTEN_MS have passed without a connection to a member of any cluster. Members
+ *    of the old cluster that are not named make themselves known in that time, as in bootstrap.c.
  *
- * A majority of the named nodes would not be enough: two restored nodes could both count the same empty one.
- * Nothing of this is persisted but the deletion, so a node that restarts simply begins again. */
+ * A majority of the named nodes would not be enough: two restored nodes could both count the same empty
+ * one. Only the deletion is persisted, so a node that restarts simply begins again. */
 #ifndef COORDD_NODE_CLUSTER_RESTORED_H
 #define COORDD_NODE_CLUSTER_RESTORED_H
 
@@ -23,7 +25,7 @@
 struct node;
 struct restored;
 
-struct restored *restored_new(const struct restore_origin *origin); /* released with free() */
+struct restored *restored_new(const struct restore_origin *origin); /* Release the result with free(). */
 /* Handles a frame or a greeting. `names` is this node's --initial-cluster, as in struct wire_founding. */
 void restored_take(struct node *node, struct restored *restored, const struct peer_frame *frame,
                    const char *names);
@@ -34,7 +36,7 @@ enum restored_step { RESTORED_WAIT, RESTORED_START, RESTORED_DISCARD };
 /* Call once in each turn, with the time for which the process has been running since the previous call. */
 enum restored_step restored_turn(struct node *node, struct restored *restored, const char *names,
                                  uint64_t elapsed_ms);
-/* What the node waits for and what the operator can do about it. */
+/* Describes what the node is waiting for and what the operator can do about it. */
 const char *restored_reason(const struct restored *restored);
 
 #endif

@@ -1,7 +1,7 @@
-/* Backups: a client asks for all that there is. Its call is answered like a read; then a thread writes a
- * snapshot of a committed state that has as much as that read saw, and its file is handed to the api thread.
- * One after the other. The node keeps a descriptor of each file that is being sent: the room is the node's,
- * and it takes it back when the disk runs full. */
+/* A backup request is first processed like a read. Then a thread writes a snapshot of a committed state
+ * that includes everything which that read would see, and the file is passed to the API thread. Backups
+ * are written one at a time. The node keeps a descriptor of each file that is being sent, so that it can
+ * reclaim the space when the disk fills up. */
 #include "coordd/node/disk/backups.h"
 
 #include "base/memory.h"
@@ -18,9 +18,9 @@
 #include <stdlib.h>
 
 enum {
-    LOOK_MS = 10, /* whether it is written, or the next one may begin */
-    /* Of the disk, left to the log and the state: with less than two segments it counts as full, and some
-     * megabytes may be written between two looks. */
+    LOOK_MS = 10, /* How often to check whether the backup is written or the next one can begin. */
+    /* The disk space that is reserved for the log and the state. The disk counts as full below two
+     * segments, and a few megabytes may be written between two checks. */
     SPARE_BYTES = 5 * RAFTLOG_SEGMENT_BYTES / 2,
 };
 
@@ -28,7 +28,7 @@ bool backups_take(struct node *node, struct call *call)
 {
     struct call **end = &node->disk.backups.first;
     if (call->operation != operation_backup || call->min_revision > node->apply.index) return false;
-    if (call->last_look) { /* its client is gone */
+    if (call->last_look) { /* The client has disconnected. */
         pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
         return true;
     }
@@ -48,7 +48,7 @@ static void end(struct node *node)
     node->disk.backups.unwanted = false;
 }
 
-/* Without waiting for its thread: follow() ends it. */
+/* Does not wait for the snapshot's thread. poll_snapshot frees the snapshot when that thread has stopped. */
 static void let_go(struct node *node)
 {
     if (!node->disk.backups.snapshot) return;
@@ -77,7 +77,7 @@ static void refuse_full(struct node *node, const char *why)
            "a backup is written to the disk of the data directory first; make room there");
 }
 
-/* Also as long as its client takes it, the node must be able to write. */
+/* The node must remain able to write, also while the client downloads the backup. */
 static bool has_room(const struct node *node, uint64_t bytes)
 {
     int64_t left = disk_free_bytes(node->settings.data_dir);
@@ -99,7 +99,7 @@ static void begin(struct node *node)
         !has_room(node, space.file_bytes - space.free_bytes))
         refuse_full(node, "the disk has no room for it beside the log and the state");
     else if (state_committed(node->contents.state).applied < node->disk.backups.first->revision)
-        return; /* the next commit comes soon */
+        return; /* Wait for the next commit of the state, which comes soon. */
     else if ((node->disk.backups.snapshot = snapshot_sender_begin(node, error, sizeof error)))
         write_on(node);
     else if (*error)
@@ -165,7 +165,8 @@ static void follow(struct node *node)
     }
 }
 
-/* Between two there is a turn in which none reads the state: compacting.c waits for one. */
+/* Between two backups there is a turn in which no snapshot reads the state. compacting.c waits for such a
+ * turn. */
 void backups_write(struct node *node)
 {
     break_off_given(node);

@@ -11,7 +11,8 @@
 
 #include <errno.h>
 
-/* The log keeps some of what the state has, for members that were away; unless room is short. */
+/* The log keeps some entries that the state already contains, for members that were offline, unless disk
+ * space is low. */
 static void trim_log(struct node *node)
 {
     struct raftlog *log = node->contents.log;
@@ -28,8 +29,9 @@ static void trim_log(struct node *node)
 enum {
     COMMIT_MS = 200,
     COMMIT_PAGES = 512,
-    COMMIT_BYTES = 1024 * 1024, /* of large entries, which make a commit long */
-    LARGE_MS = 5                /* to apply what came in one turn */
+    /* This many bytes of large entries trigger a commit, because they make it slow. */
+    COMMIT_BYTES = 1024 * 1024,
+    LARGE_MS = 5 /* A turn that spends this long on applying entries postpones a due commit. */
 };
 
 void committing_open(struct node *node)
@@ -37,7 +39,7 @@ void committing_open(struct node *node)
     node->disk.committing.last_ms = node->now_ms;
 }
 
-/* The turn waits for the flush of a commit: on a slow disk there are fewer, of more. */
+/* The turn blocks while a commit is flushed, so a slow disk gets fewer and larger commits. */
 uint64_t committing_due_ms(const struct node *node)
 {
     uint64_t pause_ms = node->disk.committing.blocked ? 1000 : COMMIT_MS,
@@ -45,9 +47,9 @@ uint64_t committing_due_ms(const struct node *node)
     return node->disk.committing.last_ms + (rest_ms > pause_ms ? rest_ms : pause_ms);
 }
 
-/* Applies the log again, without responses, after the state has fallen back to its last commit.
- * In small commits, as long as there is room and time: each lets the log be shorter by as much as the state
- * grows, where one of all that was applied since finds no room for both. */
+/* Applies the log again, without responses, after the state has fallen back to its last commit. It commits
+ * in small steps while space and time allow. Each step lets the log shrink by about as much as the state
+ * grows, whereas a single large commit would need space for both. */
 static void replay(struct node *node)
 {
     enum { PAGES = 512, COMMITS_MS = 1000 };
@@ -88,13 +90,13 @@ static void commit_state(struct node *node)
     node->disk.committing.took_ms = node->disk.committing.last_ms - began_ms;
 }
 
-/* Answers do not wait for the state: durability is the log's. */
 void committing_tick(struct node *node)
 {
 
     if (!state_dirty(node->contents.state)) return;
     uint64_t due_ms = committing_due_ms(node);
-    if (node->apply.spent_ms >= LARGE_MS) due_ms += COMMIT_MS / 2; /* others have waited for that already */
+    /* Clients have already waited for this turn's entries. */
+    if (node->apply.spent_ms >= LARGE_MS) due_ms += COMMIT_MS / 2;
     uint64_t large_bytes = node->apply.large_bytes - node->disk.committing.large_bytes_seen;
     bool much = state_pages(node->contents.state) >= COMMIT_PAGES || large_bytes >= COMMIT_BYTES;
     if (node->now_ms >= due_ms || (much && !node->disk.committing.blocked)) commit_state(node);

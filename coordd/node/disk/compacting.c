@@ -1,6 +1,6 @@
-/* Giving room back: a state whose file is mostly empty is replaced by a copy of its rows
- * (storage/state_copy.h). What was applied since the copy began is applied to it too, from the log, a little
- * in each turn. */
+/* A thread copies the rows into a new file (storage/state_copy.h). The entries that were applied since the
+ * copy began are then applied to the copy from the log, a few in each turn, and the copy replaces the
+ * state. */
 #include "coordd/node/disk/compacting.h"
 
 #include "base/check.h"
@@ -12,9 +12,9 @@
 
 enum {
     LOOK_MS = 1000,
-    AGAIN_MS = 60000, /* after one that failed */
-    TURN_MS = 10,     /* for it, in each */
-    PAGES = 512       /* that are flushed at once */
+    AGAIN_MS = 60000, /* The pause after a failed compaction. */
+    TURN_MS = 10,     /* The time that each turn may spend on catching up. */
+    PAGES = 512       /* The copy is committed when this many pages have changed. */
 };
 
 static void begin(struct node *node)

@@ -8,8 +8,8 @@
 #include "coordd/node/request/journal_writer.h"
 
 enum {
-    SLOW_FOR_MS = 3000,  /* before that is said */
-    WELL_FOR_MS = 10000, /* the same of being quick again */
+    SLOW_FOR_MS = 3000,  /* How long the disk must be slow before it is reported as slow. */
+    WELL_FOR_MS = 10000, /* How long it must be fast before it is reported as recovered. */
 };
 
 static uint64_t median(const uint64_t took_us[FLUSHES_KEPT])
@@ -52,7 +52,8 @@ uint64_t disk_health_flush_ms(const struct node *node)
     return node->disk.health.flushes < FLUSHES_KEPT ? 0 : node->disk.health.median_ms + 1;
 }
 
-/* A full map rejects the writes whose commits would grow it, so an idle node tries by itself. */
+/* While the map is full, the node rejects the writes whose commits would grow it. An idle node therefore
+ * commits by itself, to try to grow the map. */
 static struct state_space look_at_map(struct node *node)
 {
     struct state *state = node->contents.state;

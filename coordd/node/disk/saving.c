@@ -1,9 +1,10 @@
-/* What a turn has to save: one write and one flush of the log, however much it is.
+/* Each turn saves its Raft output with one write and one flush of the log, regardless of its size.
  *
- * A quick disk is flushed in place: a thread would take as long to be woken. Where the last flush took a
- * millisecond or more a thread makes the next one, and turns go on beside it: they answer reads and renewals,
- * and gather and send what the next write takes along. The Raft core keeps back what claims to be durable
- * (raft_flushing). A flush that takes very long is waited for: a node whose disk hangs is to fall silent. */
+ * A fast disk is flushed on the node thread, because waking another thread would take just as long. If the
+ * last flush took a millisecond or more, a background thread does the next one, and turns continue
+ * meanwhile. They respond to reads and renewals, and they collect and send the entries for the next write.
+ * The Raft core holds back every message that claims durability (raft_flushing). If a flush takes very
+ * long, the node thread blocks on it, because a node whose disk hangs must stop responding. */
 #include "coordd/node/disk/saving.h"
 
 #include "coordd/clock.h"
@@ -41,7 +42,7 @@ static void wake(void *mailbox)
     mailbox_wake(mailbox);
 }
 
-/* False when the disk has no room. */
+/* Returns false if the disk is full. */
 static bool write_log(struct node *node)
 {
     const struct raft_output *output = &node->disk.saving.output;
@@ -62,7 +63,7 @@ static bool write_log(struct node *node)
     return true;
 }
 
-/* False when the disk has no room: the same write is tried again until it has. */
+/* While the disk is full, each call retries the same write. */
 bool saving_turn(struct node *node)
 {
     struct saving *saving = &node->disk.saving;
@@ -77,7 +78,8 @@ bool saving_turn(struct node *node)
     node->disk.saving.blocked = false;
     if (writes) saving->since_ms = boottime_ms();
     if (saving->flushing) {
-        node->disk.saving.output.after_count = 0; /* they are the core's until then */
+        /* The Raft core holds these messages until the flush ends. */
+        node->disk.saving.output.after_count = 0;
         raft_flushing(node->raft);
     } else if (writes) {
         saved(node, saving->write_us);
@@ -92,7 +94,7 @@ static void flushed(struct node *node)
     uint64_t took_us = raftlog_flushed(node->contents.log);
     node->disk.saving.flushing = false;
     saved(node, node->disk.saving.write_us + took_us);
-    node_run_again(node); /* what had to wait for it is to be said, and large commands are to be taken */
+    node_run_again(node); /* Send the messages that waited for the flush, and accept large commands again. */
 }
 
 void saving_wait(struct node *node)

@@ -18,7 +18,7 @@
 
 #include <errno.h>
 
-enum { INTAKE_MS = 60000 /* without a chunk: nobody sends any more */ };
+enum { INTAKE_MS = 60000 /* After this long without a chunk, the sender is assumed to have stopped. */ };
 
 static void give_up(struct node *node)
 {
@@ -40,7 +40,7 @@ static bool begin_intake(struct node *node)
 {
     char error[256] = "";
     struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
-    if (!compacting_stop(node)) return false; /* the chunk comes again */
+    if (!compacting_stop(node)) return false; /* The leader will resend the chunk. */
     receiver->intake = snapshot_intake_begin(node->directory, error, sizeof error);
     if (receiver->intake)
         LOG(INFO, "receiving a snapshot: this node is far behind",
@@ -95,15 +95,15 @@ void snapshot_receiver_chunk(struct node *node, uint64_t from, const struct wire
         give_up(node);
         reply(node, WIRE_HAS);
     } else if (chunk->number != receiver->next_chunk) {
-        reply(node, WIRE_TAKING); /* what is wanted instead */
+        reply(node, WIRE_TAKING); /* The reply names the chunk that is expected instead. */
     } else if (receiver->intake || begin_intake(node)) {
         take_chunk(node, chunk);
     }
 }
 
-/* What happened to requests in the entries that the snapshot stands for cannot be seen here. The session ends
- * with the next one's beginning, and with it the waits that nobody here listens for any more; streams that
- * hold something by it end before. */
+/* This node cannot see the results of its requests in the entries that the snapshot covers. So it abandons
+ * its session. The session ends when the next one begins, and with it end the waits that no client of this
+ * node listens to anymore. Streams that hold something through the session end before that. */
 static void forget_requests(struct node *node)
 {
     proposals_forget_sent(node);
@@ -122,7 +122,7 @@ void snapshot_receiver_install(struct node *node)
         return;
     }
     if (!raft_is_saved(node->raft)) return;
-    snapshot_sender_close(node); /* of the state that goes */
+    snapshot_sender_close(node); /* Its snapshot belongs to the state that is being replaced. */
     backups_restart(node);
     struct raft_hard hard = node->disk.saving.output.hard;
     hard.commit = place.index;

@@ -9,13 +9,13 @@
 #include "storage/snapshot.h"
 
 enum {
-    STEP_BYTES = 1024 * 1024, /* written in one turn */
-    KEEP_MS = 10000,          /* a snapshot that nobody needs any more */
-    RETRY_MS = 1000,          /* when none could be made */
+    STEP_BYTES = 1024 * 1024, /* How much of the snapshot is written per turn. */
+    KEEP_MS = 10000,          /* How long a snapshot is kept after a member last needed it. */
+    RETRY_MS = 1000,          /* The pause after a failed attempt to create a snapshot. */
 };
 
-/* The term in which this node may send snapshots; 0: none. A leader need not lead for it: it may be
- * the member that is behind who is missing to commit the first entry of the term. */
+/* Returns the term in which this node may send snapshots, or 0. An elected leader sends them even before
+ * it serves, because it may need the lagging member to commit the first entry of its term. */
 static uint64_t sending_term(const struct node *node)
 {
     if (MUTANT(73)) return node->leader.term;
@@ -76,7 +76,8 @@ static struct transfer *transfer_to(struct snapshot_sender *sender, uint64_t id)
 {
     for (size_t i = 0; i < sender->transfer_count; i++)
         if (sender->transfers[i].node == id) return &sender->transfers[i];
-    if (sender->transfer_count == RAFT_MEMBERS_MAX) sender->transfer_count = 0; /* of members long gone */
+    /* The table has filled up with former members. */
+    if (sender->transfer_count == RAFT_MEMBERS_MAX) sender->transfer_count = 0;
     struct transfer *transfer = &sender->transfers[sender->transfer_count++];
     *transfer = (struct transfer){.node = id};
     return transfer;
@@ -142,7 +143,7 @@ void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct
     struct transfer *transfer = transfer_to(sender, from);
     if (taken->status == WIRE_TAKING) transfer_wants(transfer, taken->next, node->now_ms);
     if (taken->status == WIRE_BAD) transfer_restart(transfer, node->now_ms);
-    /* WIRE_NO_ROOM: nothing moves, so the same chunk goes again by and by. */
+    /* WIRE_NO_ROOM changes nothing, so the same chunk is resent after the retry interval. */
 }
 
 uint64_t snapshot_sender_keep(const struct node *node, uint64_t index)

@@ -23,7 +23,8 @@ void transfer_wants(struct transfer *transfer, uint64_t next, uint64_t now_ms)
         if (transfer->sent < next) transfer->sent = next;
         transfer->moved_ms = transfer->taken_ms = now_ms;
     } else if (next < transfer->next && (next == 0 || now_ms >= since_ms + TRANSFER_RETRY_MS)) {
-        transfer->next = transfer->sent = next; /* it began anew: after a restart, for example */
+        /* The member has started over, for example after a restart. */
+        transfer->next = transfer->sent = next;
         transfer->moved_ms = transfer->taken_ms = now_ms;
     }
 }

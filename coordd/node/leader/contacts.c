@@ -42,8 +42,8 @@ static void advance_heard(const struct node *node, uint64_t *heard_ms, uint64_t 
     if (at_ms > (int64_t)*heard_ms) *heard_ms = (uint64_t)at_ms;
 }
 
-/* A lease is missing from a complete copy if it has ended, or if this node has not yet applied its creation.
- */
+/* Records the time unless the lease has ended. A lease that is missing from a complete copy has either
+ * ended, or was created by an entry that this node has not applied yet. */
 static void record_unless_ended(struct node *node, uint64_t lease, int64_t at_ms)
 {
     if (lease >> LEASE_ENTRY_BITS > node->apply.index || map_get(&node->leader.contacts.times, lease))
@@ -78,8 +78,8 @@ void contacts_apply(struct node *node, const struct lease_change *changes)
 
 /* --- sending --- */
 
-/* The slots are visited with a large odd stride. In their own order, the leases would form long runs in the
- * receiver's growing hash table. */
+/* The slots are visited with a large odd stride. In slot order, the leases would form long collision
+ * chains in the receiver's growing hash table. */
 static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t nonce)
 {
     const struct contacts *contacts = &node->leader.contacts;
@@ -109,8 +109,9 @@ bool contacts_add_renewal(struct node *node, uint64_t lease)
     return true;
 }
 
-/* The leader also announces once per heartbeat when there is no new round, so that the followers know until
- * when it could confirm renewals. If the renewals do not fit into a frame, the followers notice the gap. */
+/* Sends the renewals of a read round to the other members. The leader also announces once per heartbeat
+ * when there is no new round, so that the followers know until when it could confirm renewals. If the
+ * renewals do not fit into a frame, nothing is sent, and the followers notice the gap in the rounds. */
 static void announce(struct node *node, uint64_t round)
 {
     struct contacts *contacts = &node->leader.contacts;
@@ -138,7 +139,8 @@ void contacts_send_message(struct node *node, const struct raft_message *message
     bool is_due = node->now_ms >= contacts->announced_ms + node->settings.heartbeat_ms / 2;
     if (message->kind == RAFT_APPEND && leads && (is_new || is_due))
         announce(node, is_new ? message->round : contacts->round);
-    /* A rejection also shows that this node has persisted the term and acknowledges no earlier leader. */
+    /* The copy also accompanies a rejected vote, because a rejection too shows that this node has
+     * persisted the term and acknowledges no earlier leader. */
     bool covers = contacts->term < message->term ? contacts->complete : contacts->previous;
     if (message->kind == RAFT_VOTE_REPLY && covers && contacts->term <= message->term)
         send_copy(node, message->to, message->term, 0);
@@ -153,7 +155,7 @@ void contacts_receive_request(struct node *node, uint64_t from, const struct wir
     send_copy(node, from, node->leader.term, request->nonce);
 }
 
-/* --- following --- */
+/* --- on a follower --- */
 
 /* Notes that the leader of `term` has reached `round`, and discards the copy if it may lack a renewal.
  * A new leader's first append can arrive while this node is still persisting its vote, so the times of the
@@ -196,7 +198,8 @@ void contacts_receive_renewals(struct node *node, const struct wire_renewals *re
     contacts->round = renewals->round;
 }
 
-/* The copy must be made for this process, and cover every round and every entry that this node has seen. */
+/* Adopts the leader's copy only if it answers a request of this process, and covers every round that this
+ * node has seen and every entry that it has applied. */
 static void adopt_leader_copy(struct node *node, const struct wire_contacts *copy)
 {
     struct contacts *contacts = &node->leader.contacts;
@@ -270,8 +273,8 @@ static void record_from_clock(void *contacts, uint64_t lease, int64_t at_ms)
 }
 
 /* Clients could not renew while there was no leader, so that time does not count against their leases. A
- * winner without a complete copy has not recorded the entries that it applied, so it does not shorten a lease
- * that was touched by an entry which no voter's copy covers. */
+ * new leader without a complete copy has not recorded the entries that it applied. It therefore does not
+ * shorten a lease that was touched by an entry which no voter's copy covers. */
 bool contacts_start_leading(struct node *node)
 {
     struct contacts *contacts = &node->leader.contacts;

@@ -19,8 +19,10 @@ enum { CONTACTS_MAX = 200000 /* The most leases whose times fit into one frame. 
 struct contacts {
     struct map times; /* Maps a lease to a time that is not before its last renewal. */
     bool complete;    /* `times` covers every renewal of the read rounds up to `round` of `term`. */
-    bool previous; /* Not complete, but `times` covers all terms before `term`, so it can go with a vote. */
-    uint64_t term, round; /* The newest that this node has received or, as the leader, announced. */
+    /* The copy is not complete, but `times` covers all terms before `term`, so it can accompany a vote. */
+    bool previous;
+    /* The newest read round that this node has received or, as the leader, announced. */
+    uint64_t term, round;
     uint64_t applied;  /* `times` covers the entries up to this index, even before they are applied here. */
     uint64_t heard_ms; /* When a leader last heard from a quorum, and so could last confirm a renewal. */
     uint64_t announced_ms; /* On the leader, the time of the last announcement. */
@@ -29,7 +31,7 @@ struct contacts {
     struct buffer renewed; /* On the leader, the leases (uint64_t) to announce with the next read round. */
     struct {
         uint64_t term;
-        uint64_t heard_ms, applied; /* The latest among the merged copies. */
+        uint64_t heard_ms, applied; /* The highest values among the merged copies. */
         uint64_t voters[RAFT_VOTERS_MAX];
         size_t count;
     } election; /* The voters whose copies a candidate has merged into `times`, even if not `complete`. */
@@ -50,8 +52,8 @@ void contacts_receive_copy(struct node *node, uint64_t from, const struct wire_c
 
 /* Records the leases that an applied entry has created, touched or ended. */
 void contacts_apply(struct node *node, const struct lease_change *changes);
-/* Shortens the leases of a new leader's clock if a quorum has complete copies, and makes the clock the new
- * copy. Returns whether there was such a quorum. */
+/* On a new leader, shortens the leases in the lease clock if a quorum has supplied complete copies, and
+ * then rebuilds the copy from the lease clock. Returns whether there was such a quorum. */
 bool contacts_start_leading(struct node *node);
 void contacts_discard(struct node *node);
 

@@ -7,7 +7,7 @@
 
 enum {
     DEFERRED_BURST_MAX = 64,
-    DEFERRED_MS = 10 /* to apply those of one turn */
+    DEFERRED_MS = 10 /* The time budget for applying one burst. */
 };
 
 static const struct leader_work *current_work(struct node *node)
@@ -46,8 +46,8 @@ void deferred_work_took(struct node *node, uint64_t ms)
     node->leader.deferred.spent_ms += ms;
 }
 
-/* One entry does one piece of deferred work. While they all find some, twice as many go into the next turn,
- * as long as they take little time; others write between. */
+/* Each entry does one piece of deferred work. While work remains, the burst doubles if the last one was
+ * applied quickly, and halves if it exceeded its budget. Other writes go between the bursts. */
 void deferred_work_propose(struct node *node)
 {
     if (node->leader.deferred.in_flight) return;
@@ -63,8 +63,7 @@ void deferred_work_propose(struct node *node)
     node->leader.deferred.spent_ms = 0;
 }
 
-/* Until the first timer's time, by what an entry would be stamped with; UINT64_MAX: there is none, or an
- * entry that does it is under way. */
+/* Timers are compared with the timestamp that the next entry would get. */
 uint64_t deferred_work_timer_in_ms(struct node *node)
 {
     uint64_t at_ms = current_work(node)->timer_ms;

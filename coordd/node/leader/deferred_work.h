@@ -9,7 +9,7 @@
 
 struct node;
 
-/* A cache of the work that the rows hold. It stays valid until another entry is applied. */
+/* Caches which work is pending in the state store. It stays valid until another entry is applied. */
 struct leader_work {
     bool known, deferred;
     uint64_t applied, timer_ms;

@@ -8,7 +8,8 @@
 #include "coordd/node/context.h"
 
 enum {
-    EXPIRE_BATCH = 384, /* leases without attachments; that many in one entry take about a millisecond */
+    /* Ending this many leases without attachments in one entry takes about a millisecond. */
+    EXPIRE_BATCH = 384,
     EXPIRE_LEAST = 64,
     HOLDS_MAX = 20000
 };
@@ -16,8 +17,8 @@ enum {
 struct ending {
     uint64_t lease;
     size_t work;
-    bool apart;      /* it needs an entry in which no other lease ends */
-    struct map keys; /* that the entry changes */
+    bool apart;      /* The lease needs an entry in which no other lease ends. */
+    struct map keys; /* The keys that the entry changes. */
 };
 
 static void count_hold(struct apply *apply, uint8_t primitive, struct slice what, void *context)
@@ -29,15 +30,17 @@ static void count_hold(struct apply *apply, uint8_t primitive, struct slice what
     if (work != SIZE_MAX) ending->work += work;
 }
 
-/* Of one entry of many, in leases: others wait for its flush, and then for as long again at most, unless the
- * disk is quick. On a slow one there are fewer entries, of more. */
+/* Other writes wait for the flush of an expiry entry and then for its application. The limit makes
+ * applying take about as long as the flush, within fixed bounds. A slow disk therefore gets fewer and
+ * larger entries. */
 size_t expiry_entry_work(const struct node *node)
 {
     uint64_t work = node->disk.saving.flush_us * EXPIRE_BATCH / 1000;
     return work < EXPIRE_LEAST ? EXPIRE_LEAST : work > EXPIRE_BATCH ? EXPIRE_BATCH : work;
 }
 
-/* How many of the leases go into one entry: until it is enough work. */
+/* Returns how many of the leases go into the next entry. It adds leases until the work limit is reached or
+ * one of them needs a separate entry. */
 static size_t ending_together(struct node *node, const struct lease_expire_item *items, size_t count)
 {
     struct apply apply;
@@ -54,7 +57,8 @@ static size_t ending_together(struct node *node, const struct lease_expire_item 
     return together;
 }
 
-/* What was confirmed holds for all that were due by then, however many entries it takes to end them. */
+/* One confirmed read round covers all leases that were due by `by_ms`, however many entries it takes to
+ * end them. */
 static void propose_expiry(struct node *node)
 {
     struct expiry *expiry = &node->leader.expiry;
@@ -73,7 +77,6 @@ static void propose_expiry(struct node *node)
     if (!index || lease_clock_next_ms(node->leases) > expiry->by_ms) expiry->stage = EXPIRY_IDLE;
 }
 
-/* When its next step is: at once (0), at that time, or when something else has come. */
 uint64_t expiry_next_ms(struct node *node)
 {
     const struct expiry *expiry = &node->leader.expiry;
@@ -100,7 +103,7 @@ void expiry_tick(struct node *node)
         expiry->number++;
         expiry->awaited = mailbox_barrier_count(node->settings.mailbox);
         if (expiry->awaited) mailbox_ask_barrier(node->settings.mailbox, expiry->number);
-        return; /* what the peers had sent by now is read in the next turn at the latest */
+        return; /* Frames that the peers have sent by now are read in the next turn at the latest. */
     }
     if (expiry->stage == EXPIRY_DRAINING && expiry->awaited == 0) {
         expiry->stage = EXPIRY_CONFIRMING;
@@ -108,9 +111,9 @@ void expiry_tick(struct node *node)
     }
 }
 
-/* Step 7: what is silent, and what was heard of again; lib/coord/primitive/lease/README.md. Silence counts
- * only until the leader last heard from a quorum. A leader that can send but not receive would otherwise use
- * up the leases of live clients, because the next leader commits its checkpoints. */
+/* A lease counts as not renewed only until the time when the leader last heard from a quorum. A leader
+ * that can send but not receive would otherwise use up the leases of live clients, because the next leader
+ * commits its checkpoints. */
 void expiry_propose_silences(struct node *node)
 {
     struct lease_silent_item *items = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *items);

@@ -38,7 +38,7 @@ void expiry_round_confirmed(struct node *node, uint64_t round);
 /* Abandons the current batch. Leases that are still due start again with a new barrier. */
 void expiry_cancel(struct node *node);
 void expiry_stop_leading(struct node *node);
-/* Checkpoints in the log which leases are not being renewed, and which are again (step 7). */
+/* Checkpoints in the log which leases are not being renewed, and which are being renewed again (step 7). */
 void expiry_propose_silences(struct node *node);
 /* Returns how much work one entry may hold, counted in leases without attachments. */
 size_t expiry_entry_work(const struct node *node);

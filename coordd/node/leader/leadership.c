@@ -1,5 +1,5 @@
-/* Becoming leader and stepping down, and following whoever leads. A leader promises nothing before an entry
- * of its own term is applied (steps 1 and 6 of lib/coord/primitive/lease/README.md). */
+/* A node that wins an election serves as the leader only after it has applied an entry of its own term
+ * (steps 1 and 6 of lib/coord/primitive/lease/README.md). */
 #include "coordd/node/leader/leadership.h"
 
 #include "base/mutant.h"
@@ -70,7 +70,8 @@ static const char *why_it_left(const struct node *node)
     const struct raft_member *self =
         raft_config_member(raft_config_in_force(node->raft), node->identity.node);
     if (node->leader.succession.reason) return node->leader.succession.reason;
-    if (node->status.term > node->leader.term) return "later_term"; /* another node stood meanwhile */
+    /* Another node has started an election. */
+    if (node->status.term > node->leader.term) return "later_term";
     return self && self->membership == RAFT_VOTER ? "no_quorum" : "removed";
 }
 
@@ -79,7 +80,8 @@ static void leave(struct node *node)
     const char *why = why_it_left(node);
     LOG(INFO, "stepped down", {"why", why}, {"term", log_number(node->leader.term)});
     count(node->view.stepped_down, why);
-    if (!node->stopping && strcmp(why, "later_term") != 0) /* that the next leader tells */
+    /* The next leader records a later term in the journal. */
+    if (!node->stopping && strcmp(why, "later_term") != 0)
         journal_writer_add(node, JOURNAL_LEADER, why,
                            arena_printf(&node->turn, "stepped down, having led in term %llu",
                                         (unsigned long long)node->leader.term));
@@ -101,7 +103,8 @@ void leadership_peer_exited(struct node *node, uint64_t from)
     if (raft_gone(node->raft, from, node->now_ms)) node->leader.exited_leader = from;
 }
 
-/* It stands for election since a moment ago; whom it followed is still in leader_seen, or in leader_gone. */
+/* Records why this node has just started an election. The previous leader is still in seen_leader or in
+ * exited_leader. */
 static void stand(struct node *node)
 {
     uint64_t silent_ms = node->status.heard_ms ? node->now_ms - node->status.heard_ms : 0;
@@ -118,7 +121,7 @@ static void stand(struct node *node)
     node->leader.last_election = (struct last_election){why, leader, silent_ms};
 }
 
-/* Questions that went to another leader go to this one. */
+/* Records a new leader or the loss of one. Read requests that went to the previous leader are sent again. */
 static void follow(struct node *node)
 {
     if (MUTANT(63)) proposals_term_applied(node, UINT64_MAX);

@@ -1,10 +1,12 @@
-/* What leases have left, from a leader to the next: when leadership is handed over, the leases of the dead do
- * not begin anew. Nothing of it is in the log.
+/* The remaining TTLs are not written to the log. Passing them on keeps a leadership transfer from
+ * restarting the leases of dead clients. They are valid only if no renewal was confirmed after they were
+ * sent, so:
  *
- * It holds only if nothing was promised since. So from when the leader has told it, no renewal is answered
- * here until an entry behind the last one of then is applied: one of another leader, or of this one when it
- * goes on after all. Whoever leads next uses it only if its own term began right behind that last entry, and
- * for leases of the same generation. */
+ * 1. After sending them, the leader responds to no renewal until it has applied an entry after the one
+ *    that was last at that time. That entry comes from the next leader, or from this one if the transfer
+ *    fails.
+ * 2. The next leader uses them only if its term began directly after that last entry, and only for leases
+ *    whose generation is unchanged. */
 #include "coordd/node/leader/lease_handoff.h"
 
 #include "base/mutant.h"
@@ -13,8 +15,9 @@
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/wire.h"
 
-/* Of very many leases only some are told: all wait for it. The others begin anew. */
-enum { FRAMES_MAX = 16, ITEMS_MAX = 4096 /* in one */ };
+/* The transfer waits for these frames, so their number is limited. Leases that do not fit restart with
+ * their full TTL. */
+enum { FRAMES_MAX = 16, ITEMS_MAX = 4096 /* Leases per frame. */ };
 
 static void tell(struct node *node, const struct raft_status *status)
 {
@@ -54,7 +57,7 @@ void lease_handoff_receive(struct node *node, const struct wire_remaining_ttls *
     over->last_term = ttls->last_term;
     for (size_t i = 0; i < ttls->items.count; i++) {
         struct lease_silent_item item = items[i];
-        item.left_ms += node->now_ms; /* when it is over, by this node's clock */
+        item.left_ms += node->now_ms; /* Convert the remaining TTL to a deadline on this node's clock. */
         buffer_add(&over->deadlines, &item, sizeof item);
     }
 }
@@ -71,8 +74,9 @@ void lease_handoff_start_leading(struct node *node)
     over->last = 0;
 }
 
-/* An expiry is in the log (2a); that it was renewed is to be written down first (7); or the next leader was
- * told how long leases hold (8). */
+/* A renewal waits in three cases, numbered as in lib/coord/primitive/lease/README.md: the remaining TTLs
+ * have been sent to the next leader (step 8), the renewal must first be checkpointed (step 7), or the
+ * expiry of the lease is already in the log (step 2a). */
 bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t arrived_ms)
 {
     if (node->apply.index <= node->leader.lease_handoff.sent_at_index && !MUTANT(183)) return true;

@@ -6,7 +6,7 @@
 #include "coordd/node/context.h"
 #include "coordd/node/leader/expiry.h"
 
-enum { LOAD_BATCH = 2048 /* members in one turn of a new leader */ };
+enum { LOAD_BATCH = 2048 /* The number of group members that a new leader loads per turn. */ };
 
 static void propose_observations(struct node *node)
 {
@@ -27,7 +27,6 @@ static void propose_observations(struct node *node)
     }
 }
 
-/* When there is something to do about members: at once (0), at that time, or when something else has come. */
 uint64_t observations_next_ms(struct node *node)
 {
     const struct observations *observations = &node->leader.observations;

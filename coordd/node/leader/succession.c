@@ -8,15 +8,16 @@
 #include "coordd/node/time/wall_clocks.h"
 
 enum {
-    FULL_FOR_MS = 2000, /* before it hands over: the others have said by then whether theirs is full, too */
+    /* The delay before a transfer, in which the others report whether their disks are full too. */
+    FULL_FOR_MS = 2000,
     HAND_OVER_AGAIN_MS = 60000,
-    LEADS_MS = 3000, /* with a wrong clock, before it hands over */
-    AGAIN_MS = 10000 /* until it tries again */
+    LEADS_MS = 3000, /* How long a node leads with a wrong clock before it transfers. */
+    AGAIN_MS = 10000 /* The pause before the next such attempt. */
 };
-#define ANY_MS UINT64_MAX /* also of those that have not said it */
+#define ANY_MS UINT64_MAX /* Matches any flush time, including an unreported one. */
 
-/* Of the voters that have room and a right clock, and whose flushes take at most so long, the one with most
- * of the log; 0: there is none. */
+/* Considers the reachable voters that have free space, a correct clock and a flush time of at most
+ * `flush_ms`. Returns the one with the most of the log, or 0 if there is none. */
 static uint64_t furthest(const struct node *node, uint64_t flush_ms)
 {
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
@@ -46,7 +47,8 @@ static bool lately(const struct node *node, uint64_t at_ms)
     return at_ms && node->now_ms < at_ms + HAND_OVER_AGAIN_MS;
 }
 
-/* 0: it keeps leadership. */
+/* Returns the voter that should take over because of this node's disk, or 0 if this node keeps the
+ * leadership. */
 static uint64_t better(const struct node *node)
 {
     const struct disk_health *disk = &node->disk.health;
@@ -74,7 +76,8 @@ void succession_check_disk(struct node *node)
         {"to", node_member_name(node, successor)}, {"flush_ms", log_number(disk->median_ms)});
 }
 
-/* Whoever asked for this leader, or for want of a better one at first, sees it lead for a moment. */
+/* The transfer is delayed, so that an operator who asked for this leader, or a cluster that had no better
+ * one at first, sees it lead for a moment. */
 void succession_check_clock(struct node *node)
 {
     const struct own_clock *clock = &node->time.clock;

@@ -1,9 +1,10 @@
 /* Decides when the leader transfers leadership by itself, and to which voter.
  *
- * A leader whose disk has been slow for a while transfers to a voter whose disk is at least twice as fast. A
- * leader whose disk is full transfers to a voter that has space. If all disks are alike, it stays. A node
- * that has received leadership keeps it for a minute however slow its disk is, so that leadership does not
- * circle. A leader also transfers when its wall clock is wrong and when it shuts down. */
+ * A leader whose disk has been slow for a while transfers to a voter whose disk is at least twice as fast.
+ * A leader whose disk is full transfers to a voter that has space. If all disks are alike, it remains the
+ * leader. A node that has received leadership keeps it for a minute however slow its disk is, so that
+ * leadership does not bounce between nodes. A leader also transfers when its wall clock is wrong and when
+ * it shuts down. */
 #ifndef COORDD_NODE_LEADER_SUCCESSION_H
 #define COORDD_NODE_LEADER_SUCCESSION_H
 

@@ -1,5 +1,5 @@
-/* A newer tzdata reaches the schedules that stand: the leader looks at some of them each second, and at all
- * 10,000 that there may be in 40. */
+/* The leader checks one batch of schedules per second, which covers the maximum of 10,000 schedules in 40
+ * seconds. */
 #include "coordd/node/leader/zone_updates.h"
 
 #include "coord/level.h"

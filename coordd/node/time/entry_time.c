@@ -1,14 +1,16 @@
-/* The time of entries: what a leader stamps on them; and the time of day beside it (coord/wall_time.h).
+/* The entry time is the timestamp that the leader puts on log entries. The cluster's wall time is the
+ * entry time plus an offset (coord/wall_time.h).
  *
- * The time of entries never falls, and what was promised for some minutes (Idempotency-Keys, retention,
- * delays) ends by it. So it does not jump when a clock does, nor when the next leader has another: it goes on
- * at the pace of the steady clock. Whoever follows keeps the same time, by the entries that it applies. Only
- * a process that has seen none that was new begins with the right clock (wall_clocks.c), as soon as it knows
- * that: when a cluster was stopped, the time went on.
+ * The entry time never decreases, and it measures durations that clients rely on, such as the lifetime of
+ * idempotency keys, retention periods and delays. So it must not jump when a wall clock jumps, or when the
+ * next leader has a different clock. It advances at the pace of the monotonic clock instead, and followers
+ * track it through the entries that they apply. Only a process that has not seen a recent entry starts
+ * from the correct time (wall_clocks.c), as soon as it knows that time, because time has passed while the
+ * cluster was stopped.
  *
- * When that clock says something else than the time of day, the leader sets the time of day. What is less
- * than STEP_MS, and all that it is below level 3, the time of entries makes up for, at most an eighth faster
- * or slower. */
+ * When the correct time differs from the cluster's wall time by STEP_MS or more, the leader proposes an
+ * entry that sets the wall time. A smaller difference, and any difference below feature level 3, is
+ * slewed: the entry time runs up to one eighth faster or slower until the difference is gone. */
 #include "coordd/node/time/entry_time.h"
 
 #include "base/mutant.h"
@@ -38,7 +40,7 @@ uint64_t entry_time_wall_ms(const struct node *node)
     return time_ms + wall_time_ahead_ms(node->rows);
 }
 
-/* In the time of entries. */
+/* Returns the entry time at which the cluster's wall time would be correct. */
 static uint64_t wanted_ms(const struct node *node)
 {
     return wall_clocks_right_ms(node) - wall_time_ahead_ms(node->rows);
@@ -81,15 +83,16 @@ uint64_t entry_time_next(struct node *node)
     return node->time.entries.stamped_ms;
 }
 
-/* What this node stamped before on entries that nobody committed is gone with them. */
+/* Timestamps that this node put on entries which were never committed no longer matter. */
 void entry_time_start_leading(struct node *node, uint64_t committed_ms)
 {
     node->time.entries.stamped_ms = committed_ms;
 }
 
-/* The entry may have been long on its way: the leader's time is at least what it says, and what has passed
- * here at most. Between them the right clock decides. The entry that opened this process's session was the
- * first that cannot be old, or whatever came after this process led. */
+/* The entry may have been delayed. The leader's time is therefore at least the entry's timestamp, and at
+ * most the time that this node has tracked so far. Within those bounds, the value closest to the correct
+ * time is used. Entries may be arbitrarily old, and are ignored, until one has opened this process's
+ * session or the process has been the leader. */
 void entry_time_follow(struct node *node, uint64_t stamp_ms)
 {
     if (node->leader.term || (!node->request.session.id && !node->time.entries.paced_at_ms)) return;

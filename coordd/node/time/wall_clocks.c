@@ -1,12 +1,17 @@
-/* Wall clocks, and which one is right.
+/* Determines the correct time from the members' wall clocks.
  *
- * Once a second the members tell each other what their clocks say (levels.c). With it goes back the newest
- * word of the other one, so the receiver knows how long the way was: what lay somewhere for long tells
- * nothing. Of the voters' clocks the one in the middle is right; of two that differ, the one that is nearer
- * to the cluster's time so far. A voter that is not heard counts for that time, too. So one clock alone moves
- * nobody else's time, when most are corrected all follow, and where all differ it stays, whoever is heard.
+ * Once a second, the members report their wall clocks to each other (cluster/levels.c). Each report echoes
+ * the newest report of its receiver, which can thus compute the round-trip time and ignore reports that
+ * were delayed. The correct time is the median of the voters' clocks. Of two middle values, the one closer
+ * to the cluster's current wall time wins. A voter without a recent report counts as a vote for the
+ * cluster's current wall time. As a result:
  *
- * A node whose clock is wrong reckons with the right one (stamps.c), says so, and hands leadership over. */
+ * - A single wrong clock changes no other node's time.
+ * - When the clocks of a majority are corrected, all nodes follow.
+ * - When all clocks differ, the time stays the same regardless of which voters are reachable.
+ *
+ * A node whose clock is wrong uses the correct time instead (entry_time.c), logs a warning, and transfers
+ * leadership (leader/succession.c). */
 #include "coordd/node/time/wall_clocks.h"
 
 #include "coordd/clock.h"
@@ -18,8 +23,8 @@
 
 enum {
     WRONG_MS = 1000,
-    WAY_MS = 500,    /* there and back, at most */
-    HEARD_MS = 5000, /* a word is that old at most */
+    WAY_MS = 500,    /* Reports with a longer round trip are ignored. */
+    HEARD_MS = 5000, /* Older reports no longer count. */
 };
 
 void wall_clocks_report(const struct peer_info *other, struct wire_clock *report)
@@ -41,7 +46,7 @@ static void take(struct peer_clock *clock, const struct wire_clock *report)
     clock->read_ms = now_ms;
 }
 
-/* Its greeting has come before. */
+/* The peer already has a slot, because its greeting came first. */
 void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clock *report)
 {
     for (size_t i = 0; i < PEER_INFO_MAX; i++) {
@@ -52,20 +57,22 @@ void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clo
     }
 }
 
-/* As this turn began: its clock may have jumped since. */
+/* The value is cached, because the wall clock may jump during the turn. */
 uint64_t wall_clocks_right_ms(const struct node *node)
 {
     return node->time.clock.right_ms;
 }
 
-/* --- which one is right --- */
+/* --- finding the correct time --- */
 
 static uint64_t apart(int64_t one_ms, int64_t other_ms)
 {
     return (uint64_t)(one_ms < other_ms ? other_ms - one_ms : one_ms - other_ms);
 }
 
-/* Of what the clocks say, by how much they are ahead of this node's; and of so many that say nothing. */
+/* Returns how far the correct time is ahead of this node's clock, or 0 if the two differ by less than
+ * WRONG_MS. `clocks_ms` has the offsets of `reported` voters from this node's clock. Another `unreported`
+ * voters count for the cluster's current wall time. */
 static int64_t right_of(const struct node *node, const int64_t *clocks_ms, size_t heard, size_t silent,
                         uint64_t wall_ms)
 {
@@ -83,7 +90,8 @@ static int64_t right_of(const struct node *node, const int64_t *clocks_ms, size_
     return apart(right_ms, 0) < WRONG_MS ? 0 : right_ms;
 }
 
-/* A little apart and back again is no news. */
+/* Updates `wrong` and logs a change. The two thresholds differ, so that a clock near the limit does not
+ * flap. */
 static void judge(const struct node *node, uint64_t id, int64_t ahead_ms, bool *wrong)
 {
     uint64_t by_ms = apart(ahead_ms, 0);
@@ -103,8 +111,10 @@ static bool is_voter(const struct raft_config *config, uint64_t id)
     return member && member->membership == RAFT_VOTER;
 }
 
-/* Most voters were heard, as whoever leads hears them. When their words come late for a while, its own clock
- * alone tells nothing. Only who never heard them goes by it: they may run a version that says nothing. */
+/* The correct time is known if a majority of the voters has reported recently, which is normally the case
+ * on a leader. While their reports are late, this node's clock alone proves nothing. Only a node that has
+ * never had reports from a majority falls back on the clocks that it has, because the others may run a
+ * version that sends none. */
 static bool is_known(struct node *node, size_t voters, size_t heard)
 {
     bool most = 2 * heard > voters;
@@ -112,8 +122,8 @@ static bool is_known(struct node *node, size_t voters, size_t heard)
     return most || (!node->time.clock.heard_most && boottime_ms() >= node->opened_ms + HEARD_MS);
 }
 
-/* Voters that were not heard, where the cluster's time so far is worth something: not while this process has
- * seen none that was new, nor where nobody tells of clocks. */
+/* Returns how many voters count for the cluster's current wall time because they have not reported. There
+ * are none while this process has not seen a recent entry, or if a majority has never reported its clocks. */
 static size_t silent_of(const struct node *node, size_t voters, size_t heard)
 {
     return node->time.entries.paced_at_ms && node->time.clock.heard_most ? voters - heard : 0;
@@ -140,7 +150,7 @@ void wall_clocks_refresh(struct node *node)
     }
     clock->known = is_known(node, voters, heard);
     size_t silent = silent_of(node, voters, heard);
-    if (!heard) heard = 1; /* no voter's: its own, which is 0 ahead of itself */
+    if (!heard) heard = 1; /* Without any voter's clock, use this node's own, whose offset is 0. */
     int64_t right_ms = clock->known ? right_of(node, voting_ms, heard, silent, wall_ms) : -clock->ahead_ms;
     for (size_t i = 0; clock->known && i < count; i++) {
         const struct peer_info *other = &node->cluster.peer_infos.slots[slots[i]];
