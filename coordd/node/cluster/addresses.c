@@ -12,13 +12,13 @@
 
 #include <stdio.h>
 
-enum { TELL_MS = 1000 };
+enum { BROADCAST_MS = 1000 };
 
 /* --- the command line --- */
 
 #define BLANKS " \t\r\n"
 
-static bool take_member(struct raft_config *config, const char *text, size_t size)
+static bool parse_member(struct raft_config *config, const char *text, size_t size)
 {
     if (config->member_count == RAFT_VOTERS_MAX) return false;
     struct slice address = slice_of(text, size), name = json_trim(slice_take_until(&address, '='));
@@ -41,7 +41,7 @@ static bool parse(struct raft_config *config, const char *text)
 {
     for (size_t size; text[strspn(text, BLANKS)]; text += size + (text[size] == ',')) {
         size = strcspn(text, ",");
-        if (!take_member(config, text, size)) return false;
+        if (!parse_member(config, text, size)) return false;
     }
     return config->member_count > 0;
 }
@@ -83,7 +83,7 @@ const char *addresses_named(const struct node *node, const char *name)
 
 /* --- addresses learned from peers --- */
 
-static const struct known_address *known(const struct node *node, uint64_t member)
+static const struct known_address *find_known(const struct node *node, uint64_t member)
 {
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++)
         if (node->cluster.addresses.known[i].node == member) return &node->cluster.addresses.known[i];
@@ -92,30 +92,30 @@ static const struct known_address *known(const struct node *node, uint64_t membe
 
 const char *addresses_advertised(const struct node *node, uint64_t member)
 {
-    const struct known_address *heard = known(node, member);
-    return heard ? heard->advertised : "";
+    const struct known_address *entry = find_known(node, member);
+    return entry ? entry->advertised : "";
 }
 
 /* Returns the slot for another member, and assigns one if necessary. Returns NULL for this node and for
  * non-members. */
-static struct known_address *place_of(struct node *node, uint64_t member)
+static struct known_address *slot_of(struct node *node, uint64_t member)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    struct known_address *place = NULL;
+    struct known_address *slot = NULL;
     if (member == node->identity.node || !raft_config_member(config, member)) return NULL;
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         struct known_address *each = &node->cluster.addresses.known[i];
         if (each->node == member) return each;
-        if (!place && !raft_config_member(config, each->node)) place = each;
+        if (!slot && !raft_config_member(config, each->node)) slot = each;
     }
-    if (place) *place = (struct known_address){.node = member};
-    if (place) memcpy(place->config, raft_config_member(config, member)->address, RAFT_ADDRESS_SIZE);
-    return place;
+    if (slot) *slot = (struct known_address){.node = member};
+    if (slot) memcpy(slot->config, raft_config_member(config, member)->address, RAFT_ADDRESS_SIZE);
+    return slot;
 }
 
 /* If the configuration used to have the address that a member advertised to this node, and now has a
  * different one, the member has moved since and told another node. The advertised address is then stale. */
-static void forget_old(struct node *node)
+static void forget_stale(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     if (node->cluster.addresses.change_index == node->status.change_index) return;
@@ -129,7 +129,7 @@ static void forget_old(struct node *node)
     }
 }
 
-static void note(struct node *node, char text[RAFT_ADDRESS_SIZE], struct slice address)
+static void store_address(struct node *node, char text[RAFT_ADDRESS_SIZE], struct slice address)
 {
     if (!address.size || address.size >= RAFT_ADDRESS_SIZE || slice_is(address, text)) return;
     memset(text, 0, RAFT_ADDRESS_SIZE);
@@ -139,16 +139,16 @@ static void note(struct node *node, char text[RAFT_ADDRESS_SIZE], struct slice a
 
 void addresses_greeted(struct node *node, uint64_t from, const char *address)
 {
-    struct known_address *place = place_of(node, from);
-    if (place) note(node, place->advertised, slice_text(address));
+    struct known_address *slot = slot_of(node, from);
+    if (slot) store_address(node, slot->advertised, slice_text(address));
 }
 
 void addresses_receive(struct node *node, const struct wire_addresses *moved)
 {
     const struct wire_address *items = moved->members.items;
     for (size_t i = 0; i < moved->members.count; i++) {
-        struct known_address *place = place_of(node, items[i].node);
-        if (place) note(node, place->relayed, items[i].address);
+        struct known_address *slot = slot_of(node, items[i].node);
+        if (slot) store_address(node, slot->relayed, items[i].address);
     }
 }
 
@@ -160,14 +160,15 @@ void addresses_broadcast(struct node *node)
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct wire_address items[RAFT_MEMBERS_MAX];
     struct wire_addresses moved = {{items, 0}};
-    if (node->now_ms < node->cluster.addresses.broadcast_ms + TELL_MS) return;
+    if (node->now_ms < node->cluster.addresses.broadcast_ms + BROADCAST_MS) return;
     node->cluster.addresses.broadcast_ms = node->now_ms;
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
-        const char *said = addresses_advertised(node, member->node);
-        if (!*said || strcmp(said, member->address) == 0 || !peers_state(node->peers, member->node).up)
+        const char *advertised = addresses_advertised(node, member->node);
+        if (!*advertised || strcmp(advertised, member->address) == 0 ||
+            !peers_state(node->peers, member->node).up)
             continue;
-        items[moved.members.count++] = (struct wire_address){member->node, slice_text(said)};
+        items[moved.members.count++] = (struct wire_address){member->node, slice_text(advertised)};
     }
     for (size_t i = 0; moved.members.count && i < config->member_count; i++)
         if (config->members[i].node != node->identity.node)
@@ -176,7 +177,7 @@ void addresses_broadcast(struct node *node)
 
 /* --- addresses to dial --- */
 
-static size_t add(struct peers_target *targets, size_t count, uint64_t node, const char *address)
+static size_t add_target(struct peers_target *targets, size_t count, uint64_t node, const char *address)
 {
     if (!address || !*address) return count;
     for (size_t i = 0; i < count; i++)
@@ -187,7 +188,7 @@ static size_t add(struct peers_target *targets, size_t count, uint64_t node, con
 
 /* When no leader has been found for a while, the node at --join may know the current addresses of the
  * members. */
-static bool seeks(const struct node *node)
+static bool should_dial_join(const struct node *node)
 {
     return node->settings.join && node->leader.unknown_since_ms &&
            node->now_ms >= node->leader.unknown_since_ms + node_hold_ms(node);
@@ -196,10 +197,10 @@ static bool seeks(const struct node *node)
 bool addresses_changed(struct node *node)
 {
     struct addresses *addresses = &node->cluster.addresses;
-    forget_old(node);
-    bool changed = addresses->changed || addresses->dials_join != seeks(node);
+    forget_stale(node);
+    bool changed = addresses->changed || addresses->dials_join != should_dial_join(node);
     addresses->changed = false;
-    addresses->dials_join = seeks(node);
+    addresses->dials_join = should_dial_join(node);
     return changed;
 }
 
@@ -211,7 +212,7 @@ static size_t add_named(const struct node *node, struct peers_target *targets)
     size_t count = 0;
     for (size_t i = 0; i < named->member_count; i++)
         if (strcmp(named->members[i].name, node->identity.name) != 0)
-            count = add(targets, count, 0, named->members[i].address);
+            count = add_target(targets, count, 0, named->members[i].address);
     return count;
 }
 
@@ -222,13 +223,14 @@ size_t addresses_all(const struct node *node, bool probes, struct peers_target t
     size_t count = config->member_count && !probes ? 0 : add_named(node, targets);
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
-        const struct known_address *heard = known(node, member->node);
+        const struct known_address *entry = find_known(node, member->node);
         if (member->node == node->identity.node) continue;
-        count = add(targets, count, member->node, member->address);
-        count = add(targets, count, member->node, addresses_named(node, member->name));
-        if (!heard) continue;
-        count = add(targets, count, member->node, heard->advertised);
-        count = add(targets, count, member->node, heard->relayed);
+        count = add_target(targets, count, member->node, member->address);
+        count = add_target(targets, count, member->node, addresses_named(node, member->name));
+        if (!entry) continue;
+        count = add_target(targets, count, member->node, entry->advertised);
+        count = add_target(targets, count, member->node, entry->relayed);
     }
-    return node->cluster.addresses.dials_join || probes ? add(targets, count, 0, node->settings.join) : count;
+    return node->cluster.addresses.dials_join || probes ? add_target(targets, count, 0, node->settings.join)
+                                                        : count;
 }

@@ -48,7 +48,7 @@ enum {
     TURN_MS = 200,
     /* An unanswered dial takes 1000 ms, and the pause before the next one is at most 500 ms. */
     LISTEN_MS = 2000,
-    ASK_MS = 1000,
+    RESEND_MS = 1000,
     LOG_MS = 10000,
     FOUNDING_LEVEL = 2,
     NAMES_SIZE = 512
@@ -58,9 +58,9 @@ struct founder {    /* What is known about another node of --initial-cluster. */
     uint64_t node;  /* 0 if the node has not greeted, or if it belongs to a cluster. */
     uint64_t level; /* The highest feature level that it supports; 0 if unknown. */
     bool was_empty; /* It has greeted without a cluster, so any earlier data of it is lost. */
-    bool said;      /* It has sent a struct wire_founding, which the fields below hold. */
-    bool alone;
-    char names[NAMES_SIZE], whom[RAFT_NAME_SIZE];
+    bool announced; /* It has sent a struct wire_founding, which the fields below hold. */
+    bool no_live_cluster;
+    char names[NAMES_SIZE], choice[RAFT_NAME_SIZE];
 };
 
 struct bootstrap {
@@ -69,16 +69,16 @@ struct bootstrap {
     uint64_t listened_ms; /* How long the members of an existing cluster have had to connect to this node. */
     struct raft_config cluster; /* The configuration of an existing cluster; empty if none is known. */
     uint64_t member;            /* The last peer that greeted as a member of a cluster. */
-    uint64_t untold;            /* The same peer, until it has sent its configuration; then 0. */
-    uint64_t neighbour;         /* The last such peer whose address is in --initial-cluster. */
+    uint64_t config_pending;    /* The same peer, until it has sent its configuration; then 0. */
+    uint64_t named_member;      /* The last such peer whose address is in --initial-cluster. */
     uint64_t founded; /* The ID of a cluster that another node has bootstrapped with this one, or 0. */
     struct raft_config founding;
-    bool has_old;              /* The existing cluster has members that support only feature level 1. */
-    bool differ;               /* Another node has reported a different --initial-cluster. */
-    char whom[RAFT_NAME_SIZE]; /* This and `alone` are what this node last announced. */
-    bool alone;
-    uint64_t asked_ms, said_ms, told_ms;
-    size_t asked;
+    bool has_legacy;             /* The existing cluster has members that support only feature level 1. */
+    bool lists_differ;           /* Another node has reported a different --initial-cluster. */
+    char choice[RAFT_NAME_SIZE]; /* This and `no_live_cluster` are what this node last announced. */
+    bool no_live_cluster;
+    uint64_t join_sent_ms, announced_ms, logged_ms;
+    size_t join_attempts;
 };
 
 _Static_assert(NAMES_SIZE > RAFT_VOTERS_MAX * RAFT_NAME_SIZE, "all names, with a comma behind each");
@@ -124,7 +124,7 @@ static bool is_self(const struct node *node, const char *name)
 }
 
 /* Returns the member of the existing cluster that has this node's name, or NULL. */
-static const struct raft_member *namesake(const struct node *node)
+static const struct raft_member *same_name_member(const struct node *node)
 {
     const struct raft_config *cluster = &node->cluster.bootstrap->cluster;
     for (size_t i = 0; i < cluster->member_count; i++)
@@ -151,47 +151,47 @@ static void list_names(const struct node *node, char text[NAMES_SIZE])
         size += (size_t)snprintf(text + size, NAMES_SIZE - size, "%s,", names[i]);
 }
 
-static const char *least_name(const struct raft_config *named)
+static const char *smallest_name(const struct raft_config *named)
 {
-    const char *least = named->members[0].name;
+    const char *smallest = named->members[0].name;
     for (size_t i = 1; i < named->member_count; i++)
-        if (strcmp(named->members[i].name, least) < 0) least = named->members[i].name;
-    return least;
+        if (strcmp(named->members[i].name, smallest) < 0) smallest = named->members[i].name;
+    return smallest;
 }
 
 /* Returns the name of the founder, or NULL if a named node has not greeted yet. */
-static const char *founder(const struct node *node)
+static const char *choose_founder(const struct node *node)
 {
     const struct raft_config *named = &node->cluster.addresses.named;
-    bool old = node->settings.level < FOUNDING_LEVEL;
+    bool legacy = node->settings.level < FOUNDING_LEVEL;
     for (size_t i = 0; i < named->member_count; i++) {
         const struct founder *each = &node->cluster.bootstrap->founders[i];
         if (is_self(node, named->members[i].name)) continue;
         if (!each->node) return NULL;
-        old |= each->level < FOUNDING_LEVEL && !each->said;
+        legacy |= each->level < FOUNDING_LEVEL && !each->announced;
     }
-    return old ? named->members[0].name : least_name(named);
+    return legacy ? named->members[0].name : smallest_name(named);
 }
 
 /* Returns the name of the node that this node allows to bootstrap the cluster. A node that neither rule
  * could choose returns "", which allows any node. A possible founder names itself until it knows the
  * choice. */
-static const char *whom(const struct node *node)
+static const char *allowed_founder(const struct node *node)
 {
     const struct raft_config *named = &node->cluster.addresses.named;
-    const char *known = founder(node);
-    if (!is_self(node, named->members[0].name) && !is_self(node, least_name(named))) return "";
+    const char *known = choose_founder(node);
+    if (!is_self(node, named->members[0].name) && !is_self(node, smallest_name(named))) return "";
     return known ? known : node->identity.name;
 }
 
 static bool agrees(const struct node *node, const struct founder *other, const char *names)
 {
-    if (other->level < FOUNDING_LEVEL && !other->said) return true;
-    return other->said && other->alone && strcmp(other->names, names) == 0 &&
-           (!other->whom[0] || is_self(node, other->whom));
+    if (other->level < FOUNDING_LEVEL && !other->announced) return true;
+    return other->announced && other->no_live_cluster && strcmp(other->names, names) == 0 &&
+           (!other->choice[0] || is_self(node, other->choice));
 }
 
-static struct founder *founder_named(const struct node *node, const char *name)
+static struct founder *find_founder(const struct node *node, const char *name)
 {
     const struct raft_config *named = &node->cluster.addresses.named;
     for (size_t i = 0; i < named->member_count; i++)
@@ -202,29 +202,29 @@ static struct founder *founder_named(const struct node *node, const char *name)
 
 /* Whether a member of an existing cluster has its data, or may have it and come back. This is assumed of
  * every other member, except for those that have greeted this node with an empty data directory. */
-static bool cluster_lives(const struct node *node)
+static bool cluster_may_be_alive(const struct node *node)
 {
     const struct raft_config *cluster = &node->cluster.bootstrap->cluster;
-    uint64_t untold = node->cluster.bootstrap->untold;
-    bool lives = untold && peers_state(node->peers, untold).up;
+    uint64_t config_pending = node->cluster.bootstrap->config_pending;
+    bool alive = config_pending && peers_state(node->peers, config_pending).up;
     for (size_t i = 0; i < cluster->member_count; i++) {
-        const struct founder *other = founder_named(node, cluster->members[i].name);
-        lives |= !is_self(node, cluster->members[i].name) && !(other && other->was_empty);
+        const struct founder *other = find_founder(node, cluster->members[i].name);
+        alive |= !is_self(node, cluster->members[i].name) && !(other && other->was_empty);
     }
-    return lives;
+    return alive;
 }
 
-static bool is_alone(const struct node *node)
+static bool found_no_live_cluster(const struct node *node)
 {
-    return node->cluster.bootstrap->listened_ms >= LISTEN_MS && !cluster_lives(node);
+    return node->cluster.bootstrap->listened_ms >= LISTEN_MS && !cluster_may_be_alive(node);
 }
 
-static bool may_found(const struct node *node)
+static bool may_bootstrap(const struct node *node)
 {
     const struct raft_config *named = &node->cluster.addresses.named;
-    const char *by = named->member_count ? founder(node) : NULL;
+    const char *chosen = named->member_count ? choose_founder(node) : NULL;
     char names[NAMES_SIZE];
-    if (!by || !is_self(node, by) || !is_alone(node)) return false;
+    if (!chosen || !is_self(node, chosen) || !found_no_live_cluster(node)) return false;
     list_names(node, names);
     for (size_t i = 0; i < named->member_count; i++)
         if (!is_self(node, named->members[i].name) &&
@@ -233,20 +233,21 @@ static bool may_found(const struct node *node)
     return true;
 }
 
-static void say_whom(struct node *node)
+static void announce_choice(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     const struct raft_config *named = &node->cluster.addresses.named;
     char names[NAMES_SIZE];
     if (!named->member_count || node->settings.level < FOUNDING_LEVEL) return;
-    const char *now = whom(node);
-    bool alone = is_alone(node), news = alone != bootstrap->alone || strcmp(now, bootstrap->whom) != 0;
-    if (node->now_ms < bootstrap->said_ms + ASK_MS && !news) return;
-    bootstrap->said_ms = node->now_ms;
-    bootstrap->alone = alone;
-    snprintf(bootstrap->whom, sizeof bootstrap->whom, "%s", now);
+    const char *current = allowed_founder(node);
+    bool no_live_cluster = found_no_live_cluster(node),
+         changed = no_live_cluster != bootstrap->no_live_cluster || strcmp(current, bootstrap->choice) != 0;
+    if (node->now_ms < bootstrap->announced_ms + RESEND_MS && !changed) return;
+    bootstrap->announced_ms = node->now_ms;
+    bootstrap->no_live_cluster = no_live_cluster;
+    snprintf(bootstrap->choice, sizeof bootstrap->choice, "%s", current);
     list_names(node, names);
-    struct wire_founding founding = {slice_text(names), slice_text(now), alone};
+    struct wire_founding founding = {slice_text(names), slice_text(current), no_live_cluster};
     for (size_t i = 0; i < named->member_count; i++)
         if (bootstrap->founders[i].node)
             node_send(node, bootstrap->founders[i].node, WIRE_FOUNDING, &founding);
@@ -264,7 +265,7 @@ static size_t add_target(struct peers_target *targets, size_t count, uint64_t no
 
 /* Dials the addresses in the flags, whichever node is there now, and the members of the existing cluster
  * at their configured addresses. This includes the member with this node's name, because it may be alive. */
-static void follow(struct node *node)
+static void update_links(struct node *node)
 {
     const struct raft_config *named = &node->cluster.addresses.named,
                              *cluster = &node->cluster.bootstrap->cluster;
@@ -280,7 +281,7 @@ static void follow(struct node *node)
     peers_follow(node->peers, targets, count);
 }
 
-static void say_founders(const struct node *node, struct buffer *text)
+static void describe_missing_founders(const struct node *node, struct buffer *text)
 {
     const struct raft_config *named = &node->cluster.addresses.named;
     char names[NAMES_SIZE];
@@ -293,11 +294,11 @@ static void say_founders(const struct node *node, struct buffer *text)
         if (is_self(node, member->name)) continue;
         if (!each->node)
             buffer_printf(text, " %s (%s)", member->name, member->address);
-        else if (each->said && strcmp(each->names, names) != 0)
+        else if (each->announced && strcmp(each->names, names) != 0)
             buffer_printf(text, " %s (its --initial-cluster names %.*s, and not %.*s: give all the same)",
                           member->name, (int)strlen(each->names) - 1, each->names, (int)strlen(names) - 1,
                           names);
-        else if (each->said && !each->alone)
+        else if (each->announced && !each->no_live_cluster)
             buffer_printf(text, " %s (a cluster may be there already: it waits for members of it)",
                           member->name);
         else
@@ -309,10 +310,10 @@ static void say_founders(const struct node *node, struct buffer *text)
     buffer_add_text(text, "listening whether members of a cluster call, before one is founded");
 }
 
-static void say_missing(const struct node *node, struct buffer *text)
+static void describe_wait(const struct node *node, struct buffer *text)
 {
     const struct bootstrap *bootstrap = node->cluster.bootstrap;
-    const struct raft_member *old = namesake(node);
+    const struct raft_member *old = same_name_member(node);
     if (bootstrap->restored)
         buffer_printf(text, "this node was restored from a backup: %s", restored_reason(bootstrap->restored));
     else if (old)
@@ -324,8 +325,8 @@ static void say_missing(const struct node *node, struct buffer *text)
         buffer_printf(text, "waiting to be added by %s",
                       node->settings.join ? node->settings.join : "the cluster, which is there already");
     else
-        say_founders(node, text);
-    if (old && bootstrap->has_old)
+        describe_missing_founders(node, text);
+    if (old && bootstrap->has_legacy)
         buffer_printf(
             text,
             "; a leader of version 0.1.0 does not do so: upgrade it, or remove the old member (curl "
@@ -334,10 +335,10 @@ static void say_missing(const struct node *node, struct buffer *text)
     buffer_add_byte(text, 0);
 }
 
-static void refuse_calls(struct node *node, struct call *calls)
+static void reject_calls(struct node *node, struct call *calls)
 {
     struct buffer text = {0};
-    say_missing(node, &text);
+    describe_wait(node, &text);
     for (struct call *call = calls, *next; call; call = next) {
         next = call->next;
         pending_refuse(node->pending, call, OUTCOME_STARTING, (const char *)text.data);
@@ -346,7 +347,7 @@ static void refuse_calls(struct node *node, struct call *calls)
     buffer_free(&text);
 }
 
-static void take_notices(struct node *node, struct notice *notices)
+static void handle_notices(struct node *node, struct notice *notices)
 {
     for (struct notice *notice = notices, *next; notice; notice = next) {
         next = notice->next;
@@ -361,9 +362,10 @@ static void log_waiting(struct node *node)
 {
     struct buffer text = {0};
     if (node->cluster.bootstrap->restored) return;
-    if (node->cluster.bootstrap->told_ms && node->now_ms < node->cluster.bootstrap->told_ms + LOG_MS) return;
-    node->cluster.bootstrap->told_ms = node->now_ms;
-    say_missing(node, &text);
+    if (node->cluster.bootstrap->logged_ms && node->now_ms < node->cluster.bootstrap->logged_ms + LOG_MS)
+        return;
+    node->cluster.bootstrap->logged_ms = node->now_ms;
+    describe_wait(node, &text);
     LOG(INFO, "this node belongs to no cluster yet", {"so", (const char *)text.data},
         {"id", log_hex(node->identity.node)}, {"name", node->identity.name});
     buffer_free(&text);
@@ -371,12 +373,12 @@ static void log_waiting(struct node *node)
 
 /* --- becoming a member --- */
 
-static void enter(struct node *node, uint64_t cluster, const struct raft_config *config)
+static void enter_cluster(struct node *node, uint64_t cluster, const struct raft_config *config)
 {
     char error[512] = "";
-    struct datadir_bootstrap beginning = {.cluster = cluster};
-    if (config) beginning.config = *config;
-    if (!node_enter(node, &beginning, error, sizeof error)) {
+    struct datadir_bootstrap initial = {.cluster = cluster};
+    if (config) initial.config = *config;
+    if (!node_enter(node, &initial, error, sizeof error)) {
         LOG(ERROR, "refused to start", {"why", error});
         _exit(1);
     }
@@ -384,9 +386,9 @@ static void enter(struct node *node, uint64_t cluster, const struct raft_config 
     peers_identify(node->peers, node->identity.cluster);
 }
 
-static void found(struct node *node)
+static void try_bootstrap(struct node *node)
 {
-    if (!may_found(node)) return;
+    if (!may_bootstrap(node)) return;
     struct raft_config config = node->cluster.addresses.named;
     for (size_t i = 0; i < config.member_count; i++)
         config.members[i].node = is_self(node, config.members[i].name)
@@ -395,49 +397,49 @@ static void found(struct node *node)
     uint64_t cluster = random_number();
     LOG(INFO, "founding the cluster", {"cluster", log_hex(cluster)},
         {"members", log_number(config.member_count)});
-    enter(node, cluster, &config);
+    enter_cluster(node, cluster, &config);
     members_founded(node);
 }
 
 /* Records a cluster that exists without this node. From now on the node asks to be added to it. */
-static void know_cluster(struct node *node, uint64_t from, const struct raft_config *config)
+static void record_existing_cluster(struct node *node, uint64_t from, const struct raft_config *config)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     bool known = node->settings.join != NULL;
     for (size_t i = 0; i < config->member_count; i++)
         known |= addresses_named(node, config->members[i].name) != NULL;
     /* That cluster is dialing a previous user of this node's address. */
-    if (!known && from != bootstrap->neighbour) return;
+    if (!known && from != bootstrap->named_member) return;
     if (!known) {
         LOG(ERROR, "refused to start: another cluster lives at the addresses of --initial-cluster",
             {"why", "it has no member that is named there"}, {"name", node->identity.name});
         _exit(1);
     }
     /* Log the new reason for waiting immediately. */
-    if (!bootstrap->cluster.member_count) bootstrap->told_ms = 0;
+    if (!bootstrap->cluster.member_count) bootstrap->logged_ms = 0;
     bootstrap->cluster = *config;
 }
 
-static void take_founded(struct node *node, uint64_t from, const struct wire_founded *founded)
+static void receive_founded(struct node *node, uint64_t from, const struct wire_founded *founded)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
-    struct raft_config now, founding;
-    if (!founded->cluster || !raft_config_decode(founded->config, &now)) return;
+    struct raft_config current, founding;
+    if (!founded->cluster || !raft_config_decode(founded->config, &current)) return;
     bool has_founding = founded->bootstrap.size && raft_config_decode(founded->bootstrap, &founding);
-    if (bootstrap->untold == from) bootstrap->untold = 0;
+    if (bootstrap->config_pending == from) bootstrap->config_pending = 0;
     if (has_founding && raft_config_member(&founding, node->identity.node)) {
         bootstrap->founded = founded->cluster;
         bootstrap->founding = founding;
-    } else if (raft_config_member(&now, node->identity.node)) {
-        enter(node, founded->cluster, NULL);
+    } else if (raft_config_member(&current, node->identity.node)) {
+        enter_cluster(node, founded->cluster, NULL);
     } else {
-        know_cluster(node, from, &now);
+        record_existing_cluster(node, from, &current);
     }
 }
 
 /* --- frames from other nodes --- */
 
-static bool is_named_there(const struct node *node, const char *address)
+static bool is_named_address(const struct node *node, const char *address)
 {
     const struct raft_config *named = &node->cluster.addresses.named;
     for (size_t i = 0; i < named->member_count; i++)
@@ -445,22 +447,22 @@ static bool is_named_there(const struct node *node, const char *address)
     return false;
 }
 
-static void take_greeting(struct node *node, const struct peer_frame *frame)
+static void receive_greeting(struct node *node, const struct peer_frame *frame)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
-    struct founder *other = founder_named(node, frame->name);
+    struct founder *other = find_founder(node, frame->name);
     if (other)
         *other = (struct founder){.node = frame->cluster ? 0 : frame->from,
                                   .level = frame->level,
                                   .was_empty = other->was_empty || !frame->cluster};
-    bootstrap->said_ms = 0;
+    bootstrap->announced_ms = 0;
     if (!frame->cluster) return;
-    bootstrap->member = bootstrap->untold = frame->from;
-    if (is_named_there(node, frame->address)) bootstrap->neighbour = frame->from;
-    bootstrap->has_old |= frame->level == LEVEL_OLDEST;
+    bootstrap->member = bootstrap->config_pending = frame->from;
+    if (is_named_address(node, frame->address)) bootstrap->named_member = frame->from;
+    bootstrap->has_legacy |= frame->level == LEVEL_OLDEST;
 }
 
-static void take_founding(struct node *node, uint64_t from, const struct wire_founding *founding)
+static void receive_founding(struct node *node, uint64_t from, const struct wire_founding *founding)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     char names[NAMES_SIZE];
@@ -468,17 +470,17 @@ static void take_founding(struct node *node, uint64_t from, const struct wire_fo
     for (size_t i = 0; i < RAFT_VOTERS_MAX; i++) {
         struct founder *other = &bootstrap->founders[i];
         if (other->node != from || founding->names.size >= NAMES_SIZE) continue;
-        other->said = true;
-        other->alone = founding->alone;
+        other->announced = true;
+        other->no_live_cluster = founding->alone;
         snprintf(other->names, sizeof other->names, "%.*s", SLICE_ARGS(founding->names));
-        snprintf(other->whom, sizeof other->whom, "%.*s", SLICE_ARGS(founding->founder));
-        if (strcmp(other->names, names) == 0 || bootstrap->differ) continue;
-        bootstrap->differ = true;
-        bootstrap->told_ms = 0; /* Log the mismatch immediately. */
+        snprintf(other->choice, sizeof other->choice, "%.*s", SLICE_ARGS(founding->founder));
+        if (strcmp(other->names, names) == 0 || bootstrap->lists_differ) continue;
+        bootstrap->lists_differ = true;
+        bootstrap->logged_ms = 0; /* Log the mismatch immediately. */
     }
 }
 
-static void take_frame(struct node *node, const struct peer_frame *frame)
+static void receive_frame(struct node *node, const struct peer_frame *frame)
 {
     struct slice body = frame->body;
     enum wire_kind kind = wire_take_kind(&body);
@@ -487,25 +489,25 @@ static void take_frame(struct node *node, const struct peer_frame *frame)
     if (node->cluster.bootstrap->restored) {
         restored_take(node, node->cluster.bootstrap->restored, frame, names);
     } else if (frame->greeting) {
-        take_greeting(node, frame);
+        receive_greeting(node, frame);
     } else if (kind == WIRE_RESTORED) {
         restored_answer(node, frame, names);
     } else if (frame->cluster ? kind == WIRE_FOUNDED : kind == WIRE_FOUNDING) {
         void *data = arena_alloc(&node->turn, wire_record(kind)->size);
         if (!record_decode(wire_record(kind), data, body, &node->turn)) return;
         if (kind == WIRE_FOUNDED)
-            take_founded(node, frame->from, data);
+            receive_founded(node, frame->from, data);
         else
-            take_founding(node, frame->from, data);
+            receive_founding(node, frame->from, data);
     }
 }
 
 /* --- joining --- */
 
 /* If two running nodes have the same name, the one that came second exits. */
-static void check_namesake(const struct node *node)
+static void check_duplicate_name(const struct node *node)
 {
-    const struct raft_member *old = namesake(node);
+    const struct raft_member *old = same_name_member(node);
     if (!old || !peers_state(node->peers, old->node).up) return;
     LOG(ERROR, "refused to start: the cluster has a member of this name, and it is alive",
         {"name", old->name}, {"peer", old->address}, {"its_id", log_hex(old->node)},
@@ -520,18 +522,18 @@ static uint64_t next_member(struct node *node)
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     const struct raft_config *cluster = &bootstrap->cluster;
     for (size_t i = 0; i < cluster->member_count; i++) {
-        uint64_t member = cluster->members[bootstrap->asked++ % cluster->member_count].node;
+        uint64_t member = cluster->members[bootstrap->join_attempts++ % cluster->member_count].node;
         if (peers_state(node->peers, member).up) return member;
     }
     return bootstrap->member;
 }
 
-static void ask_to_join(struct node *node)
+static void request_join(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     bool joins = node->settings.join || bootstrap->cluster.member_count;
-    if (!joins || !bootstrap->member || node->now_ms < bootstrap->asked_ms + ASK_MS) return;
-    bootstrap->asked_ms = node->now_ms;
+    if (!joins || !bootstrap->member || node->now_ms < bootstrap->join_sent_ms + RESEND_MS) return;
+    bootstrap->join_sent_ms = node->now_ms;
     struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers))};
     uint64_t member = next_member(node);
     /* The member checks this node's feature level before it accepts the request. */
@@ -541,12 +543,12 @@ static void ask_to_join(struct node *node)
 
 /* A node that discards its restored copy reconnects, so that it learns about the others as any empty node
  * does. */
-static void tend_restored(struct node *node, uint64_t elapsed_ms)
+static void tick_restored(struct node *node, uint64_t elapsed_ms)
 {
     char names[NAMES_SIZE], error[512] = "";
     list_names(node, names);
     enum restored_step step = restored_turn(node, node->cluster.bootstrap->restored, names, elapsed_ms);
-    if (step == RESTORED_START) enter(node, 0, NULL);
+    if (step == RESTORED_START) enter_cluster(node, 0, NULL);
     if (step != RESTORED_DISCARD) return;
     if (!datadir_discard(node->directory, error, sizeof error)) {
         LOG(ERROR, "refused to start", {"why", error});
@@ -559,7 +561,7 @@ static void tend_restored(struct node *node, uint64_t elapsed_ms)
 
 /* A turn counts for at most TURN_MS, so time during which the process was suspended does not count as
  * listening. */
-static void listen(struct node *node, uint64_t now_ms)
+static void count_listening_time(struct node *node, uint64_t now_ms)
 {
     uint64_t time_ms = now_ms - node->now_ms;
     node->cluster.bootstrap->listened_ms += time_ms < TURN_MS ? time_ms : TURN_MS;
@@ -568,31 +570,31 @@ static void listen(struct node *node, uint64_t now_ms)
 
 bool bootstrap_turn(struct node *node)
 {
-    follow(node);
+    update_links(node);
     log_waiting(node);
     peers_wait(node->peers, node->now_ms + TURN_MS);
     uint64_t listened_ms = node->cluster.bootstrap->listened_ms;
-    listen(node, boottime_ms());
+    count_listening_time(node, boottime_ms());
     arena_reset(&node->turn);
     for (const struct peer_frame *frame = peers_take(node->peers); frame && node->cluster.bootstrap;
          frame = frame->next)
-        take_frame(node, frame);
+        receive_frame(node, frame);
     if (node->cluster.bootstrap && node->cluster.bootstrap->restored)
-        tend_restored(node, node->cluster.bootstrap->listened_ms - listened_ms);
-    if (node->cluster.bootstrap && node->cluster.bootstrap->founded && is_alone(node))
-        enter(node, node->cluster.bootstrap->founded, &node->cluster.bootstrap->founding);
+        tick_restored(node, node->cluster.bootstrap->listened_ms - listened_ms);
+    if (node->cluster.bootstrap && node->cluster.bootstrap->founded && found_no_live_cluster(node))
+        enter_cluster(node, node->cluster.bootstrap->founded, &node->cluster.bootstrap->founding);
     struct mail mail = mailbox_take(node->settings.mailbox, PROPOSED_BYTES_MAX);
-    take_notices(node, mail.notices);
+    handle_notices(node, mail.notices);
     if (!node->cluster.bootstrap) { /* The node has become a member in this turn. */
         node_publish_state(node);
         requests_calls(node, mail.calls);
         return !node->stopped;
     }
-    refuse_calls(node, mail.calls);
-    check_namesake(node);
-    ask_to_join(node);
-    say_whom(node);
-    found(node);
+    reject_calls(node, mail.calls);
+    check_duplicate_name(node);
+    request_join(node);
+    announce_choice(node);
+    try_bootstrap(node);
     peers_flush(node->peers);
     view_publish_without_cluster(node);
     return !node->stopped;

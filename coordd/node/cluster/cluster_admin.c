@@ -20,15 +20,15 @@
 
 /* --- responses --- */
 
-static void answer(struct node *node, const struct cluster_request *call, enum outcome outcome,
-                   const void *result, const char *detail)
+static void respond(struct node *node, const struct cluster_request *call, enum outcome outcome,
+                    const void *result, const char *detail)
 {
     const struct record *shape = result ? call->operation->result : NULL;
     if (call->call) {
-        struct answer told = {
+        struct answer response = {
             .outcome = outcome, .shape = shape, .data = result, .detail = slice_text(detail)};
         if (outcome == OUTCOME_OK) journal_writer_action(node, call->call);
-        pending_reply(node->pending, call->call, &told, node->apply.index);
+        pending_reply(node->pending, call->call, &response, node->apply.index);
     } else if (call->from) {
         struct buffer data = {0};
         if (shape) record_encode_at(shape, result, peer_info_level(node, call->from), &data);
@@ -46,7 +46,7 @@ static void answer(struct node *node, const struct cluster_request *call, enum o
     }
 }
 
-static void keep(struct node *node, struct cluster_request call)
+static void keep_pending(struct node *node, struct cluster_request call)
 {
     struct cluster_request *kept = memory_new(sizeof *kept);
     *kept = call;
@@ -57,11 +57,11 @@ static void keep(struct node *node, struct cluster_request call)
 
 /* --- queries --- */
 
-static void view(struct node *node, const struct cluster_request *call)
+static void get_view(struct node *node, const struct cluster_request *call)
 {
     struct cluster_member members[RAFT_MEMBERS_MAX];
     struct cluster_view result = cluster_view_build(node, members);
-    answer(node, call, OUTCOME_OK, &result, "");
+    respond(node, call, OUTCOME_OK, &result, "");
 }
 
 static void can_stop(struct node *node, const struct cluster_request *call)
@@ -69,39 +69,39 @@ static void can_stop(struct node *node, const struct cluster_request *call)
     const struct cluster_can_stop_args *args = call->args;
     struct cluster_can_stop result;
     if (cluster_view_can_stop(node, args->node, &result))
-        answer(node, call, OUTCOME_OK, &result, "");
+        respond(node, call, OUTCOME_OK, &result, "");
     else
-        answer(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        respond(node, call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
 }
 
 /* --- membership changes and leadership transfers --- */
 
-static void refuse(struct node *node, const struct cluster_request *call, enum raft_refusal why)
+static void reject(struct node *node, const struct cluster_request *call, enum raft_refusal why)
 {
     switch (why) {
     case RAFT_CHANGE_PENDING:
-        answer(node, call, OUTCOME_CHANGE_PENDING, NULL, "");
+        respond(node, call, OUTCOME_CHANGE_PENDING, NULL, "");
         break;
     case RAFT_BEHIND:
-        answer(node, call, OUTCOME_LEARNER_BEHIND, NULL, "");
+        respond(node, call, OUTCOME_LEARNER_BEHIND, NULL, "");
         break;
     case RAFT_NO_QUORUM:
-        answer(node, call, OUTCOME_QUORUM_AT_RISK, NULL, members_missing(node));
+        respond(node, call, OUTCOME_QUORUM_AT_RISK, NULL, members_missing(node));
         break;
     case RAFT_SENSELESS:
-        answer(node, call, OUTCOME_CHANGE_REFUSED, NULL,
-               "at most 7 voters and 9 members; the last voter cannot be removed");
+        respond(node, call, OUTCOME_CHANGE_REFUSED, NULL,
+                "at most 7 voters and 9 members; the last voter cannot be removed");
         break;
     case RAFT_ACCEPTED:
     case RAFT_NOT_LEADER:
     case RAFT_NOT_READY:
     case RAFT_TRANSFERRING:
-        answer(node, call, OUTCOME_NO_LEADER, NULL, "leadership is changing");
+        respond(node, call, OUTCOME_NO_LEADER, NULL, "leadership is changing");
         break;
     }
 }
 
-static struct cluster_changed changed(struct node *node, const struct cluster_request *call)
+static struct cluster_changed change_result(struct node *node, const struct cluster_request *call)
 {
     const struct raft_member *member = &call->member;
     return (struct cluster_changed){.name = arena_printf(&node->turn, "%s", member->name),
@@ -111,13 +111,13 @@ static struct cluster_changed changed(struct node *node, const struct cluster_re
                                     .change_index = call->index};
 }
 
-static void change(struct node *node, struct cluster_request call, const struct raft_config *next)
+static void propose_change(struct node *node, struct cluster_request call, const struct raft_config *next)
 {
     enum raft_refusal why;
     call.index = raft_change(node->raft, next, &why);
     call.term = node->status.term;
     if (!call.index) {
-        refuse(node, &call, why);
+        reject(node, &call, why);
         return;
     }
     LOG(INFO, "changing the members", {"operation", call.operation->name}, {"name", call.member.name},
@@ -125,7 +125,7 @@ static void change(struct node *node, struct cluster_request call, const struct 
     if (call.removes && call.member.node == node->identity.node)
         journal_writer_self_removal(node, &call.member, call.call);
     node_refresh_status(node); /* Later requests in this turn must see the change. */
-    keep(node, call);
+    keep_pending(node, call);
 }
 
 /* Whether the configuration in force is committed and applied on this node. */
@@ -136,49 +136,50 @@ static bool is_settled(const struct node *node)
 
 /* Responds to a request for a change that is already in effect. It reports success only if the
  * configuration is committed. */
-static void answer_so(struct node *node, struct cluster_request call)
+static void respond_already_done(struct node *node, struct cluster_request call)
 {
     if (!is_settled(node)) {
-        refuse(node, &call, RAFT_CHANGE_PENDING);
+        reject(node, &call, RAFT_CHANGE_PENDING);
         return;
     }
     call.index = node->status.change_index;
-    struct cluster_changed result = changed(node, &call);
-    answer(node, &call, OUTCOME_OK, &result, "");
+    struct cluster_changed result = change_result(node, &call);
+    respond(node, &call, OUTCOME_OK, &result, "");
 }
 
-static void copy_text(char *text, size_t room, struct slice from)
+static void copy_text(char *text, size_t capacity, struct slice from)
 {
-    memset(text, 0, room);
-    if (from.size) memcpy(text, from.data, from.size < room ? from.size : room - 1);
+    memset(text, 0, capacity);
+    if (from.size) memcpy(text, from.data, from.size < capacity ? from.size : capacity - 1);
 }
 
-static void take_away(struct node *node, struct cluster_request call, struct raft_config next, size_t place)
+static void remove_member(struct node *node, struct cluster_request call, struct raft_config next,
+                          size_t slot)
 {
-    call.member = next.members[place];
+    call.member = next.members[slot];
     call.removes = true;
     next.member_count--;
-    memmove(&next.members[place], &next.members[place + 1],
-            (next.member_count - place) * sizeof next.members[0]);
+    memmove(&next.members[slot], &next.members[slot + 1],
+            (next.member_count - slot) * sizeof next.members[0]);
     memset(&next.members[next.member_count], 0, sizeof next.members[0]);
-    change(node, call, &next);
+    propose_change(node, call, &next);
 }
 
 /* Whether the request comes from an empty node that wants to join, and not from an operator. */
-static bool asks_for_itself(const struct cluster_request *call)
+static bool is_join_request(const struct cluster_request *call)
 {
     return !call->call && !call->from;
 }
 
 /* Whether the member has been disconnected for longer than a brief interruption. */
-static bool is_gone(const struct node *node, uint64_t member)
+static bool is_unreachable(const struct node *node, uint64_t member)
 {
     struct peer_link_state link = peers_state(node->peers, member);
     uint64_t since_ms = link.since_ms > node->opened_ms ? link.since_ms : node->opened_ms;
     return member != node->identity.node && !link.up && node->now_ms >= since_ms + node_hold_ms(node);
 }
 
-static bool read_new(const struct cluster_add_args *args, struct raft_member *member)
+static bool parse_new_member(const struct cluster_add_args *args, struct raft_member *member)
 {
     const char *colon = args->peer.size ? memrchr(args->peer.data, ':', args->peer.size) : NULL;
     *member = (struct raft_member){.membership = args->observer ? RAFT_OBSERVER : RAFT_LEARNER};
@@ -193,65 +194,66 @@ static bool read_new(const struct cluster_add_args *args, struct raft_member *me
 /* Replaces a member that has lost its disk by the empty node that has come back under its name. A single
  * change removes the old ID permanently and adds the new one, as an observer if the old member was one. A
  * later leader therefore has no half-finished replacement to remember. */
-static void replace(struct node *node, struct cluster_request call, struct raft_config next, size_t place)
+static void replace_member(struct node *node, struct cluster_request call, struct raft_config next,
+                           size_t slot)
 {
-    struct raft_member *member = &next.members[place];
+    struct raft_member *member = &next.members[slot];
     const struct raft_member old = *member;
-    if (!is_gone(node, old.node)) return;
+    if (!is_unreachable(node, old.node)) return;
     *member = call.member;
     if (old.membership == RAFT_OBSERVER) member->membership = call.member.membership = RAFT_OBSERVER;
     LOG(INFO, "a member is gone, and a node with an empty directory takes its place", {"name", old.name},
         {"old_id", log_hex(old.node)}, {"id", log_hex(member->node)});
-    change(node, call, &next);
+    propose_change(node, call, &next);
 }
 
-static void add(struct node *node, struct cluster_request call)
+static void add_member(struct node *node, struct cluster_request call)
 {
     struct raft_config next = *raft_config_in_force(node->raft);
     const struct raft_member *member = &call.member;
-    size_t place = next.member_count;
-    if (!read_new(call.args, &call.member)) {
-        answer(node, &call, OUTCOME_CHANGE_REFUSED, NULL, "id is up to 16 hex digits, peer is HOST:PORT");
+    size_t slot = next.member_count;
+    if (!parse_new_member(call.args, &call.member)) {
+        respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL, "id is up to 16 hex digits, peer is HOST:PORT");
         return;
     }
-    bool itself = asks_for_itself(&call);
+    bool joining = is_join_request(&call);
     for (size_t i = 0; i < next.member_count; i++) {
         const struct raft_member *each = &next.members[i];
-        bool named = strcmp(each->name, member->name) == 0;
-        bool there = strcmp(each->address, member->address) == 0;
-        if (each->node == member->node && named) { /* The request is a retry. */
+        bool same_name = strcmp(each->name, member->name) == 0;
+        bool same_address = strcmp(each->address, member->address) == 0;
+        if (each->node == member->node && same_name) { /* The request is a retry. */
             call.member = *each;
-            answer_so(node, call);
+            respond_already_done(node, call);
             return;
         }
-        if (named && itself) place = i;
+        if (same_name && joining) slot = i;
         /* A joining node may take the name of an old member, and the address of one that is unreachable. */
-        bool gives_way = itself && (named || is_gone(node, each->node));
-        if (each->node == member->node || (!gives_way && (named || there))) {
-            answer(node, &call, OUTCOME_MEMBER_EXISTS, NULL,
-                   "remove the old member first (DELETE /v1/cluster/members/NAME)");
+        bool replaceable = joining && (same_name || is_unreachable(node, each->node));
+        if (each->node == member->node || (!replaceable && (same_name || same_address))) {
+            respond(node, &call, OUTCOME_MEMBER_EXISTS, NULL,
+                    "remove the old member first (DELETE /v1/cluster/members/NAME)");
             return;
         }
     }
-    if (place == RAFT_MEMBERS_MAX || levels_rising(node)) {
-        refuse(node, &call, levels_rising(node) ? RAFT_CHANGE_PENDING : RAFT_SENSELESS);
-    } else if (place < next.member_count) {
-        replace(node, call, next, place);
+    if (slot == RAFT_MEMBERS_MAX || levels_rising(node)) {
+        reject(node, &call, levels_rising(node) ? RAFT_CHANGE_PENDING : RAFT_SENSELESS);
+    } else if (slot < next.member_count) {
+        replace_member(node, call, next, slot);
     } else {
         next.members[next.member_count++] = *member;
-        change(node, call, &next);
+        propose_change(node, call, &next);
     }
 }
 
-static void promote(struct node *node, struct cluster_request call, struct raft_config next, size_t place)
+static void promote(struct node *node, struct cluster_request call, struct raft_config next, size_t slot)
 {
-    call.member = next.members[place];
+    call.member = next.members[slot];
     if (call.member.membership == RAFT_VOTER) {
-        answer_so(node, call);
+        respond_already_done(node, call);
         return;
     }
-    next.members[place].membership = call.member.membership = RAFT_VOTER;
-    change(node, call, &next);
+    next.members[slot].membership = call.member.membership = RAFT_VOTER;
+    propose_change(node, call, &next);
 }
 
 static void change_named(struct node *node, struct cluster_request call)
@@ -260,13 +262,13 @@ static void change_named(struct node *node, struct cluster_request call)
     const struct raft_config *config = raft_config_in_force(node->raft);
     const struct raft_member *member = cluster_view_find_member(config, args->name);
     if (!member && !is_settled(node))
-        refuse(node, &call, RAFT_CHANGE_PENDING);
+        reject(node, &call, RAFT_CHANGE_PENDING);
     else if (!member)
-        answer(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
     else if (call.operation == operation_cluster_promote)
         promote(node, call, *config, (size_t)(member - config->members));
     else
-        take_away(node, call, *config, (size_t)(member - config->members));
+        remove_member(node, call, *config, (size_t)(member - config->members));
 }
 
 static void transfer(struct node *node, struct cluster_request call)
@@ -275,33 +277,33 @@ static void transfer(struct node *node, struct cluster_request call)
     const struct raft_member *to =
         args->to.size ? cluster_view_find_member(raft_config_in_force(node->raft), args->to) : NULL;
     if (args->to.size && !to) {
-        answer(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
+        respond(node, &call, OUTCOME_MEMBER_NOT_FOUND, NULL, "");
         return;
     }
     if (to && to->node == node->identity.node) {
         struct cluster_transferred result = {slice_text(to->name), node->status.term};
-        answer(node, &call, OUTCOME_OK, &result, "");
+        respond(node, &call, OUTCOME_OK, &result, "");
         return;
     }
     enum raft_refusal why = raft_transfer(node->raft, to ? to->node : 0);
     if (why != RAFT_ACCEPTED) {
-        answer(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
-               why == RAFT_TRANSFERRING ? "leadership is being handed over already"
-                                        : "that node does not vote, or does not answer now");
+        respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
+                why == RAFT_TRANSFERRING ? "leadership is being handed over already"
+                                         : "that node does not vote, or does not answer now");
         return;
     }
     call.transfer_term = node->status.term;
-    keep(node, call);
+    keep_pending(node, call);
 }
 
 static void perform(struct node *node, struct cluster_request call)
 {
     if (call.operation == operation_cluster_get)
-        view(node, &call);
+        get_view(node, &call);
     else if (call.operation == operation_cluster_can_stop)
         can_stop(node, &call);
     else if (call.operation == operation_cluster_add)
-        add(node, call);
+        add_member(node, call);
     else if (call.operation == operation_cluster_transfer)
         transfer(node, call);
     else
@@ -318,30 +320,30 @@ static void forward(struct node *node, struct cluster_request *call)
     struct wire_call wire = {call->number, call->operation->code, args};
     call->forwarded_to = node->status.leader;
     if (call->operation == operation_cluster_remove) {
-        const struct cluster_name_args *named = call->args;
+        const struct cluster_name_args *name_args = call->args;
         const struct raft_member *member =
-            cluster_view_find_member(raft_config_in_force(node->raft), named->name);
+            cluster_view_find_member(raft_config_in_force(node->raft), name_args->name);
         if (member) call->member = *member;
         call->removes = member != NULL;
     }
     node_send(node, node->status.leader, WIRE_CALL, &wire);
 }
 
-static void take(struct node *node, struct cluster_request call)
+static void route(struct node *node, struct cluster_request call)
 {
     bool leader = node_open_term(node) != 0;
     if (node->leader.term) {
         perform(node, call);
     } else if (!leader && call.operation == operation_cluster_get) {
-        view(node, &call); /* Without a leader, report this node's own view. */
+        get_view(node, &call); /* Without a leader, report this node's own view. */
     } else if (call.call) {
         call.number = ++node->cluster.admin.last_number;
         if (leader) forward(node, &call);
-        keep(node, call);
+        keep_pending(node, call);
     } else if (leader && !call.from) {
         forward(node, &call);
     } else if (call.from) {
-        answer(node, &call, OUTCOME_NO_LEADER, NULL, "");
+        respond(node, &call, OUTCOME_NO_LEADER, NULL, "");
     }
 }
 
@@ -352,14 +354,14 @@ void cluster_admin_open(struct node *node, uint64_t last_number)
 
 void cluster_admin_take(struct node *node, struct call *call)
 {
-    take(node, (struct cluster_request){.operation = call->operation, .call = call, .args = call->args});
+    route(node, (struct cluster_request){.operation = call->operation, .call = call, .args = call->args});
 }
 
 void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join)
 {
     struct cluster_add_args args = {
         .name = join->name, .id = cluster_view_format_id(node, from), .peer = join->address};
-    take(node, (struct cluster_request){.operation = operation_cluster_add, .args = &args});
+    route(node, (struct cluster_request){.operation = operation_cluster_add, .args = &args});
 }
 
 void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_call *wire)
@@ -373,7 +375,7 @@ void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_c
     if (node->leader.term)
         perform(node, call);
     else
-        answer(node, &call, OUTCOME_NO_LEADER, NULL, "");
+        respond(node, &call, OUTCOME_NO_LEADER, NULL, "");
 }
 
 /* --- completing requests --- */
@@ -395,10 +397,10 @@ void cluster_admin_receive_response(struct node *node, const struct wire_answer 
         if (shape && !record_decode(shape, result, wire->data, &call->call->arena)) return;
         if (result && call->operation == operation_cluster_get && !((struct cluster_view *)result)->level)
             cluster_view_add_peer_info(node, result);
-        struct answer told = {
+        struct answer response = {
             .outcome = (enum outcome)wire->outcome, .shape = shape, .data = result, .detail = wire->detail};
-        if (told.outcome == OUTCOME_OK) journal_writer_action(node, call->call);
-        pending_reply(node->pending, call->call, &told, wire->revision);
+        if (response.outcome == OUTCOME_OK) journal_writer_action(node, call->call);
+        pending_reply(node->pending, call->call, &response, wire->revision);
         drop(at);
         return;
     }
@@ -413,28 +415,28 @@ void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
             continue;
         }
         if (call->index == entry->index && call->term == entry->term) {
-            struct cluster_changed result = changed(node, call);
-            answer(node, call, OUTCOME_OK, &result, "");
+            struct cluster_changed result = change_result(node, call);
+            respond(node, call, OUTCOME_OK, &result, "");
         } else {
-            answer(node, call, OUTCOME_NO_LEADER, NULL, "leadership changed before it was done");
+            respond(node, call, OUTCOME_NO_LEADER, NULL, "leadership changed before it was done");
         }
         drop(at);
     }
 }
 
 /* Returns true when the transfer has ended and the response is sent. */
-static bool tend_transfer(struct node *node, const struct cluster_request *call)
+static bool tick_transfer(struct node *node, const struct cluster_request *call)
 {
     uint64_t leader = node->status.leader;
-    bool over = node->status.term > call->transfer_term && leader && leader != node->identity.node;
-    if (over) {
+    bool finished = node->status.term > call->transfer_term && leader && leader != node->identity.node;
+    if (finished) {
         struct cluster_transferred result = {slice_text(node_member_name(node, leader)), node->status.term};
-        answer(node, call, OUTCOME_OK, &result, "");
+        respond(node, call, OUTCOME_OK, &result, "");
     } else if (node->leader.term && !raft_transferring(node->raft)) {
-        answer(node, call, OUTCOME_TRANSFER_FAILED, NULL, "this node leads on");
-        over = true;
+        respond(node, call, OUTCOME_TRANSFER_FAILED, NULL, "this node leads on");
+        finished = true;
     }
-    return over;
+    return finished;
 }
 
 /* A leader that removes itself may exit before it has sent the response, so the configuration is checked
@@ -445,31 +447,31 @@ static bool was_removed(struct node *node, struct cluster_request *call)
         raft_config_member(raft_config_in_force(node->raft), call->member.node))
         return false;
     call->index = node->status.change_index;
-    struct cluster_changed result = changed(node, call);
-    answer(node, call, OUTCOME_OK, &result, "");
+    struct cluster_changed result = change_result(node, call);
+    respond(node, call, OUTCOME_OK, &result, "");
     return true;
 }
 
-static bool tend_passed(struct node *node, struct cluster_request *call)
+static bool tick_forwarded(struct node *node, struct cluster_request *call)
 {
     if (was_removed(node, call)) return true;
-    bool looks = call->operation == operation_cluster_get || call->operation == operation_cluster_can_stop;
+    bool is_query = call->operation == operation_cluster_get || call->operation == operation_cluster_can_stop;
     bool unsent = call->forwarded_to == 0;
-    if (node_open_term(node) && (unsent || (looks && call->forwarded_to != node->status.leader))) {
+    if (node_open_term(node) && (unsent || (is_query && call->forwarded_to != node->status.leader))) {
         if (node->leader.term) {
-            struct cluster_request again = *call;
-            again.number = 0;
-            perform(node, again);
+            struct cluster_request retry = *call;
+            retry.number = 0;
+            perform(node, retry);
             return true;
         }
         forward(node, call);
     }
-    bool hopeless = node->leader.unknown_since_ms && members_removed(node);
-    if (node->now_ms < call->since_ms + 2 * node_hold_ms(node) && !hopeless) return false;
-    if (unsent || looks)
-        answer(node, call, OUTCOME_NO_LEADER, NULL, members_missing(node));
+    bool removed_without_leader = node->leader.unknown_since_ms && members_removed(node);
+    if (node->now_ms < call->since_ms + 2 * node_hold_ms(node) && !removed_without_leader) return false;
+    if (unsent || is_query)
+        respond(node, call, OUTCOME_NO_LEADER, NULL, members_missing(node));
     else
-        answer(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL, "the leader did not answer");
+        respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL, "the leader did not answer");
     return true;
 }
 
@@ -479,10 +481,10 @@ void cluster_admin_tick(struct node *node)
     node->cluster.admin.first = NULL;
     for (struct cluster_request *next; calls; calls = next) {
         next = calls->next;
-        bool over = calls->transfer_term ? tend_transfer(node, calls)
-                    : calls->number      ? tend_passed(node, calls)
-                                         : false;
-        if (over) {
+        bool finished = calls->transfer_term ? tick_transfer(node, calls)
+                        : calls->number      ? tick_forwarded(node, calls)
+                                             : false;
+        if (finished) {
             free(calls);
         } else {
             calls->next = node->cluster.admin.first;
@@ -496,7 +498,7 @@ void cluster_admin_end(struct node *node, enum outcome outcome)
     while (node->cluster.admin.first) {
         struct cluster_request *call = node->cluster.admin.first;
         bool begun = call->index || call->forwarded_to || call->transfer_term;
-        answer(node, call, begun ? OUTCOME_OUTCOME_UNKNOWN : outcome, NULL, "");
+        respond(node, call, begun ? OUTCOME_OUTCOME_UNKNOWN : outcome, NULL, "");
         drop(&node->cluster.admin.first);
     }
 }

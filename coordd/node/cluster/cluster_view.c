@@ -46,7 +46,7 @@ static const struct raft_peer_status *peer_of(const struct raft_peer_status *pee
     return NULL;
 }
 
-static bool answers(const struct node *node, const struct raft_peer_status *peer)
+static bool is_reachable(const struct node *node, const struct raft_peer_status *peer)
 {
     return peer && peer->heard_ms && node->now_ms - peer->heard_ms < node->settings.election_ms;
 }
@@ -65,11 +65,11 @@ void cluster_view_add_peer_info(struct node *node, struct cluster_view *view)
     view->level = level_of(node->rows);
     view->access_control = node->request.authorization.on;
     for (size_t i = 0; i < view->members.count && cluster_view_parse_id(members[i].id, &id); i++) {
-        struct peer_info ability = peer_info_of(node, id);
-        members[i].version = arena_copy(&node->turn, slice_text(ability.version));
-        members[i].level = ability.level;
-        int64_t ahead_ms = id == node->identity.node ? node->time.clock.ahead_ms : ability.clock.ahead_ms;
-        bool wrong = id == node->identity.node ? node->time.clock.wrong : ability.clock.wrong;
+        struct peer_info info = peer_info_of(node, id);
+        members[i].version = arena_copy(&node->turn, slice_text(info.version));
+        members[i].level = info.level;
+        int64_t ahead_ms = id == node->identity.node ? node->time.clock.ahead_ms : info.clock.ahead_ms;
+        bool wrong = id == node->identity.node ? node->time.clock.wrong : info.clock.wrong;
         members[i].clock_ahead_ms = wrong && ahead_ms > 0 ? (uint64_t)ahead_ms : 0;
         members[i].clock_behind_ms = wrong && ahead_ms < 0 ? (uint64_t)-ahead_ms : 0;
     }
@@ -86,8 +86,8 @@ static struct cluster_member view_member(struct node *node, const struct raft_me
         .id = cluster_view_format_id(node, member->node),
         .role = slice_text(leads ? "leader" : cluster_view_role(member)),
         .peer = slice_text(member->address),
-        .healthy =
-            self || (node->leader.term ? answers(node, peer) : peers_state(node->peers, member->node).up),
+        .healthy = self ||
+                   (node->leader.term ? is_reachable(node, peer) : peers_state(node->peers, member->node).up),
         .match_index = match,
         .lag = last - match,
         .silent_ms = self ? 0 : node->now_ms - heard_ms,
@@ -122,21 +122,23 @@ bool cluster_view_can_stop(struct node *node, struct slice name, struct cluster_
     const struct raft_config *config = raft_config_in_force(node->raft);
     const struct raft_member *member = cluster_view_find_member(config, name);
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
-    size_t count = raft_peers(node->raft, peers), voters = 0, left = 0;
+    size_t count = raft_peers(node->raft, peers), voters = 0, remaining = 0;
     if (!member) return false;
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *each = &config->members[i];
         if (each->membership != RAFT_VOTER) continue;
         voters++;
-        bool here = each->node == node->identity.node || answers(node, peer_of(peers, count, each->node));
-        left += each != member && here;
+        bool reachable =
+            each->node == node->identity.node || is_reachable(node, peer_of(peers, count, each->node));
+        remaining += each != member && reachable;
     }
     size_t quorum = voters / 2 + 1;
-    bool can = member->membership != RAFT_VOTER || left >= quorum;
-    struct slice reason = member->membership != RAFT_VOTER
-                              ? SLICE("it does not vote")
-                              : arena_printf(&node->turn, "%zu of %zu voters would be left, %zu are needed%s",
-                                             left, voters, quorum, voters == 1 ? ": it is the only one" : "");
+    bool can = member->membership != RAFT_VOTER || remaining >= quorum;
+    struct slice reason =
+        member->membership != RAFT_VOTER
+            ? SLICE("it does not vote")
+            : arena_printf(&node->turn, "%zu of %zu voters would be left, %zu are needed%s", remaining,
+                           voters, quorum, voters == 1 ? ": it is the only one" : "");
     *result = (struct cluster_can_stop){name, can, reason};
     return true;
 }

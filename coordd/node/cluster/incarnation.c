@@ -52,9 +52,9 @@
 
 #include <unistd.h>
 
-enum { TELL_MS = 1000, TWIN_MS = 4000, RELAY_LEVEL = 5 };
+enum { BROADCAST_MS = 1000, DUPLICATE_MS = 4000, RELAY_LEVEL = 5 };
 
-static const struct incarnation_report *word_of(const struct node *node, uint64_t id)
+static const struct incarnation_report *report_of(const struct node *node, uint64_t id)
 {
     const struct incarnation_state *state = &node->cluster.incarnation;
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++)
@@ -63,30 +63,30 @@ static const struct incarnation_report *word_of(const struct node *node, uint64_
 }
 
 /* Returns the peer's slot, and assigns one if it has none. A member never loses its slot. A free slot is
- * used first, then that of a non-member that has not vouched, then that of any other non-member. There are
- * slots for all members of this node's configuration and for as many other nodes. */
-static size_t place_of(struct node *node, uint64_t id)
+ * used first, then that of a non-member that has not vouched, then that of any other non-member. The table has
+ * more slots than a configuration has members, so one can always be assigned. */
+static size_t slot_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct incarnation_state *state = &node->cluster.incarnation;
-    size_t place = 0;
+    size_t slot = 0;
     unsigned best = 0;
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
-        uint64_t there = state->incarnations.met[i].node;
-        if (there == id) return i;
-        unsigned worth = !there                              ? 3
-                         : raft_config_member(config, there) ? 0
-                         : state->reports[i].vouches         ? 1
-                                                             : 2;
-        if (worth > best) {
-            best = worth;
-            place = i;
+        uint64_t occupant = state->incarnations.met[i].node;
+        if (occupant == id) return i;
+        unsigned priority = !occupant                              ? 3
+                            : raft_config_member(config, occupant) ? 0
+                            : state->reports[i].vouches            ? 1
+                                                                   : 2;
+        if (priority > best) {
+            best = priority;
+            slot = i;
         }
     }
-    state->incarnations.met[place].node = id;
-    state->incarnations.met[place].newest = (struct incarnation){0};
-    state->reports[place] = (struct incarnation_report){0};
-    return place;
+    state->incarnations.met[slot].node = id;
+    state->incarnations.met[slot].newest = (struct incarnation){0};
+    state->reports[slot] = (struct incarnation_report){0};
+    return slot;
 }
 
 /* --- vouching --- */
@@ -99,7 +99,7 @@ static struct voters voters_of(const struct raft_config *config)
     return voters;
 }
 
-static bool has(const struct voters *voters, uint64_t id)
+static bool has_voter(const struct voters *voters, uint64_t id)
 {
     for (size_t i = 0; i < voters->count; i++)
         if (voters->ids[i] == id) return true;
@@ -109,44 +109,45 @@ static bool has(const struct voters *voters, uint64_t id)
 /* This node counts as vouching for itself if it is one of the voters. */
 static bool quorum_vouches(const struct node *node, const struct voters *voters)
 {
-    size_t count = has(voters, node->identity.node);
+    size_t count = has_voter(voters, node->identity.node);
     for (size_t i = 0; i < voters->count; i++) {
-        const struct incarnation_report *word = word_of(node, voters->ids[i]);
-        count += word && word->vouches;
+        const struct incarnation_report *stored = report_of(node, voters->ids[i]);
+        count += stored && stored->vouches;
     }
     return count > voters->count / 2;
 }
 
 bool incarnation_may_request(const struct node *node)
 {
-    return !node->cluster.incarnation.refused_ms && quorum_vouches(node, &node->cluster.incarnation.voters);
+    return !node->cluster.incarnation.rejected_ms && quorum_vouches(node, &node->cluster.incarnation.voters);
 }
 
 bool incarnation_may_send(const struct node *node, const struct raft_message *message)
 {
-    bool answers = message->kind == RAFT_PRE_VOTE_REPLY || message->kind == RAFT_VOTE_REPLY ||
-                   message->kind == RAFT_APPEND_REPLY;
-    const struct incarnation_report *asker = word_of(node, message->to);
-    if (!answers) return incarnation_may_request(node);
-    if (node->cluster.incarnation.refused_ms || !asker || !asker->vouches) return false;
-    return asker->legacy || !has(&asker->voters, node->identity.node) || quorum_vouches(node, &asker->voters);
+    bool is_response = message->kind == RAFT_PRE_VOTE_REPLY || message->kind == RAFT_VOTE_REPLY ||
+                       message->kind == RAFT_APPEND_REPLY;
+    const struct incarnation_report *requester = report_of(node, message->to);
+    if (!is_response) return incarnation_may_request(node);
+    if (node->cluster.incarnation.rejected_ms || !requester || !requester->vouches) return false;
+    return requester->legacy || !has_voter(&requester->voters, node->identity.node) ||
+           quorum_vouches(node, &requester->voters);
 }
 
 /* --- this node's incarnations --- */
 
-static struct wire_incarnation word_for(struct incarnation_state *state, size_t place)
+static struct wire_incarnation build_report(struct incarnation_state *state, size_t slot)
 {
     return (struct wire_incarnation){.newest = state->began_ms ? state->incarnations.own[0]
                                                                : (struct incarnation){0},
-                                     .past = state->reports[place].known,
-                                     .known = state->incarnations.met[place].newest,
+                                     .past = state->reports[slot].known,
+                                     .known = state->incarnations.met[slot].newest,
                                      .voters = {state->voters.ids, state->voters.count}};
 }
 
-static void tell(struct node *node, size_t place)
+static void send_report(struct node *node, size_t slot)
 {
-    struct wire_incarnation wire = word_for(&node->cluster.incarnation, place);
-    node_send(node, node->cluster.incarnation.incarnations.met[place].node, WIRE_INCARNATION, &wire);
+    struct wire_incarnation wire = build_report(&node->cluster.incarnation, slot);
+    node_send(node, node->cluster.incarnation.incarnations.met[slot].node, WIRE_INCARNATION, &wire);
 }
 
 /* A new incarnation begins only when a quorum of this node's or a peer's configuration vouches for the
@@ -157,10 +158,10 @@ static bool may_begin(const struct node *node)
     const struct incarnation_state *state = &node->cluster.incarnation;
     bool may = quorum_vouches(node, &state->voters);
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) may |= quorum_vouches(node, &state->reports[i].voters);
-    return may && !state->refused_ms;
+    return may && !state->rejected_ms;
 }
 
-static void begin(struct node *node)
+static void begin_incarnation(struct node *node)
 {
     struct incarnation_state *state = &node->cluster.incarnation;
     struct incarnations next = state->incarnations;
@@ -171,7 +172,7 @@ static void begin(struct node *node)
     state->began_ms = node->now_ms;
 }
 
-_Noreturn static void stop_back(const struct node *node, uint64_t from, struct incarnation known)
+_Noreturn static void exit_rolled_back(const struct node *node, uint64_t from, struct incarnation known)
 {
     LOG(ERROR, "this node stops: its data directory is an older copy of its own data",
         {"why", "another member knows a later start of this node, of which these data have nothing"},
@@ -188,11 +189,11 @@ _Noreturn static void stop_back(const struct node *node, uint64_t from, struct i
 
 /* Persists the peer's newest incarnation, but only if the peer confirms that its data contains the
  * incarnation that is currently stored here. */
-static void keep(struct node *node, size_t place, const struct wire_incarnation *report)
+static void persist_peer_incarnation(struct node *node, size_t slot, const struct wire_incarnation *report)
 {
     struct incarnation_state *state = &node->cluster.incarnation;
     struct incarnations next = state->incarnations;
-    struct incarnation *newest = &next.met[place].newest;
+    struct incarnation *newest = &next.met[slot].newest;
     if (!report->newest.id || report->newest.number <= newest->number || report->past.id != newest->id)
         return;
     *newest = report->newest;
@@ -201,32 +202,32 @@ static void keep(struct node *node, size_t place, const struct wire_incarnation 
 
 void incarnation_greeted(struct node *node, const struct peer_frame *frame)
 {
-    size_t place = place_of(node, frame->from);
-    struct incarnation_report *word = &node->cluster.incarnation.reports[place];
-    bool old = !frame->process;
-    if (word->legacy != old) *word = (struct incarnation_report){.legacy = old, .vouches = old};
-    if (!old) tell(node, place);
+    size_t slot = slot_of(node, frame->from);
+    struct incarnation_report *stored = &node->cluster.incarnation.reports[slot];
+    bool legacy = !frame->process;
+    if (stored->legacy != legacy) *stored = (struct incarnation_report){.legacy = legacy, .vouches = legacy};
+    if (!legacy) send_report(node, slot);
 }
 
-static void hear(struct node *node, uint64_t from, const struct wire_incarnation *report)
+static void process_report(struct node *node, uint64_t from, const struct wire_incarnation *report)
 {
     struct incarnation_state *state = &node->cluster.incarnation;
-    size_t place = place_of(node, from);
+    size_t slot = slot_of(node, from);
     if (!incarnations_contain(&state->incarnations, report->known) && !MUTANT(160))
-        stop_back(node, from, report->known);
-    struct incarnation_report word = {.vouches = true, .known = report->known};
+        exit_rolled_back(node, from, report->known);
+    struct incarnation_report stored = {.vouches = true, .known = report->known};
     for (size_t i = 0; i < report->voters.count && i < RAFT_VOTERS_MAX; i++)
-        word.voters.ids[word.voters.count++] = ((const uint64_t *)report->voters.items)[i];
-    struct incarnation_report *before = &state->reports[place];
-    if (!before->vouches || before->known.id != word.known.id) state->broadcast_ms = 0;
-    *before = word;
-    keep(node, place, report);
+        stored.voters.ids[stored.voters.count++] = ((const uint64_t *)report->voters.items)[i];
+    struct incarnation_report *before = &state->reports[slot];
+    if (!before->vouches || before->known.id != stored.known.id) state->broadcast_ms = 0;
+    *before = stored;
+    persist_peer_incarnation(node, slot, report);
 }
 
 void incarnation_receive(struct node *node, const struct peer_frame *frame,
                          const struct wire_incarnation *report)
 {
-    hear(node, frame->from, report);
+    process_report(node, frame->from, report);
 }
 
 /* --- voters that have no link with each other --- */
@@ -243,12 +244,12 @@ static void relay(struct node *node, uint64_t via, const struct wire_relayed_inc
 
 /* The peer in `slot` may become the leader, and then needs its voters to vouch for this node. So this node
  * asks, through that peer, each of those voters to which it has no link. */
-static void ask_through(struct node *node, size_t place)
+static void request_via(struct node *node, size_t slot)
 {
     struct incarnation_state *state = &node->cluster.incarnation;
-    const struct voters *voters = &state->reports[place].voters;
-    uint64_t self = node->identity.node, via = state->incarnations.met[place].node;
-    if (!has(voters, self) || !is_linked(node, via)) return;
+    const struct voters *voters = &state->reports[slot].voters;
+    uint64_t self = node->identity.node, via = state->incarnations.met[slot].node;
+    if (!has_voter(voters, self) || !is_linked(node, via)) return;
     for (size_t i = 0; i < voters->count; i++) {
         uint64_t voter = voters->ids[i];
         if (voter == self || is_linked(node, voter)) continue;
@@ -272,10 +273,10 @@ void incarnation_receive_relayed(struct node *node, uint64_t via,
     if (!relayed->response) {
         struct wire_relayed_incarnation response = {
             .from = self, .to = from, .nonce = relayed->nonce, .response = true};
-        response.run = word_for(&node->cluster.incarnation, place_of(node, from));
+        response.run = build_report(&node->cluster.incarnation, slot_of(node, from));
         relay(node, via, &response);
     } else if (relayed->nonce && relayed->nonce == node->cluster.incarnation.nonce) {
-        hear(node, from, &relayed->run);
+        process_report(node, from, &relayed->run);
     }
 }
 
@@ -284,19 +285,19 @@ void incarnation_receive_relayed(struct node *node, uint64_t via,
 /* Exits if a member keeps rejecting this process as a duplicate. A process that has already begun an
  * incarnation waits twice as long, because it is probably the original and may have lost only one link to
  * the duplicate. */
-static void look_for_twin(struct node *node)
+static void check_duplicate(struct node *node)
 {
     struct incarnation_state *state = &node->cluster.incarnation;
     const struct raft_config *config = raft_config_in_force(node->raft);
-    uint64_t patience_ms = state->began_ms ? 2 * TWIN_MS : TWIN_MS;
+    uint64_t timeout_ms = state->began_ms ? 2 * DUPLICATE_MS : DUPLICATE_MS;
     struct peer_link_state link = {0};
     for (size_t i = 0; !link.twin && i < config->member_count; i++)
         link = peers_state(node->peers, config->members[i].node);
     if (!link.twin) {
-        state->refused_ms = 0;
-    } else if (!state->refused_ms) {
-        state->refused_ms = node->now_ms;
-    } else if (node->now_ms >= state->refused_ms + patience_ms) {
+        state->rejected_ms = 0;
+    } else if (!state->rejected_ms) {
+        state->rejected_ms = node->now_ms;
+    } else if (node->now_ms >= state->rejected_ms + timeout_ms) {
         LOG(ERROR, "this node stops: another process is this node, by a copy of its data directory",
             {"why", link.error}, {"name", node->identity.name},
             {"do", "stop one of them; a new member begins with an empty directory and a name of its own"});
@@ -310,15 +311,15 @@ void incarnation_tick(struct node *node)
     struct voters voters = voters_of(raft_config_in_force(node->raft));
     bool same = memcmp(&voters, &state->voters, sizeof voters) == 0;
     state->voters = voters;
-    if (same && state->broadcast_ms && node->now_ms < state->broadcast_ms + TELL_MS) return;
+    if (same && state->broadcast_ms && node->now_ms < state->broadcast_ms + BROADCAST_MS) return;
     state->broadcast_ms = node->now_ms;
-    look_for_twin(node);
+    check_duplicate(node);
     if ((!state->began_ms || node->now_ms >= state->began_ms + INCARNATION_MS) && may_begin(node))
-        begin(node);
+        begin_incarnation(node);
     for (size_t i = 0; i < INCARNATION_PEERS_MAX; i++) {
         if (!state->incarnations.met[i].node || state->reports[i].legacy) continue;
-        tell(node, i);
-        ask_through(node, i);
+        send_report(node, i);
+        request_via(node, i);
     }
 }
 

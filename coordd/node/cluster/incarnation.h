@@ -36,7 +36,7 @@ struct incarnation_state {
     uint64_t broadcast_ms; /* When they were sent; 0 if they are to be sent immediately. */
     uint64_t began_ms;     /* When this process's newest incarnation began; 0 if none has. */
     uint64_t nonce;        /* Identifies this process in relayed requests; 0 until one is sent. */
-    uint64_t refused_ms;   /* Since when a peer has been rejecting this process as a duplicate, or 0. */
+    uint64_t rejected_ms;  /* Since when a peer has been rejecting this process as a duplicate, or 0. */
 };
 
 /* Returns false with a message for the operator in `error`. */

@@ -26,24 +26,24 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { TELL_MS = 1000 };
+enum { BROADCAST_MS = 1000 };
 
-#define INSTALL "install the version that the others run"
+#define INSTALL_ADVICE "install the version that the others run"
 
 /* --- reports between nodes --- */
 
 void levels_send(struct node *node, uint64_t to)
 {
-    const struct peer_info *heard = peer_info_find(node, to);
+    const struct peer_info *peer = peer_info_find(node, to);
     struct wire_about about = {.level = node->settings.level,
                                .cluster = node->cluster.levels.cluster,
                                .tables = node->cluster.levels.tables,
                                .version = SLICE(COORDD_VERSION),
-                               .wants_reply = !heard || !heard->level,
+                               .wants_reply = !peer || !peer->level,
                                .flush_ms = disk_health_flush_ms(node),
                                .full = node->disk.health.full};
     struct wire_clock clock = {0};
-    wall_clocks_report(heard, &clock);
+    wall_clocks_report(peer, &clock);
     about.wall_ms = clock.wall_ms;
     /* The clock goes first, so that the reply to WIRE_ABOUT can report when it arrived. */
     node_send(node, to, WIRE_CLOCK, &clock);
@@ -65,13 +65,14 @@ static void check_build(const struct node *node)
     size_t voters = 0, differ = 0;
     for (size_t i = 0; i < config->member_count; i++) {
         if (config->members[i].membership != RAFT_VOTER) continue;
-        const struct peer_info *heard = peer_info_find(node, config->members[i].node);
+        const struct peer_info *peer = peer_info_find(node, config->members[i].node);
         voters++;
-        differ += heard && heard->differs;
+        differ += peer && peer->differs;
     }
     if (differ < voters / 2 + 1) return;
     LOG(ERROR, "this node cannot go on: its build has other operations or fields than the others run",
-        {"version", COORDD_VERSION}, {"level", log_number(node->cluster.levels.cluster)}, {"do", INSTALL});
+        {"version", COORDD_VERSION}, {"level", log_number(node->cluster.levels.cluster)},
+        {"do", INSTALL_ADVICE});
     _exit(1);
 }
 
@@ -84,10 +85,10 @@ void levels_receive(struct node *node, uint64_t from, const struct wire_about *a
     if (differs) check_build(node);
 }
 
-static void tell_all(struct node *node)
+static void broadcast(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    if (node->cluster.levels.broadcast_ms && node->now_ms < node->cluster.levels.broadcast_ms + TELL_MS)
+    if (node->cluster.levels.broadcast_ms && node->now_ms < node->cluster.levels.broadcast_ms + BROADCAST_MS)
         return;
     node->cluster.levels.broadcast_ms = node->now_ms;
     if (!node->cluster.levels.began_ms) node->cluster.levels.began_ms = node->now_ms;
@@ -98,18 +99,18 @@ static void tell_all(struct node *node)
 
 /* --- the cluster's level --- */
 
-static bool is_able(const struct node *node, uint64_t id, uint64_t level)
+static bool supports(const struct node *node, uint64_t id, uint64_t level)
 {
     if (id == node->identity.node) return node->settings.level >= level;
-    const struct peer_info *heard = peer_info_find(node, id);
-    return heard && heard->level >= level && peers_state(node->peers, id).up;
+    const struct peer_info *peer = peer_info_find(node, id);
+    return peer && peer->level >= level && peers_state(node->peers, id).up;
 }
 
-static bool all_are_able(const struct node *node, uint64_t level)
+static bool all_support(const struct node *node, uint64_t level)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     bool all = true;
-    for (size_t i = 0; i < config->member_count; i++) all &= is_able(node, config->members[i].node, level);
+    for (size_t i = 0; i < config->member_count; i++) all &= supports(node, config->members[i].node, level);
     return all || MUTANT(151);
 }
 
@@ -125,11 +126,11 @@ static bool is_settled(struct node *node)
     return node->now_ms >= levels->settles_ms;
 }
 
-static void raise(struct node *node, uint64_t cluster)
+static void propose_raise(struct node *node, uint64_t cluster)
 {
     struct levels *levels = &node->cluster.levels;
     struct level_raise_args args = {node->settings.level};
-    while (args.level > cluster && !all_are_able(node, args.level)) args.level--;
+    while (args.level > cluster && !all_support(node, args.level)) args.level--;
     if (args.level <= cluster || (levels->raised_in == node->leader.term && levels->raised_to >= args.level))
         return;
     if (!node_propose(node, operation_cluster_raise, &args, 0, 0)) return;
@@ -148,10 +149,11 @@ bool levels_fit(const struct node *node, const struct raft_entry *entry, char *e
         level = ((const struct level_raise_args *)command.args)->level;
     arena_free(&arena);
     if (level <= node->settings.level) return true;
-    snprintf(error, error_size,
-             "%s is of a cluster at level %llu, and this coordd (%s) knows levels up to %llu; " INSTALL,
-             node->settings.data_dir, (unsigned long long)level, COORDD_VERSION,
-             (unsigned long long)node->settings.level);
+    snprintf(
+        error, error_size,
+        "%s is of a cluster at level %llu, and this coordd (%s) knows levels up to %llu; " INSTALL_ADVICE,
+        node->settings.data_dir, (unsigned long long)level, COORDD_VERSION,
+        (unsigned long long)node->settings.level);
     return false;
 }
 
@@ -161,7 +163,7 @@ void levels_begin(struct node *node)
     node->cluster.levels.tables = level_tables(node->cluster.levels.cluster);
 }
 
-static void follow(struct node *node, uint64_t cluster)
+static void adopt_level(struct node *node, uint64_t cluster)
 {
     char error[512];
     if (cluster == node->cluster.levels.cluster) return;
@@ -184,7 +186,7 @@ static uint64_t needed_by(const struct call *call)
 }
 
 /* Returns the highest cluster level that this node or any peer knows, because this node may be behind. */
-static uint64_t furthest(const struct node *node)
+static uint64_t highest_known_level(const struct node *node)
 {
     uint64_t cluster = level_of(node->rows);
     for (size_t i = 0; i < PEER_INFO_MAX; i++)
@@ -196,21 +198,22 @@ static uint64_t furthest(const struct node *node)
 /* Whether the member has not reported its level yet but may still do so, as right after the bootstrap. */
 static bool is_unknown(const struct node *node, uint64_t id)
 {
-    const struct peer_info *heard = peer_info_find(node, id);
-    uint64_t since_ms = heard ? heard->greeted_ms : node->cluster.levels.began_ms;
-    return (!heard || !heard->level) && node->now_ms < since_ms + PEER_INFO_SILENT_MS;
+    const struct peer_info *peer = peer_info_find(node, id);
+    uint64_t since_ms = peer ? peer->greeted_ms : node->cluster.levels.began_ms;
+    return (!peer || !peer->level) && node->now_ms < since_ms + PEER_INFO_SILENT_MS;
 }
 
 bool levels_coming(const struct node *node, uint64_t level)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    bool may = true;
+    bool possible = true;
     for (size_t i = 0; i < config->member_count; i++)
-        may &= is_able(node, config->members[i].node, level) || is_unknown(node, config->members[i].node);
-    return may || furthest(node) >= level;
+        possible &=
+            supports(node, config->members[i].node, level) || is_unknown(node, config->members[i].node);
+    return possible || highest_known_level(node) >= level;
 }
 
-static void name_holder(const struct level_holder *holder, bool linked, struct buffer *text)
+static void describe_holder(const struct level_holder *holder, bool linked, struct buffer *text)
 {
     buffer_printf(text, "%s%.*s (", text->size ? ", " : "", SLICE_ARGS(holder->name));
     if (holder->version.size)
@@ -220,7 +223,7 @@ static void name_holder(const struct level_holder *holder, bool linked, struct b
         buffer_add_text(text, linked ? "an older version)" : "not connected)");
 }
 
-static void refuse(struct node *node, struct call *call, uint64_t needed, uint64_t level)
+static void reject(struct node *node, struct call *call, uint64_t needed, uint64_t level)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct level_holder *holders = arena_alloc(&node->turn, RAFT_MEMBERS_MAX * sizeof *holders);
@@ -228,12 +231,12 @@ static void refuse(struct node *node, struct call *call, uint64_t needed, uint64
     struct buffer names = {0};
     for (size_t i = 0; i < config->member_count; i++) {
         const struct raft_member *member = &config->members[i];
-        if (is_able(node, member->node, needed)) continue;
-        struct peer_info ability = peer_info_of(node, member->node);
+        if (supports(node, member->node, needed)) continue;
+        struct peer_info info = peer_info_of(node, member->node);
         struct level_holder *holder = &holders[facts.held_back_by.count++];
         *holder = (struct level_holder){slice_text(member->name),
-                                        arena_copy(&node->turn, slice_text(ability.version)), ability.level};
-        name_holder(holder, peers_state(node->peers, member->node).up, &names);
+                                        arena_copy(&node->turn, slice_text(info.version)), info.level};
+        describe_holder(holder, peers_state(node->peers, member->node).up, &names);
     }
     struct slice detail =
         arena_printf(&node->turn, "this needs level %llu of the cluster, which is at %llu%s%.*s",
@@ -257,7 +260,7 @@ bool levels_hold_or_reject(struct node *node, struct call *call)
     if (node->now_ms < call->arrived_ms + node_hold_ms(node) && levels_coming(node, needed)) {
         postponed_add(node, call);
     } else {
-        refuse(node, call, needed, level);
+        reject(node, call, needed, level);
     }
     return true;
 }
@@ -266,7 +269,7 @@ bool levels_hold_or_reject(struct node *node, struct call *call)
 void levels_client_gone(struct node *node, uint64_t number)
 {
     struct call *call = postponed_remove(node, number);
-    if (call) refuse(node, call, needed_by(call), level_of(node->rows));
+    if (call) reject(node, call, needed_by(call), level_of(node->rows));
 }
 
 bool levels_rising(const struct node *node)
@@ -277,15 +280,15 @@ bool levels_rising(const struct node *node)
 
 bool levels_may_join(struct node *node, uint64_t from, struct slice name)
 {
-    const struct peer_info *heard = peer_info_find(node, from);
-    uint64_t cluster = furthest(node);
+    const struct peer_info *peer = peer_info_find(node, from);
+    uint64_t cluster = highest_known_level(node);
     if (!node->request.session.id) return false; /* This node may not know the cluster's level yet. */
-    if (cluster == LEVEL_OLDEST || (heard && heard->level >= cluster)) return true;
-    if (heard && heard->level)
+    if (cluster == LEVEL_OLDEST || (peer && peer->level >= cluster)) return true;
+    if (peer && peer->level)
         LOG(WARN, "a node that wants to join is not added: it can do less than the cluster",
             {"name", (const char *)arena_printf(&node->turn, "%.*s%c", SLICE_ARGS(name), 0).data},
-            {"version", heard->version}, {"level", log_number(heard->level)},
-            {"cluster", log_number(cluster)}, {"do", INSTALL});
+            {"version", peer->version}, {"level", log_number(peer->level)}, {"cluster", log_number(cluster)},
+            {"do", INSTALL_ADVICE});
     return false;
 }
 
@@ -293,7 +296,7 @@ void levels_tick(struct node *node)
 {
     uint64_t cluster = level_of(node->rows);
 
-    follow(node, cluster);
-    tell_all(node);
-    if (is_settled(node) && node->leader.term) raise(node, cluster);
+    adopt_level(node, cluster);
+    broadcast(node);
+    if (is_settled(node) && node->leader.term) propose_raise(node, cluster);
 }

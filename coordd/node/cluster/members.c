@@ -82,7 +82,7 @@ void members_receive_removed(struct node *node, const struct wire_removed *remov
         node->cluster.members.removed_index = removed->index;
 }
 
-static void say_removed(struct node *node)
+static void log_removal(struct node *node)
 {
     struct members *members = &node->cluster.members;
     const struct raft_config *config = raft_config_in_force(node->raft);
@@ -104,7 +104,7 @@ static void say_removed(struct node *node)
 
 /* A leader that removes itself still has responses to deliver, so its links count as a member's until the
  * next term. */
-static void tell_peers_the_members(struct node *node)
+static void publish_members(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct peers_member members[RAFT_MEMBERS_MAX];
@@ -116,7 +116,7 @@ static void tell_peers_the_members(struct node *node)
     peers_know(node->peers, members, config->member_count);
 }
 
-static void follow(struct node *node)
+static void update_links(struct node *node)
 {
     struct members *members = &node->cluster.members;
     if (!addresses_changed(node) && members->links_index == node->status.change_index &&
@@ -124,7 +124,7 @@ static void follow(struct node *node)
         return;
     struct peers_target targets[PEERS_TARGETS_MAX];
     peers_follow(node->peers, targets, addresses_all(node, foreign_peers_wanted(node), targets));
-    tell_peers_the_members(node);
+    publish_members(node);
     members->links_index = node->status.change_index;
     members->links_term = node->status.term;
     members->links_set = true;
@@ -132,7 +132,7 @@ static void follow(struct node *node)
 
 /* --- greetings --- */
 
-static void tell_founded(struct node *node, uint64_t to)
+static void send_configuration(struct node *node, uint64_t to)
 {
     struct buffer config = {0}, bootstrap = {0};
     raft_config_encode(raft_config_in_force(node->raft), &config);
@@ -146,7 +146,7 @@ static void tell_founded(struct node *node, uint64_t to)
 void members_greeted(struct node *node, const struct peer_frame *frame)
 {
     if (frame->cluster == 0)
-        tell_founded(node, frame->from);
+        send_configuration(node, frame->from);
     else
         addresses_greeted(node, frame->from, frame->address);
     if (frame->cluster) members_notify_if_removed(node, frame->from);
@@ -154,12 +154,13 @@ void members_greeted(struct node *node, const struct peer_frame *frame)
 
 /* --- tasks of the leader --- */
 
-static void change(struct node *node, const struct raft_config *next, const char *what,
-                   const struct raft_member *member)
+static void propose_change(struct node *node, const struct raft_config *next, const char *message,
+                           const struct raft_member *member)
 {
     enum raft_refusal why;
     if (raft_change(node->raft, next, &why))
-        LOG(INFO, what, {"name", member->name}, {"peer", member->address}, {"node", log_hex(member->node)});
+        LOG(INFO, message, {"name", member->name}, {"peer", member->address},
+            {"node", log_hex(member->node)});
 }
 
 /* Returns the member's current address if it differs from the configuration, as after a restart elsewhere,
@@ -173,7 +174,7 @@ static const char *new_address(const struct node *node, const struct raft_member
     return *address && strcmp(address, member->address) != 0 ? address : NULL;
 }
 
-static void tend_members(struct node *node)
+static void update_members(struct node *node)
 {
     struct raft_config next = *raft_config_in_force(node->raft);
     uint64_t learner = raft_learner_ready(node->raft);
@@ -183,12 +184,12 @@ static void tend_members(struct node *node)
         if (address) {
             memset(member->address, 0, sizeof member->address);
             memcpy(member->address, address, strlen(address));
-            change(node, &next, "a member has a new address: telling the cluster", member);
+            propose_change(node, &next, "a member has a new address: telling the cluster", member);
             return;
         }
         if (member->node == learner) {
             member->membership = RAFT_VOTER;
-            change(node, &next, "a learner has caught up: it becomes a voter", member);
+            propose_change(node, &next, "a learner has caught up: it becomes a voter", member);
             return;
         }
     }
@@ -196,7 +197,7 @@ static void tend_members(struct node *node)
 
 /* A new cluster has no previous leader to wait for, so its founder starts the first election without
  * waiting for the election timeout. */
-static void elect_first(struct node *node)
+static void start_first_election(struct node *node)
 {
     struct members *members = &node->cluster.members;
     members->founded &= !node->status.term && !node->status.leader;
@@ -214,20 +215,20 @@ void members_founded(struct node *node)
 
 void members_tick(struct node *node)
 {
-    elect_first(node);
-    say_removed(node);
-    follow(node);
+    start_first_election(node);
+    log_removal(node);
+    update_links(node);
     addresses_broadcast(node);
     if (node->leader.term && node->status.change_index <= node->status.commit &&
         !raft_transferring(node->raft))
-        tend_members(node);
+        update_members(node);
 }
 
 /* --- join requests --- */
 
 bool members_accept_join(struct node *node, uint64_t from, const struct wire_join *join)
 {
-    tell_founded(node, from);
+    send_configuration(node, from);
     return !raft_config_member(raft_config_in_force(node->raft), from) &&
            levels_may_join(node, from, join->name);
 }

@@ -17,7 +17,7 @@ const struct peer_info *peer_info_find(const struct node *node, uint64_t id)
 
 /* Returns the peer's slot. If it has none, it gets a free slot or that of the non-member that greeted
  * longest ago. */
-static struct peer_info *place_of(struct node *node, uint64_t id)
+static struct peer_info *slot_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct peer_info *oldest = NULL;
@@ -39,23 +39,23 @@ struct peer_info peer_info_of(const struct node *node, uint64_t id)
         snprintf(found.version, sizeof found.version, "%s", COORDD_VERSION);
         return found;
     }
-    const struct peer_info *heard = peer_info_find(node, id);
+    const struct peer_info *peer = peer_info_find(node, id);
     /* A disconnected peer may come back as a different version. */
-    if (!heard || !peers_state(node->peers, id).up) return found;
-    found = *heard;
+    if (!peer || !peers_state(node->peers, id).up) return found;
+    found = *peer;
     if (!found.level && node->now_ms >= found.greeted_ms + PEER_INFO_SILENT_MS) found.level = LEVEL_OLDEST;
     return found;
 }
 
 uint64_t peer_info_level(const struct node *node, uint64_t to)
 {
-    const struct peer_info *heard = peer_info_find(node, to);
-    return heard && heard->level ? heard->level : LEVEL_OLDEST;
+    const struct peer_info *peer = peer_info_find(node, to);
+    return peer && peer->level ? peer->level : LEVEL_OLDEST;
 }
 
 void peer_info_greeted(struct node *node, uint64_t id)
 {
-    struct peer_info *peer = place_of(node, id);
+    struct peer_info *peer = slot_of(node, id);
     struct peer_clock clock = peer->clock;
     clock.steady_ms = clock.received_ms =
         0; /* These two describe the last report, which belongs to the old link. */
@@ -64,7 +64,7 @@ void peer_info_greeted(struct node *node, uint64_t id)
 
 void peer_info_update(struct node *node, uint64_t id, const struct wire_about *about, bool differs)
 {
-    struct peer_info *peer = place_of(node, id);
+    struct peer_info *peer = slot_of(node, id);
     peer->level = about->level;
     peer->cluster = about->cluster;
     peer->flush_ms = about->flush_ms;

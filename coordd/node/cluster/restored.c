@@ -10,7 +10,7 @@
 
 enum {
     LISTEN_MS = 2000, /* This exceeds the interval at which a member redials a missing peer. */
-    ASK_MS = 200,
+    REPORT_MS = 200,
     LOG_MS = 10000,
     PEERS_MAX = 2 * RAFT_MEMBERS_MAX,
     REASON_SIZE = 768
@@ -60,7 +60,7 @@ static struct peer *peer_by_id(struct restored *restored, uint64_t id)
     return NULL;
 }
 
-static void take_greeting(struct node *node, struct restored *restored, const struct peer_frame *frame)
+static void receive_greeting(struct node *node, struct restored *restored, const struct peer_frame *frame)
 {
     struct peer *peer = peer_by_id(restored, frame->from);
     for (size_t i = 0; !peer && i < PEERS_MAX; i++)
@@ -87,7 +87,7 @@ static enum holding holding_of(const struct restored *restored, const struct wir
 void restored_take(struct node *node, struct restored *restored, const struct peer_frame *frame,
                    const char *names)
 {
-    if (frame->greeting) take_greeting(node, restored, frame);
+    if (frame->greeting) receive_greeting(node, restored, frame);
     struct slice body = frame->body;
     enum wire_kind kind = wire_take_kind(&body);
     struct peer *peer = peer_by_id(restored, frame->from);
@@ -106,16 +106,17 @@ void restored_take(struct node *node, struct restored *restored, const struct pe
 void restored_answer(struct node *node, const struct peer_frame *frame, const char *names)
 {
     struct wire_restored report = {0};
-    bool good = record_decode(wire_record(WIRE_RESTORED), &report, slice_skip(frame->body, 1), &node->turn);
-    if (good && report.first_index) /* Two empty nodes must not reply to each other forever. */
+    bool decoded =
+        record_decode(wire_record(WIRE_RESTORED), &report, slice_skip(frame->body, 1), &node->turn);
+    if (decoded && report.first_index) /* Two empty nodes must not reply to each other forever. */
         node_send(node, frame->from, WIRE_RESTORED, &(struct wire_restored){.names = slice_text(names)});
 }
 
-static void ask(struct node *node, struct restored *restored, const char *names)
+static void send_reports(struct node *node, struct restored *restored, const char *names)
 {
     const struct restore_origin *own = &restored->origin;
     struct wire_restored report = {own->first_index, own->index, own->term, own->time_ms, slice_text(names)};
-    if (node->now_ms < restored->asked_ms + ASK_MS) return;
+    if (node->now_ms < restored->asked_ms + REPORT_MS) return;
     restored->asked_ms = node->now_ms;
     for (size_t i = 0; i < PEERS_MAX; i++) {
         const struct peer *peer = &restored->peers[i];
@@ -196,7 +197,7 @@ static void describe(const struct survey *found, char reason[REASON_SIZE])
                  "all nodes of --initial-cluster have responded; the cluster is forming");
 }
 
-static void explain(const struct node *node, struct restored *restored, const struct survey *found)
+static void update_reason(const struct node *node, struct restored *restored, const struct survey *found)
 {
     char reason[REASON_SIZE];
     describe(found, reason);
@@ -215,8 +216,8 @@ enum restored_step restored_turn(struct node *node, struct restored *restored, c
     struct survey found = survey(node, restored);
     bool cluster_runs = found.conflict && found.conflict->holding == OTHER_CLUSTER;
     restored->quiet_ms = cluster_runs ? 0 : restored->quiet_ms + elapsed_ms;
-    ask(node, restored, names);
-    explain(node, restored, &found);
+    send_reports(node, restored, names);
+    update_reason(node, restored, &found);
     if (found.conflict || found.missing || restored->quiet_ms < LISTEN_MS) return RESTORED_WAIT;
     if (found.better) {
         LOG(INFO,

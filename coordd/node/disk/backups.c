@@ -18,7 +18,7 @@
 #include <stdlib.h>
 
 enum {
-    LOOK_MS = 10, /* How often to check whether the backup is written or the next one can begin. */
+    POLL_MS = 10, /* How often to check whether the backup is written or the next one can begin. */
     /* The disk space that is reserved for the log and the state. The disk counts as full below two
      * segments, and a few megabytes may be written between two checks. */
     SPARE_BYTES = 5 * RAFTLOG_SEGMENT_BYTES / 2,
@@ -26,22 +26,22 @@ enum {
 
 bool backups_take(struct node *node, struct call *call)
 {
-    struct call **end = &node->disk.backups.first;
+    struct call **tail = &node->disk.backups.first;
     if (call->operation != operation_backup || call->min_revision > node->apply.index) return false;
     if (call->last_look) { /* The client has disconnected. */
         pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
         return true;
     }
     journal_writer_action(node, call);
-    while (*end) end = &(*end)->next;
+    while (*tail) tail = &(*tail)->next;
     call->next = NULL;
     call->revision = node->apply.index;
-    *end = call;
+    *tail = call;
     node_run_again(node);
     return true;
 }
 
-static void end(struct node *node)
+static void discard_snapshot(struct node *node)
 {
     if (node->disk.backups.snapshot) snapshot_end(node->disk.backups.snapshot);
     node->disk.backups.snapshot = NULL;
@@ -49,7 +49,7 @@ static void end(struct node *node)
 }
 
 /* Does not wait for the snapshot's thread. poll_snapshot frees the snapshot when that thread has stopped. */
-static void let_go(struct node *node)
+static void cancel_snapshot(struct node *node)
 {
     if (!node->disk.backups.snapshot) return;
     snapshot_stop(node->disk.backups.snapshot);
@@ -60,88 +60,88 @@ static struct call *take_first(struct node *node)
 {
     struct call *call = node->disk.backups.first;
     node->disk.backups.first = call->next;
-    let_go(node);
+    cancel_snapshot(node);
     return call;
 }
 
-static void refuse(struct node *node, const char *why, enum outcome outcome, const char *detail)
+static void reject(struct node *node, const char *why, enum outcome outcome, const char *detail)
 {
     LOG(ERROR, "a backup cannot be written", {"why", why});
     journal_writer_add(node, JOURNAL_BACKUP, "failed", slice_text(why));
     pending_refuse(node->pending, take_first(node), outcome, detail);
 }
 
-static void refuse_full(struct node *node, const char *why)
+static void reject_full(struct node *node, const char *why)
 {
-    refuse(node, why, OUTCOME_STORAGE_FULL,
+    reject(node, why, OUTCOME_STORAGE_FULL,
            "a backup is written to the disk of the data directory first; make room there");
 }
 
 /* The node must remain able to write, also while the client downloads the backup. */
-static bool has_room(const struct node *node, uint64_t bytes)
+static bool has_space(const struct node *node, uint64_t bytes)
 {
-    int64_t left = disk_free_bytes(node->settings.data_dir);
-    return left >= (int64_t)(bytes + bytes / 8 + SPARE_BYTES);
+    int64_t free_bytes = disk_free_bytes(node->settings.data_dir);
+    return free_bytes >= (int64_t)(bytes + bytes / 8 + SPARE_BYTES);
 }
 
-static void write_on(struct node *node)
+static void start_writing(struct node *node)
 {
     if (snapshot_write(node->disk.backups.snapshot)) return;
-    end(node);
-    refuse(node, "the system gives no thread", OUTCOME_OVERLOADED, "the node gets no thread to write it");
+    discard_snapshot(node);
+    reject(node, "the system gives no thread", OUTCOME_OVERLOADED, "the node gets no thread to write it");
 }
 
-static void begin(struct node *node)
+static void begin_backup(struct node *node)
 {
     char error[256] = "";
     struct state_space space = state_space(node->contents.state);
     if (node->disk.saving.blocked || node->disk.committing.blocked ||
-        !has_room(node, space.file_bytes - space.free_bytes))
-        refuse_full(node, "the disk has no room for it beside the log and the state");
+        !has_space(node, space.file_bytes - space.free_bytes))
+        reject_full(node, "the disk has no room for it beside the log and the state");
     else if (state_committed(node->contents.state).applied < node->disk.backups.first->revision)
         return; /* Wait for the next commit of the state, which comes soon. */
     else if ((node->disk.backups.snapshot = snapshot_sender_begin(node, error, sizeof error)))
-        write_on(node);
+        start_writing(node);
     else if (*error)
-        refuse_full(node, error);
+        reject_full(node, error);
 }
 
-static void drop_given(struct backup_download **place)
+static void drop_download(struct backup_download **link)
 {
-    struct backup_download *given = *place;
-    *place = given->next;
-    disk_drop(given->file);
-    free(given);
+    struct backup_download *download = *link;
+    *link = download->next;
+    disk_drop(download->file);
+    free(download);
 }
 
-static void break_off_given(struct node *node)
+static void abort_downloads_if_full(struct node *node)
 {
-    if (!node->disk.backups.downloads || has_room(node, 0)) return;
+    if (!node->disk.backups.downloads || has_space(node, 0)) return;
     LOG_FACT(WARN, "the disk runs full: backups that clients are still taking are broken off");
-    while (node->disk.backups.downloads) drop_given(&node->disk.backups.downloads);
+    while (node->disk.backups.downloads) drop_download(&node->disk.backups.downloads);
 }
 
-static bool keep_given(struct node *node, const struct call *call)
+static bool track_download(struct node *node, const struct call *call)
 {
     int file = disk_again(call->file);
     if (file < 0) return false;
-    struct backup_download *given = memory_new(sizeof *given);
-    *given = (struct backup_download){node->disk.backups.downloads, call->number, file};
-    node->disk.backups.downloads = given;
+    struct backup_download *download = memory_new(sizeof *download);
+    *download = (struct backup_download){node->disk.backups.downloads, call->number, file};
+    node->disk.backups.downloads = download;
     return true;
 }
 
-static void hand_over(struct node *node)
+static void deliver(struct node *node)
 {
     struct snapshot *snapshot = node->disk.backups.snapshot;
     uint64_t index = snapshot_place(snapshot)->index;
     node->disk.backups.snapshot = NULL;
     struct call *call = node->disk.backups.first;
     call->file = snapshot_give(snapshot, &call->file_size);
-    if (!keep_given(node, call)) {
+    if (!track_download(node, call)) {
         disk_drop(call->file);
         call->file_size = 0;
-        refuse(node, "too many files are open", OUTCOME_OVERLOADED, "the node has too many files open");
+        reject(node, "too many files are open", OUTCOME_OVERLOADED, "the node has too many files open");
         return;
     }
     take_first(node);
@@ -152,16 +152,16 @@ static void hand_over(struct node *node)
     pending_reply(node->pending, call, &(struct answer){.outcome = OUTCOME_OK}, index);
 }
 
-static void follow(struct node *node)
+static void poll_snapshot(struct node *node)
 {
     const struct snapshot *snapshot = node->disk.backups.snapshot;
     bool complete = snapshot_complete(snapshot), failed = snapshot_failed(snapshot);
     if (node->disk.backups.unwanted) {
-        if (complete || failed) end(node);
-    } else if (failed || !has_room(node, 0)) {
-        refuse_full(node, "the disk was filled meanwhile");
+        if (complete || failed) discard_snapshot(node);
+    } else if (failed || !has_space(node, 0)) {
+        reject_full(node, "the disk was filled meanwhile");
     } else if (complete) {
-        hand_over(node);
+        deliver(node);
     }
 }
 
@@ -169,29 +169,29 @@ static void follow(struct node *node)
  * turn. */
 void backups_write(struct node *node)
 {
-    break_off_given(node);
+    abort_downloads_if_full(node);
     if (node->disk.backups.snapshot)
-        follow(node);
+        poll_snapshot(node);
     else if (node->disk.backups.first)
-        begin(node);
+        begin_backup(node);
 }
 
 void backups_restart(struct node *node)
 {
-    end(node);
+    discard_snapshot(node);
 }
 
 void backups_client_gone(struct node *node, uint64_t number)
 {
-    struct backup_download **given = &node->disk.backups.downloads;
-    while (*given && (*given)->number != number) given = &(*given)->next;
-    if (*given) drop_given(given);
-    struct call **place = &node->disk.backups.first;
-    while (*place && (*place)->number != number) place = &(*place)->next;
-    if (!*place) return;
-    struct call *call = *place;
-    if (place == &node->disk.backups.first) let_go(node);
-    *place = call->next;
+    struct backup_download **download = &node->disk.backups.downloads;
+    while (*download && (*download)->number != number) download = &(*download)->next;
+    if (*download) drop_download(download);
+    struct call **link = &node->disk.backups.first;
+    while (*link && (*link)->number != number) link = &(*link)->next;
+    if (!*link) return;
+    struct call *call = *link;
+    if (link == &node->disk.backups.first) cancel_snapshot(node);
+    *link = call->next;
     pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
 }
 
@@ -202,15 +202,15 @@ void backups_refuse(struct node *node, enum outcome outcome)
 
 uint64_t backups_next_ms(const struct node *node)
 {
-    return node->disk.backups.snapshot || node->disk.backups.first ? node->now_ms + LOOK_MS : UINT64_MAX;
+    return node->disk.backups.snapshot || node->disk.backups.first ? node->now_ms + POLL_MS : UINT64_MAX;
 }
 
 void backups_close(struct node *node)
 {
-    end(node);
-    for (struct backup_download *given = node->disk.backups.downloads, *next; given; given = next) {
-        next = given->next;
-        disk_close(given->file);
-        free(given);
+    discard_snapshot(node);
+    for (struct backup_download *download = node->disk.backups.downloads, *next; download; download = next) {
+        next = download->next;
+        disk_close(download->file);
+        free(download);
     }
 }

@@ -16,8 +16,8 @@
 static void trim_log(struct node *node)
 {
     struct raftlog *log = node->contents.log;
-    bool several = raft_config_in_force(node->raft)->member_count > 1 && !raftlog_short(log);
-    size_t kept = several ? (size_t)(node->settings.log_keep_bytes / RAFTLOG_SEGMENT_BYTES) : 0;
+    bool keep_history = raft_config_in_force(node->raft)->member_count > 1 && !raftlog_short(log);
+    size_t kept = keep_history ? (size_t)(node->settings.log_keep_bytes / RAFTLOG_SEGMENT_BYTES) : 0;
     uint64_t index = raftlog_before_last(log, kept + 1);
     uint64_t synced = state_synced(node->contents.state).applied;
     if (synced < index) index = synced;
@@ -98,6 +98,6 @@ void committing_tick(struct node *node)
     /* Clients have already waited for this turn's entries. */
     if (node->apply.spent_ms >= LARGE_MS) due_ms += COMMIT_MS / 2;
     uint64_t large_bytes = node->apply.large_bytes - node->disk.committing.large_bytes_seen;
-    bool much = state_pages(node->contents.state) >= COMMIT_PAGES || large_bytes >= COMMIT_BYTES;
-    if (node->now_ms >= due_ms || (much && !node->disk.committing.blocked)) commit_state(node);
+    bool large_change = state_pages(node->contents.state) >= COMMIT_PAGES || large_bytes >= COMMIT_BYTES;
+    if (node->now_ms >= due_ms || (large_change && !node->disk.committing.blocked)) commit_state(node);
 }

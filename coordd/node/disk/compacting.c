@@ -11,8 +11,8 @@
 #include "storage/state_copy.h"
 
 enum {
-    LOOK_MS = 1000,
-    AGAIN_MS = 60000, /* The pause after a failed compaction. */
+    CHECK_MS = 1000,
+    RETRY_MS = 60000, /* The pause after a failed compaction. */
     TURN_MS = 10,     /* The time that each turn may spend on catching up. */
     PAGES = 512       /* The copy is committed when this many pages have changed. */
 };
@@ -20,12 +20,12 @@ enum {
 static void begin(struct node *node)
 {
     struct compacting *compacting = &node->disk.compacting;
-    if (node->now_ms < compacting->next_check_ms || node->disk.snapshot_receiver.intake) return;
-    compacting->next_check_ms = node->now_ms + LOOK_MS;
+    if (node->now_ms < compacting->next_check_ms || node->disk.snapshot_receiver.incoming) return;
+    compacting->next_check_ms = node->now_ms + CHECK_MS;
     if (!state_copy_is_worth_it(node->directory, node->contents.state)) return;
     struct state_space space = state_space(node->contents.state);
     compacting->copy = state_copy_begin(node->directory, node->contents.state);
-    compacting->next_check_ms = node->now_ms + AGAIN_MS;
+    compacting->next_check_ms = node->now_ms + RETRY_MS;
     if (compacting->copy)
         LOG(INFO, "the state's file is mostly empty: copying what is in it",
             {"bytes", log_number(space.file_bytes)}, {"free", log_number(space.free_bytes)});
@@ -55,7 +55,7 @@ static void catch_up(struct node *node, struct state *copy)
     }
 }
 
-static void take_over(struct node *node)
+static void switch_to_copy(struct node *node)
 {
     uint64_t before = state_space(node->contents.state).file_bytes;
     if (state_copy_switch(node->disk.compacting.copy, &node->contents)) return;
@@ -66,14 +66,15 @@ static void take_over(struct node *node)
 }
 
 /* A snapshot that is being written reads the old state. */
-static bool reads(const struct snapshot *snapshot)
+static bool is_being_written(const struct snapshot *snapshot)
 {
     return snapshot && !snapshot_complete(snapshot) && !snapshot_failed(snapshot);
 }
 
-static bool is_read(const struct node *node)
+static bool state_has_readers(const struct node *node)
 {
-    return reads(node->disk.snapshot_sender.snapshot) || reads(node->disk.backups.snapshot);
+    return is_being_written(node->disk.snapshot_sender.snapshot) ||
+           is_being_written(node->disk.backups.snapshot);
 }
 
 void compacting_turn(struct node *node)
@@ -89,8 +90,8 @@ void compacting_turn(struct node *node)
     case COPY_READY:
         catch_up(node, state_copy_state(copy));
         if (node->disk.compacting.copy && state_mark(state_copy_state(copy)).applied == node->apply.index &&
-            !is_read(node) && !node->disk.saving.flushing)
-            take_over(node);
+            !state_has_readers(node) && !node->disk.saving.flushing)
+            switch_to_copy(node);
         break;
     case COPY_FAILED:
         LOG_FACT(WARN, "the state could not be copied for want of room: it keeps its file for now");

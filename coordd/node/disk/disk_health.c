@@ -9,7 +9,7 @@
 
 enum {
     SLOW_FOR_MS = 3000,  /* How long the disk must be slow before it is reported as slow. */
-    WELL_FOR_MS = 10000, /* How long it must be fast before it is reported as recovered. */
+    FAST_FOR_MS = 10000, /* How long it must be fast before it is reported as recovered. */
 };
 
 static uint64_t median(const uint64_t took_us[FLUSHES_KEPT])
@@ -34,7 +34,7 @@ void disk_health_flushed(struct node *node, uint64_t took_us)
         disk->changing_since_ms = 0;
     } else if (!disk->changing_since_ms) {
         disk->changing_since_ms = node->now_ms;
-    } else if (node->now_ms >= disk->changing_since_ms + (disk->slow ? WELL_FOR_MS : SLOW_FOR_MS)) {
+    } else if (node->now_ms >= disk->changing_since_ms + (disk->slow ? FAST_FOR_MS : SLOW_FOR_MS)) {
         disk->slow = !disk->slow;
         disk->changing_since_ms = 0;
         journal_writer_add(node, JOURNAL_DISK, disk->slow ? "disk_slow" : "disk_quick",
@@ -54,7 +54,7 @@ uint64_t disk_health_flush_ms(const struct node *node)
 
 /* While the map is full, the node rejects the writes whose commits would grow it. An idle node therefore
  * commits by itself, to try to grow the map. */
-static struct state_space look_at_map(struct node *node)
+static struct state_space check_map(struct node *node)
 {
     struct state *state = node->contents.state;
     if (node->disk.health.map_full && !state_dirty(state)) state_commit(state);
@@ -74,7 +74,7 @@ void disk_health_refresh(struct node *node)
 {
     struct disk_health *disk = &node->disk.health;
     struct node_disk *view = &node->view.disk;
-    struct state_space space = look_at_map(node);
+    struct state_space space = check_map(node);
     raftlog_state_free(node->contents.log, space.free_bytes);
     bool disk_full = node->disk.saving.blocked || space_of(node) == SPACE_DISK_FULL;
     bool full = disk_full || space.map_full;

@@ -16,7 +16,7 @@
 
 enum { IN_PLACE_US = 1000 };
 
-static uint64_t patience_ms(const struct node *node)
+static uint64_t flush_timeout_ms(const struct node *node)
 {
     return node->settings.election_ms / 4;
 }
@@ -28,10 +28,10 @@ static size_t bytes_of(const struct raft_output *output)
     return bytes;
 }
 
-static void saved(struct node *node, uint64_t took_us)
+static void finish_save(struct node *node, uint64_t took_us)
 {
-    enum { BYTES_EACH_US = 200 };
-    uint64_t writing_us = node->disk.saving.bytes / BYTES_EACH_US;
+    enum { BYTES_PER_US = 200 };
+    uint64_t writing_us = node->disk.saving.bytes / BYTES_PER_US;
     disk_health_flushed(node, took_us);
     node->disk.saving.flush_us = took_us > writing_us ? took_us - writing_us : 0;
     raft_saved(node->raft);
@@ -82,34 +82,34 @@ bool saving_turn(struct node *node)
         node->disk.saving.output.after_count = 0;
         raft_flushing(node->raft);
     } else if (writes) {
-        saved(node, saving->write_us);
+        finish_save(node, saving->write_us);
     } else {
         raft_saved(node->raft);
     }
     return true;
 }
 
-static void flushed(struct node *node)
+static void finish_flush(struct node *node)
 {
     uint64_t took_us = raftlog_flushed(node->contents.log);
     node->disk.saving.flushing = false;
-    saved(node, node->disk.saving.write_us + took_us);
+    finish_save(node, node->disk.saving.write_us + took_us);
     node_run_again(node); /* Send the messages that waited for the flush, and accept large commands again. */
 }
 
 void saving_wait(struct node *node)
 {
-    if (boottime_ms() >= saving_next_ms(node)) flushed(node);
+    if (boottime_ms() >= saving_next_ms(node)) finish_flush(node);
 }
 
 void saving_poll(struct node *node)
 {
-    if (node->disk.saving.flushing && raftlog_flush_is_over(node->contents.log)) flushed(node);
+    if (node->disk.saving.flushing && raftlog_flush_is_over(node->contents.log)) finish_flush(node);
 }
 
 uint64_t saving_next_ms(const struct node *node)
 {
-    return node->disk.saving.flushing ? node->disk.saving.since_ms + patience_ms(node) : UINT64_MAX;
+    return node->disk.saving.flushing ? node->disk.saving.since_ms + flush_timeout_ms(node) : UINT64_MAX;
 }
 
 void saving_start_at(struct node *node, struct raft_hard hard)

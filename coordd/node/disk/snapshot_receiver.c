@@ -18,13 +18,15 @@
 
 #include <errno.h>
 
-enum { INTAKE_MS = 60000 /* After this long without a chunk, the sender is assumed to have stopped. */ };
+enum {
+    IDLE_TIMEOUT_MS = 60000 /* After this long without a chunk, the sender is assumed to have stopped. */
+};
 
-static void give_up(struct node *node)
+static void discard(struct node *node)
 {
     struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
-    if (receiver->intake) snapshot_intake_end(receiver->intake);
-    receiver->intake = NULL;
+    if (receiver->incoming) snapshot_intake_end(receiver->incoming);
+    receiver->incoming = NULL;
     receiver->next_chunk = 0;
     receiver->complete = false;
 }
@@ -32,47 +34,47 @@ static void give_up(struct node *node)
 static void reply(struct node *node, enum wire_intake status)
 {
     const struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
-    struct wire_chunk_taken taken = {receiver->term, receiver->index, receiver->next_chunk, (uint64_t)status};
-    node_send(node, receiver->leader, WIRE_CHUNK_TAKEN, &taken);
+    struct wire_chunk_taken ack = {receiver->term, receiver->index, receiver->next_chunk, (uint64_t)status};
+    node_send(node, receiver->leader, WIRE_CHUNK_TAKEN, &ack);
 }
 
-static bool begin_intake(struct node *node)
+static bool begin_receiving(struct node *node)
 {
     char error[256] = "";
     struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
     if (!compacting_stop(node)) return false; /* The leader will resend the chunk. */
-    receiver->intake = snapshot_intake_begin(node->directory, error, sizeof error);
-    if (receiver->intake)
+    receiver->incoming = snapshot_intake_begin(node->directory, error, sizeof error);
+    if (receiver->incoming)
         LOG(INFO, "receiving a snapshot: this node is far behind",
             {"from", node_member_name(node, receiver->leader)}, {"index", log_number(receiver->index)});
     else
         LOG(ERROR, "a snapshot cannot be received", {"why", error});
-    return receiver->intake != NULL;
+    return receiver->incoming != NULL;
 }
 
-static void take_chunk(struct node *node, const struct wire_chunk *chunk)
+static void store_chunk(struct node *node, const struct wire_chunk *chunk)
 {
     struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
-    switch (snapshot_intake_chunk(receiver->intake, chunk->number, chunk->bytes)) {
+    switch (snapshot_intake_chunk(receiver->incoming, chunk->number, chunk->bytes)) {
     case INTAKE_MORE:
         receiver->next_chunk = chunk->number + 1;
         reply(node, WIRE_TAKING);
         break;
     case INTAKE_WHOLE: {
-        const struct snapshot_place *place = snapshot_intake_place(receiver->intake);
+        const struct snapshot_place *place = snapshot_intake_place(receiver->incoming);
         receiver->complete = place->index == receiver->index && place->term == receiver->log_term;
         receiver->next_chunk = chunk->number + 1;
-        if (!receiver->complete) give_up(node);
+        if (!receiver->complete) discard(node);
         break;
     }
     case INTAKE_BAD:
         LOG_FACT(WARN, "a chunk of the snapshot was not what it should be: beginning anew");
-        give_up(node);
+        discard(node);
         reply(node, WIRE_BAD);
         break;
     case INTAKE_NO_ROOM:
         LOG_FACT(ERROR, "the disk is full: the snapshot cannot be received; beginning anew");
-        give_up(node);
+        discard(node);
         reply(node, WIRE_BAD);
         break;
     }
@@ -81,23 +83,24 @@ static void take_chunk(struct node *node, const struct wire_chunk *chunk)
 void snapshot_receiver_chunk(struct node *node, uint64_t from, const struct wire_chunk *chunk)
 {
     struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
-    bool same = receiver->intake && receiver->index == chunk->index && receiver->log_term == chunk->log_term;
-    bool late = receiver->intake && chunk->term == receiver->term && chunk->index < receiver->index;
+    bool same =
+        receiver->incoming && receiver->index == chunk->index && receiver->log_term == chunk->log_term;
+    bool late = receiver->incoming && chunk->term == receiver->term && chunk->index < receiver->index;
     if (node->status.role == RAFT_LEADER || chunk->term < node->status.term || receiver->complete || late)
         return;
-    if (!same) give_up(node);
+    if (!same) discard(node);
     receiver->last_chunk_ms = node->now_ms;
     receiver->leader = from;
     receiver->term = chunk->term;
     receiver->index = chunk->index;
     receiver->log_term = chunk->log_term;
     if (raft_has(node->raft, chunk->index, chunk->log_term)) {
-        give_up(node);
+        discard(node);
         reply(node, WIRE_HAS);
     } else if (chunk->number != receiver->next_chunk) {
         reply(node, WIRE_TAKING); /* The reply names the chunk that is expected instead. */
-    } else if (receiver->intake || begin_intake(node)) {
-        take_chunk(node, chunk);
+    } else if (receiver->incoming || begin_receiving(node)) {
+        store_chunk(node, chunk);
     }
 }
 
@@ -116,9 +119,9 @@ void snapshot_receiver_install(struct node *node)
 {
     struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
     if (!receiver->complete) return;
-    struct snapshot_place place = *snapshot_intake_place(receiver->intake);
+    struct snapshot_place place = *snapshot_intake_place(receiver->incoming);
     if (node->status.role == RAFT_LEADER || raft_has(node->raft, place.index, place.term)) {
-        give_up(node);
+        discard(node);
         return;
     }
     if (!raft_is_saved(node->raft)) return;
@@ -126,8 +129,8 @@ void snapshot_receiver_install(struct node *node)
     backups_restart(node);
     struct raft_hard hard = node->disk.saving.output.hard;
     hard.commit = place.index;
-    if (snapshot_switch(receiver->intake, &node->contents, &hard) == -ENOSPC) return;
-    receiver->intake = NULL;
+    if (snapshot_switch(receiver->incoming, &node->contents, &hard) == -ENOSPC) return;
+    receiver->incoming = NULL;
     receiver->complete = false;
     struct raft_base base = {place.index, place.term, place.chain, place.config};
     raft_install(node->raft, &base);
@@ -148,11 +151,12 @@ void snapshot_receiver_install(struct node *node)
 void snapshot_receiver_tick(struct node *node)
 {
     const struct snapshot_receiver *receiver = &node->disk.snapshot_receiver;
-    if (receiver->intake && !receiver->complete && node->now_ms >= receiver->last_chunk_ms + INTAKE_MS)
-        give_up(node);
+    if (receiver->incoming && !receiver->complete &&
+        node->now_ms >= receiver->last_chunk_ms + IDLE_TIMEOUT_MS)
+        discard(node);
 }
 
 void snapshot_receiver_close(struct node *node)
 {
-    give_up(node);
+    discard(node);
 }

@@ -9,9 +9,9 @@
 struct node;
 
 struct snapshot_receiver {
-    struct snapshot_intake *intake; /* The snapshot that is being received, or NULL. */
-    uint64_t leader, term;          /* The sender and its term. */
-    uint64_t index, log_term;       /* The last entry that the snapshot covers. */
+    struct snapshot_intake *incoming; /* The snapshot that is being received, or NULL. */
+    uint64_t leader, term;            /* The sender and its term. */
+    uint64_t index, log_term;         /* The last entry that the snapshot covers. */
     uint64_t next_chunk;
     uint64_t last_chunk_ms;
     bool complete; /* The snapshot waits to be installed. */

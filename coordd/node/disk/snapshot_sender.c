@@ -22,7 +22,7 @@ static uint64_t sending_term(const struct node *node)
     return node->status.role == RAFT_LEADER ? node->status.term : 0;
 }
 
-static void let_go(struct node *node)
+static void discard(struct node *node)
 {
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
     if (sender->snapshot) snapshot_end(sender->snapshot);
@@ -59,14 +59,14 @@ static bool is_usable(const struct node *node)
     return snapshot && snapshot_place(snapshot)->index + 1 >= node->view.first_index;
 }
 
-static void write_on(struct node *node)
+static void continue_writing(struct node *node)
 {
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
     if (snapshot_step(sender->snapshot, STEP_BYTES)) return;
     if (snapshot_failed(sender->snapshot)) {
         LOG_FACT(ERROR, "the disk is full: no snapshot for the member that is behind; trying again");
         sender->failed_ms = node->now_ms;
-        let_go(node);
+        discard(node);
     } else {
         node->view.snapshots++;
     }
@@ -94,7 +94,7 @@ static bool send_chunk(struct node *node, const struct transfer *transfer)
                               .count = snapshot_chunks(snapshot)};
     if (!snapshot_chunk(snapshot, transfer->sent, &node->turn, &wire.bytes)) {
         LOG_FACT(ERROR, "the snapshot cannot be read back: writing another");
-        let_go(node);
+        discard(node);
         return false;
     }
     node_send(node, transfer->node, WIRE_CHUNK, &wire);
@@ -105,7 +105,7 @@ static void send_to(struct node *node, uint64_t id)
 {
     struct transfer *transfer = transfer_to(&node->disk.snapshot_sender, id);
     uint64_t count = snapshot_chunks(node->disk.snapshot_sender.snapshot);
-    transfer_turn(transfer, node->now_ms);
+    transfer_tick(transfer, node->now_ms);
     while (transfer_may_send(transfer, count) && send_chunk(node, transfer)) transfer->sent++;
 }
 
@@ -116,33 +116,33 @@ void snapshot_sender_send(struct node *node)
     size_t count = sending_term(node) ? raft_peers(node->raft, peers) : 0;
     bool wanted = false;
     for (size_t i = 0; i < count; i++) {
-        bool here = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
-        if (peers[i].state != RAFT_PEER_NEEDS_SNAPSHOT || !here) continue;
+        bool reachable = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
+        if (peers[i].state != RAFT_PEER_NEEDS_SNAPSHOT || !reachable) continue;
         wanted = true;
         if (sender->snapshot && snapshot_complete(sender->snapshot) && is_usable(node))
             send_to(node, peers[i].node);
     }
     if (wanted) sender->wanted_ms = node->now_ms;
     if (wanted && !is_usable(node)) {
-        let_go(node);
+        discard(node);
         begin(node);
     }
-    if (sender->snapshot && !snapshot_complete(sender->snapshot)) write_on(node);
-    if (sender->snapshot && node->now_ms >= sender->wanted_ms + KEEP_MS) let_go(node);
+    if (sender->snapshot && !snapshot_complete(sender->snapshot)) continue_writing(node);
+    if (sender->snapshot && node->now_ms >= sender->wanted_ms + KEEP_MS) discard(node);
 }
 
-void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *taken)
+void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *ack)
 {
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
-    if (!taken->term || taken->term != sending_term(node)) return;
-    if (taken->status == WIRE_HAS) {
-        raft_snapshot_done(node->raft, from, taken->term, taken->index);
+    if (!ack->term || ack->term != sending_term(node)) return;
+    if (ack->status == WIRE_HAS) {
+        raft_snapshot_done(node->raft, from, ack->term, ack->index);
         return;
     }
-    if (!sender->snapshot || snapshot_place(sender->snapshot)->index != taken->index) return;
+    if (!sender->snapshot || snapshot_place(sender->snapshot)->index != ack->index) return;
     struct transfer *transfer = transfer_to(sender, from);
-    if (taken->status == WIRE_TAKING) transfer_wants(transfer, taken->next, node->now_ms);
-    if (taken->status == WIRE_BAD) transfer_restart(transfer, node->now_ms);
+    if (ack->status == WIRE_TAKING) transfer_acknowledged(transfer, ack->next, node->now_ms);
+    if (ack->status == WIRE_BAD) transfer_restart(transfer, node->now_ms);
     /* WIRE_NO_ROOM changes nothing, so the same chunk is resent after the retry interval. */
 }
 
@@ -163,5 +163,5 @@ uint64_t snapshot_sender_next_ms(const struct node *node)
 
 void snapshot_sender_close(struct node *node)
 {
-    let_go(node);
+    discard(node);
 }

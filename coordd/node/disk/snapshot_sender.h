@@ -27,7 +27,7 @@ struct snapshot_sender {
 struct snapshot *snapshot_sender_begin(struct node *node, char *error, size_t error_size);
 /* Writes and sends the next part. Call it before the Raft output is taken. */
 void snapshot_sender_send(struct node *node);
-void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *taken);
+void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *ack);
 uint64_t snapshot_sender_next_ms(const struct node *node);
 /* Lowers `index`, up to which the log is to be trimmed, so that the entries after the snapshot remain. */
 uint64_t snapshot_sender_keep(const struct node *node, uint64_t index);

@@ -15,16 +15,16 @@ enum { TRANSFER_WINDOW = 4 /* The most chunks in flight. */, TRANSFER_RETRY_MS =
 
 struct transfer {
     uint64_t node, next, sent; /* The member, the chunk that it wants next, and the next chunk to send. */
-    uint64_t moved_ms;         /* When the window was last sent or advanced. */
-    uint64_t taken_ms;         /* When a new chunk was last acknowledged. */
+    uint64_t progress_ms;      /* When the window was last sent or advanced. */
+    uint64_t acked_ms;         /* When a new chunk was last acknowledged. */
 };
 
 /* Call this in each turn. After TRANSFER_RETRY_MS without progress, it rewinds to the first unacknowledged
  * chunk. */
-void transfer_turn(struct transfer *transfer, uint64_t now_ms);
+void transfer_tick(struct transfer *transfer, uint64_t now_ms);
 /* Whether chunk number `sent` may be sent now. `count` is the number of chunks in the snapshot. */
 bool transfer_may_send(const struct transfer *transfer, uint64_t count);
-void transfer_wants(struct transfer *transfer, uint64_t next, uint64_t now_ms);
+void transfer_acknowledged(struct transfer *transfer, uint64_t next, uint64_t now_ms);
 void transfer_restart(struct transfer *transfer, uint64_t now_ms); /* Starts again from the first chunk. */
 
 #endif

@@ -36,7 +36,7 @@ static int64_t time_before(const struct node *node, uint64_t age_ms)
     return (int64_t)node->now_ms - (age_ms < TIME_OFFSET_MS ? (int64_t)age_ms : TIME_OFFSET_MS);
 }
 
-static void advance_heard(const struct node *node, uint64_t *heard_ms, uint64_t age_ms)
+static void advance_quorum_time(const struct node *node, uint64_t *heard_ms, uint64_t age_ms)
 {
     int64_t at_ms = time_before(node, age_ms);
     if (at_ms > (int64_t)*heard_ms) *heard_ms = (uint64_t)at_ms;
@@ -141,8 +141,8 @@ void contacts_send_message(struct node *node, const struct raft_message *message
         announce(node, is_new ? message->round : contacts->round);
     /* The copy also accompanies a rejected vote, because a rejection too shows that this node has
      * persisted the term and acknowledges no earlier leader. */
-    bool covers = contacts->term < message->term ? contacts->complete : contacts->previous;
-    if (message->kind == RAFT_VOTE_REPLY && covers && contacts->term <= message->term)
+    bool covers_earlier_terms = contacts->term < message->term ? contacts->complete : contacts->previous;
+    if (message->kind == RAFT_VOTE_REPLY && covers_earlier_terms && contacts->term <= message->term)
         send_copy(node, message->to, message->term, 0);
 }
 
@@ -160,7 +160,7 @@ void contacts_receive_request(struct node *node, uint64_t from, const struct wir
 /* Notes that the leader of `term` has reached `round`, and discards the copy if it may lack a renewal.
  * A new leader's first append can arrive while this node is still persisting its vote, so the times of the
  * previous terms are kept for that vote. */
-static void reach(struct contacts *contacts, uint64_t term, uint64_t round)
+static void advance_round(struct contacts *contacts, uint64_t term, uint64_t round)
 {
     if (term == contacts->term && round <= contacts->round) return;
     if (contacts->complete && term > contacts->term) {
@@ -178,7 +178,7 @@ void contacts_receive_message(struct node *node, const struct raft_message *mess
 {
     struct contacts *contacts = &node->leader.contacts;
     if (message->kind != RAFT_APPEND || message->term < raft_status(node->raft).term) return;
-    reach(contacts, message->term, message->round);
+    advance_round(contacts, message->term, message->round);
     if (contacts->complete || node->now_ms < contacts->next_ms) return;
     if (!contacts->nonce) contacts->nonce = random_number() | 1;
     contacts->next_ms = node->now_ms + REQUEST_HEARTBEATS * node->settings.heartbeat_ms;
@@ -192,7 +192,7 @@ void contacts_receive_renewals(struct node *node, const struct wire_renewals *re
     if (!contacts->complete || renewals->term != contacts->term || renewals->previous != contacts->round ||
         renewals->round < contacts->round)
         return;
-    advance_heard(node, &contacts->heard_ms, renewals->leaderless_ms);
+    advance_quorum_time(node, &contacts->heard_ms, renewals->leaderless_ms);
     for (size_t i = 0; i < renewals->leases.count; i++)
         record_unless_ended(node, leases[i], (int64_t)node->now_ms);
     contacts->round = renewals->round;
@@ -210,7 +210,7 @@ static void adopt_leader_copy(struct node *node, const struct wire_contacts *cop
     discard(contacts);
     for (size_t i = 0; i < copy->items.count; i++)
         if (items[i].lease) record(contacts, items[i].lease, time_before(node, items[i].age_ms));
-    advance_heard(node, &contacts->heard_ms, copy->leaderless_ms);
+    advance_quorum_time(node, &contacts->heard_ms, copy->leaderless_ms);
     contacts->round = copy->round;
     contacts->applied = copy->applied;
     contacts->complete = true;
@@ -240,7 +240,7 @@ static void merge_voter_copy(struct node *node, uint64_t from, const struct wire
             record(contacts, items[i].lease, time_before(node, items[i].age_ms));
     }
     if (copy->applied > contacts->election.applied) contacts->election.applied = copy->applied;
-    advance_heard(node, &contacts->election.heard_ms, copy->leaderless_ms);
+    advance_quorum_time(node, &contacts->election.heard_ms, copy->leaderless_ms);
 }
 
 void contacts_receive_copy(struct node *node, uint64_t from, const struct wire_contacts *copy)

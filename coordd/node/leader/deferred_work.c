@@ -7,7 +7,7 @@
 
 enum {
     DEFERRED_BURST_MAX = 64,
-    DEFERRED_MS = 10 /* The time budget for applying one burst. */
+    BURST_BUDGET_MS = 10 /* The time budget for applying one burst. */
 };
 
 static const struct leader_work *current_work(struct node *node)
@@ -55,10 +55,11 @@ void deferred_work_propose(struct node *node)
         node->leader.deferred.burst = 1;
         return;
     }
-    if (node->leader.deferred.spent_ms > DEFERRED_MS)
+    if (node->leader.deferred.spent_ms > BURST_BUDGET_MS)
         node->leader.deferred.burst = (node->leader.deferred.burst + 1) / 2;
     for (size_t i = 0; i < node->leader.deferred.burst; i++) deferred_work_propose_one(node);
-    if (node->leader.deferred.burst < DEFERRED_BURST_MAX && node->leader.deferred.spent_ms <= DEFERRED_MS / 2)
+    if (node->leader.deferred.burst < DEFERRED_BURST_MAX &&
+        node->leader.deferred.spent_ms <= BURST_BUDGET_MS / 2)
         node->leader.deferred.burst *= 2;
     node->leader.deferred.spent_ms = 0;
 }
@@ -67,9 +68,9 @@ void deferred_work_propose(struct node *node)
 uint64_t deferred_work_timer_in_ms(struct node *node)
 {
     uint64_t at_ms = current_work(node)->timer_ms;
-    bool under_way = node->leader.deferred.timer_term == node->leader.term &&
+    bool in_flight = node->leader.deferred.timer_term == node->leader.term &&
                      node->leader.deferred.timer_index > node->apply.index;
-    if (at_ms == UINT64_MAX || under_way) return UINT64_MAX;
+    if (at_ms == UINT64_MAX || in_flight) return UINT64_MAX;
     uint64_t now_ms = entry_time_now_ms(node);
     if (now_ms < node->time.entries.stamped_ms) now_ms = node->time.entries.stamped_ms;
     return at_ms > now_ms ? at_ms - now_ms : 0;

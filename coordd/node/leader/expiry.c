@@ -10,24 +10,25 @@
 enum {
     /* Ending this many leases without attachments in one entry takes about a millisecond. */
     EXPIRE_BATCH = 384,
-    EXPIRE_LEAST = 64,
-    HOLDS_MAX = 20000
+    EXPIRE_BATCH_MIN = 64,
+    ATTACHMENTS_MAX = 20000
 };
 
-struct ending {
+struct expiry_batch {
     uint64_t lease;
     size_t work;
-    bool apart;      /* The lease needs an entry in which no other lease ends. */
-    struct map keys; /* The keys that the entry changes. */
+    bool needs_own_entry; /* The lease needs an entry in which no other lease ends. */
+    struct map keys;      /* The keys that the entry changes. */
 };
 
-static void count_hold(struct apply *apply, uint8_t primitive, struct slice what, void *context)
+static void count_attachment(struct apply *apply, uint8_t primitive, struct slice name, void *context)
 {
-    struct ending *ending = context;
+    struct expiry_batch *batch = context;
     size_t work = EXPIRY_ATTACHMENT_WORK;
-    if (primitive == lease_primitive.code) work = lease_on_expire_work(apply, ending->lease, &ending->keys);
-    ending->apart |= work == SIZE_MAX || (primitive == KV_CODE && !lease_ends_key(&ending->keys, what));
-    if (work != SIZE_MAX) ending->work += work;
+    if (primitive == lease_primitive.code) work = lease_on_expire_work(apply, batch->lease, &batch->keys);
+    batch->needs_own_entry |=
+        work == SIZE_MAX || (primitive == KV_CODE && !lease_ends_key(&batch->keys, name));
+    if (work != SIZE_MAX) batch->work += work;
 }
 
 /* Other writes wait for the flush of an expiry entry and then for its application. The limit makes
@@ -36,25 +37,25 @@ static void count_hold(struct apply *apply, uint8_t primitive, struct slice what
 size_t expiry_entry_work(const struct node *node)
 {
     uint64_t work = node->disk.saving.flush_us * EXPIRE_BATCH / 1000;
-    return work < EXPIRE_LEAST ? EXPIRE_LEAST : work > EXPIRE_BATCH ? EXPIRE_BATCH : work;
+    return work < EXPIRE_BATCH_MIN ? EXPIRE_BATCH_MIN : work > EXPIRE_BATCH ? EXPIRE_BATCH : work;
 }
 
 /* Returns how many of the leases go into the next entry. It adds leases until the work limit is reached or
  * one of them needs a separate entry. */
-static size_t ending_together(struct node *node, const struct lease_expire_item *items, size_t count)
+static size_t leases_for_entry(struct node *node, const struct lease_expire_item *items, size_t count)
 {
     struct apply apply;
-    struct ending ending = {.work = 0};
-    size_t together = 0, enough = expiry_entry_work(node);
+    struct expiry_batch batch = {.work = 0};
+    size_t included = 0, work_limit = expiry_entry_work(node);
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, 0);
-    for (; together < count && ending.work < enough && !ending.apart; ending.work++) {
-        ending.lease = items[together].lease;
-        lease_each_attachment(&apply, ending.lease, HOLDS_MAX, count_hold, &ending);
-        together += !ending.apart || !together;
+    for (; included < count && batch.work < work_limit && !batch.needs_own_entry; batch.work++) {
+        batch.lease = items[included].lease;
+        lease_each_attachment(&apply, batch.lease, ATTACHMENTS_MAX, count_attachment, &batch);
+        included += !batch.needs_own_entry || !included;
     }
-    map_free(&ending.keys);
+    map_free(&batch.keys);
     arena_reset(&node->arena);
-    return together;
+    return included;
 }
 
 /* One confirmed read round covers all leases that were due by `by_ms`, however many entries it takes to
@@ -64,7 +65,7 @@ static void propose_expiry(struct node *node)
     struct expiry *expiry = &node->leader.expiry;
     struct lease_expire_item *items = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *items);
     size_t due = lease_clock_due(node->leases, expiry->by_ms, items, expiry_entry_work(node));
-    size_t count = ending_together(node, items, due);
+    size_t count = leases_for_entry(node, items, due);
     struct lease_expire_args args = {node->leader.term, {items, count}};
     uint64_t index = count ? node_propose(node, operation_lease_expire, &args, 0, 0) : 0;
     if (!index) count = 0;

@@ -20,7 +20,7 @@
 #include "coordd/node/request/session.h"
 #include "coordd/node/time/entry_time.h"
 
-static void count(struct reason_count *counts, const char *reason)
+static void count_reason(struct reason_count *counts, const char *reason)
 {
     size_t i = 0;
     while (i < REASONS_MAX - 1 && counts[i].reason && strcmp(counts[i].reason, reason) != 0) i++;
@@ -28,23 +28,24 @@ static void count(struct reason_count *counts, const char *reason)
     counts[i].count++;
 }
 
-static void note_leading(struct node *node)
+static void journal_election(struct node *node)
 {
-    const struct last_election *stood = &node->leader.last_election;
-    const char *before = node_member_name(node, stood->leader);
+    const struct last_election *election = &node->leader.last_election;
+    const char *previous = node_member_name(node, election->leader);
     struct buffer text = {0};
-    if (!stood->reason) return;
+    if (!election->reason) return;
     buffer_printf(&text, "leads in term %llu", (unsigned long long)node->leader.term);
-    if (*before) buffer_printf(&text, ", after %s", before);
-    if (*before && strcmp(stood->reason, "leader_silent") == 0)
-        buffer_printf(&text, ", which was not heard for %llu ms", (unsigned long long)stood->silent_ms);
-    if (*before && strcmp(stood->reason, "leader_gone") == 0) buffer_printf(&text, ", whose process ended");
-    journal_writer_add(node, JOURNAL_LEADER, stood->reason, buffer_slice(&text));
+    if (*previous) buffer_printf(&text, ", after %s", previous);
+    if (*previous && strcmp(election->reason, "leader_silent") == 0)
+        buffer_printf(&text, ", which was not heard for %llu ms", (unsigned long long)election->silent_ms);
+    if (*previous && strcmp(election->reason, "leader_gone") == 0)
+        buffer_printf(&text, ", whose process ended");
+    journal_writer_add(node, JOURNAL_LEADER, election->reason, buffer_slice(&text));
     buffer_free(&text);
     node->leader.last_election.reason = NULL;
 }
 
-static void take(struct node *node, uint64_t term)
+static void start_leading(struct node *node, uint64_t term)
 {
     node->leader.term = term;
     node->view.leaderships++;
@@ -62,10 +63,10 @@ static void take(struct node *node, uint64_t term)
     LOG(INFO, "became leader", {"term", log_number(term)}, {"applied", log_number(node->apply.index)},
         {"leases", log_number(lease_clock_count(node->leases))},
         {"last_renewals", known ? "known" : "unknown"});
-    note_leading(node);
+    journal_election(node);
 }
 
-static const char *why_it_left(const struct node *node)
+static const char *step_down_reason(const struct node *node)
 {
     const struct raft_member *self =
         raft_config_member(raft_config_in_force(node->raft), node->identity.node);
@@ -75,14 +76,14 @@ static const char *why_it_left(const struct node *node)
     return self && self->membership == RAFT_VOTER ? "no_quorum" : "removed";
 }
 
-static void leave(struct node *node)
+static void step_down(struct node *node)
 {
-    const char *why = why_it_left(node);
-    LOG(INFO, "stepped down", {"why", why}, {"term", log_number(node->leader.term)});
-    count(node->view.stepped_down, why);
+    const char *reason = step_down_reason(node);
+    LOG(INFO, "stepped down", {"why", reason}, {"term", log_number(node->leader.term)});
+    count_reason(node->view.stepped_down, reason);
     /* The next leader records a later term in the journal. */
-    if (!node->stopping && strcmp(why, "later_term") != 0)
-        journal_writer_add(node, JOURNAL_LEADER, why,
+    if (!node->stopping && strcmp(reason, "later_term") != 0)
+        journal_writer_add(node, JOURNAL_LEADER, reason,
                            arena_printf(&node->turn, "stepped down, having led in term %llu",
                                         (unsigned long long)node->leader.term));
     succession_stop_leading(node);
@@ -105,24 +106,24 @@ void leadership_peer_exited(struct node *node, uint64_t from)
 
 /* Records why this node has just started an election. The previous leader is still in seen_leader or in
  * exited_leader. */
-static void stand(struct node *node)
+static void record_election(struct node *node)
 {
     uint64_t silent_ms = node->status.heard_ms ? node->now_ms - node->status.heard_ms : 0;
     uint64_t leader = node->leader.exited_leader ? node->leader.exited_leader : node->leader.seen_leader;
-    const char *why = node->leader.exited_leader                 ? "leader_gone"
-                      : !leader || leader == node->identity.node ? "no_leader"
-                      : silent_ms < node->settings.election_ms   ? "handed_over"
-                                                                 : "leader_silent";
+    const char *reason = node->leader.exited_leader                 ? "leader_gone"
+                         : !leader || leader == node->identity.node ? "no_leader"
+                         : silent_ms < node->settings.election_ms   ? "handed_over"
+                                                                    : "leader_silent";
     if (raft_config_in_force(node->raft)->member_count == 1) return;
-    if (strcmp(why, "handed_over") == 0) succession_received(node);
-    LOG(INFO, "standing for election", {"why", why}, {"leader", node_member_name(node, leader)},
+    if (strcmp(reason, "handed_over") == 0) succession_received(node);
+    LOG(INFO, "standing for election", {"why", reason}, {"leader", node_member_name(node, leader)},
         {"silent_for_ms", log_number(silent_ms)}, {"term", log_number(node->status.term)});
-    count(node->view.stood, why);
-    node->leader.last_election = (struct last_election){why, leader, silent_ms};
+    count_reason(node->view.stood, reason);
+    node->leader.last_election = (struct last_election){reason, leader, silent_ms};
 }
 
 /* Records a new leader or the loss of one. Read requests that went to the previous leader are sent again. */
-static void follow(struct node *node)
+static void record_leader_change(struct node *node)
 {
     if (MUTANT(63)) proposals_term_applied(node, UINT64_MAX);
     node->leader.seen_leader = node->status.leader;
@@ -141,11 +142,11 @@ void leadership_refresh(struct node *node)
     node_refresh_status(node);
     const struct raft_status *status = &node->status;
     bool leads = status->role == RAFT_LEADER;
-    if (node->leader.seen_role == RAFT_FOLLOWER && status->role != RAFT_FOLLOWER) stand(node);
+    if (node->leader.seen_role == RAFT_FOLLOWER && status->role != RAFT_FOLLOWER) record_election(node);
     node->leader.seen_role = status->role;
-    if (node->leader.term && (!leads || status->term != node->leader.term)) leave(node);
+    if (node->leader.term && (!leads || status->term != node->leader.term)) step_down(node);
     if (!node->leader.term && leads && status->ready && node->apply.index >= status->ready_index)
-        take(node, status->term);
+        start_leading(node, status->term);
     succession_refresh(node);
     if (node->leader.term) {
         succession_check_disk(node);
@@ -153,7 +154,7 @@ void leadership_refresh(struct node *node)
     }
     if (status->leader != node->leader.seen_leader ||
         (status->leader && status->term != node->leader.seen_term))
-        follow(node);
+        record_leader_change(node);
     if (node_open_term(node))
         node->leader.unknown_since_ms = 0;
     else if (!node->leader.unknown_since_ms)

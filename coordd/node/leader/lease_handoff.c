@@ -19,14 +19,14 @@
  * their full TTL. */
 enum { FRAMES_MAX = 16, ITEMS_MAX = 4096 /* Leases per frame. */ };
 
-static void tell(struct node *node, const struct raft_status *status)
+static void send_remaining_ttls(struct node *node, const struct raft_status *status)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct lease_silent_item *items = arena_alloc(&node->turn, ITEMS_MAX * sizeof *items);
     struct wire_remaining_ttls ttls = {status->last_index, status->last_term, {items, 0}};
-    size_t place = 0;
+    size_t cursor = 0;
     for (int frame = 0; frame < FRAMES_MAX; frame++) {
-        ttls.items.count = lease_clock_lefts(node->leases, &place, node->now_ms, items, ITEMS_MAX);
+        ttls.items.count = lease_clock_lefts(node->leases, &cursor, node->now_ms, items, ITEMS_MAX);
         for (size_t i = 0; ttls.items.count && i < config->member_count; i++)
             if (config->members[i].node != node->identity.node)
                 node_send(node, config->members[i].node, WIRE_REMAINING_TTLS, &ttls);
@@ -35,43 +35,44 @@ static void tell(struct node *node, const struct raft_status *status)
 
 void lease_handoff_tick(struct node *node)
 {
-    struct lease_handoff *over = &node->leader.lease_handoff;
+    struct lease_handoff *handoff = &node->leader.lease_handoff;
     struct raft_status status = raft_status(node->raft);
-    bool transfers = raft_transferring(node->raft);
-    if (!node->leader.term || (!transfers && node->apply.index > over->sent_at_index)) {
-        over->sent_at_index = 0;
-    } else if (transfers && !over->sent_at_index) {
-        over->sent_at_index = status.last_index;
-        tell(node, &status);
-    } else if (!transfers && over->sent_at_index == status.last_index) {
+    bool transferring = raft_transferring(node->raft);
+    if (!node->leader.term || (!transferring && node->apply.index > handoff->sent_at_index)) {
+        handoff->sent_at_index = 0;
+    } else if (transferring && !handoff->sent_at_index) {
+        handoff->sent_at_index = status.last_index;
+        send_remaining_ttls(node, &status);
+    } else if (!transferring && handoff->sent_at_index == status.last_index) {
         deferred_work_propose_one(node);
     }
 }
 
 void lease_handoff_receive(struct node *node, const struct wire_remaining_ttls *ttls)
 {
-    struct lease_handoff *over = &node->leader.lease_handoff;
+    struct lease_handoff *handoff = &node->leader.lease_handoff;
     const struct lease_silent_item *items = ttls->items.items;
-    if (over->last != ttls->last || over->last_term != ttls->last_term) over->deadlines.size = 0;
-    over->last = ttls->last;
-    over->last_term = ttls->last_term;
+    if (handoff->last != ttls->last || handoff->last_term != ttls->last_term) handoff->deadlines.size = 0;
+    handoff->last = ttls->last;
+    handoff->last_term = ttls->last_term;
     for (size_t i = 0; i < ttls->items.count; i++) {
         struct lease_silent_item item = items[i];
         item.left_ms += node->now_ms; /* Convert the remaining TTL to a deadline on this node's clock. */
-        buffer_add(&over->deadlines, &item, sizeof item);
+        buffer_add(&handoff->deadlines, &item, sizeof item);
     }
 }
 
 void lease_handoff_start_leading(struct node *node)
 {
-    struct lease_handoff *over = &node->leader.lease_handoff;
-    const struct raft_entry *before = raft_entry_at(node->raft, node->status.ready_index - 1);
-    const struct lease_silent_item *items = (const void *)over->deadlines.data;
-    bool holds = MUTANT(181) || (before && before->index == over->last && before->term == over->last_term);
-    for (size_t i = 0; holds && i < over->deadlines.size / sizeof *items; i++)
+    struct lease_handoff *handoff = &node->leader.lease_handoff;
+    const struct raft_entry *previous = raft_entry_at(node->raft, node->status.ready_index - 1);
+    const struct lease_silent_item *items = (const void *)handoff->deadlines.data;
+    bool valid =
+        MUTANT(181) || (previous && previous->index == handoff->last && previous->term == handoff->last_term);
+    for (size_t i = 0; valid && i < handoff->deadlines.size / sizeof *items; i++)
         lease_clock_is_over(node->leases, items[i].lease, items[i].generation, items[i].left_ms);
-    buffer_free(&over->deadlines);
-    over->last = 0;
+    buffer_free(&handoff->deadlines);
+    handoff->last = 0;
 }
 
 /* A renewal waits in three cases, numbered as in lib/coord/primitive/lease/README.md: the remaining TTLs
@@ -80,9 +81,9 @@ void lease_handoff_start_leading(struct node *node)
 bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t arrived_ms)
 {
     if (node->apply.index <= node->leader.lease_handoff.sent_at_index && !MUTANT(183)) return true;
-    bool heard = !MUTANT(180) && lease_clock_hear(node->leases, lease, arrived_ms);
-    if (heard && lease_clock_any_heard(node->leases)) node_run_again(node);
-    return heard || lease_clock_standing(node->leases, lease) == LEASE_EXPIRING;
+    bool needs_checkpoint = !MUTANT(180) && lease_clock_hear(node->leases, lease, arrived_ms);
+    if (needs_checkpoint && lease_clock_any_heard(node->leases)) node_run_again(node);
+    return needs_checkpoint || lease_clock_standing(node->leases, lease) == LEASE_EXPIRING;
 }
 
 void lease_handoff_free(struct node *node)

@@ -11,9 +11,9 @@ enum { LOAD_BATCH = 2048 /* The number of group members that a new leader loads 
 static void propose_observations(struct node *node)
 {
     struct observations *observations = &node->leader.observations;
-    size_t most = expiry_entry_work(node) / EXPIRY_ATTACHMENT_WORK;
-    struct observe_item *items = arena_alloc(&node->turn, most * sizeof *items);
-    size_t count = heartbeats_due(node->heartbeats, observations->by_ms, items, most);
+    size_t limit = expiry_entry_work(node) / EXPIRY_ATTACHMENT_WORK;
+    struct observe_item *items = arena_alloc(&node->turn, limit * sizeof *items);
+    size_t count = heartbeats_due(node->heartbeats, observations->by_ms, items, limit);
     observations->round = 0;
     if (!count) return;
     struct group_observe_args args = {node->leader.term, {items, count}};
@@ -37,7 +37,7 @@ uint64_t observations_next_ms(struct node *node)
     return next_ms > observations->after_ms ? next_ms : observations->after_ms;
 }
 
-static void date_member(void *heartbeats, uint64_t lease, int64_t at_ms)
+static void set_member_last_contact(void *heartbeats, uint64_t lease, int64_t at_ms)
 {
     heartbeats_set_last_contact(heartbeats, lease, at_ms);
 }
@@ -48,7 +48,8 @@ void observations_tick(struct node *node)
     bool was_loaded = heartbeats_ready(node->heartbeats);
     bool loaded = heartbeats_load(node->heartbeats, node->rows, &node->arena, node->now_ms, LOAD_BATCH);
     arena_reset(&node->arena);
-    if (loaded && !was_loaded) lease_clock_each_contact(node->leases, date_member, node->heartbeats);
+    if (loaded && !was_loaded)
+        lease_clock_each_contact(node->leases, set_member_last_contact, node->heartbeats);
     if (!loaded || observations_next_ms(node) > node->now_ms) return;
     if (observations->round) {
         propose_observations(node);

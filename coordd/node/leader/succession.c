@@ -9,26 +9,27 @@
 
 enum {
     /* The delay before a transfer, in which the others report whether their disks are full too. */
-    FULL_FOR_MS = 2000,
-    HAND_OVER_AGAIN_MS = 60000,
-    LEADS_MS = 3000, /* How long a node leads with a wrong clock before it transfers. */
-    AGAIN_MS = 10000 /* The pause before the next such attempt. */
+    FULL_DELAY_MS = 2000,
+    DISK_RETRY_MS = 60000,
+    CLOCK_DELAY_MS = 3000, /* How long a node leads with a wrong clock before it transfers. */
+    CLOCK_RETRY_MS = 10000 /* The pause before the next such attempt. */
 };
 #define ANY_MS UINT64_MAX /* Matches any flush time, including an unreported one. */
 
 /* Considers the reachable voters that have free space, a correct clock and a flush time of at most
  * `flush_ms`. Returns the one with the most of the log, or 0 if there is none. */
-static uint64_t furthest(const struct node *node, uint64_t flush_ms)
+static uint64_t best_voter(const struct node *node, uint64_t flush_ms)
 {
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     size_t count = raft_peers(node->raft, peers);
     uint64_t successor = 0, match = 0;
     for (size_t i = 0; i < count; i++) {
         struct peer_info peer = peer_info_of(node, peers[i].node);
-        bool hears = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
-        bool well = !peer.full && !peer.clock.wrong && peer.flush_ms <= flush_ms &&
-                    (peer.flush_ms || flush_ms == ANY_MS);
-        if (peers[i].membership != RAFT_VOTER || !hears || !well || (successor && peers[i].match <= match))
+        bool reachable = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
+        bool eligible = !peer.full && !peer.clock.wrong && peer.flush_ms <= flush_ms &&
+                        (peer.flush_ms || flush_ms == ANY_MS);
+        if (peers[i].membership != RAFT_VOTER || !reachable || !eligible ||
+            (successor && peers[i].match <= match))
             continue;
         successor = peers[i].node;
         match = peers[i].match;
@@ -38,34 +39,35 @@ static uint64_t furthest(const struct node *node, uint64_t flush_ms)
 
 uint64_t succession_pick(const struct node *node)
 {
-    uint64_t successor = furthest(node, DISK_SLOW_MS);
-    return successor ? successor : furthest(node, ANY_MS);
+    uint64_t successor = best_voter(node, DISK_SLOW_MS);
+    return successor ? successor : best_voter(node, ANY_MS);
 }
 
-static bool lately(const struct node *node, uint64_t at_ms)
+static bool is_recent(const struct node *node, uint64_t at_ms)
 {
-    return at_ms && node->now_ms < at_ms + HAND_OVER_AGAIN_MS;
+    return at_ms && node->now_ms < at_ms + DISK_RETRY_MS;
 }
 
 /* Returns the voter that should take over because of this node's disk, or 0 if this node keeps the
  * leadership. */
-static uint64_t better(const struct node *node)
+static uint64_t successor_for_disk(const struct node *node)
 {
     const struct disk_health *disk = &node->disk.health;
-    if (lately(node, node->leader.succession.disk_attempt_ms)) return 0;
+    if (is_recent(node, node->leader.succession.disk_attempt_ms)) return 0;
     if (!disk->full)
-        return disk->slow && !lately(node, node->leader.succession.received_ms)
-                   ? furthest(node, disk->median_ms / 2)
+        return disk->slow && !is_recent(node, node->leader.succession.received_ms)
+                   ? best_voter(node, disk->median_ms / 2)
                    : 0;
-    if (node->now_ms < disk->full_ms + FULL_FOR_MS) return 0;
-    uint64_t successor = furthest(node, DISK_SLOW_MS);
-    return successor ? successor : furthest(node, ANY_MS);
+    if (node->now_ms < disk->full_ms + FULL_DELAY_MS) return 0;
+    uint64_t successor = best_voter(node, DISK_SLOW_MS);
+    return successor ? successor : best_voter(node, ANY_MS);
 }
 
 void succession_check_disk(struct node *node)
 {
     const struct disk_health *disk = &node->disk.health;
-    uint64_t successor = (disk->full || disk->slow) && !raft_transferring(node->raft) ? better(node) : 0;
+    uint64_t successor =
+        (disk->full || disk->slow) && !raft_transferring(node->raft) ? successor_for_disk(node) : 0;
     if (!successor) return;
     node->leader.succession.disk_attempt_ms = node->now_ms;
     if (raft_transfer(node->raft, successor) != RAFT_ACCEPTED) return;
@@ -84,10 +86,10 @@ void succession_check_clock(struct node *node)
     struct succession *succession = &node->leader.succession;
     if (!clock->wrong || succession->clock_term != node->leader.term) {
         succession->clock_term = node->leader.term;
-        succession->clock_due_ms = node->now_ms + LEADS_MS;
+        succession->clock_due_ms = node->now_ms + CLOCK_DELAY_MS;
     }
     if (!clock->wrong || node->now_ms < succession->clock_due_ms || raft_transferring(node->raft)) return;
-    succession->clock_due_ms = node->now_ms + AGAIN_MS;
+    succession->clock_due_ms = node->now_ms + CLOCK_RETRY_MS;
     uint64_t successor = succession_pick(node);
     if (!successor || raft_transfer(node->raft, successor) != RAFT_ACCEPTED) return;
     node->leader.succession.reason = "clock_wrong";

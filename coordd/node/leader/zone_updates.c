@@ -9,14 +9,14 @@
 
 void zone_updates_propose(struct node *node)
 {
-    enum { PACE_MS = 1000 };
+    enum { INTERVAL_MS = 1000 };
     struct zone_updates *zones = &node->leader.zone_updates;
     struct schedule_zones_args args;
     struct apply apply;
-    bool under_way = zones->term == node->leader.term && zones->index > node->apply.index;
-    if (under_way || node->now_ms < zones->after_ms || level_of(node->rows) < operation_schedule_zones->level)
+    bool in_flight = zones->term == node->leader.term && zones->index > node->apply.index;
+    if (in_flight || node->now_ms < zones->after_ms || level_of(node->rows) < operation_schedule_zones->level)
         return;
-    zones->after_ms = node->now_ms + PACE_MS;
+    zones->after_ms = node->now_ms + INTERVAL_MS;
     zones->term = node->leader.term;
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, zones->term, entry_time_now_ms(node));
     if (schedule_outdated_zones(&apply, &zones->from, &args))

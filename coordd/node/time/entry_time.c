@@ -20,15 +20,15 @@
 #include "coordd/node/context.h"
 #include "coordd/node/time/wall_clocks.h"
 
-enum { STEP_MS = 1000, SET_AGAIN_MS = 1000 };
+enum { STEP_MS = 1000, SET_RETRY_MS = 1000 };
 
-static void set(struct node *node, uint64_t time_ms)
+static void set_paced_time(struct node *node, uint64_t time_ms)
 {
     node->time.entries.paced_ms = time_ms;
     node->time.entries.paced_at_ms = node->now_ms;
 }
 
-static uint64_t even_ms(const struct node *node)
+static uint64_t paced_now_ms(const struct node *node)
 {
     return node->time.entries.paced_ms + node->now_ms - node->time.entries.paced_at_ms;
 }
@@ -36,43 +36,45 @@ static uint64_t even_ms(const struct node *node)
 uint64_t entry_time_wall_ms(const struct node *node)
 {
     uint64_t time_ms = node->contents.state ? state_mark(node->contents.state).time_ms : 0;
-    if (node->time.entries.paced_at_ms && even_ms(node) > time_ms) time_ms = even_ms(node);
+    if (node->time.entries.paced_at_ms && paced_now_ms(node) > time_ms) time_ms = paced_now_ms(node);
     return time_ms + wall_time_ahead_ms(node->rows);
 }
 
 /* Returns the entry time at which the cluster's wall time would be correct. */
-static uint64_t wanted_ms(const struct node *node)
+static uint64_t target_ms(const struct node *node)
 {
-    return wall_clocks_right_ms(node) - wall_time_ahead_ms(node->rows);
+    return wall_clocks_correct_ms(node) - wall_time_ahead_ms(node->rows);
 }
 
-static uint64_t apart_ms(uint64_t one_ms, uint64_t other_ms)
+static uint64_t distance_ms(uint64_t one_ms, uint64_t other_ms)
 {
     return one_ms < other_ms ? other_ms - one_ms : one_ms - other_ms;
 }
 
-static bool sets_the_clock(const struct node *node)
+static bool can_set_wall_time(const struct node *node)
 {
     return level_of(node->rows) >= operation_clock_set->level;
 }
 
 uint64_t entry_time_now_ms(struct node *node)
 {
-    enum { LOOK_MS = 64 };
+    enum { SLEW_INTERVAL_MS = 64 };
     if (!node->time.entries.paced_at_ms) {
         if (!node->time.clock.known && node->time.entries.stamped_ms) return node->time.entries.stamped_ms;
-        set(node, wanted_ms(node));
+        set_paced_time(node, target_ms(node));
         node->time.entries.paced_by_wall = true;
     }
-    if (even_ms(node) < node->time.entries.stamped_ms) set(node, node->time.entries.stamped_ms);
-    uint64_t time_ms = even_ms(node), right_ms = wanted_ms(node);
-    uint64_t by_ms = (node->now_ms - node->time.entries.paced_at_ms) / 8,
-             off_ms = apart_ms(right_ms, time_ms);
-    if (node->now_ms - node->time.entries.paced_at_ms < LOOK_MS || !node->time.clock.known) return time_ms;
-    if (off_ms >= STEP_MS && sets_the_clock(node)) return time_ms;
-    if (off_ms < by_ms) by_ms = off_ms;
-    time_ms = right_ms > time_ms ? time_ms + by_ms : time_ms - by_ms;
-    set(node, time_ms);
+    if (paced_now_ms(node) < node->time.entries.stamped_ms)
+        set_paced_time(node, node->time.entries.stamped_ms);
+    uint64_t time_ms = paced_now_ms(node), correct_ms = target_ms(node);
+    uint64_t slew_ms = (node->now_ms - node->time.entries.paced_at_ms) / 8,
+             error_ms = distance_ms(correct_ms, time_ms);
+    if (node->now_ms - node->time.entries.paced_at_ms < SLEW_INTERVAL_MS || !node->time.clock.known)
+        return time_ms;
+    if (error_ms >= STEP_MS && can_set_wall_time(node)) return time_ms;
+    if (error_ms < slew_ms) slew_ms = error_ms;
+    time_ms = correct_ms > time_ms ? time_ms + slew_ms : time_ms - slew_ms;
+    set_paced_time(node, time_ms);
     return time_ms;
 }
 
@@ -96,24 +98,24 @@ void entry_time_start_leading(struct node *node, uint64_t committed_ms)
 void entry_time_follow(struct node *node, uint64_t stamp_ms)
 {
     if (node->leader.term || (!node->request.session.id && !node->time.entries.paced_at_ms)) return;
-    bool kept = node->time.entries.paced_at_ms && !node->time.entries.paced_by_wall;
-    uint64_t right_ms = wanted_ms(node), most_ms = kept ? even_ms(node) : stamp_ms;
-    uint64_t time_ms = right_ms < most_ms ? right_ms : most_ms;
-    set(node, time_ms > stamp_ms ? time_ms : stamp_ms);
+    bool tracked = node->time.entries.paced_at_ms && !node->time.entries.paced_by_wall;
+    uint64_t correct_ms = target_ms(node), max_ms = tracked ? paced_now_ms(node) : stamp_ms;
+    uint64_t time_ms = correct_ms < max_ms ? correct_ms : max_ms;
+    set_paced_time(node, time_ms > stamp_ms ? time_ms : stamp_ms);
     node->time.entries.paced_by_wall = false;
     if (MUTANT(127)) node->time.entries.paced_at_ms = 0;
 }
 
 void entry_time_propose_wall_time(struct node *node)
 {
-    uint64_t time_ms = entry_time_now_ms(node), off_ms = apart_ms(wanted_ms(node), time_ms);
-    if (!node->time.clock.known || off_ms < STEP_MS || !sets_the_clock(node)) return;
+    uint64_t time_ms = entry_time_now_ms(node), error_ms = distance_ms(target_ms(node), time_ms);
+    if (!node->time.clock.known || error_ms < STEP_MS || !can_set_wall_time(node)) return;
     if (node->time.entries.wall_time_set_ms &&
-        node->now_ms < node->time.entries.wall_time_set_ms + SET_AGAIN_MS)
+        node->now_ms < node->time.entries.wall_time_set_ms + SET_RETRY_MS)
         return;
-    struct clock_set_args args = {wall_clocks_right_ms(node)};
+    struct clock_set_args args = {wall_clocks_correct_ms(node)};
     if (!node_propose(node, operation_clock_set, &args, 0, 0)) return;
     node->time.entries.wall_time_set_ms = node->now_ms;
     LOG(INFO, "the time of day is set as the right clock says",
-        {wanted_ms(node) > time_ms ? "forward_ms" : "back_ms", log_number(off_ms)});
+        {target_ms(node) > time_ms ? "forward_ms" : "back_ms", log_number(error_ms)});
 }

@@ -23,8 +23,8 @@
 
 enum {
     WRONG_MS = 1000,
-    WAY_MS = 500,    /* Reports with a longer round trip are ignored. */
-    HEARD_MS = 5000, /* Older reports no longer count. */
+    ROUND_TRIP_MAX_MS = 500,  /* Reports with a longer round trip are ignored. */
+    REPORT_AGE_MAX_MS = 5000, /* Older reports no longer count. */
 };
 
 void wall_clocks_report(const struct peer_info *other, struct wire_clock *report)
@@ -35,14 +35,14 @@ void wall_clocks_report(const struct peer_info *other, struct wire_clock *report
     report->kept_ms = report->steady_ms - other->clock.received_ms;
 }
 
-static void take(struct peer_clock *clock, const struct wire_clock *report)
+static void record_report(struct peer_clock *clock, const struct wire_clock *report)
 {
     uint64_t now_ms = boottime_ms();
-    int64_t way_ms = (int64_t)(now_ms - report->back_ms - report->kept_ms);
+    int64_t round_trip_ms = (int64_t)(now_ms - report->back_ms - report->kept_ms);
     clock->steady_ms = report->steady_ms;
     clock->received_ms = now_ms;
-    if (!report->back_ms || way_ms > WAY_MS || way_ms < -WAY_MS) return;
-    clock->wall_ms = report->wall_ms + (uint64_t)(way_ms > 0 ? way_ms / 2 : 0);
+    if (!report->back_ms || round_trip_ms > ROUND_TRIP_MAX_MS || round_trip_ms < -ROUND_TRIP_MAX_MS) return;
+    clock->wall_ms = report->wall_ms + (uint64_t)(round_trip_ms > 0 ? round_trip_ms / 2 : 0);
     clock->read_ms = now_ms;
 }
 
@@ -52,20 +52,20 @@ void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clo
     for (size_t i = 0; i < PEER_INFO_MAX; i++) {
         if (node->cluster.peer_infos.slots[i].node != from) continue;
         struct peer_clock clock = node->cluster.peer_infos.slots[i].clock;
-        take(&clock, report);
+        record_report(&clock, report);
         peer_info_set_clock(node, i, &clock);
     }
 }
 
 /* The value is cached, because the wall clock may jump during the turn. */
-uint64_t wall_clocks_right_ms(const struct node *node)
+uint64_t wall_clocks_correct_ms(const struct node *node)
 {
-    return node->time.clock.right_ms;
+    return node->time.clock.correct_ms;
 }
 
 /* --- finding the correct time --- */
 
-static uint64_t apart(int64_t one_ms, int64_t other_ms)
+static uint64_t distance(int64_t one_ms, int64_t other_ms)
 {
     return (uint64_t)(one_ms < other_ms ? other_ms - one_ms : one_ms - other_ms);
 }
@@ -73,34 +73,34 @@ static uint64_t apart(int64_t one_ms, int64_t other_ms)
 /* Returns how far the correct time is ahead of this node's clock, or 0 if the two differ by less than
  * WRONG_MS. `clocks_ms` has the offsets of `reported` voters from this node's clock. Another `unreported`
  * voters count for the cluster's current wall time. */
-static int64_t right_of(const struct node *node, const int64_t *clocks_ms, size_t heard, size_t silent,
-                        uint64_t wall_ms)
+static int64_t correct_offset(const struct node *node, const int64_t *clocks_ms, size_t reported,
+                              size_t unreported, uint64_t wall_ms)
 {
     int64_t sorted[RAFT_MEMBERS_MAX + 1] = {0};
-    int64_t so_far_ms = (int64_t)(entry_time_wall_ms(node) - wall_ms);
-    size_t count = heard + silent;
+    int64_t cluster_ms = (int64_t)(entry_time_wall_ms(node) - wall_ms);
+    size_t count = reported + unreported;
     for (size_t i = 0; i < count; i++) {
-        int64_t clock_ms = i < heard ? clocks_ms[i] : so_far_ms;
+        int64_t clock_ms = i < reported ? clocks_ms[i] : cluster_ms;
         size_t at = i;
         for (; at > 0 && sorted[at - 1] > clock_ms; at--) sorted[at] = sorted[at - 1];
         sorted[at] = clock_ms;
     }
     int64_t low_ms = sorted[(count - 1) / 2], high_ms = sorted[count / 2];
-    int64_t right_ms = apart(low_ms, so_far_ms) <= apart(high_ms, so_far_ms) ? low_ms : high_ms;
-    return apart(right_ms, 0) < WRONG_MS ? 0 : right_ms;
+    int64_t correct_ms = distance(low_ms, cluster_ms) <= distance(high_ms, cluster_ms) ? low_ms : high_ms;
+    return distance(correct_ms, 0) < WRONG_MS ? 0 : correct_ms;
 }
 
 /* Updates `wrong` and logs a change. The two thresholds differ, so that a clock near the limit does not
  * flap. */
-static void judge(const struct node *node, uint64_t id, int64_t ahead_ms, bool *wrong)
+static void update_wrong(const struct node *node, uint64_t id, int64_t ahead_ms, bool *wrong)
 {
-    uint64_t by_ms = apart(ahead_ms, 0);
-    if (*wrong ? by_ms >= WRONG_MS / 2 : by_ms < WRONG_MS) return;
+    uint64_t error_ms = distance(ahead_ms, 0);
+    if (*wrong ? error_ms >= WRONG_MS / 2 : error_ms < WRONG_MS) return;
     *wrong = !*wrong;
     if (*wrong)
         LOG(WARN, "the clock of a node is wrong, as those of the others say",
             {"node", node_member_name(node, id)},
-            {ahead_ms < 0 ? "behind_ms" : "ahead_ms", log_number(by_ms)});
+            {ahead_ms < 0 ? "behind_ms" : "ahead_ms", log_number(error_ms)});
     else
         LOG(INFO, "the clock of a node is right again", {"node", node_member_name(node, id)});
 }
@@ -115,18 +115,19 @@ static bool is_voter(const struct raft_config *config, uint64_t id)
  * on a leader. While their reports are late, this node's clock alone proves nothing. Only a node that has
  * never had reports from a majority falls back on the clocks that it has, because the others may run a
  * version that sends none. */
-static bool is_known(struct node *node, size_t voters, size_t heard)
+static bool is_known(struct node *node, size_t voters, size_t reported)
 {
-    bool most = 2 * heard > voters;
-    node->time.clock.heard_most |= most;
-    return most || (!node->time.clock.heard_most && boottime_ms() >= node->opened_ms + HEARD_MS);
+    bool majority = 2 * reported > voters;
+    node->time.clock.had_majority |= majority;
+    return majority ||
+           (!node->time.clock.had_majority && boottime_ms() >= node->opened_ms + REPORT_AGE_MAX_MS);
 }
 
 /* Returns how many voters count for the cluster's current wall time because they have not reported. There
  * are none while this process has not seen a recent entry, or if a majority has never reported its clocks. */
-static size_t silent_of(const struct node *node, size_t voters, size_t heard)
+static size_t unreported_voters(const struct node *node, size_t voters, size_t reported)
 {
-    return node->time.entries.paced_at_ms && node->time.clock.heard_most ? voters - heard : 0;
+    return node->time.entries.paced_at_ms && node->time.clock.had_majority ? voters - reported : 0;
 }
 
 void wall_clocks_refresh(struct node *node)
@@ -134,33 +135,34 @@ void wall_clocks_refresh(struct node *node)
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct own_clock *clock = &node->time.clock;
     size_t slots[RAFT_MEMBERS_MAX];
-    int64_t clocks_ms[RAFT_MEMBERS_MAX], voting_ms[RAFT_MEMBERS_MAX + 1] = {0};
+    int64_t clocks_ms[RAFT_MEMBERS_MAX], voter_clocks_ms[RAFT_MEMBERS_MAX + 1] = {0};
     uint64_t now_ms = boottime_ms(), wall_ms = wallclock_ms();
-    size_t count = 0, voters = 0, heard = is_voter(config, node->identity.node);
+    size_t count = 0, voters = 0, reported = is_voter(config, node->identity.node);
     for (size_t i = 0; i < config->member_count; i++) voters += config->members[i].membership == RAFT_VOTER;
     for (size_t i = 0; i < PEER_INFO_MAX; i++) {
         const struct peer_info *other = &node->cluster.peer_infos.slots[i];
-        bool counts = other->clock.read_ms && now_ms < other->clock.read_ms + HEARD_MS &&
+        bool usable = other->clock.read_ms && now_ms < other->clock.read_ms + REPORT_AGE_MAX_MS &&
                       raft_config_member(config, other->node);
-        if (!counts || count == RAFT_MEMBERS_MAX) continue;
+        if (!usable || count == RAFT_MEMBERS_MAX) continue;
         slots[count] = i;
         clocks_ms[count] = (int64_t)(other->clock.wall_ms + now_ms - other->clock.read_ms - wall_ms);
-        if (is_voter(config, other->node)) voting_ms[heard++] = clocks_ms[count];
+        if (is_voter(config, other->node)) voter_clocks_ms[reported++] = clocks_ms[count];
         count++;
     }
-    clock->known = is_known(node, voters, heard);
-    size_t silent = silent_of(node, voters, heard);
-    if (!heard) heard = 1; /* Without any voter's clock, use this node's own, whose offset is 0. */
-    int64_t right_ms = clock->known ? right_of(node, voting_ms, heard, silent, wall_ms) : -clock->ahead_ms;
+    clock->known = is_known(node, voters, reported);
+    size_t unreported = unreported_voters(node, voters, reported);
+    if (!reported) reported = 1; /* Without any voter's clock, use this node's own, whose offset is 0. */
+    int64_t correct_ms = clock->known ? correct_offset(node, voter_clocks_ms, reported, unreported, wall_ms)
+                                      : -clock->ahead_ms;
     for (size_t i = 0; clock->known && i < count; i++) {
         const struct peer_info *other = &node->cluster.peer_infos.slots[slots[i]];
-        struct peer_clock judged = other->clock;
-        judged.ahead_ms = clocks_ms[i] - right_ms;
-        judge(node, other->node, judged.ahead_ms, &judged.wrong);
-        peer_info_set_clock(node, slots[i], &judged);
+        struct peer_clock updated = other->clock;
+        updated.ahead_ms = clocks_ms[i] - correct_ms;
+        update_wrong(node, other->node, updated.ahead_ms, &updated.wrong);
+        peer_info_set_clock(node, slots[i], &updated);
     }
-    clock->ahead_ms = -right_ms;
-    clock->right_ms = wall_ms + (uint64_t)right_ms;
-    judge(node, node->identity.node, clock->ahead_ms, &clock->wrong);
+    clock->ahead_ms = -correct_ms;
+    clock->correct_ms = wall_ms + (uint64_t)correct_ms;
+    update_wrong(node, node->identity.node, clock->ahead_ms, &clock->wrong);
     node->view.clock_ahead_ms = clock->ahead_ms;
 }

@@ -9,10 +9,10 @@ struct node;
 struct peer_info;
 
 struct own_clock {
-    int64_t ahead_ms;  /* How far this node's wall clock is ahead of the correct time. */
-    uint64_t right_ms; /* The correct Unix time at the start of this turn. */
-    bool known;        /* A majority has reported recently, or never has and the initial wait has ended. */
-    bool heard_most;   /* A majority has reported at some time. */
+    int64_t ahead_ms;    /* How far this node's wall clock is ahead of the correct time. */
+    uint64_t correct_ms; /* The correct Unix time at the start of this turn. */
+    bool known;          /* A majority has reported recently, or never has and the initial wait has ended. */
+    bool had_majority;   /* A majority has reported at some time. */
     bool wrong;
 };
 
@@ -22,6 +22,6 @@ void wall_clocks_receive(struct node *node, uint64_t from, const struct wire_clo
 /* Call this once in each turn. */
 void wall_clocks_refresh(struct node *node);
 /* Returns the correct Unix time at the start of this turn. */
-uint64_t wall_clocks_right_ms(const struct node *node);
+uint64_t wall_clocks_correct_ms(const struct node *node);
 
 #endif

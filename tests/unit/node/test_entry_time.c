@@ -22,7 +22,7 @@ uint64_t wallclock_ms(void)
     return NOON + now_ms + wrong_ms;
 }
 
-uint64_t wall_clocks_right_ms(const struct node *node)
+uint64_t wall_clocks_correct_ms(const struct node *node)
 {
     (void)node;
     return wallclock_ms();

@@ -101,10 +101,10 @@ static void the_clock_in_the_middle_is_right(void **state)
     look(node, 10);
     assert_true(node->time.clock.known && node->time.clock.wrong &&
                 !node->cluster.peer_infos.slots[1].clock.wrong);
-    assert_in_range(wall_clocks_right_ms(node), NOON + now_ms, NOON + now_ms + 100);
+    assert_in_range(wall_clocks_correct_ms(node), NOON + now_ms, NOON + now_ms + 100);
     ahead_ms = 0;
     look(node, 10);
-    assert_true(!node->time.clock.wrong && wall_clocks_right_ms(node) == NOON + now_ms);
+    assert_true(!node->time.clock.wrong && wall_clocks_correct_ms(node) == NOON + now_ms);
 }
 
 /* Between the look and the use of it: whoever leads would set the time of all. */
@@ -116,7 +116,7 @@ static void a_clock_that_jumps_within_a_turn_moves_nobody(void **state)
     hear(node, 3, 0, 2);
     look(node, 10);
     ahead_ms = 2 * DAY;
-    assert_true(wall_clocks_right_ms(node) == NOON + now_ms);
+    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms);
 }
 
 /* On disks that are slow for a while all words are long on their way. */
@@ -133,13 +133,13 @@ static void who_hears_no_clock_in_time_does_not_trust_its_own(void **state)
         look(node, SECOND);
         hear(node, 2, 0, 900);
         hear(node, 3, 0, 900);
-        assert_true(!node->time.clock.known || wall_clocks_right_ms(node) == NOON + now_ms);
+        assert_true(!node->time.clock.known || wall_clocks_correct_ms(node) == NOON + now_ms);
     }
     assert_false(node->time.clock.known);
     hear(node, 2, 0, 100);
     look(node, 10);
     assert_true(node->time.clock.known && node->time.clock.wrong &&
-                wall_clocks_right_ms(node) == NOON + now_ms);
+                wall_clocks_correct_ms(node) == NOON + now_ms);
 }
 
 /* The others may run a version that tells nothing of clocks. */
@@ -151,7 +151,7 @@ static void who_never_heard_one_goes_by_its_own_after_a_while(void **state)
     assert_false(node->time.clock.known);
     look(node, 5 * SECOND);
     assert_true(node->time.clock.known && !node->time.clock.wrong &&
-                wall_clocks_right_ms(node) == wallclock_ms());
+                wall_clocks_correct_ms(node) == wallclock_ms());
     node = begin(1);
     look(node, 10);
     assert_true(node->time.clock.known);
@@ -179,7 +179,7 @@ static int64_t lead(struct node *node, const uint64_t *clocks_ms, size_t voters,
         if (seed >> (24 + i) & 1) hear(node, voters + 1 + i, clocks_ms[VOTERS_MAX + i], 0);
     look(node, 10);
     assert_true(node->time.clock.known);
-    set_ms = wall_clocks_right_ms(node) - NOON - now_ms;
+    set_ms = wall_clocks_correct_ms(node) - NOON - now_ms;
     return (int64_t)(set_ms - before_ms);
 }
 
@@ -218,14 +218,14 @@ static void observers_tell_nobody_the_time(void **state)
     hear(node, 3, DAY, 2);
     look(node, 10);
     assert_true(node->time.clock.known && !node->time.clock.wrong &&
-                wall_clocks_right_ms(node) == NOON + now_ms);
+                wall_clocks_correct_ms(node) == NOON + now_ms);
     assert_true(node->cluster.peer_infos.slots[1].clock.wrong &&
                 node->cluster.peer_infos.slots[2].clock.wrong);
     config.members[0].membership = RAFT_OBSERVER;
     config.members[1].membership = RAFT_VOTER;
     look(node, 10);
     assert_true(node->time.clock.known && node->time.clock.wrong);
-    assert_true(wall_clocks_right_ms(node) == NOON + now_ms + DAY);
+    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms + DAY);
 }
 
 static void most_that_are_corrected_move_it_though_one_is_gone(void **state)
@@ -236,10 +236,10 @@ static void most_that_are_corrected_move_it_though_one_is_gone(void **state)
     set_ms = ahead_ms = DAY;
     hear(node, 2, 0, 2);
     look(node, 10);
-    assert_true(wall_clocks_right_ms(node) == NOON + now_ms + DAY);
+    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms + DAY);
     ahead_ms = 0;
     look(node, 10);
-    assert_true(wall_clocks_right_ms(node) == NOON + now_ms);
+    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms);
 }
 
 /* All were stopped for a day: the newest entry is that old. */
@@ -251,7 +251,7 @@ static void the_time_before_a_start_counts_for_nobody(void **state)
     hear(node, 2, 0, 2);
     hear(node, 3, 0 - 2 * DAY, 2);
     look(node, 10);
-    assert_true(wall_clocks_right_ms(node) == NOON + now_ms);
+    assert_true(wall_clocks_correct_ms(node) == NOON + now_ms);
 }
 
 int main(void)
