@@ -13,8 +13,9 @@
  * 3. All named nodes may have lost their disks while members that joined later are alive and have the
  *    data. The empty nodes do not know those members. But each member dials its missing peers at least
  *    every LISTEN_MS, and tells a node without a cluster about its own. So every named node listens for
- *    that long, and reports that it found no live cluster, before the founder proceeds. A legacy node does
- *    not wait, so a newer node also listens before it enters a cluster that was bootstrapped with it.
+ *    that long, and reports that it found no live cluster, before the founder proceeds.
+ *    A legacy founder does not wait, so a newer node also listens before it enters a cluster that another
+ *    node has bootstrapped.
  *
  * Joining. The node asks to be added, and starts as a learner. If the cluster has a member with the same
  * name and a different ID, that member has lost its disk or is running elsewhere. This node never votes

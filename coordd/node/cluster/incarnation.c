@@ -63,8 +63,8 @@ static const struct incarnation_report *report_of(const struct node *node, uint6
 }
 
 /* Returns the peer's slot, and assigns one if it has none. A member never loses its slot. A free slot is
- * used first, then that of a non-member that has not vouched, then that of any other non-member. The table has
- * more slots than a configuration has members, so one can always be assigned. */
+ * used first, then that of a non-member that has not vouched, then that of any other non-member. The table
+ * has more slots than a configuration has members, so one can always be assigned. */
 static size_t slot_of(struct node *node, uint64_t id)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);

@@ -57,8 +57,8 @@ void peer_info_greeted(struct node *node, uint64_t id)
 {
     struct peer_info *peer = slot_of(node, id);
     struct peer_clock clock = peer->clock;
-    clock.steady_ms = clock.received_ms =
-        0; /* These two describe the last report, which belongs to the old link. */
+    /* These two describe the last report, which belongs to the old link. */
+    clock.steady_ms = clock.received_ms = 0;
     *peer = (struct peer_info){.node = id, .greeted_ms = node->now_ms, .clock = clock};
 }
 

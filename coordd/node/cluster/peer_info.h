@@ -9,8 +9,8 @@ struct node;
 
 enum {
     PEER_INFO_MAX = 2 * RAFT_MEMBERS_MAX,
-    PEER_INFO_SILENT_MS =
-        3000, /* A peer that is linked this long without a report predates feature levels. */
+    /* A peer that is linked this long without a report predates feature levels. */
+    PEER_INFO_SILENT_MS = 3000,
     VERSION_SIZE = 32
 };
 

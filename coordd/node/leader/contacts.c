@@ -64,14 +64,14 @@ void contacts_discard(struct node *node)
     discard(&node->leader.contacts);
 }
 
+/* The generation of a change is the index of its entry. */
 void contacts_apply(struct node *node, const struct lease_change *changes)
 {
     for (; changes && (node->leader.contacts.complete || node->leader.contacts.previous);
          changes = changes->next) {
         if (!changes->ttl_ms)
             map_remove(&node->leader.contacts.times, changes->lease);
-        else if (changes->generation >
-                 node->leader.contacts.applied) /* The generation is the entry's index. */
+        else if (changes->generation > node->leader.contacts.applied)
             record(&node->leader.contacts, changes->lease, (int64_t)node->now_ms);
     }
 }
