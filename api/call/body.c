@@ -1,7 +1,7 @@
 /* Bodies into arguments: walks the tables of the records beside the text. */
 #include "api/call/body.h"
 
-#include "api/http/query.h"
+#include "api/call/form.h"
 #include "base/base64.h"
 #include "base/json_read.h"
 #include "coord/codec/number_text.h"
@@ -417,7 +417,7 @@ bool body_parse(struct slice body, struct argument *argument)
 {
     struct slice text = without_mark(body);
     if (!text.size) return true;
-    if (is_form(text)) return query_form(text, argument);
+    if (is_form(text)) return form_parse(text, argument);
     if (!check(body, argument)) return false;
     return text.data[0] == OBJECT ? set_members(argument, text)
                                   : refuse_json(argument, 0, SLICE("the body must be one JSON object"));

@@ -1,6 +1,6 @@
 #include "api/call/condition.h"
 
-#include "api/http/percent.h"
+#include "api/call/percent.h"
 #include "coord/primitive/txn.h"
 
 static bool refuse(struct argument *argument, const char *header, const char *what)

@@ -1,39 +1,8 @@
 #include "api/http/query.h"
 
-#include "api/http/percent.h"
+#include "api/call/form.h"
 #include "coord/codec/number_text.h"
 #include "coord/codec/time_text.h"
-
-static bool take_pair(struct slice *raw, struct slice *name, struct slice *value)
-{
-    if (!raw->size) return false;
-    const uint8_t *end = memchr(raw->data, '&', raw->size);
-    struct slice pair = slice_of(raw->data, end ? (size_t)(end - raw->data) : raw->size);
-    *raw = slice_skip(*raw, pair.size + (end != NULL));
-    const uint8_t *equals = pair.size ? memchr(pair.data, '=', pair.size) : NULL;
-    size_t size = equals ? (size_t)(equals - pair.data) : pair.size;
-    *name = slice_of(pair.data, size);
-    *value = equals ? slice_skip(pair, size + 1) : (struct slice){0};
-    return true;
-}
-
-static bool decode(struct argument *argument, struct slice *name, struct slice *value)
-{
-    struct arena *arena = argument->setting.arena;
-    return (percent_decode(*name, PERCENT_FORM, arena, name) &&
-            percent_decode(*value, PERCENT_FORM, arena, value)) ||
-           argument_refuse(argument, *name, "has a % that is not followed by two hexadecimal digits");
-}
-
-bool query_form(struct slice raw, struct argument *argument)
-{
-    struct slice name, value;
-    while (take_pair(&raw, &name, &value)) {
-        if (!name.size && !value.size) continue;
-        if (!decode(argument, &name, &value) || !argument_named(argument, name, value)) return false;
-    }
-    return true;
-}
 
 static bool set_consistency(struct argument *argument, struct slice value, bool *given,
                             struct query_options *options)
@@ -87,9 +56,8 @@ bool query_parse(struct slice raw, const struct operation *operation, struct arg
     *options = (struct query_options){0};
     bool consistency_given = false, min_revision_given = false;
     struct slice name, value;
-    while (take_pair(&raw, &name, &value)) {
-        if (!name.size && !value.size) continue;
-        if (!decode(argument, &name, &value)) return false;
+    while (form_next(&raw, &name, &value)) {
+        if (!form_decode(argument, &name, &value)) return false;
         bool done;
         if (query && slice_is(name, "consistency")) {
             done = set_consistency(argument, value, &consistency_given, options);

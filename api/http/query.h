@@ -21,8 +21,6 @@ struct query_options {
  * passed over; an unknown or repeated name is refused. False: refused, see argument->problem. */
 bool query_parse(struct slice raw, const struct operation *operation, struct argument *argument,
                  struct query_options *options);
-/* The same of a form in the body: fields only. */
-bool query_form(struct slice raw, struct argument *argument);
 bool query_takes_since(const struct operation *operation);
 bool query_takes_wait(const struct operation *operation);
 

@@ -2,7 +2,7 @@
  * a {part...}, which takes all the rest, stand beside it by the literal text before that part. */
 #include "api/http/route.h"
 
-#include "api/http/percent.h"
+#include "api/call/percent.h"
 #include "api/http/plain.h"
 #include "base/check.h"
 #include "base/json.h"

@@ -1,4 +1,4 @@
-#include "api/http/percent.h"
+#include "api/call/percent.h"
 
 static bool has_escape(struct slice raw, enum percent_style style)
 {

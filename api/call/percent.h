@@ -1,6 +1,6 @@
 /* Percent-encoding of URLs (RFC 3986), decoded exactly once. */
-#ifndef COORDD_API_HTTP_PERCENT_H
-#define COORDD_API_HTTP_PERCENT_H
+#ifndef COORDD_API_CALL_PERCENT_H
+#define COORDD_API_CALL_PERCENT_H
 
 #include "base/arena.h"
 
