@@ -105,7 +105,7 @@ static void give_credit(struct stream *stream)
 
 struct reply stream_reply(enum stream_form form)
 {
-    return (struct reply){.status = 200, .type = stream_type(form), .live = true};
+    return (struct reply){.status = 200, .type = stream_encoders[form].content_type, .live = true};
 }
 
 static void start(struct stream *stream)

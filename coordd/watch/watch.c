@@ -197,7 +197,9 @@ static void send_reset(struct watches *watches, struct watcher *watcher)
  * never hear what is gone of that which it was shown. */
 static void send_nothing_yet(struct watches *watches, struct watcher *watcher)
 {
-    struct chunk *chunk = chunk_new(SLICE(STREAM_NOTHING_YET));
+    const char *message = stream_encoders[watcher->form].resume_from_zero;
+    if (!message) return;
+    struct chunk *chunk = chunk_new(slice_text(message));
     send_chunk(watches, watcher, chunk, false);
     chunk_release(chunk);
 }
@@ -321,27 +323,30 @@ void watches_switched(struct watches *watches)
     polls_wake_all(watches);
 }
 
-/* Comments in SSE, also while it is unknown what the client has. */
-static void give_sign(struct watches *watches, struct watcher *watcher, struct chunk *comment)
+/* A ping carries no revision, so it is also sent during the initial state. A form without pings gets a
+ * bookmark even if its revision has not changed. */
+static void give_sign(struct watches *watches, struct watcher *watcher, struct chunk *ping)
 {
     uint64_t known = watcher->state == WATCHER_LIVE ? watches->view.applied : watcher->seen;
     if (watcher->state == WATCHER_CONVOY && watches->convoy_at > known) known = watches->convoy_at;
     if (watcher->unsent >= WATCH_NARROW_WINDOW || hold_heartbeat(watches, watcher)) return;
-    if (watcher->form == STREAM_SSE) send_chunk(watches, watcher, comment, false);
+    if (ping) send_chunk(watches, watcher, ping, false);
     if (watcher->initial) return;
-    if (watcher->form == STREAM_NDJSON || watcher->told < known) send_bookmark(watches, watcher, known);
+    if (!ping || watcher->told < known) send_bookmark(watches, watcher, known);
 }
 
 static void give_signs(struct watches *watches)
 {
-    struct buffer text = {0};
-    stream_heartbeat(0, STREAM_SSE, &text);
-    struct chunk *comment = chunk_new(buffer_slice(&text));
+    struct chunk *pings[STREAM_FORMS];
+    for (size_t i = 0; i < STREAM_FORMS; i++)
+        pings[i] = stream_encoders[i].ping ? chunk_new(slice_text(stream_encoders[i].ping)) : NULL;
     struct link *head = &watches->slots[watches->slot];
-    for (struct link *link = head->next; link != head; link = link->next)
-        give_sign(watches, CONTAINER_OF(link, struct watcher, of_slot), comment);
-    chunk_release(comment);
-    buffer_free(&text);
+    for (struct link *link = head->next; link != head; link = link->next) {
+        struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_slot);
+        give_sign(watches, watcher, pings[watcher->form]);
+    }
+    for (size_t i = 0; i < STREAM_FORMS; i++)
+        if (pings[i]) chunk_release(pings[i]);
     watches->slot = (watches->slot + 1) % WATCH_SLOTS;
 }
 

@@ -1,0 +1,61 @@
+/* The wire formats of streams. Each stream form has one encoder, and nothing else knows its bytes.
+ *
+ * The node thread runs the encoders. It encodes an event once for each form that is in use and shares the
+ * bytes among all streams of that form, so the output must not depend on the stream that receives it. */
+#ifndef COORDD_API_CALL_ENCODER_H
+#define COORDD_API_CALL_ENCODER_H
+
+#include "base/slice.h"
+#include "coord/event.h"
+
+enum stream_form { STREAM_SSE, STREAM_NDJSON, STREAM_FORMS };
+
+/* Each function appends one message to `out`. The stream_* functions below describe the parameters. */
+struct stream_encoder {
+    const char *content_type;
+    void (*event)(const struct event *event, const char *type, bool more, struct buffer *out);
+    void (*control)(const char *type, uint64_t revision, bool resumable, struct slice detail,
+                    struct buffer *out);
+    void (*keepalive)(uint64_t revision, uint64_t expires_in_ms, uint64_t elapsed_ms, struct buffer *out);
+    /* A heartbeat that applications do not see. If it is NULL, bookmarks serve as heartbeats. */
+    const char *ping;
+    /* A message that applications do not see, and that makes a client resume from revision 0 after a
+     * disconnect. It is NULL if the clients of this form do not reconnect automatically. */
+    const char *resume_from_zero;
+};
+
+extern const struct stream_encoder stream_encoders[STREAM_FORMS];
+
+/* Encodes one event. Its JSON looks like this:
+ *
+ *     {"revision":913,"more":false,"type":"acquired","path":"/locks/deploy","time":"2026-...Z","data":{...}}
+ *
+ * `more` means that further events of the same revision follow. A client that resumed from this revision would
+ * miss them, so SSE uses the revision as the event ID only if `more` is false. */
+static inline void stream_event(const struct event *event, const char *type, bool more, enum stream_form form,
+                                struct buffer *out)
+{
+    stream_encoders[form].event(event, type, more, out);
+}
+
+/* Encodes a message about the stream itself. A "bookmark" reports that all events up to `revision` have been
+ * sent; "reset", "end" and "lost" give their reason in `detail`. If `resumable` is true, the client may resume
+ * from `revision`, and SSE uses it as the event ID. */
+static inline void stream_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
+                                  enum stream_form form, struct buffer *out)
+{
+    stream_encoders[form].control(type, revision, resumable, detail, out);
+}
+
+/* Encodes the "keepalive" event of a hold stream. The grant does not expire for `expires_in_ms`, counted from
+ * `elapsed_ms` after the node received the request. */
+static inline void stream_keepalive(uint64_t revision, uint64_t expires_in_ms, uint64_t elapsed_ms,
+                                    enum stream_form form, struct buffer *out)
+{
+    stream_encoders[form].keepalive(revision, expires_in_ms, elapsed_ms, out);
+}
+
+/* Encodes the form's ping, or a bookmark at `revision` if the form has no ping. */
+void stream_heartbeat(uint64_t revision, enum stream_form form, struct buffer *out);
+
+#endif
