@@ -76,15 +76,17 @@ static struct slice digest_of(struct slice token, struct arena *arena)
     return slice_of(digest, SHA256_DIGEST_LENGTH);
 }
 
-const struct caller *caller_of(const struct request_head *head, struct slice certificate, struct admin *admin,
+const struct caller *caller_of(struct slice authorization, struct slice certificate, struct admin *admin,
                                struct arena *arena)
 {
     static const struct caller nobody, unknown = {.kind = CALLER_TOKEN};
-    struct slice token = head->authorization;
+    struct slice token = authorization;
     if (!token.data && !certificate.size) return &nobody;
     struct caller *caller = arena_alloc(arena, sizeof *caller);
-    *caller = (struct caller){.kind = CALLER_CERTIFICATE, .key = certificate};
-    if (!token.data) return caller;
+    if (!token.data) {
+        *caller = (struct caller){.kind = CALLER_CERTIFICATE, .key = arena_copy(arena, certificate)};
+        return caller;
+    }
     if (token.size < 7 || strncasecmp((const char *)token.data, "bearer ", 7) != 0) return &unknown;
     while (token.size && token.data[0] != ' ') token = slice_skip(token, 1);
     while (token.size && token.data[0] == ' ') token = slice_skip(token, 1);
@@ -151,15 +153,15 @@ static struct slice reason_of(struct slice header, struct arena *arena)
     return slice_of(bytes, utf8_size(slice_of(bytes, size < REASON_MAX ? size : REASON_MAX)));
 }
 
-const struct caller *caller_noted(const struct caller *caller, const struct request_head *head,
+const struct caller *caller_noted(const struct caller *caller, struct slice trace, struct slice reason,
                                   struct slice address, struct arena *arena)
 {
     struct caller *noted = arena_alloc(arena, sizeof *noted);
     *noted = *caller;
     noted->address = address;
-    noted->request = trace_of(head->trace, arena);
+    noted->request = trace_of(trace, arena);
     if (!noted->request.size) noted->request = random_text(16, "", arena);
-    if (head->reason.size) noted->reason = reason_of(head->reason, arena);
+    if (reason.size) noted->reason = reason_of(reason, arena);
     return noted;
 }
 

@@ -3,7 +3,8 @@
 #ifndef COORDD_API_CALL_CALLER_H
 #define COORDD_API_CALL_CALLER_H
 
-#include "api/http/origin_check.h"
+#include "base/arena.h"
+#include "coord/access.h"
 #include "coord/access_admins.h"
 
 enum { ADMIN_TOKENS_MAX = 2 };
@@ -18,10 +19,10 @@ void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX])
 
 /* By its Authorization, else by the name in its certificate (empty: it has none). A call may live longer than
  * its head: what is taken of that is copied. */
-const struct caller *caller_of(const struct request_head *head, struct slice certificate, struct admin *admin,
+const struct caller *caller_of(struct slice authorization, struct slice certificate, struct admin *admin,
                                struct arena *arena);
 /* The same with what the journal says of it: its address, its reason, an id. */
-const struct caller *caller_noted(const struct caller *caller, const struct request_head *head,
+const struct caller *caller_noted(const struct caller *caller, struct slice trace, struct slice reason,
                                   struct slice address, struct arena *arena);
 
 /* A new token, and its digest. */

@@ -31,11 +31,18 @@ enum capacity_result { CAPACITY_AVAILABLE = 1, CAPACITY_FULL, CAPACITY_FULL_FOR_
 enum capacity_result capacity_add_connection(struct capacity *room, uint64_t address);
 void capacity_remove_connection(struct capacity *room, uint64_t address);
 
+/* Requests and responses up to this size are not counted, and there is always capacity for them. */
+enum { CAPACITY_SMALL_BYTES = 16 * 1024 };
+
 /* Of what is under way already; so there may be more than the limit. */
 void capacity_add_bytes(struct capacity *room, size_t bytes);
 void capacity_remove_bytes(struct capacity *room, size_t bytes);
 size_t capacity_bytes_free(const struct capacity *room);
 size_t capacity_bytes_used(const struct capacity *room);
+static inline bool capacity_has_bytes(const struct capacity *room, size_t bytes)
+{
+    return bytes <= CAPACITY_SMALL_BYTES || bytes <= capacity_bytes_free(room);
+}
 /* Little has moved since this was asked last, and much since it was true last: the allocator may hold on to
  * memory that nobody needs. For one thread that asks now and then. */
 bool capacity_is_quiet_again(struct capacity *room);

@@ -83,32 +83,33 @@ static bool read_fence(struct argument *argument, struct slice value, struct gua
                           "must be LOCK:TOKEN or election/NAME:TOKEN, the name percent-encoded once");
 }
 
-static bool guard(const struct request_head *head, const struct operation *operation,
+static bool guard(const struct conditions *conditions, const struct operation *operation,
                   struct argument *argument, struct call *call)
 {
     struct arena *arena = argument->setting.arena;
     struct guarded_args *guard = arena_alloc(arena, sizeof *guard);
     struct operation_item *item = arena_alloc(arena, sizeof *item);
     if (operation->kind != OPERATION_COMMAND)
-        return !head->fence.data || refuse(argument, "Coord-Fence", "goes with writes only");
-    if (head->retry_key.data && !read_key(argument, head->retry_key, guard)) return false;
-    if (head->fence.data && !read_fence(argument, head->fence, guard)) return false;
+        return !conditions->fence.data || refuse(argument, "Coord-Fence", "goes with writes only");
+    if (conditions->retry_key.data && !read_key(argument, conditions->retry_key, guard)) return false;
+    if (conditions->fence.data && !read_fence(argument, conditions->fence, guard)) return false;
     *item = (struct operation_item){operation, call->args};
     guard->operation = (struct list){item, 1};
     call->guard = guard;
     return true;
 }
 
-bool conditions_apply(const struct request_head *head, const struct operation *operation,
+bool conditions_apply(const struct conditions *conditions, const struct operation *operation,
                       struct argument *argument, struct call *call)
 {
     bool query = operation->kind == OPERATION_QUERY || operation->kind == OPERATION_STREAM;
-    if (head->repeated)
+    if (conditions->repeated)
         return refuse(
             argument, "headers",
             "may hold If-Match, If-None-Match, Idempotency-Key, Coord-Fence and Authorization once");
-    if (head->if_match.data && !apply_match(argument, head->if_match)) return false;
-    if (head->if_none_match.data && !query && !apply_none_match(argument, head->if_none_match)) return false;
-    if (!head->retry_key.data && !head->fence.data) return true;
-    return guard(head, operation, argument, call);
+    if (conditions->if_match.data && !apply_match(argument, conditions->if_match)) return false;
+    if (conditions->if_none_match.data && !query && !apply_none_match(argument, conditions->if_none_match))
+        return false;
+    if (!conditions->retry_key.data && !conditions->fence.data) return true;
+    return guard(conditions, operation, argument, call);
 }

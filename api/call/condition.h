@@ -4,11 +4,18 @@
 #define COORDD_API_CALL_CONDITION_H
 
 #include "api/call/argument.h"
-#include "api/http/origin_check.h"
 #include "api/call/mailbox.h"
 
+/* The values of these headers as they were sent. `data` is NULL for a header that is absent. */
+struct conditions {
+    struct slice if_match, if_none_match;
+    struct slice retry_key; /* Idempotency-Key */
+    struct slice fence;     /* Coord-Fence */
+    bool repeated;          /* One of these headers, or Authorization, was sent twice. */
+};
+
 /* Call when path and query are read, before the body is. False: refused, see argument->problem. */
-bool conditions_apply(const struct request_head *head, const struct operation *operation,
+bool conditions_apply(const struct conditions *conditions, const struct operation *operation,
                       struct argument *argument, struct call *call);
 
 #endif

@@ -1,7 +1,5 @@
 #include "api/http/http.h"
 
-#include "api/call/caller.h"
-
 #include "base/check.h"
 #include "base/memory.h"
 #include "coord/primitive/backup.h"
@@ -24,29 +22,17 @@ enum {
     DRAIN_FORCED_MS = 200,
 };
 
-/* --- clock and view, once a pass --- */
-
-uint64_t loop_now_ns(struct loop *loop)
-{
-    if (!loop->now_ns) {
-        struct timespec now;
-        clock_gettime(CLOCK_BOOTTIME, &now);
-        loop->now_ns = (uint64_t)now.tv_sec * 1000000000 + (uint64_t)now.tv_nsec;
-    }
-    return loop->now_ns;
-}
-
 const struct node_view *loop_view(struct loop *loop)
 {
-    if (loop->view_checked) return &loop->view;
-    loop->view_checked = true;
-    if (mailbox_view_newer(loop->api->mailbox, &loop->view_version, &loop->view)) {
-        loop->leader_size = strnlen(loop->view.leader, sizeof loop->leader);
-        memcpy(loop->leader, loop->view.leader, loop->leader_size);
-        int size = snprintf(loop->term, sizeof loop->term, "%llu", (unsigned long long)loop->view.term);
+    const struct node_view *view = dispatcher_view(&loop->dispatcher);
+    if (loop->view_version != loop->dispatcher.view_version) {
+        loop->view_version = loop->dispatcher.view_version;
+        loop->leader_size = strnlen(view->leader, sizeof loop->leader);
+        memcpy(loop->leader, view->leader, loop->leader_size);
+        int size = snprintf(loop->term, sizeof loop->term, "%llu", (unsigned long long)view->term);
         loop->term_size = (size_t)size;
     }
-    return &loop->view;
+    return view;
 }
 
 /* --- what wakes the loop beside its connections --- */
@@ -55,12 +41,7 @@ static void on_wake(h2o_socket_t *socket, const char *error)
 {
     struct loop *loop = socket->data;
     (void)error;
-    struct inbox inbox = inbox_take(&loop->inbox);
-    struct notice **end = &loop->barriers_asked;
-    while (*end) end = &(*end)->next;
-    *end = inbox.barriers;
-    hold_answer(loop, inbox.calls);
-    stream_take(loop, inbox.parcels);
+    dispatcher_receive(&loop->dispatcher);
 }
 
 static void on_alarm(h2o_socket_t *socket, const char *error)
@@ -71,7 +52,11 @@ static void on_alarm(h2o_socket_t *socket, const char *error)
     if (read(loop->timer_fd, &times, sizeof times) < 0 && errno != EAGAIN && errno != EINTR)
         fatal("timerfd: %s", strerror(errno));
     loop->alarm_ms = 0;
-    hold_expire(loop);
+    dispatcher_expire(&loop->dispatcher, loop_now_ms(loop));
+    if (loop->accept_again_ms && loop->accept_again_ms <= loop_now_ms(loop)) {
+        loop->accept_again_ms = 0;
+        accept_start(loop);
+    }
     flight_expire(loop);
     file_expire(loop);
     refuse_late(loop, loop_now_ms(loop));
@@ -91,60 +76,38 @@ static h2o_socket_t *add_descriptor(struct loop *loop, int fd, h2o_socket_cb cal
  * call. */
 static void set_alarm(struct loop *loop)
 {
-    const struct heap *const heaps[] = {&loop->deadlines, &loop->silences, &loop->rests, &loop->late};
-    const struct timer *first = NULL;
+    const struct heap *const heaps[] = {&loop->silences, &loop->rests, &loop->late};
+    uint64_t at_ms = dispatcher_deadline_ms(&loop->dispatcher);
+    if (loop->accept_again_ms && loop->accept_again_ms < at_ms) at_ms = loop->accept_again_ms;
     for (size_t i = 0; i < sizeof heaps / sizeof *heaps; i++) {
-        const struct timer *each = heap_first(heaps[i]);
-        if (!first || (each && each->at_ms < first->at_ms)) first = each;
+        const struct timer *first = heap_first(heaps[i]);
+        if (first && first->at_ms < at_ms) at_ms = first->at_ms;
     }
-    if (!first || (loop->alarm_ms && loop->alarm_ms <= first->at_ms)) return;
-    loop->alarm_ms = first->at_ms ? first->at_ms : 1;
+    if (at_ms == UINT64_MAX || (loop->alarm_ms && loop->alarm_ms <= at_ms)) return;
+    loop->alarm_ms = at_ms ? at_ms : 1;
     struct itimerspec at = {
         .it_value = {(time_t)(loop->alarm_ms / 1000), (long)(loop->alarm_ms % 1000) * 1000000}};
     if (timerfd_settime(loop->timer_fd, TFD_TIMER_ABSTIME, &at, NULL)) fatal("timerfd: %s", strerror(errno));
 }
 
-static void submit(struct loop *loop)
+/* One pass reads at most EVENTS_PER_PASS sockets, starting with those that have waited longest. A connection that
+ * is accepted in one pass is read in the next. */
+static size_t passes_to_read_all(const struct loop *loop)
 {
-    if (!loop->submitted) return;
-    metric_set(&loop->metrics->under_way, loop->calls_out);
-    metric_set(&loop->metrics->waiting, loop->waiting_out);
-    mailbox_submit(loop->api->mailbox, loop->submitted);
-    loop->submitted = NULL;
-    loop->submitted_end = &loop->submitted;
-}
-
-/* One pass polls for so many readable sockets at most, those that waited longest first; and a connection
- * accepted in one pass is read in the next. */
-static void follow_barriers(struct loop *loop)
-{
-    if (loop->barriers && --loop->barrier_passes == 0)
-        while (loop->barriers) {
-            struct notice *notice = loop->barriers;
-            loop->barriers = notice->next;
-            mailbox_notify(loop->api->mailbox, notice);
-        }
-    if (!loop->barriers && loop->barriers_asked) {
-        loop->barriers = loop->barriers_asked;
-        loop->barriers_asked = NULL;
-        loop->barrier_passes = 2 + loop->connection_count / EVENTS_PER_PASS;
-    }
+    return 2 + loop->connection_count / EVENTS_PER_PASS;
 }
 
 static void pass(struct loop *loop, int32_t wait_ms)
 {
-    loop->now_ns = 0;
     loop->left_bytes = 0;
-    loop->view_checked = false;
-    bool busy = loop->barriers || loop->large;
     wait_ms = secure_wait_ms(loop, wait_ms);
-    hold_answer_large(loop); /* before the loop runs: there h2o hears that it was written */
+    /* This may write a response, so it must precede the h2o loop, which completes the write. */
+    bool busy = dispatcher_begin_pass(&loop->dispatcher);
     if (h2o_evloop_run(loop->evloop, busy ? 0 : wait_ms) && errno != EINTR)
         fatal("event loop: %s", strerror(errno));
     secure_proceed(loop);
-    submit(loop);
+    dispatcher_end_pass(&loop->dispatcher, passes_to_read_all(loop));
     set_alarm(loop);
-    follow_barriers(loop);
     stats_tick(loop->api->pages.stats, loop_now_ms(loop));
 }
 
@@ -153,7 +116,7 @@ static void pass(struct loop *loop, int32_t wait_ms)
 static void open_loop(struct loop *loop)
 {
     struct api *api = loop->api;
-    inbox_open(&loop->inbox, api->mailbox);
+    dispatcher_open(&loop->dispatcher, &api->shared, loop->metrics);
     loop->evloop = h2o_evloop_create();
     h2o_context_init(&loop->context, loop->evloop, &api->config);
     loop->config = api->config;
@@ -162,15 +125,12 @@ static void open_loop(struct loop *loop)
     loop->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
     loop->hangup_epoll = epoll_create1(EPOLL_CLOEXEC);
     CHECK(loop->timer_fd >= 0 && loop->hangup_epoll >= 0);
-    loop->wake = add_descriptor(loop, fcntl(loop->inbox.event_fd, F_DUPFD_CLOEXEC, 0), on_wake);
+    loop->wake =
+        add_descriptor(loop, fcntl(dispatcher_descriptor(&loop->dispatcher), F_DUPFD_CLOEXEC, 0), on_wake);
     loop->alarm = add_descriptor(loop, loop->timer_fd, on_alarm);
     loop->hangups = add_descriptor(loop, loop->hangup_epoll, on_hangups);
-    loop->submitted_end = &loop->submitted;
-    loop->large_end = &loop->large;
-    loop->parcels_end = &loop->parcels;
-    loop->view = mailbox_view(api->mailbox);
-    loop->term_size =
-        (size_t)snprintf(loop->term, sizeof loop->term, "%llu", (unsigned long long)loop->view.term);
+    loop->term_size = (size_t)snprintf(loop->term, sizeof loop->term, "%llu",
+                                       (unsigned long long)loop->dispatcher.view.term);
     accept_start(loop);
 }
 
@@ -182,12 +142,8 @@ static void drain(struct loop *loop)
     loop->context.shutdown_requested =
         1; /* h2o's own call also starts a timer for HTTP/2, which we do not speak */
     accept_stop(loop);
-    on_wake(loop->wake, NULL);
-    while (loop->large) hold_answer_large(loop);
-    while (loop->parcels) stream_proceed(loop);
-    hold_refuse_all(loop);
+    dispatcher_drain(&loop->dispatcher);
     refuse_late(loop, UINT64_MAX);
-    hold_end_streams(loop);
     while (loop->connection_count && boottime_ms() < until_ms) {
         connections_shut_idle(loop);
         pass(loop, DRAIN_PASS_MS);
@@ -209,16 +165,6 @@ static void close_loop(struct loop *loop)
         h2o_evloop_destroy(loop->evloop);
         free(queue);
     }
-    for (struct notice *notice = loop->barriers, *next; notice; notice = next) {
-        next = notice->next;
-        free(notice);
-    }
-    for (struct notice *notice = loop->barriers_asked, *next; notice; notice = next) {
-        next = notice->next;
-        free(notice);
-    }
-    stream_forget(loop);
-    heap_free(&loop->deadlines);
     heap_free(&loop->silences);
     heap_free(&loop->handshakes);
     heap_free(&loop->rests);
@@ -276,10 +222,10 @@ static void free_api(struct api *api)
     routes_free(api->routes);
     buffer_free(&api->openapi);
     origin_check_free(api->gate);
-    admin_free(api->admin);
-    capacity_free(api->room);
+    admin_free(api->shared.admin);
+    capacity_free(api->shared.capacity);
     buffer_free(&api->listens);
-    quota_free(api->quota);
+    quota_free(api->shared.quota);
     SSL_CTX_free(api->tls);
     pthread_mutex_destroy(&api->tls_mutex);
     free(api->node);
@@ -314,39 +260,37 @@ static struct routes *all_routes(void)
     return routes;
 }
 
-static void make_loop(struct api *api, struct loop *loop, const struct api_settings *settings)
+static void make_loop(struct api *api, struct loop *loop)
 {
     loop->metrics = metrics_new(api->routes);
     loop->api = api;
     loop->spares_max = HTTP_SPARES_MAX / api->loop_count;
     if (loop->spares_max < 2) loop->spares_max = 2;
-    loop->calls_max = HTTP_CALLS_MAX / api->loop_count;
-    loop->waiting_max = HTTP_WAITING_MAX / api->loop_count;
-    loop->streams_max = settings->streams_max / api->loop_count;
-    if (!loop->streams_max) loop->streams_max = settings->streams_max ? 1 : HTTP_STREAMS_MAX;
 }
 
 static void notify_admins(struct api *api)
 {
     struct notice *notice = memory_new(sizeof *notice);
     notice->kind = NOTICE_ADMIN;
-    notice->admins = admin_ids(api->admin);
-    mailbox_notify(api->mailbox, notice);
+    notice->admins = admin_ids(api->shared.admin);
+    mailbox_notify(api->shared.mailbox, notice);
 }
 
 static struct api *make_api(const struct api_settings *settings)
 {
     struct api *api = memory_new(sizeof *api);
-    api->mailbox = settings->mailbox;
+    api->shared.mailbox = settings->mailbox;
     api->node = h2o_strdup(NULL, settings->node, SIZE_MAX).base;
     api->node_size = strlen(api->node);
     api->gate = origin_check_new(settings->listen, settings->node, settings->hosts);
-    api->admin = admin_new();
-    admin_set(api->admin, settings->admin);
-    if (admin_ids(api->admin).size) notify_admins(api);
+    api->shared.admin = admin_new();
+    admin_set(api->shared.admin, settings->admin);
+    if (admin_ids(api->shared.admin).size) notify_admins(api);
     api->routes = all_routes();
     openapi_json(api->routes, &api->openapi);
     api->loop_count = settings->threads ? settings->threads : 1;
+    api->shared.threads = api->loop_count;
+    api->shared.streams_max = settings->streams_max;
     api->loops = memory_new(api->loop_count * sizeof *api->loops);
     api->metrics = memory_new(api->loop_count * sizeof *api->metrics);
     size_t wanted = settings->connections_max, possible = possible_connections(wanted + wanted / 8);
@@ -354,13 +298,13 @@ static struct api *make_api(const struct api_settings *settings)
     api->connections_max = possible < wanted ? possible : wanted;
     api->address_max = settings->address_max;
     api->idle_ms = settings->idle_ms ? settings->idle_ms : HTTP_IDLE_MS;
-    api->room = capacity_new(&(struct capacity_limits){.connections = api->connections_max,
-                                                       .others = possible - api->connections_max,
-                                                       .address = api->address_max,
-                                                       .bytes = bytes_max});
-    api->quota = quota_new(&settings->client);
+    api->shared.capacity = capacity_new(&(struct capacity_limits){.connections = api->connections_max,
+                                                                  .others = possible - api->connections_max,
+                                                                  .address = api->address_max,
+                                                                  .bytes = bytes_max});
+    api->shared.quota = quota_new(&settings->client);
     for (unsigned i = 0; i < api->loop_count; i++) {
-        make_loop(api, &api->loops[i], settings);
+        make_loop(api, &api->loops[i]);
         api->metrics[i] = api->loops[i].metrics;
     }
     metric_set(&api->metrics[0]->connections_max, api->connections_max);
@@ -410,7 +354,7 @@ size_t api_connections_max(const struct api *api)
 
 void api_limit(struct api *api, const struct quota_limits *client)
 {
-    quota_set(api->quota, client);
+    quota_set(api->shared.quota, client);
 }
 
 uint64_t api_refused(const struct api *api, enum metrics_refusal refusal)
@@ -422,13 +366,13 @@ uint64_t api_refused(const struct api *api, enum metrics_refusal refusal)
 
 const char *api_worst_client(struct api *api, char text[CAPACITY_ADDRESS_TEXT])
 {
-    uint64_t client = quota_worst(api->quota);
+    uint64_t client = quota_worst(api->shared.quota);
     return client ? capacity_address_text(client, text) : "none";
 }
 
 void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX])
 {
-    admin_set(api->admin, tokens);
+    admin_set(api->shared.admin, tokens);
     notify_admins(api);
 }
 
@@ -449,17 +393,17 @@ struct api_tls_trouble api_tls_trouble(struct api *api)
 
 void api_tick(struct api *api)
 {
-    if (capacity_is_quiet_again(api->room)) malloc_trim(0);
+    if (capacity_is_quiet_again(api->shared.capacity)) malloc_trim(0);
 }
 
 void api_stop(struct api *api, uint64_t limit_ms)
 {
     atomic_store(&api->stop_ms, boottime_ms() + limit_ms);
-    for (unsigned i = 0; i < api->loop_count; i++) inbox_wake(&api->loops[i].inbox);
+    for (unsigned i = 0; i < api->loop_count; i++) dispatcher_wake(&api->loops[i].dispatcher);
     size_t left = 0;
     for (unsigned i = 0; i < api->loop_count; i++) {
         pthread_join(api->loops[i].thread, NULL);
-        inbox_close(&api->loops[i].inbox); /* not before: it is woken from here */
+        dispatcher_close(&api->loops[i].dispatcher); /* not before: it is woken from here */
         left += api->loops[i].connection_count;
     }
     pthread_barrier_destroy(&api->started);

@@ -1,25 +1,11 @@
-/* All of h2o: only api/http*.c include this. One struct loop per api thread, made and run on that thread.
+/* The internals of the HTTP server, which only the http*.c files include. README.md lists those files. Each API
+ * thread creates and runs one `struct loop`.
  *
- *   http.c          threads, start and stop, the passes of a loop, barriers
- *   http_listen.c   the addresses that it listens on
- *   http_accept.c   the connections that come in there
- *   http_secure.c   TLS, before and beneath all that follows
- *   http_head.c     the head of a request, as it was sent
- *   http_request.c  a request on its way in: route, arguments, call
- *   http_refuse.c   refusals, and what each client may take
- *   http_hold.c     a request whose call is with the node: its answer, its deadline, its client going away
- *   http_stream.c   streams of events, fed by the node
- *   http_file.c     backups, which are files
- *   http_send.c     replies on their way out, and those that h2o would give by itself
- *   http_flight.c   the bytes of large requests and answers that are under way, and the time for requests
- *
- * Invariants: 1. Everything in a loop is touched by its own thread only, but the inbox (inbox.h) and the
- * metrics.
- * 2. A connection holds at most one request; connection->held, request->call and call->request name each
- * other or nothing. 3. A call handed to the node comes back exactly once; with call->request NULL nobody
- * waits for it. 4. A request whose call was a stream's and was answered with a success has the stream instead
- * (connection->held and request->stream). 5. A connection is in loop->connections, or in loop->spares while
- * there is no room for it. */
+ * Invariants:
+ * 1. Only a loop's own thread touches it, except for its metrics and the inbox of its dispatcher.
+ * 2. A connection has at most one request at a time. h2o disposes of a request before it passes on the next one
+ *    or closes the connection.
+ * 3. A connection is in loop->connections, or in loop->spares while it exceeds a connection limit. */
 #ifndef COORDD_API_HTTP_HTTP_H
 #define COORDD_API_HTTP_HTTP_H
 
@@ -28,38 +14,28 @@
 #include <sys/un.h>
 
 #include "api/api.h"
-#include "base/heap.h"
 #include "api/call/body.h"
+#include "api/call/call.h"
 #include "api/http/framing.h"
 #include "api/http/origin_check.h"
-#include "api/call/inbox.h"
-#include "api/metrics/metrics.h"
-#include "api/openapi/openapi.h"
 #include "api/http/pages.h"
-#include "api/call/quota.h"
-#include "api/call/capacity.h"
+#include "api/openapi/openapi.h"
 
 _Static_assert(H2O_USE_LIBUV == 0, "libh2o-evloop has the layouts of its own event loop");
 _Static_assert(sizeof(h2o_timeout_t) == 48 && sizeof(h2o_context_t) == 864, "headers and library disagree");
 
 enum {
-    HTTP_REQUEST_MS = 10 * 1000, /* for the whole of a request to arrive, and for the first to begin */
-    HTTP_IDLE_MS = 75 * 1000,    /* for the next one to begin, unless the settings say otherwise */
-    HTTP_READER_MS = 10 * 1000,  /* a client that takes nothing of its answer for so long is cut off */
-    HTTP_LOCAL_READER_MS = 5 * 60 * 1000, /* over a Unix socket, for each answer or piece of one */
-    HTTP_ANSWER_MS = 5 * 1000,    /* the node's time for an answer beyond the wait that was asked for */
-    HTTP_CALLS_MAX = 64 * 1024,   /* with the node, in all threads */
-    HTTP_WAITING_MAX = 16 * 1024, /* of those, with a wait */
-    HTTP_STREAMS_MAX = 16 * 1024,
-    HTTP_ENTITY_MAX = 2 * BODY_MAX, /* bodies beyond it are not even read */
+    HTTP_REQUEST_MS = 10 * 1000, /* for a request to arrive completely, and for the first one to begin */
+    HTTP_IDLE_MS = 75 * 1000,    /* the default time for the next request to begin */
+    HTTP_READER_MS = 10 * 1000,  /* A TCP client that reads nothing for this long is disconnected. */
+    HTTP_LOCAL_READER_MS = 5 * 60 * 1000, /* the time for one write to a Unix socket */
+    HTTP_LINGER_MS = 5 * 1000,            /* for a rejected client to stop sending */
+    HTTP_ENTITY_MAX = 2 * BODY_MAX,       /* Larger bodies are rejected without being read. */
+    HTTP_BYTES_MAX = 64 * 1024 * 1024,    /* the default limit on bytes in flight */
     HTTP_LISTENERS_MAX = 32,
-    HTTP_OFFENDERS = 64,       /* addresses, in each thread */
-    HTTP_TLS_BYTE = 22,        /* the first that a client sends who speaks TLS */
-    HTTP_SPARES_MAX = 64,      /* connections beyond all limits, in all threads */
-    HTTP_LINGER_MS = 5 * 1000, /* for a refused client to stop sending */
-    HTTP_REST_MS = 2,          /* of a backup, before a piece, while others commit */
-    HTTP_SMALL = 16 * 1024,    /* bodies and answers up to it are not counted as bytes in flight */
-    HTTP_BYTES_MAX = 64 * 1024 * 1024,
+    HTTP_OFFENDERS = 64,  /* addresses with failed handshakes that each thread remembers */
+    HTTP_TLS_BYTE = 22,   /* the first byte of a TLS handshake */
+    HTTP_SPARES_MAX = 64, /* connections above the limits, over all threads */
 };
 
 struct listener {
@@ -70,288 +46,282 @@ struct listener {
     bool secure; /* TLS */
 };
 
-struct offender { /* an address that failed to shake hands */
+/* An address from which a TLS handshake has failed recently. */
+struct offender {
     uint64_t address, until_ms;
 };
 
 struct loop {
-    struct api_loop inbox; /* first: a call's home */
+    struct dispatcher dispatcher;
     struct api *api;
+    struct metrics *metrics;
     pthread_t thread;
     struct listener listeners[HTTP_LISTENERS_MAX];
     size_t listener_count;
+    bool listening, draining;
+    uint64_t accept_again_ms; /* when to resume accepting after the kernel ran out of descriptors; 0: never */
+
     h2o_evloop_t *evloop;
-    h2o_globalconf_t config; /* api->config, but for the size of a body that there is room for just now */
+    h2o_globalconf_t config; /* a copy of api->config whose body limit follows the free capacity */
     h2o_context_t context;
     h2o_accept_ctx_t accept;
     h2o_socket_t *wake, *alarm, *hangups;
     int timer_fd, hangup_epoll;
+    uint64_t alarm_ms; /* the time to which timer_fd is set; 0: it is not set */
 
     struct connection *connections;
-    size_t connection_count;   /* spares included */
+    size_t connection_count;   /* including the spares */
     struct connection *spares; /* newest first */
     size_t spare_count, spares_max;
-    h2o_socket_cb read;           /* h2o's, of a connection that waits for a request or its rest */
-    struct connection *served;    /* by h2o just now; NULL when it has closed it */
-    struct heap rests;            /* of backups, whose next piece is to come */
-    struct heap silences;         /* timers of connections that owe us something */
-    struct heap late;             /* refusals that wait until they are sent */
-    struct heap handshakes;       /* that can go on; see http_secure.c */
-    uint64_t handshakes_ns;       /* none is gone on with before */
-    uint64_t handshakes_yield_ns; /* the same, if others were served since the last step of one */
-    bool served_others;
-    int failing;        /* how many of the last ones failed */
-    uint64_t failed_ms; /* when the last one did */
+    h2o_socket_cb read;        /* h2o's read callback, which http_flight.c wraps */
+    struct connection *served; /* the connection that h2o is handling; NULL once h2o has closed it */
+    struct heap silences;      /* the read, write and linger timeouts of the connections */
+    struct heap rests;         /* backups that pause before their next piece */
+    struct heap late;          /* delayed error responses */
+    size_t left_bytes;         /* bytes of aborted large requests that were freed in this pass */
+
+    struct heap handshakes;       /* TLS handshakes that are ready for their next step */
+    uint64_t handshakes_ns;       /* No handshake step runs before this time... */
+    uint64_t handshakes_yield_ns; /* ...or before this one if `served_others` is set. */
+    bool served_others;           /* A request was served since the last handshake step. */
+    int failing;                  /* a moving average of the share of failed handshakes, in 1024ths */
+    uint64_t failed_ms;           /* when the last handshake failed */
     struct offender offenders[HTTP_OFFENDERS];
-    bool listening, draining;
-    struct timer accept_again; /* after the kernel had no descriptor left */
 
-    size_t left_bytes; /* of large requests that were broken off in this pass */
-    uint64_t now_ns;   /* CLOCK_BOOTTIME once asked for in this pass; 0: not yet */
-    bool view_checked; /* in this pass */
-    uint64_t view_version;
-    struct node_view view;
-    char leader[64], term[24]; /* for headers */
+    uint64_t view_version;     /* the version of the node's view from which the next two were formatted */
+    char leader[64], term[24]; /* the values of Coord-Leader and Coord-Term */
     size_t leader_size, term_size;
+    struct reply reply;    /* the response between encode_response and send_response */
+    struct buffer scratch; /* the body that is being built */
+};
 
-    struct call *submitted, **submitted_end;     /* to the node at the end of the pass */
-    struct call *large, **large_end;             /* large answers: one of them leaves in each pass */
-    struct stream_batch *parcels, **parcels_end; /* to streams: a slice of them leaves in each pass */
-    size_t parcel_taken;                         /* streams that the first one was given to */
-    size_t calls_out, waiting_out, calls_max, waiting_max;
-    size_t stream_count, streams_max; /* those whose client is gone count until the node knows */
-    size_t streams_high;              /* how many there were since memory was given back */
-    struct heap deadlines;
-    uint64_t alarm_ms; /* what timer_fd is set to; 0: not set */
-    struct notice *barriers, *barriers_asked;
-    size_t barrier_passes;
-    struct buffer scratch; /* a body under construction */
-    struct metrics *metrics;
+/* The current request of a connection. */
+struct request {
+    struct exchange exchange;
+    struct connection *connection;
+    h2o_req_t *req;
+    const struct route *route;
+    enum reply_form form;
+    bool polled;               /* h2o polls the socket to detect a disconnect. */
+    bool watched;              /* The socket is in loop->hangup_epoll. */
+    h2o_generator_t generator; /* of a stream, set when its head is sent */
+    struct slice warning;      /* for the head of a stream; stored in the pool of `req` */
 };
 
 struct connection {
+    struct client_connection client;
+    struct request request;
     struct loop *loop;
     h2o_socket_t *socket;
-    struct secure *secure; /* NULL: plain */
-    struct request *held;
+    struct secure *secure; /* NULL without TLS */
     struct connection *next, **place;
-    uint64_t address;            /* capacity_address */
-    char address_text[80];       /* The address for the audit log; empty until a request needs it. */
-    bool local;                  /* it came over a Unix socket */
-    uint64_t client;             /* in api->quota, of the request that it has; 0: nothing of it is counted */
-    uint64_t owner;              /* the client that has it open, in api->quota; 0: it is not counted */
-    bool astray;                 /* it speaks plain HTTP where TLS is spoken */
-    enum metrics_refusal why;    /* it is a spare one: REFUSED_NOT when it is not */
-    bool leaving;                /* its reading was ended: it makes way, or the node stops */
-    bool sends;                  /* it was refused before all of its request was read */
-    bool splits;                 /* its client sends head and body in two segments */
-    size_t bytes;                /* counted in api->room for its request and its answer */
-    h2o_socket_cb write;         /* h2o's, while http_flight.c stands before it */
-    bool begun;                  /* some of the next request is there */
-    uint64_t since_ms, until_ms; /* it is silent; by then it must have begun, or be there */
-    struct timer silence;        /* rings then or earlier */
+    enum metrics_refusal why;    /* the limit that makes this a spare connection, or REFUSED_NOT */
+    bool in_flight;              /* The request has a call with the node or an open stream. */
+    bool local;                  /* The client connected over a Unix socket. */
+    bool astray;                 /* The client speaks plain HTTP on a TLS port. */
+    bool leaving;                /* The read side was shut down so that h2o closes the connection. */
+    bool sends;                  /* The request was rejected while the client was still sending it. */
+    bool splits;                 /* The client sends the head and the body in separate segments. */
+    bool begun;                  /* Part of the next request has arrived. */
+    size_t bytes;                /* bytes of the request and response that count as in flight */
+    h2o_socket_cb write;         /* h2o's write callback, which http_flight.c wraps */
+    uint64_t since_ms, until_ms; /* the start and the end of the current timeout */
+    struct timer silence;        /* fires at until_ms or earlier */
     struct framing framing;      /* It may be several requests ahead of h2o, if the client pipelines them. */
     uint64_t requests;           /* The number of requests that h2o has passed to us. */
 };
 
-/* Lies in the pool of its h2o_req_t. */
-struct request {
-    struct connection *connection;
-    h2o_req_t *req;
-    struct call *call;
-    struct stream *stream; /* once it has begun */
-    const struct route *route;
-    enum reply_form form;
-    struct timer deadline;
-    uint64_t started_ns;
-    bool listening; /* h2o polls its socket for us */
-    bool watched;   /* the socket is in hangup_epoll */
-};
-
-struct socket_file { /* to be removed at the end, if it is still this one */
+/* The file of a Unix socket. It is removed at shutdown unless another process has replaced it. */
+struct socket_file {
     struct sockaddr_un address;
     dev_t device;
     ino_t inode;
 };
 
 struct api {
-    struct mailbox *mailbox;
+    struct dispatcher_shared shared;
     pthread_mutex_t tls_mutex;
-    SSL_CTX *tls;          /* NULL: none */
+    SSL_CTX *tls;          /* NULL without TLS */
     char tls_failure[120]; /* why the last handshake failed */
-    unsigned port;         /* the first; 0: it listens on Unix sockets only */
-    struct buffer listens; /* with the ports that it has got */
+    unsigned port;         /* the first TCP port, or 0 if there are only Unix sockets */
+    struct buffer listens; /* the listen addresses with their actual ports */
     struct socket_file files[HTTP_LISTENERS_MAX];
     size_t file_count;
     char *node;
     size_t node_size;
     struct origin_check *gate;
-    struct admin *admin;
     struct routes *routes;
     struct buffer openapi;
     struct pages pages;
     struct metrics **metrics;
     h2o_globalconf_t config;
     h2o_hostconf_t *host;
-    struct capacity *room;
-    struct quota *quota;
     size_t connections_max, address_max;
     uint64_t idle_ms;
     struct loop *loops;
     unsigned loop_count;
     pthread_barrier_t started;
-    _Atomic unsigned backups; /* under way */
-    _Atomic uint64_t stop_ms; /* CLOCK_BOOTTIME by which connections must be gone; 0: run on */
+    _Atomic uint64_t stop_ms; /* the CLOCK_BOOTTIME by which connections must be closed; 0 while running */
 };
 
-/* http.c */
-uint64_t loop_now_ns(struct loop *loop);
-static inline uint64_t loop_now_ms(struct loop *loop)
-{
-    return loop_now_ns(loop) / 1000000;
-}
-const struct node_view *loop_view(struct loop *loop);
-
-/* http_listen.c */
-bool listen_all(struct api *api, const struct api_settings *settings, char *error, size_t error_size);
-void listen_forget(struct api *api); /* removes the files of its Unix sockets */
-
-/* http_secure.c */
-void secure_open(struct connection *connection); /* instead of flight_open, which follows by itself */
-void secure_close(struct connection *connection);
-/* Closes a connection amid its handshake. False: it is none. */
-bool secure_give_up(const struct connection *connection);
-/* Does what can be done of handshakes in one pass, and tells how long the next one may wait. */
-void secure_proceed(struct loop *loop);
-int32_t secure_wait_ms(const struct loop *loop, int32_t wait_ms);
-/* As read() on the socket. A record may hold more than there was space for: then there is more at once. */
-ssize_t secure_read(const struct connection *connection, void *space, size_t size);
-bool secure_has_more(const struct connection *connection);
-bool secure_is_amid(const struct connection *connection); /* a record has begun */
-bool secure_is_over(const struct connection *connection); /* what its client says next is a farewell */
-/* Sends so much while h2o sends nothing. */
-void secure_say(const struct connection *connection, const char *text, size_t size);
-void secure_part(const struct connection *connection); /* without a farewell, which would take a pass */
-/* The name in the client's certificate, which is a good one; NULL: it has shown none. Lives as long as the
- * connection. */
-const char *connection_certificate(const struct connection *connection);
-
-/* http_accept.c */
-void accept_start(struct loop *loop);
-void accept_stop(struct loop *loop);
-void connections_shut_idle(struct loop *loop);
-void connections_shut(struct loop *loop); /* all of them, whatever is under way */
-/* h2o has no way to close a connection that waits for a request, but it closes one whose client is done
- * sending. */
-void connection_shut(struct connection *connection);
-/* There is room for it, perhaps only since it came: then it is a spare one no more. */
-bool connection_has_room(struct connection *connection);
 static inline struct connection *connection_of(h2o_req_t *req)
 {
     return req->conn->callbacks->get_socket(req->conn)->on_close.data;
 }
 
-/* http_head.c */
+static inline struct request *request_of(struct exchange *exchange)
+{
+    return CONTAINER_OF(exchange, struct request, exchange);
+}
+
 static inline struct slice slice_of_iovec(h2o_iovec_t iovec)
 {
     return slice_of(iovec.base, iovec.len);
 }
-/* The next line, without its end, which is a LF and maybe a CR before it. False: there is no whole one. */
+
+/* --- http.c --- */
+
+static inline uint64_t loop_now_ms(struct loop *loop)
+{
+    return dispatcher_now_ms(&loop->dispatcher);
+}
+/* Returns the node's view, and updates loop->leader and loop->term from it. */
+const struct node_view *loop_view(struct loop *loop);
+
+/* --- http_listen.c --- */
+
+bool listen_all(struct api *api, const struct api_settings *settings, char *error, size_t error_size);
+/* Removes the files of the Unix sockets. */
+void listen_forget(struct api *api);
+
+/* --- http_secure.c --- */
+
+/* Starts TLS on a new connection, and calls flight_open when the handshake has succeeded. */
+void secure_open(struct connection *connection);
+void secure_close(struct connection *connection);
+/* Closes the connection and returns true if its handshake is unfinished. */
+bool secure_give_up(const struct connection *connection);
+/* Runs at most one handshake step. */
+void secure_proceed(struct loop *loop);
+/* Shortens the poll timeout while handshakes are ready. */
+int32_t secure_wait_ms(const struct loop *loop, int32_t wait_ms);
+/* Works like read(). If a TLS record does not fit into `space`, secure_has_more is true afterwards. */
+ssize_t secure_read(const struct connection *connection, void *space, size_t size);
+bool secure_has_more(const struct connection *connection);
+/* Returns true if OpenSSL has buffered part of a record. */
+bool secure_is_amid(const struct connection *connection);
+/* Returns true if the client's next record is an alert, such as close_notify. */
+bool secure_is_over(const struct connection *connection);
+/* Writes directly to the socket. h2o must have no write in flight. */
+void secure_say(const struct connection *connection, const char *text, size_t size);
+/* Makes the next close skip close_notify, which would take another pass. */
+void secure_part(const struct connection *connection);
+/* Returns the name in the client's verified certificate, or NULL. It lives as long as the connection. */
+const char *connection_certificate(const struct connection *connection);
+
+/* --- http_accept.c --- */
+
+void accept_start(struct loop *loop);
+void accept_stop(struct loop *loop);
+void connections_shut_idle(struct loop *loop);
+/* Shuts down all connections, including those with a request in progress. */
+void connections_shut(struct loop *loop);
+/* h2o cannot be told to close an idle connection, so this shuts down the read side. h2o then sees the end of
+ * the input and closes the connection. */
+void connection_shut(struct connection *connection);
+/* Returns true if the connection is within the limits. A spare connection becomes a regular one if capacity has
+ * become free. */
+bool connection_has_room(struct connection *connection);
+
+/* --- http_head.c --- */
+
+/* Removes the next line from `rest` and returns it without its LF or CRLF. Returns false if `rest` contains no
+ * complete line. */
 bool head_line(struct slice *rest, struct slice *line);
-/* Of a request that is there. Sets whether its connection is kept, which h2o reads too strictly. */
+/* Collects the headers that coordd uses. It also decides whether the connection is kept alive, because h2o reads
+ * the Connection header too strictly. */
 struct request_head read_head(h2o_req_t *req);
 
-/* http_request.c: the handler of every path. */
+/* --- http_request.c --- */
+
+/* The h2o handler for every path. */
 int on_request(h2o_handler_t *handler, h2o_req_t *req);
 void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method);
 
-/* http_refuse.c */
-void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem *problem);
-void refuse_for_room(struct loop *loop, h2o_req_t *req, enum metrics_refusal why);
-/* What was refused goes to its client: a second later, when its address gets too much of it. */
-void send_refusal(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body);
-/* Sends those that are due. */
-void refuse_late(struct loop *loop, uint64_t now_ms);
-/* The request is counted as its client's, with what is sent to it. False: it has had too much. Without a
- * caller that is its address. */
-bool client_admits(struct loop *loop, h2o_req_t *req, const struct caller *caller, struct problem *problem);
-/* The connection is closed: it counts for nobody. */
-void client_gone(struct connection *connection);
-/* The same of one that waits, or has a stream, until it ends. */
-bool client_may_wait(struct loop *loop, h2o_req_t *req, struct problem *problem);
+/* --- http_refuse.c --- */
 
-/* http_hold.c */
-void hold_request(struct loop *loop, h2o_req_t *req, const struct route *route, enum reply_form form,
-                  struct call *call);
-/* For the end, when the node has answered all that it took: what is still held never reached it. */
-void hold_refuse_all(struct loop *loop);
-void hold_expire(struct loop *loop);
-void hold_answer(struct loop *loop, struct call *calls);
-void hold_answer_large(struct loop *loop);
-void hold_end_streams(struct loop *loop); /* those that the node has not ended */
+/* Rejects a request that has not reached the node, and counts it in that row of the metrics. */
+void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem *problem);
+/* Rejects a request on a spare connection and closes the connection. */
+void refuse_for_room(struct loop *loop, h2o_req_t *req, enum metrics_refusal why);
+/* Sends an error response. It is delayed by a second if the client's address gets too many. */
+void send_refusal(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body);
+/* Sends the delayed error responses that are due. */
+void refuse_late(struct loop *loop, uint64_t now_ms);
+
+/* --- http_inflight.c --- */
+
+extern const struct protocol http_protocol;
+/* Submits a prepared call and watches for a disconnect until it ends. request->form must be set. */
+void request_submit(struct request *request, const struct route *route, struct call *call);
 void on_hangups(h2o_socket_t *socket, const char *error);
 
-/* http_stream.c */
-/* The warning lives as long as the request. */
-struct stream *stream_new(struct loop *loop, uint64_t number, enum stream_form form, struct slice warning);
-void stream_free(struct stream *stream);
-/* The node has taken it: from now on what it sends goes to the request's client. */
-void stream_begin(struct stream *stream, struct request *request);
-void stream_lost(struct stream *stream);  /* there is no client any more */
-void stream_close(struct stream *stream); /* the client closed its side */
-void stream_take(struct loop *loop, struct stream_batch *parcels);
-void stream_proceed(struct loop *loop); /* with those that are left, if any */
-void stream_forget(struct loop *loop);  /* them */
-struct reply stream_reply(enum stream_form form);
-/* An EventSource of a browser asks. Any status but 200 ends it for good, and no script can see which it was;
- * so it is told in a stream what others are told by a status. */
-bool is_event_source(const h2o_req_t *req);
-/* It is refused for now: it is told why, and to come back. False: another client asks, or it is no use. */
-bool stream_put_off(struct loop *loop, h2o_req_t *req, enum outcome outcome, struct slice detail);
+/* --- http_stream.c --- */
 
-/* http_file.c */
-/* A request for a backup has a place among the few at once, until it ends; false: there is none. Others need
- * none. */
-bool file_admits(struct loop *loop, h2o_req_t *req, struct call *call, struct problem *problem);
-void file_send(struct loop *loop, h2o_req_t *req, struct call *call); /* takes the call's file */
-void file_expire(struct loop *loop);                                  /* their next pieces */
-void file_ask_whether_there(
-    struct request *request); /* it waits, and its client has closed a side at least */
+/* Like request_submit, but for a stream. A HEAD request is answered immediately. */
+void request_submit_stream(struct request *request, const struct route *route, struct call *call);
+void send_stream_chunks(struct exchange *exchange, struct chunk *const *chunks, size_t count, bool last);
+/* Returns true if this error must be sent as an SSE event with status 200. Any other status stops a browser's
+ * EventSource permanently, and scripts cannot see which status it was. */
+bool wants_error_event(const h2o_req_t *req, enum outcome outcome);
+/* Appends that event to loop->scratch. It gives the reason and tells the client to reconnect. */
+struct reply reply_with_error_event(struct loop *loop, enum outcome outcome, struct slice detail);
 
-/* http_flight.c */
-void flight_open(struct connection *connection); /* from now on h2o reads requests there */
-/* A new one has so much time to say what it wants, TLS apart. */
+/* --- http_file.c --- */
+
+/* Sends the file of a backup, and takes its descriptor from the call. */
+void file_send(struct loop *loop, h2o_req_t *req, struct call *call);
+/* Sends the next piece of each backup whose pause has ended. */
+void file_expire(struct loop *loop);
+/* Finds out whether a client that waits for a backup has disconnected or only closed its sending side. */
+void file_ask_whether_there(struct request *request);
+
+/* --- http_flight.c --- */
+
+/* Passes the connection to h2o, which starts to read requests. */
+void flight_open(struct connection *connection);
+/* Starts the timeout for a new connection's handshake or first request. */
 void flight_expect(struct connection *connection);
-/* Throws away what the client still sends, then calls that. */
+/* Discards what the client still sends, and then calls `then`. */
 void flight_linger(struct connection *connection, h2o_socket_cb then);
 void flight_close(struct connection *connection);
-/* h2o_send, which only this calls. The connection may be closed afterwards. */
+/* Use this instead of h2o_send. The connection may be closed when it returns. */
 void flight_send(struct connection *connection, h2o_req_t *req, h2o_iovec_t *parts, size_t count,
                  h2o_send_state_t state);
-/* It has a whole request: what it had before is over, answer included. */
+/* A complete request has arrived, so the previous request and response no longer count as in flight. */
 void flight_begin(struct connection *connection);
 /* Returns true if the request that h2o reads next has a malformed chunked body. */
 bool flight_is_malformed(const struct connection *connection);
-/* The answer to its request has so many bytes. */
+/* Counts the body of the response as in flight. */
 void flight_add(struct connection *connection, size_t bytes);
-/* It waits for a request of which nothing has come. */
+/* Returns true if the connection waits for a request of which nothing has arrived. */
 bool flight_is_idle(const struct connection *connection);
-void flight_expire(struct loop *loop); /* those whose clients were silent, or slow, for too long */
-/* Closes the connection, of that address or of any (0), that has waited longest, if for 10 s. */
+/* Closes the connections whose timeout has passed. */
+void flight_expire(struct loop *loop);
+/* Closes the connection that has been idle longest, if that is at least HTTP_REQUEST_MS. An `address` other than
+ * 0 restricts the choice to that address. */
 void flight_make_room(struct loop *loop, uint64_t address);
-/* Is there room for an answer of that size? */
-bool flight_has_room(const struct loop *loop, size_t bytes);
 
-/* http_send.c */
-/* The head of a body that comes by and by, of `size` bytes; SIZE_MAX: nobody knows. What must follow is
- * h2o_send, at once. */
+/* --- http_send.c --- */
+
+/* Starts a response whose body is sent in parts. `size` is SIZE_MAX if the length is unknown. flight_send must
+ * follow immediately. */
 void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, size_t size,
                h2o_generator_t *generator);
 void send_reply(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body);
+/* Sends an error response immediately, without counting it. */
 void send_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem);
-/* Bytes of a body that leave. */
-void count_sent(struct connection *connection, size_t bytes);
-/* Turns what h2o refuses by itself (a body too large) into problem documents. */
+/* Replaces h2o's own error responses, such as the one for an oversized body, with problem documents. */
 void send_register_filter(h2o_pathconf_t *path);
 
 #endif

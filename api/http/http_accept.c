@@ -49,7 +49,8 @@ static void delist(struct connection *connection)
 
 static enum metrics_refusal look_for_room(const struct connection *connection)
 {
-    enum capacity_result answer = capacity_add_connection(connection->loop->api->room, connection->address);
+    enum capacity_result answer =
+        capacity_add_connection(connection->loop->api->shared.capacity, connection->client.address);
     return answer == CAPACITY_AVAILABLE ? REFUSED_NOT
            : answer == CAPACITY_FULL    ? REFUSED_CONNECTION
                                         : REFUSED_ADDRESS;
@@ -79,7 +80,7 @@ static void make_way(struct loop *loop)
 {
     struct connection *oldest = NULL;
     for (struct connection *connection = loop->spares; connection; connection = connection->next)
-        if (!connection->held && !connection->leaving) oldest = connection;
+        if (!connection->in_flight && !connection->leaving) oldest = connection;
     if (oldest) connection_shut(oldest);
 }
 
@@ -88,7 +89,7 @@ static void take_in(struct connection *connection)
     struct loop *loop = connection->loop;
     connection->why = look_for_room(connection);
     if (connection->why != REFUSED_NOT) {
-        flight_make_room(loop, connection->why == REFUSED_ADDRESS ? connection->address : 0);
+        flight_make_room(loop, connection->why == REFUSED_ADDRESS ? connection->client.address : 0);
         connection->why = look_for_room(connection);
     }
     loop->connection_count++;
@@ -109,10 +110,10 @@ static void on_close(void *arg)
     secure_close(connection);
     flight_close(connection);
     delist(connection);
-    client_gone(connection);
+    client_connection_close(&connection->client);
     loop->connection_count--;
     if (connection->why == REFUSED_NOT)
-        capacity_remove_connection(loop->api->room, connection->address);
+        capacity_remove_connection(loop->api->shared.capacity, connection->client.address);
     else
         loop->spare_count--;
     free(connection);
@@ -134,7 +135,7 @@ static void open_connection(const struct listener *listener, h2o_socket_t *socke
     connection->loop = loop;
     connection->local = listener->local;
     connection->socket = socket;
-    connection->address = address_of(socket);
+    client_connection_open(&connection->client, &loop->dispatcher, &http_protocol, address_of(socket));
     take_in(connection);
     count_connections(loop);
     metric_add(&loop->metrics->accepted, 1);
@@ -152,7 +153,7 @@ static void pause_on_shortage(struct loop *loop)
 {
     if (errno != EMFILE && errno != ENFILE && errno != ENOBUFS && errno != ENOMEM) return;
     listen_pause(loop);
-    heap_set(&loop->deadlines, &loop->accept_again, loop_now_ms(loop) + ACCEPT_AGAIN_MS);
+    loop->accept_again_ms = loop_now_ms(loop) + ACCEPT_AGAIN_MS;
 }
 
 /* A barrier promises that all that came before it was read: then the whole backlog is taken. */
@@ -161,7 +162,7 @@ static void on_accept(h2o_socket_t *socket, const char *error)
     const struct listener *listener = socket->data;
     struct loop *loop = listener->loop;
     if (error) return;
-    bool all = loop->barriers || loop->draining;
+    bool all = dispatcher_has_barrier(&loop->dispatcher) || loop->draining;
     for (size_t i = 0; (all || i < ACCEPTS_PER_PASS) && loop->spare_count < loop->spares_max; i++) {
         h2o_socket_t *accepted = h2o_evloop_socket_accept(socket);
         if (!accepted) {

@@ -3,9 +3,6 @@
  * it before when its disk runs full. */
 #include "api/http/http.h"
 
-#include "base/memory.h"
-#include "coord/primitive/backup.h"
-
 #include <errno.h>
 #include <linux/sockios.h>
 #include <netinet/tcp.h>
@@ -16,10 +13,9 @@
 
 enum {
     PIECE_BYTES = 128 * 1024,
-    RESTS = 8,                   /* after the last entry that was seen to be applied: others go on */
-    BACKUPS_MAX = 2,             /* at once, of all threads: each takes room on the disk */
-    WRITING_MS = 30 * 60 * 1000, /* the node's time for the file */
-    READER_MS = 5 * 60 * 1000,   /* instead of HTTP_READER_MS: it may be a pipe to a disk or a person */
+    REST_MS = 2,
+    RESTS = 8,                 /* after the last entry that was seen to be applied: others go on */
+    READER_MS = 5 * 60 * 1000, /* instead of HTTP_READER_MS: it may be a pipe to a disk or a person */
 };
 
 /* In the pool of its request. */
@@ -27,7 +23,6 @@ struct file_body {
     h2o_generator_t generator; /* first: h2o hands it back */
     struct loop *loop;
     int file;
-    uint64_t number; /* of its call */
     uint64_t at, size;
     char *piece;
     uint64_t applied; /* when the last piece was due */
@@ -35,31 +30,6 @@ struct file_body {
     h2o_req_t *req;
     struct timer rest;
 };
-
-struct place { /* among the few at once */
-    struct api *api;
-};
-
-static void leave(void *place)
-{
-    atomic_fetch_sub(&((struct place *)place)->api->backups, 1);
-}
-
-bool file_admits(struct loop *loop, h2o_req_t *req, struct call *call, struct problem *problem)
-{
-    if (call->operation != operation_backup) return true;
-    if (atomic_fetch_add(&loop->api->backups, 1) >= BACKUPS_MAX) {
-        atomic_fetch_sub(&loop->api->backups, 1);
-        problem->outcome = OUTCOME_OVERLOADED;
-        problem->limit = BACKUPS_MAX;
-        problem->detail = SLICE("other backups are being taken from this node");
-        return false;
-    }
-    struct place *place = h2o_mem_alloc_shared(&req->pool, sizeof *place, leave);
-    place->api = loop->api;
-    call->wait_ms = WRITING_MS;
-    return true;
-}
 
 /* A client that closed its sending side may still want its backup. One that is gone answers with a reset to
  * whatever it gets, and then the socket hangs up. */
@@ -80,11 +50,8 @@ void file_ask_whether_there(struct request *request)
 static void close_file(void *arg)
 {
     struct file_body *body = arg;
-    struct notice *notice = memory_new(sizeof *notice);
-    *notice = (struct notice){.kind = NOTICE_GONE, .number = body->number};
     heap_remove(&body->loop->rests, &body->rest);
     close(body->file);
-    mailbox_notify(body->loop->api->mailbox, notice);
 }
 
 /* The client has been told how much comes, so it sees that this is not all. */
@@ -136,7 +103,7 @@ static void send_next(h2o_generator_t *generator, h2o_req_t *req)
         return;
     }
     body->rests--;
-    heap_set(&body->loop->rests, &body->rest, loop_now_ms(body->loop) + HTTP_REST_MS);
+    heap_set(&body->loop->rests, &body->rest, loop_now_ms(body->loop) + REST_MS);
 }
 
 /* The connection ends with it: what the kernel still has of it then is the patient one's, too. */
@@ -158,7 +125,6 @@ void file_send(struct loop *loop, h2o_req_t *req, struct call *call)
                                .req = req,
                                .loop = loop,
                                .file = call->file,
-                               .number = call->number,
                                .size = call->file_size,
                                .piece = h2o_mem_alloc_pool(&req->pool, PIECE_BYTES)};
     call->file_size = 0; /* the descriptor is the request's now */

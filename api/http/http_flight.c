@@ -19,13 +19,13 @@ enum { EMPTY_LINE = 2 /* some clients send one after a body */ };
 static void count(struct connection *connection, size_t bytes)
 {
     struct loop *loop = connection->loop;
-    if (bytes <= HTTP_SMALL) bytes = 0;
+    if (bytes <= CAPACITY_SMALL_BYTES) bytes = 0;
     if (bytes == connection->bytes) return;
     metric_add(&loop->metrics->bytes_in_flight, bytes - connection->bytes);
     if (bytes > connection->bytes)
-        capacity_add_bytes(loop->api->room, bytes - connection->bytes);
+        capacity_add_bytes(loop->api->shared.capacity, bytes - connection->bytes);
     else
-        capacity_remove_bytes(loop->api->room, connection->bytes - bytes);
+        capacity_remove_bytes(loop->api->shared.capacity, connection->bytes - bytes);
     connection->bytes = bytes;
 }
 
@@ -39,12 +39,7 @@ void flight_begin(struct connection *connection)
 
 void flight_add(struct connection *connection, size_t bytes)
 {
-    if (bytes > HTTP_SMALL) count(connection, connection->bytes + bytes);
-}
-
-bool flight_has_room(const struct loop *loop, size_t bytes)
-{
-    return bytes <= HTTP_SMALL || bytes <= capacity_bytes_free(loop->api->room);
+    if (bytes > CAPACITY_SMALL_BYTES) count(connection, connection->bytes + bytes);
 }
 
 /* What a request will have, head and body, as far as its head says. h2o has read the head, and left its names
@@ -116,10 +111,10 @@ static void set_body_limit(const struct connection *connection)
         loop->config.max_request_entity_size = 0;
         return;
     }
-    size_t room = capacity_bytes_free(loop->api->room) + connection->bytes;
-    loop->config.max_request_entity_size = room > HTTP_ENTITY_MAX ? HTTP_ENTITY_MAX
-                                           : room > HTTP_SMALL    ? room
-                                                                  : HTTP_SMALL;
+    size_t room = capacity_bytes_free(loop->api->shared.capacity) + connection->bytes;
+    loop->config.max_request_entity_size = room > HTTP_ENTITY_MAX        ? HTTP_ENTITY_MAX
+                                           : room > CAPACITY_SMALL_BYTES ? room
+                                                                         : CAPACITY_SMALL_BYTES;
 }
 
 /* After an answer h2o goes on with the next request, when it was sent early. While nothing follows it may
@@ -258,7 +253,7 @@ void flight_make_room(struct loop *loop, uint64_t address)
     for (size_t i = 0; i < loop->silences.count; i++) {
         struct connection *connection = CONTAINER_OF(loop->silences.timers[i], struct connection, silence);
         bool waits = is_reading(connection) && connection->since_ms + HTTP_REQUEST_MS <= now_ms;
-        if (waits && (!address || connection->address == address) &&
+        if (waits && (!address || connection->client.address == address) &&
             (!oldest || connection->since_ms < oldest->since_ms))
             oldest = connection;
     }

@@ -18,10 +18,10 @@ static bool read_condition(const h2o_header_t *header, struct request_head *head
         h2o_iovec_t name;
         size_t offset;
     } conditions[] = {
-        {{H2O_STRLIT("if-match")}, offsetof(struct request_head, if_match)},
-        {{H2O_STRLIT("if-none-match")}, offsetof(struct request_head, if_none_match)},
-        {{H2O_STRLIT("idempotency-key")}, offsetof(struct request_head, retry_key)},
-        {{H2O_STRLIT("coord-fence")}, offsetof(struct request_head, fence)},
+        {{H2O_STRLIT("if-match")}, offsetof(struct request_head, conditions.if_match)},
+        {{H2O_STRLIT("if-none-match")}, offsetof(struct request_head, conditions.if_none_match)},
+        {{H2O_STRLIT("idempotency-key")}, offsetof(struct request_head, conditions.retry_key)},
+        {{H2O_STRLIT("coord-fence")}, offsetof(struct request_head, conditions.fence)},
         {{H2O_STRLIT("authorization")}, offsetof(struct request_head, authorization)},
     };
     for (size_t i = 0; i < sizeof conditions / sizeof *conditions; i++) {
@@ -29,7 +29,7 @@ static bool read_condition(const h2o_header_t *header, struct request_head *head
                        conditions[i].name.len))
             continue;
         struct slice *value = (struct slice *)(void *)((char *)head + conditions[i].offset);
-        head->repeated |= value->data != NULL;
+        head->conditions.repeated |= value->data != NULL;
         *value = slice_of_iovec(header->value);
         return true;
     }

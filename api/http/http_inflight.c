@@ -1,175 +1,95 @@
-/* A request is held while its call is with the node. Meanwhile h2o polls its socket for us without reading,
- * so a client that dies is seen at once, and a keep-alive connection costs no change of its polling. A client
- * that closed its side, or sent its next request early, leaves the socket readable for good: then a second
- * epoll that looks for hang-ups only takes over for requests that wait. */
+/* HTTP's side of a call in flight: the callbacks for api/call/call.h, and the detection of clients that
+ * disconnect.
+ *
+ * While a call is in flight, h2o polls the socket without reading from it. A disconnect is therefore seen
+ * immediately, and a keep-alive connection needs no change to its polling. If the client half-closes the
+ * connection or pipelines its next request, the socket stays readable. For calls that wait or may be granted
+ * something, a second epoll instance then takes over, which reports only hang-ups. */
 #include "api/http/http.h"
 
 #include "base/check.h"
-#include "base/memory.h"
-#include "coord/wall_time.h"
 #include "coord/primitive/backup.h"
 
 #include <errno.h>
+#include <netdb.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-enum { QUICK_MS = 1000 /* so long a client that closed its sending side may wait for its answer */ };
-
-static struct loop *loop_of(const struct request *request)
-{
-    return request->connection->loop;
-}
+/* After a client has closed its sending side, a call that does not wait gets this much time. */
+enum { HALF_CLOSED_TIMEOUT_MS = 1000 };
 
 static int descriptor_of(const struct request *request)
 {
     return h2o_socket_get_fd(request->connection->socket);
 }
 
-static void notify(struct loop *loop, enum notice_kind kind, struct call *call, uint64_t number)
-{
-    struct notice *notice = memory_new(sizeof *notice);
-    *notice = (struct notice){.kind = kind, .number = number, .call = call};
-    mailbox_notify(loop->api->mailbox, notice);
-}
+/* --- detecting disconnects --- */
 
-/* --- the socket of a held request --- */
-
-static void unlisten(struct request *request)
+static void stop_polling(struct request *request)
 {
-    if (!request->listening) return;
+    if (!request->polled) return;
     h2o_socket_read_stop(request->connection->socket);
-    request->listening = false;
+    request->polled = false;
 }
 
-/* What TLS has to read may be a farewell; later it is the client's next request. */
-static void watch_hangup(struct request *request, int how)
+/* With TLS, the first readable record may be a close_notify, so EPOLLIN is requested once. Later data is the
+ * client's next request. */
+static void watch_hangup(struct request *request, int operation)
 {
-    bool looks = request->connection->secure && how == EPOLL_CTL_ADD;
-    struct epoll_event event = {.events = EPOLLRDHUP | EPOLLONESHOT | (looks ? EPOLLIN : 0),
+    bool peek = request->connection->secure && operation == EPOLL_CTL_ADD;
+    struct epoll_event event = {.events = EPOLLRDHUP | EPOLLONESHOT | (peek ? EPOLLIN : 0),
                                 .data.ptr = request};
-    int rc = epoll_ctl(loop_of(request)->hangup_epoll, how, descriptor_of(request), &event);
-    request->watched = rc == 0;
+    request->watched =
+        epoll_ctl(request->connection->loop->hangup_epoll, operation, descriptor_of(request), &event) == 0;
 }
 
-static void unwatch(struct request *request)
+/* The call or stream is no longer in flight, so its socket needs no watching. */
+static void release(struct request *request)
 {
-    if (!request->watched) return;
-    epoll_ctl(loop_of(request)->hangup_epoll, EPOLL_CTL_DEL, descriptor_of(request), NULL);
+    stop_polling(request);
+    if (request->watched)
+        epoll_ctl(request->connection->loop->hangup_epoll, EPOLL_CTL_DEL, descriptor_of(request), NULL);
     request->watched = false;
+    request->connection->in_flight = false;
 }
 
-/* Parts request and call, in whichever way the request ends. */
-static struct call *release(struct request *request)
+/* The client will not read the response, but h2o closes the connection only after one has been written. */
+static void abandon(struct request *request)
 {
-    struct call *call = request->call;
-    unlisten(request);
-    unwatch(request);
-    heap_remove(&loop_of(request)->deadlines, &request->deadline);
-    request->connection->held = NULL;
-    request->call = NULL;
-    call->request = NULL;
-    return call;
-}
-
-/* --- ends without an answer --- */
-
-static void tell_gone(struct loop *loop, const struct call *call)
-{
-    if (call->wait_ms || call->stream) notify(loop, NOTICE_GONE, NULL, call->number);
-}
-
-static void count_answer(struct loop *loop, const struct request *request, enum outcome outcome)
-{
-    metrics_request(loop->metrics, request->route->number, outcome, loop_now_ns(loop) - request->started_ns);
-}
-
-static void end(struct request *request, const struct problem *problem)
-{
-    struct loop *loop = loop_of(request);
-    const struct call *call = release(request);
-    tell_gone(loop, call);
-    count_answer(loop, request, problem->outcome);
-    send_problem(loop, request->req, problem);
-}
-
-/* Nobody reads what is written now; writing is what makes h2o close the connection. */
-static void gone(struct request *request)
-{
-    metric_add(&loop_of(request)->metrics->gone, 1);
-    if (request->stream) {
-        stream_close(request->stream);
-        return;
-    }
     request->req->http1_is_persistent = 0;
-    end(request, &(struct problem){.outcome = OUTCOME_OUTCOME_UNKNOWN,
-                                   .detail = SLICE("the client closed its side of the connection")});
+    call_abandon(&request->exchange);
 }
 
-static void out_of_time(struct request *request)
+/* The client has disconnected, closed its sending side or sent its next request. */
+static void on_readable(h2o_socket_t *socket, const char *error)
 {
-    bool query = request->route->operation->kind == OPERATION_QUERY ||
-                 request->route->operation->kind == OPERATION_STREAM;
-    end(request, &(struct problem){.outcome = query ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
-                                   .detail = SLICE("the node did not answer in time")});
-}
-
-/* The pool of the request is cleared while its call is still out: the connection broke. */
-static void on_dispose(void *arg)
-{
-    struct request *request = arg;
-    if (request->stream) {
-        unwatch(request);
-        request->connection->held = NULL;
-        stream_lost(request->stream);
-        return;
-    }
-    if (!request->call) return;
-    struct loop *loop = loop_of(request);
-    tell_gone(loop, release(request));
-}
-
-/* Could it be granted something that is to be taken back when nobody hears of it? (While the node has a call,
- * call->operation is the node's to change: ask that of the route.) */
-static bool may_be_granted(const struct operation *operation)
-{
-    const struct record *result = operation->result;
-    for (size_t i = 0; result && i < result->field_count; i++)
-        if (result->fields[i].type == FIELD_RESULTS) return true; /* a transaction */
-    return operation->undo != NULL;
-}
-
-/* Readable while its request is held: the client died, closed, or sends its next request. One that closed
- * only its sending side still reads a quick answer; if it waits it counts as gone, since nothing tells the
- * two apart. */
-static void on_stir(h2o_socket_t *socket, const char *error)
-{
-    struct request *request = ((struct connection *)socket->on_close.data)->held;
+    struct request *request = &((struct connection *)socket->on_close.data)->request;
     char byte;
     ssize_t got = recv(h2o_socket_get_fd(socket), &byte, 1, MSG_PEEK | MSG_DONTWAIT);
     (void)error;
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (got < 0) {
-        gone(request);
+        abandon(request);
         return;
     }
-    unlisten(request);
-    if (request->call->wait_ms || request->call->stream || may_be_granted(request->route->operation))
+    stop_polling(request);
+    if (call_is_long_lived(&request->exchange) || call_may_grant(request->exchange.operation))
         watch_hangup(request, EPOLL_CTL_ADD);
 }
 
-static void hung_up(struct request *request, uint32_t events)
+/* A half-close looks like a disconnect. A client that waits therefore counts as gone, while any other client
+ * still gets its response if it comes quickly. */
+static void handle_hangup(struct request *request, uint32_t events)
 {
-    uint64_t quick_ms = loop_now_ms(loop_of(request)) + QUICK_MS;
-    bool waits = request->stream || request->call->wait_ms || request->call->stream;
+    struct exchange *exchange = &request->exchange;
     if (events == EPOLLIN && !secure_is_over(request->connection))
         watch_hangup(request, EPOLL_CTL_MOD);
-    else if (request->call && request->route->operation == operation_backup &&
-             !(events & (EPOLLHUP | EPOLLERR)))
+    else if (exchange->call && exchange->operation == operation_backup && !(events & (EPOLLHUP | EPOLLERR)))
         file_ask_whether_there(request);
-    else if (waits)
-        gone(request);
-    else if (quick_ms < request->deadline.at_ms)
-        heap_set(&loop_of(request)->deadlines, &request->deadline, quick_ms);
+    else if (call_is_long_lived(exchange))
+        abandon(request);
+    else
+        call_shorten_deadline(exchange, loop_now_ms(request->connection->loop) + HALF_CLOSED_TIMEOUT_MS);
 }
 
 void on_hangups(h2o_socket_t *socket, const char *error)
@@ -178,193 +98,106 @@ void on_hangups(h2o_socket_t *socket, const char *error)
     struct epoll_event events[64];
     (void)error;
     int count = epoll_wait(loop->hangup_epoll, events, sizeof events / sizeof *events, 0);
-    for (int i = 0; i < count; i++) hung_up(events[i].data.ptr, events[i].events);
+    for (int i = 0; i < count; i++) handle_hangup(events[i].data.ptr, events[i].events);
 }
 
-void hold_expire(struct loop *loop)
-{
-    uint64_t now_ms = loop_now_ms(loop);
-    for (struct timer *first; (first = heap_first(&loop->deadlines)) && first->at_ms <= now_ms;) {
-        if (first == &loop->accept_again) {
-            heap_remove(&loop->deadlines, first);
-            accept_start(loop);
-        } else {
-            out_of_time(CONTAINER_OF(first, struct request, deadline));
-        }
-    }
-}
+/* --- submitting --- */
 
-static void refuse_all(struct connection *connection)
+/* h2o clears the request's pool when the response has been written or the connection has failed. */
+static void on_dispose(void *arg)
 {
-    for (struct connection *next; connection; connection = next) {
-        next = connection->next;
-        if (connection->held && connection->held->call)
-            end(connection->held, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
-    }
-}
-
-void hold_refuse_all(struct loop *loop)
-{
-    refuse_all(loop->connections);
-    refuse_all(loop->spares);
-}
-
-void hold_end_streams(struct loop *loop)
-{
-    for (struct connection *connection = loop->connections, *next; connection; connection = next) {
-        next = connection->next;
-        if (connection->held && connection->held->stream) stream_close(connection->held->stream);
-    }
-}
-
-/* --- to the node and back --- */
-
-static void count_out(struct loop *loop)
-{
-    metric_set(&loop->metrics->under_way, loop->calls_out);
-    metric_set(&loop->metrics->waiting, loop->waiting_out);
-}
-
-void hold_request(struct loop *loop, h2o_req_t *req, const struct route *route, enum reply_form form,
-                  struct call *call)
-{
-    struct request *request = h2o_mem_alloc_shared(&req->pool, sizeof *request, on_dispose);
-    *request = (struct request){
-        .connection = connection_of(req),
-        .req = req,
-        .call = call,
-        .route = route,
-        .form = form,
-        .started_ns = loop_now_ns(loop),
-        .listening = true,
-    };
-    CHECK(!request->connection->held);
-    request->connection->held = request;
-    call->request = request;
-    call->next = NULL;
-    *loop->submitted_end = call;
-    loop->submitted_end = &call->next;
-    loop->calls_out++;
-    loop->waiting_out += call->wait_ms != 0;
-    heap_set(&loop->deadlines, &request->deadline, call->arrived_ms + call->wait_ms + HTTP_ANSWER_MS);
-    h2o_socket_read_start(request->connection->socket, on_stir);
-}
-
-/* A grant that finds nobody goes back to the node, which undoes it. */
-static void drop_late(struct loop *loop, struct call *call)
-{
-    if (call->stream && call->outcome == OUTCOME_OK)
-        stream_lost(call->stream); /* the node may have heard of its end before its beginning */
-    else if (call->stream)
-        stream_free(call->stream);
-    if (may_be_granted(call->operation) && problem_facts(call->outcome)->status < 300) {
-        metric_add(&loop->metrics->undelivered, 1);
-        notify(loop, NOTICE_UNDELIVERED, call, call->number);
-    } else {
-        call_free(call);
-    }
-}
-
-static void begin_stream(struct request *request, struct stream *stream)
-{
-    request->connection->held = request;
-    request->stream = stream;
-    watch_hangup(request, EPOLL_CTL_ADD);
-    stream_begin(stream, request);
-}
-
-/* There is no room for so large an answer: whoever comes back later gets it. What was granted is taken back.
- */
-static void withhold(struct loop *loop, const struct request *request, struct call *call)
-{
-    bool query = call->operation->kind == OPERATION_QUERY;
-    struct problem problem = {.outcome = query ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
-                              .detail = SLICE("too many bytes of large answers are under way")};
-    metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
-    count_answer(loop, request, problem.outcome);
-    send_problem(loop, request->req, &problem);
-    drop_late(loop, call);
-}
-
-static void answer(struct loop *loop, struct call *call)
-{
-    struct request *request = call->request;
-    loop->calls_out--;
-    loop->waiting_out -= call->wait_ms != 0;
-    if (!request) {
-        drop_late(loop, call);
-        return;
-    }
+    struct request *request = *(struct request **)arg;
     release(request);
-    if (call->page && call->outcome == OUTCOME_OK) {
-        serve_page(loop, request->req, call->page, slice_of_iovec(request->req->input.method));
-        call_free(call);
-        return;
-    }
-    if (call->stream && call->outcome == OUTCOME_OK) {
-        count_answer(loop, request, call->outcome);
-        begin_stream(request, call->stream);
-        call_free(call);
-        return;
-    }
-    if (call->stream) {
-        stream_free(call->stream);
-        if (stream_put_off(loop, request->req, call->outcome, call->detail)) {
-            count_answer(loop, request, call->outcome);
-            call_free(call);
-            return;
-        }
-    }
-    if (call->file_size) {
-        count_answer(loop, request, call->outcome);
-        file_send(loop, request->req, call);
-        call_free(call);
-        return;
-    }
+    exchange_close(&request->exchange);
+}
+
+void request_submit(struct request *request, const struct route *route, struct call *call)
+{
+    struct connection *connection = request->connection;
+    CHECK(!connection->in_flight);
+    *(struct request **)h2o_mem_alloc_shared(&request->req->pool, sizeof(struct request *), on_dispose) =
+        request;
+    connection->in_flight = true;
+    request->route = route;
+    request->polled = true;
+    call_submit(&request->exchange, call, route->number);
+    h2o_socket_read_start(connection->socket, on_readable);
+}
+
+/* --- the callbacks --- */
+
+/* On a Unix socket the kernel reports the client's user ID. */
+static struct slice local_address(const struct connection *connection, struct arena *arena)
+{
+    struct ucred user;
+    socklen_t size = sizeof user;
+    if (getsockopt(h2o_socket_get_fd(connection->socket), SOL_SOCKET, SO_PEERCRED, &user, &size))
+        return SLICE("unix");
+    return arena_printf(arena, "unix:uid=%u", user.uid);
+}
+
+static struct slice client_address(const struct client_connection *client, struct arena *arena)
+{
+    const struct connection *connection = CONTAINER_OF(client, struct connection, client);
+    struct sockaddr_storage address;
+    char host[80]; /* A link-local address also contains the name of its interface. */
+    if (connection->local) return local_address(connection, arena);
+    socklen_t size = h2o_socket_getpeername(connection->socket, (struct sockaddr *)&address);
+    if (getnameinfo((struct sockaddr *)&address, size, host, sizeof host, NULL, 0, NI_NUMERICHOST))
+        return (struct slice){0};
+    bool mapped_ipv4 = strncmp(host, "::ffff:", 7) == 0;
+    return arena_printf(arena, "%s", host + (mapped_ipv4 ? 7 : 0));
+}
+
+/* Pages and files are not encoded here, because they apply the capacity limit themselves or need none. */
+static size_t encode_response(struct exchange *exchange, const struct call *call)
+{
+    struct request *request = request_of(exchange);
+    struct loop *loop = request->connection->loop;
+    release(request);
+    if (call_allows_page(call) || call->file_size) return 0;
     loop->scratch.size = 0;
-    bool condition = (call->operation->flags & OPERATION_CONDITION) || call_waits_settled(call);
-    if (call->outcome == OUTCOME_UNCHANGED && condition) {
-        call->outcome = OUTCOME_PRECONDITION_FAILED;
-        call->detail = SLICE("the wait is over, and the condition does not hold");
-    }
-    if (call->shape) wall_time_show(call->shape, (void *)(uintptr_t)call->result, call->ahead_ms);
-    call->ahead_ms = 0; /* it may be withheld */
-    struct reply reply = reply_to_call(request->route, call, request->form, &loop->scratch);
-    if (call->operation->kind != OPERATION_RENEWAL && !flight_has_room(loop, loop->scratch.size)) {
-        withhold(loop, request, call);
-        return;
-    }
-    count_answer(loop, request, call->outcome);
-    if (reply.status == 401 || reply.status == 403)
-        send_refusal(loop, request->req, &reply, buffer_slice(&loop->scratch));
+    if (exchange->operation->kind == OPERATION_STREAM && wants_error_event(request->req, call->outcome))
+        loop->reply = reply_with_error_event(loop, call->outcome, call->detail);
     else
-        send_reply(loop, request->req, &reply, buffer_slice(&loop->scratch));
-    call_free(call);
+        loop->reply = reply_to_call(request->route, call, request->form, &loop->scratch);
+    return loop->scratch.size;
 }
 
-/* A large answer takes a millisecond or more: others do not wait for several of them. A stream's is short,
- * however large its request was, and comes before its events. */
-void hold_answer_large(struct loop *loop)
+static void send_response(struct exchange *exchange, struct call *call)
 {
-    struct call *call = loop->large;
-    if (!call) return;
-    loop->large = call->next;
-    if (!loop->large) loop->large_end = &loop->large;
-    answer(loop, call);
-    count_out(loop);
+    struct request *request = request_of(exchange);
+    struct loop *loop = request->connection->loop;
+    if (call_allows_page(call))
+        serve_page(loop, request->req, call->page, slice_of_iovec(request->req->input.method));
+    else if (call->file_size)
+        file_send(loop, request->req, call);
+    else if (loop->reply.status == 401 || loop->reply.status == 403)
+        send_refusal(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));
+    else
+        send_reply(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));
 }
 
-void hold_answer(struct loop *loop, struct call *calls)
+static void send_error(struct exchange *exchange, const struct problem *problem)
 {
-    for (struct call *call = calls, *next; call; call = next) {
-        next = call->next;
-        if (!call->weight || call->stream) {
-            answer(loop, call);
-            continue;
-        }
-        call->next = NULL;
-        *loop->large_end = call;
-        loop->large_end = &call->next;
-    }
-    count_out(loop);
+    struct request *request = request_of(exchange);
+    release(request);
+    send_problem(request->connection->loop, request->req, problem);
 }
+
+static void begin_stream(struct exchange *exchange)
+{
+    struct request *request = request_of(exchange);
+    release(request);
+    request->connection->in_flight = true;
+    watch_hangup(request, EPOLL_CTL_ADD);
+}
+
+const struct protocol http_protocol = {
+    .address = client_address,
+    .encode_response = encode_response,
+    .send_response = send_response,
+    .send_error = send_error,
+    .stream_begin = begin_stream,
+    .stream_write = send_stream_chunks,
+};

@@ -167,7 +167,7 @@ static void weigh(struct loop *loop, int failed)
 static void note_failure(struct secure *secure)
 {
     struct loop *loop = secure->connection->loop;
-    uint64_t address = secure->connection->address;
+    uint64_t address = secure->connection->client.address;
     long verdict = SSL_get_verify_result(secure->tls);
     unsigned long error = ERR_peek_last_error();
     const char *reason = error ? ERR_reason_error_string(error) : NULL;
@@ -209,9 +209,9 @@ static void on_ready(h2o_socket_t *socket, const char *error)
 {
     const struct connection *connection = socket->on_close.data;
     struct loop *loop = connection->loop;
-    const struct offender *offender = &loop->offenders[connection->address % HTTP_OFFENDERS];
+    const struct offender *offender = &loop->offenders[connection->client.address % HTTP_OFFENDERS];
     uint64_t now_ms = loop_now_ms(loop);
-    bool last = offender->address == connection->address && now_ms < offender->until_ms;
+    bool last = offender->address == connection->client.address && now_ms < offender->until_ms;
     (void)error;
     h2o_socket_read_stop(socket);
     heap_set(&loop->handshakes, &connection->secure->turn,

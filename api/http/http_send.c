@@ -196,13 +196,6 @@ static void acknowledge_quickly(const struct connection *connection)
         setsockopt(h2o_socket_get_fd(connection->socket), IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 }
 
-void count_sent(struct connection *connection, size_t bytes)
-{
-    struct loop *loop = connection->loop;
-    metric_add(&loop->metrics->body_bytes_out, bytes);
-    if (connection->client) quota_bytes(loop->api->quota, connection->client, bytes, loop_now_ns(loop));
-}
-
 static void free_kept(void *kept)
 {
     free(*(void **)kept);
@@ -211,7 +204,7 @@ static void free_kept(void *kept)
 /* The body for as long as the request lives. A large one is not copied: the scratch buffer goes with it. */
 static h2o_iovec_t keep_body(struct loop *loop, h2o_req_t *req, struct slice body)
 {
-    if (body.size <= HTTP_SMALL || body.data != loop->scratch.data)
+    if (body.size <= CAPACITY_SMALL_BYTES || body.data != loop->scratch.data)
         return h2o_strdup(&req->pool, (const char *)body.data, body.size);
     void **kept = h2o_mem_alloc_shared(&req->pool, sizeof *kept, free_kept);
     *kept = loop->scratch.data;
@@ -233,7 +226,7 @@ void send_reply(struct loop *loop, h2o_req_t *req, const struct reply *reply, st
         h2o_iovec_t kept = keep_body(loop, req, body);
         flight_add(connection, body.size);
         flight_send(connection, req, &kept, 1, H2O_SEND_STATE_FINAL);
-        count_sent(connection, body.size);
+        exchange_count_sent(&connection->request.exchange, body.size);
     }
     acknowledge_quickly(connection);
 }
@@ -252,9 +245,10 @@ void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, siz
 
 void send_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem)
 {
-    if (stream_put_off(loop, req, problem->outcome, problem->detail)) return;
     loop->scratch.size = 0;
-    struct reply reply = reply_to_problem(problem, &loop->scratch);
+    struct reply reply = wants_error_event(req, problem->outcome)
+                             ? reply_with_error_event(loop, problem->outcome, problem->detail)
+                             : reply_to_problem(problem, &loop->scratch);
     send_reply(loop, req, &reply, buffer_slice(&loop->scratch));
 }
 

@@ -4,7 +4,7 @@
 #ifndef COORDD_API_HTTP_ORIGIN_CHECK_H
 #define COORDD_API_HTTP_ORIGIN_CHECK_H
 
-#include "api/call/problem.h"
+#include "api/call/condition.h"
 
 enum { GATE_HEADERS_MAX = 16 * 1024, GATE_VERSION_1_1 = 0x101 };
 
@@ -13,10 +13,9 @@ struct request_head {
     struct slice host;           /* data NULL: none sent */
     struct slice origin, site;   /* Origin, Sec-Fetch-Site; empty: none */
     struct slice accept;
-    struct slice if_match, if_none_match, retry_key /* Idempotency-Key */, fence /* Coord-Fence */;
+    struct conditions conditions;
     struct slice last_event_id;
     struct slice authorization, trace /* traceparent */, reason /* Coord-Reason */;
-    bool repeated;                    /* one of those came twice */
     size_t header_bytes;              /* names and values of all headers */
     int version;                      /* 0x101 is HTTP/1.1 */
     bool nameless;                    /* a header without a name: a folded line */

@@ -182,12 +182,6 @@ struct reply reply_to_problem(const struct problem *problem, struct buffer *body
     };
 }
 
-/* The result is the call's own. */
-static void show_secret(const struct route *route, const struct call *call)
-{
-    memcpy((char *)(uintptr_t)call->result + route->shown_secret->offset, &call->secret, sizeof call->secret);
-}
-
 /* Of the record that begins with a text, such as {"owner":"n1"}: was the same given as an argument? */
 static bool names_who_asks(const struct call *call, const struct field *field)
 {
@@ -226,7 +220,6 @@ struct reply reply_to_call(const struct route *route, const struct call *call, e
                            struct buffer *body)
 {
     struct reply reply = {.status = problem_facts(call->outcome)->status};
-    if (route->shown_secret && reply.status < 300 && !call->replayed) show_secret(route, call);
     if (reply.status < 400) {
         write_success(call, form, &reply, body);
     } else {

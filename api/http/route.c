@@ -120,11 +120,11 @@ static const struct field *text_called(const struct record *record, struct slice
     return field && (field->type == FIELD_TEXT || field->type == FIELD_NAME) ? field : NULL;
 }
 
-static const struct field *secret_of(const struct record *record)
+static bool has_secret(const struct record *record)
 {
     for (size_t i = 0; i < record->field_count; i++)
-        if (record->fields[i].flags & FIELD_SECRET) return &record->fields[i];
-    return NULL;
+        if (record->fields[i].flags & FIELD_SECRET) return true;
+    return false;
 }
 
 static void look_up_fields(struct route *route)
@@ -134,14 +134,13 @@ static void look_up_fields(struct route *route)
     const struct field *within;
     CHECK(!(operation->flags & OPERATION_WAITS) || operation_wait_field(operation, &within));
     route->tagged = operation->path && is_tagged(operation);
-    route->secret = secret_of(operation->args);
+    CHECK(!has_secret(operation->args) || operation_is_audited(operation)); /* call_prepare relies on this. */
     if (!result) return;
     route->id = text_called(result, SLICE("id"));
     route->listed = plain_list(operation);
     if (route->listed) route->listed_id = text_called(route->listed->record, SLICE("id"));
     if (route->listed) route->cursor = text_called(result, SLICE("cursor"));
-    route->shown_secret = secret_of(result);
-    if (!route->shown_secret) route->token = record_field(result, SLICE("token"));
+    if (!has_secret(result)) route->token = record_field(result, SLICE("token"));
     route->lease = record_field(result, SLICE("lease"));
     route->expires_in_ms = record_field(result, SLICE("expires_in_ms"));
     route->revision = record_field(result, SLICE("revision"));

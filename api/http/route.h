@@ -19,10 +19,9 @@ struct route {
     const struct field *listed, *listed_id; /* of the result: the list of its plain form, and "id" of that */
     const struct field *cursor;             /* of such a list: where the next page begins */
     const struct field *id, *token, *lease, *expires_in_ms, *revision, *version,
-        *create_revision;                      /* of the result;
+        *create_revision; /* of the result;
                                                   NULL: none */
-    const struct field *secret, *shown_secret; /* FIELD_SECRET of the arguments and the result */
-    bool tagged;                               /* GET of an object, PUT of a raw one: its reply has an ETag */
+    bool tagged;          /* GET of an object, PUT of a raw one: its reply has an ETag */
 };
 
 struct routes;

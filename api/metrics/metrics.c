@@ -4,6 +4,7 @@
 #include "api/metrics/figures.h"
 #include "base/memory.h"
 #include "api/call/problem.h"
+#include "api/http/route.h"
 
 #include <dirent.h>
 #include <stdio.h>

@@ -4,9 +4,10 @@
 #define COORDD_API_METRICS_H
 
 #include "api/call/mailbox.h"
-#include "api/http/route.h"
 
 #include <stdatomic.h>
+
+struct routes; /* api/http/route.h */
 
 enum { METRICS_BUCKETS = 12, METRICS_SLOTS = 120, METRICS_WINDOWS = 2 };
 

@@ -1,6 +1,7 @@
 #include "api/metrics/stats.h"
 
 #include "api/call/problem.h"
+#include "api/http/route.h"
 #include "base/json.h"
 #include "base/memory.h"
 

@@ -7,23 +7,24 @@ static void what_is_known_outlives_the_head(void **state)
 {
     (void)state;
     char trace[] = "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01", reason[] = "host is gone";
+    char name[] = "worker-1";
     struct arena arena = {0};
     struct admin *admin = admin_new();
-    struct request_head head = {.trace = slice_text(trace), .reason = slice_text(reason)};
-    const struct caller *caller = caller_of(&head, (struct slice){0}, admin, &arena);
-    caller = caller_noted(caller, &head, (struct slice){0}, &arena);
+    const struct caller *caller = caller_of((struct slice){0}, slice_text(name), admin, &arena);
+    caller = caller_noted(caller, slice_text(trace), slice_text(reason), (struct slice){0}, &arena);
     memset(trace, 'x', sizeof trace);
+    memset(name, 'x', sizeof name);
     memset(reason, 'x', sizeof reason);
     assert_true(slice_is(caller->request, "0123456789abcdef0123456789abcdef"));
     assert_true(slice_is(caller->reason, "host is gone"));
+    assert_true(slice_is(caller->key, "worker-1"));
     admin_free(admin);
     arena_free(&arena);
 }
 
 static const struct caller *noted(const char *trace, const char *reason, struct arena *arena)
 {
-    struct request_head head = {.trace = slice_text(trace), .reason = slice_text(reason)};
-    return caller_noted(&(struct caller){0}, &head, (struct slice){0}, arena);
+    return caller_noted(&(struct caller){0}, slice_text(trace), slice_text(reason), (struct slice){0}, arena);
 }
 
 static void a_trace_id_of_zeros_is_replaced(void **state)

@@ -39,7 +39,7 @@ struct tried {
 
 static struct arena arena;
 
-static struct tried apply_to(const struct operation *operation, struct request_head head)
+static struct tried apply_to(const struct operation *operation, struct conditions head)
 {
     struct tried tried = {0};
     struct set_args *args = arena_alloc(&arena, sizeof *args);
@@ -53,7 +53,7 @@ static struct tried apply_to(const struct operation *operation, struct request_h
     return tried;
 }
 
-#define TRY(operation, ...) apply_to(&(operation), (struct request_head){__VA_ARGS__})
+#define TRY(operation, ...) apply_to(&(operation), (struct conditions){__VA_ARGS__})
 
 static void says(struct tried tried, const char *field, const char *detail)
 {
@@ -67,7 +67,7 @@ static void says(struct tried tried, const char *field, const char *detail)
 static void no_headers_no_conditions(void **state)
 {
     (void)state;
-    struct tried tried = TRY(set, .accept = SLICE("*/*"));
+    struct tried tried = TRY(set, .repeated = false);
     assert_true(tried.done);
     assert_null(tried.guard);
     assert_true(!tried.args.if_match && !tried.args.if_none_match && !tried.args.if_exists);
@@ -121,7 +121,7 @@ static void conditions_where_there_are_none(void **state)
     (void)state;
     const struct operation *const others[] = {&bare, &query, &renewal, &cluster, &stream};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        says(apply_to(others[i], (struct request_head){.if_match = SLICE("\"1\"")}), "If-Match",
+        says(apply_to(others[i], (struct conditions){.if_match = SLICE("\"1\"")}), "If-Match",
              "cannot be a condition here");
     says(TRY(bare, .if_none_match = SLICE("*")), "If-None-Match", "cannot be a condition here");
     assert_true(TRY(query, .if_none_match = SLICE("\"1\"")).done); /* of long polls: api/http/query.c */
@@ -136,7 +136,7 @@ static void a_condition_is_given_in_one_place(void **state)
     struct call call = {.args = &args};
     struct argument argument = {
         .setting = {.record = &set_record, .data = &args, .arena = &arena, .given = 1}, .problem = &problem};
-    struct request_head head = {.if_match = SLICE("\"8\"")};
+    struct conditions head = {.if_match = SLICE("\"8\"")};
     assert_false(conditions_apply(&head, &set, &argument, &call));
     assert_true(slice_is(problem.detail, "if_match is given twice"));
     assert_int_equal(args.if_match, 7);
@@ -192,7 +192,7 @@ static void what_changes_nothing_takes_any_key(void **state)
     (void)state;
     const struct operation *const others[] = {&query, &renewal, &cluster, &stream};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
-        struct tried tried = apply_to(others[i], (struct request_head){.retry_key = SLICE("k")});
+        struct tried tried = apply_to(others[i], (struct conditions){.retry_key = SLICE("k")});
         assert_true(tried.done);
         assert_null(tried.guard);
     }
@@ -252,7 +252,7 @@ static void a_fence_goes_with_writes_only(void **state)
     (void)state;
     const struct operation *const others[] = {&query, &renewal, &cluster, &stream};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        says(apply_to(others[i], (struct request_head){.fence = SLICE("a:1")}), "Coord-Fence",
+        says(apply_to(others[i], (struct conditions){.fence = SLICE("a:1")}), "Coord-Fence",
              "goes with writes only");
 }
 

@@ -1,0 +1,297 @@
+/* The life of a call, from its preparation to its response.
+ *
+ * Invariants:
+ * 1. The node returns every submitted call exactly once, even after the client has stopped waiting.
+ * 2. exchange->call and call->request point to each other, or both are NULL.
+ * 3. An exchange is in dispatcher->deadlines exactly while it has a call.
+ * 4. A grant is either passed to send_response or returned to the node. */
+#include "api/call/call_internal.h"
+
+#include "base/check.h"
+#include "coord/primitive/backup.h"
+#include "coord/wall_time.h"
+
+#include <stdio.h>
+
+enum {
+    LARGE_BODY_BYTES = 64 * 1024,
+    BACKUP_WAIT_MS = 30 * 60 * 1000, /* the node's time to write the file of a backup */
+};
+
+static struct dispatcher *dispatcher_of(const struct exchange *exchange)
+{
+    return exchange->connection->dispatcher;
+}
+
+bool call_may_grant(const struct operation *operation)
+{
+    const struct record *result = operation->result;
+    for (size_t i = 0; result && i < result->field_count; i++)
+        if (result->fields[i].type == FIELD_RESULTS) return true; /* A transaction may contain grants. */
+    return operation->undo != NULL;
+}
+
+bool call_is_long_lived(const struct exchange *exchange)
+{
+    return exchange->stream || (exchange->call && (exchange->call->wait_ms || exchange->call->stream));
+}
+
+/* --- secrets --- */
+
+static const struct field *secret_field(const struct record *record)
+{
+    for (size_t i = 0; record && i < record->field_count; i++)
+        if (record->fields[i].flags & FIELD_SECRET) return &record->fields[i];
+    return NULL;
+}
+
+/* Only the digest goes into the arguments, so the secret never reaches the log. */
+static void create_secret(struct call *call)
+{
+    const struct field *field = secret_field(call->operation->args);
+    struct slice digest;
+    if (!field) return;
+    secret_make(&call->arena, &call->secret, &digest);
+    memcpy((char *)call->args + field->offset, &digest, sizeof digest);
+}
+
+/* A replayed response belongs to an earlier request, which had a different secret. */
+static void reveal_secret(struct call *call)
+{
+    const struct field *field = secret_field(call->operation->result);
+    if (field && problem_facts(call->outcome)->status < 300 && !call->replayed)
+        memcpy((char *)call->result + field->offset, &call->secret, sizeof call->secret);
+}
+
+/* --- to the node --- */
+
+void call_identify(struct exchange *exchange, struct call *call, const struct request_info *info)
+{
+    struct client_connection *connection = exchange->connection;
+    struct dispatcher *dispatcher = connection->dispatcher;
+    call->caller = caller_of(info->authorization, info->certificate, dispatcher->shared->admin, &call->arena);
+    if (!dispatcher_view(dispatcher)->access_on) return;
+    if (!connection->address_text[0]) {
+        struct slice address = connection->protocol->address(connection, &call->arena);
+        if (address.size)
+            snprintf(connection->address_text, sizeof connection->address_text, "%.*s", SLICE_ARGS(address));
+    }
+    call->address = arena_copy(&call->arena, slice_text(connection->address_text));
+    call->path = arena_copy(&call->arena, info->path);
+}
+
+static bool is_within_limits(const struct dispatcher *dispatcher, const struct call *call,
+                             struct problem *problem)
+{
+    if (call->operation->kind == OPERATION_STREAM && dispatcher->stream_count >= dispatcher->streams_max) {
+        problem->limit = dispatcher->streams_max;
+        problem->detail = SLICE("too many streams are open on this node");
+    } else if (dispatcher->call_count >= dispatcher->calls_max) {
+        problem->limit = CALLS_MAX;
+        problem->detail = SLICE("too many requests are under way");
+    } else if (call->wait_ms && dispatcher->waiting_count >= dispatcher->waiting_max) {
+        problem->limit = CALLS_WAITING_MAX;
+        problem->detail = SLICE("too many requests wait on this node");
+    } else {
+        return true;
+    }
+    problem->outcome = OUTCOME_OVERLOADED;
+    return false;
+}
+
+static bool prepare_operation(struct exchange *exchange, struct call *call, const struct request_info *info,
+                              struct problem *problem)
+{
+    const struct client_connection *connection = exchange->connection;
+    const struct operation *operation = call->operation;
+    CHECK(exchange->admitted || call_is_vital(operation));
+    if (operation->flags & OPERATION_WAITS) call->wait_ms = operation_wait_ms(operation, call->args);
+    if (operation_has_audited(operation, call->args)) {
+        struct slice address = connection->protocol->address(connection, &call->arena);
+        call->caller = caller_noted(call->caller, info->trace, info->reason, address, &call->arena);
+        create_secret(call); /* Every operation that creates a credential is audited. */
+    }
+    if (operation->kind == OPERATION_COMMAND && info->body_size > LARGE_BODY_BYTES && !call->wait_ms)
+        call->large = info->body_size;
+    if (!is_within_limits(connection->dispatcher, call, problem)) return false;
+    if (operation == operation_backup) {
+        call->wait_ms = BACKUP_WAIT_MS;
+        return exchange_take_backup_slot(exchange, problem);
+    }
+    bool waits = call->wait_ms || operation->kind == OPERATION_STREAM;
+    return !waits || exchange_take_waiting_slot(exchange, problem);
+}
+
+bool call_prepare(struct exchange *exchange, struct call *call, const struct request_info *info,
+                  struct problem *problem)
+{
+    CHECK(call->caller && !exchange->operation);
+    if (dispatcher_of(exchange)->draining) {
+        problem->outcome = OUTCOME_SHUTTING_DOWN;
+        return false;
+    }
+    /* The access check for a page is exempt from the limits, so that an overloaded node can be monitored. */
+    if (!call->page && !prepare_operation(exchange, call, info, problem)) return false;
+    exchange->operation = call->operation;
+    LIST_INSERT_HEAD(&exchange->connection->exchanges, exchange, link);
+    return true;
+}
+
+void call_submit(struct exchange *exchange, struct call *call, size_t metrics_row)
+{
+    struct dispatcher *dispatcher = dispatcher_of(exchange);
+    CHECK(exchange->operation == call->operation && !exchange->call && !exchange->stream);
+    if (call->operation->kind == OPERATION_STREAM)
+        call->stream = stream_new(dispatcher, call->number, call->form);
+    exchange->call = call;
+    exchange->metrics_row = metrics_row;
+    exchange->started_ns = dispatcher_now_ns(dispatcher);
+    call->request = exchange;
+    call->home = &dispatcher->inbox;
+    call->arrived_ms = dispatcher_now_ms(dispatcher);
+    call->next = NULL;
+    *dispatcher->submitted_end = call;
+    dispatcher->submitted_end = &call->next;
+    dispatcher->call_count++;
+    dispatcher->waiting_count += call->wait_ms != 0;
+    heap_set(&dispatcher->deadlines, &exchange->deadline, call->arrived_ms + call->wait_ms + CALL_TIMEOUT_MS);
+}
+
+void call_shorten_deadline(struct exchange *exchange, uint64_t at_ms)
+{
+    if (exchange->call && at_ms < exchange->deadline.at_ms)
+        heap_set(&dispatcher_of(exchange)->deadlines, &exchange->deadline, at_ms);
+}
+
+/* --- calls that end without the node's response --- */
+
+static void unlink_call(struct exchange *exchange)
+{
+    heap_remove(&dispatcher_of(exchange)->deadlines, &exchange->deadline);
+    exchange->call->request = NULL;
+    exchange->call = NULL;
+}
+
+static void count_request(const struct exchange *exchange, enum outcome outcome)
+{
+    struct dispatcher *dispatcher = dispatcher_of(exchange);
+    metrics_request(dispatcher->metrics, exchange->metrics_row, outcome,
+                    dispatcher_now_ns(dispatcher) - exchange->started_ns);
+}
+
+void call_cancel(struct exchange *exchange)
+{
+    struct notice gone = {.kind = NOTICE_GONE, .number = exchange->call->number};
+    bool waits = call_is_long_lived(exchange);
+    unlink_call(exchange);
+    if (waits) notify_node(dispatcher_of(exchange), &gone);
+}
+
+void call_fail(struct exchange *exchange, const struct problem *problem)
+{
+    call_cancel(exchange);
+    count_request(exchange, problem->outcome);
+    exchange->connection->protocol->send_error(exchange, problem);
+}
+
+/* A read can simply be retried, but a write may still take effect. */
+void call_time_out(struct exchange *exchange)
+{
+    bool read = exchange->operation->kind == OPERATION_QUERY || exchange->operation->kind == OPERATION_STREAM;
+    call_fail(exchange, &(struct problem){.outcome = read ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
+                                          .detail = SLICE("the node did not answer in time")});
+}
+
+void call_abandon(struct exchange *exchange)
+{
+    if (!exchange->stream && !exchange->call) return;
+    metric_add(&dispatcher_of(exchange)->metrics->gone, 1);
+    if (exchange->stream)
+        stream_cancel(exchange->stream);
+    else
+        call_fail(exchange,
+                  &(struct problem){.outcome = OUTCOME_OUTCOME_UNKNOWN,
+                                    .detail = SLICE("the client closed its side of the connection")});
+}
+
+/* --- responses --- */
+
+/* Disposes of a response that no client receives. A grant goes back to the node, which undoes it. */
+static void discard(struct dispatcher *dispatcher, struct call *call)
+{
+    /* The node may have got NOTICE_GONE before it opened the stream, so stream_detach repeats the notice. */
+    if (call->stream) stream_detach(call->stream);
+    if (call_may_grant(call->operation) && problem_facts(call->outcome)->status < 300) {
+        metric_add(&dispatcher->metrics->undelivered, 1);
+        notify_node(dispatcher,
+                    &(struct notice){.kind = NOTICE_UNDELIVERED, .number = call->number, .call = call});
+    } else {
+        call_free(call);
+    }
+}
+
+/* Sends an error instead of a response for which the node has no capacity. */
+static void withhold(struct exchange *exchange, struct call *call)
+{
+    struct dispatcher *dispatcher = dispatcher_of(exchange);
+    bool query = call->operation->kind == OPERATION_QUERY;
+    struct problem problem = {.outcome = query ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
+                              .detail = SLICE("too many bytes of large answers are under way")};
+    metric_add(&dispatcher->metrics->refused[REFUSED_BYTES], 1);
+    count_request(exchange, problem.outcome);
+    exchange->connection->protocol->send_error(exchange, &problem);
+    discard(dispatcher, call);
+}
+
+/* Turns the node's response into what the client sees. The result is in the call's arena, so it is writable. */
+static void convert_response(struct call *call)
+{
+    bool condition = (call->operation->flags & OPERATION_CONDITION) || call_waits_settled(call);
+    if (call->outcome == OUTCOME_UNCHANGED && condition) {
+        call->outcome = OUTCOME_PRECONDITION_FAILED;
+        call->detail = SLICE("the wait is over, and the condition does not hold");
+    }
+    if (call->shape) wall_time_show(call->shape, (void *)call->result, call->ahead_ms);
+    call->ahead_ms = 0; /* The times must not be converted twice if the call returns to the node. */
+    if (call->secret.size) reveal_secret(call);
+}
+
+static void respond(struct exchange *exchange, struct call *call)
+{
+    const struct protocol *protocol = exchange->connection->protocol;
+    convert_response(call);
+    size_t size = protocol->encode_response(exchange, call);
+    if (call->operation->kind != OPERATION_RENEWAL &&
+        !capacity_has_bytes(dispatcher_of(exchange)->shared->capacity, size)) {
+        withhold(exchange, call);
+        return;
+    }
+    /* The protocol counts a page itself, because the page has its own outcome. */
+    if (!call_allows_page(call)) count_request(exchange, call->outcome);
+    if (call->file_size) exchange->backup_call = call->number;
+    protocol->send_response(exchange, call);
+    call_free(call);
+}
+
+void call_finish(struct dispatcher *dispatcher, struct call *call)
+{
+    struct exchange *exchange = call->request;
+    dispatcher->call_count--;
+    dispatcher->waiting_count -= call->wait_ms != 0;
+    if (call->stream && call->outcome != OUTCOME_OK) {
+        stream_free(call->stream);
+        call->stream = NULL;
+    }
+    if (!exchange) {
+        discard(dispatcher, call);
+        return;
+    }
+    unlink_call(exchange);
+    if (!call->stream) {
+        respond(exchange, call);
+        return;
+    }
+    count_request(exchange, call->outcome);
+    stream_attach(call->stream, exchange);
+    call_free(call);
+}

@@ -1,0 +1,154 @@
+/* Connections and exchanges, and the quotas and slots that they use. */
+#include "api/call/call_internal.h"
+
+enum {
+    BAD_CREDENTIAL_WEIGHT = 10, /* A wrong credential counts as this many errors, to slow down guessing. */
+    BACKUPS_MAX = 2,            /* Each backup in progress takes disk space. */
+};
+
+static struct quota *quota_of(const struct client_connection *connection)
+{
+    return connection->dispatcher->shared->quota;
+}
+
+/* --- connections --- */
+
+void client_connection_open(struct client_connection *connection, struct dispatcher *dispatcher,
+                            const struct protocol *protocol, uint64_t address)
+{
+    *connection =
+        (struct client_connection){.dispatcher = dispatcher, .protocol = protocol, .address = address};
+}
+
+static void release_owner(struct client_connection *connection)
+{
+    if (connection->owner) quota_leave(quota_of(connection), connection->owner, QUOTA_CONNECTIONS);
+    connection->owner = 0;
+}
+
+void client_connection_close(struct client_connection *connection)
+{
+    while (!LIST_EMPTY(&connection->exchanges)) exchange_close(LIST_FIRST(&connection->exchanges));
+    release_owner(connection);
+}
+
+bool client_connection_count_error(struct client_connection *connection, bool unauthenticated)
+{
+    return quota_refusal(quota_of(connection), connection->address,
+                         unauthenticated ? BAD_CREDENTIAL_WEIGHT : 1,
+                         dispatcher_now_ns(connection->dispatcher));
+}
+
+/* --- quotas --- */
+
+static void reject(struct dispatcher *dispatcher, const struct quota_answer *answer, struct problem *problem)
+{
+    static const struct {
+        enum metrics_refusal refusal;
+        const char *detail;
+    } limits[] = {
+        [QUOTA_LEFT] = {REFUSED_NOT, ""},
+        [QUOTA_CONNECTIONS] = {REFUSED_CLIENT_CONNECTIONS, "you have too many connections to this node"},
+        [QUOTA_WAITING] = {REFUSED_CLIENT_WAITING, "too many of your requests to this node wait"},
+        [QUOTA_REQUESTS] = {REFUSED_CLIENT_REQUESTS,
+                            "you send this node more requests a second than you may"},
+        [QUOTA_BYTES] = {REFUSED_CLIENT_BYTES,
+                         "you exchange more bytes a second with this node than you may"},
+    };
+    metric_add(&dispatcher->metrics->refused[limits[answer->over].refusal], 1);
+    problem->outcome = OUTCOME_TOO_MANY_REQUESTS;
+    problem->detail = slice_text(limits[answer->over].detail);
+    problem->limit = answer->limit;
+    problem->retry_s = answer->retry_s;
+}
+
+/* If access control is on, the credential identifies the client, because the node rejects invented ones.
+ * Otherwise the address does. */
+static uint64_t client_of(const struct client_connection *connection, const struct caller *caller)
+{
+    bool known = caller && caller->key.size && dispatcher_view(connection->dispatcher)->access_on;
+    return known ? quota_client(caller->key) : connection->address;
+}
+
+/* A connection counts against the client that used it last, because a proxy reuses its connections for
+ * different clients. */
+static struct quota_answer set_owner(struct client_connection *connection, uint64_t client)
+{
+    if (connection->owner == client) return (struct quota_answer){.over = QUOTA_LEFT};
+    struct quota_answer answer = quota_open(quota_of(connection), client, QUOTA_CONNECTIONS);
+    if (answer.over != QUOTA_LEFT) return answer;
+    release_owner(connection);
+    connection->owner = client;
+    return answer;
+}
+
+enum quota_kind exchange_admit(struct exchange *exchange, const struct caller *caller, size_t body_size,
+                               struct problem *problem)
+{
+    struct client_connection *connection = exchange->connection;
+    struct quota *quota = quota_of(connection);
+    if (quota_is_on(quota) && !(caller && caller->kind == CALLER_ADMIN)) {
+        uint64_t client = client_of(connection, caller);
+        struct quota_answer answer = set_owner(connection, client);
+        if (answer.over == QUOTA_LEFT)
+            answer = quota_request(quota, client, body_size, dispatcher_now_ns(connection->dispatcher));
+        if (answer.over != QUOTA_LEFT) {
+            reject(connection->dispatcher, &answer, problem);
+            return answer.over;
+        }
+        exchange->client = client;
+    }
+    exchange->admitted = true;
+    return QUOTA_LEFT;
+}
+
+void exchange_count_sent(struct exchange *exchange, size_t bytes)
+{
+    struct dispatcher *dispatcher = exchange->connection->dispatcher;
+    metric_add(&dispatcher->metrics->body_bytes_out, bytes);
+    if (exchange->client)
+        quota_bytes(dispatcher->shared->quota, exchange->client, bytes, dispatcher_now_ns(dispatcher));
+}
+
+/* --- exchanges --- */
+
+void exchange_open(struct exchange *exchange, struct client_connection *connection)
+{
+    *exchange = (struct exchange){.connection = connection};
+}
+
+bool exchange_take_waiting_slot(struct exchange *exchange, struct problem *problem)
+{
+    if (!exchange->client) return true;
+    struct quota_answer answer = quota_open(quota_of(exchange->connection), exchange->client, QUOTA_WAITING);
+    exchange->has_waiting_slot = answer.over == QUOTA_LEFT;
+    if (!exchange->has_waiting_slot) reject(exchange->connection->dispatcher, &answer, problem);
+    return exchange->has_waiting_slot;
+}
+
+bool exchange_take_backup_slot(struct exchange *exchange, struct problem *problem)
+{
+    struct dispatcher_shared *shared = exchange->connection->dispatcher->shared;
+    exchange->has_backup_slot = atomic_fetch_add(&shared->backups, 1) < BACKUPS_MAX;
+    if (exchange->has_backup_slot) return true;
+    atomic_fetch_sub(&shared->backups, 1);
+    problem->outcome = OUTCOME_OVERLOADED;
+    problem->limit = BACKUPS_MAX;
+    problem->detail = SLICE("other backups are being taken from this node");
+    return false;
+}
+
+void exchange_close(struct exchange *exchange)
+{
+    if (!exchange->operation) return;
+    struct dispatcher *dispatcher = exchange->connection->dispatcher;
+    if (exchange->stream) stream_detach(exchange->stream);
+    if (exchange->call) call_cancel(exchange);
+    /* The node keeps the file of a backup until it gets this notice. */
+    if (exchange->backup_call)
+        notify_node(dispatcher, &(struct notice){.kind = NOTICE_GONE, .number = exchange->backup_call});
+    if (exchange->has_backup_slot) atomic_fetch_sub(&dispatcher->shared->backups, 1);
+    if (exchange->has_waiting_slot) quota_leave(dispatcher->shared->quota, exchange->client, QUOTA_WAITING);
+    LIST_REMOVE(exchange, link);
+    exchange_open(exchange, exchange->connection);
+}
