@@ -1,5 +1,5 @@
-/* The HTTP edge: Debian's libh2o-evloop 2.2.5, HTTP/1.1, one thread (or more) with its own loop. Traps and
- * measures. */
+/* Starts, configures and stops the client-facing server. It serves HTTP/1.1 with Debian's libh2o-evloop
+ * 2.2.5 on one or more API threads, each of which has its own event loop. */
 #ifndef COORDD_API_API_H
 #define COORDD_API_API_H
 
@@ -9,71 +9,75 @@
 #include "api/call/quota.h"
 #include "api/call/capacity.h"
 
-struct ssl_ctx_st; /* of OpenSSL */
+struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
 
 struct api_tls {
-    struct ssl_ctx_st *context; /* NULL: none */
-    uint64_t ends_ms;           /* when its certificate expires, since 1970 */
+    struct ssl_ctx_st *context; /* NULL without TLS */
+    uint64_t ends_ms;           /* when the certificate expires, in Unix time */
 };
 
 struct api_settings {
-    /* "127.0.0.1:7400", "[::1]:7400", ":7400", "unix:/run/coordd/coordd.sock", or several, comma-separated.
-     * Port 0: any free one. Where there is TLS, http:// before an address keeps it plain; Unix sockets are.
-     */
+    /* A comma-separated list of addresses such as "127.0.0.1:7400", "[::1]:7400", ":7400" and
+     * "unix:/run/coordd/coordd.sock". Port 0 selects any free port. If TLS is configured, the prefix
+     * http:// turns it off for one address. Unix sockets never use TLS. */
     const char *listen;
     struct api_tls tls;
-    unsigned socket_mode; /* of the files of Unix sockets; 0: 0660 */
+    unsigned socket_mode; /* the file mode of Unix sockets; 0 selects 0660 */
     unsigned threads;
-    const char *node;  /* this node's name: header Coord-Node */
-    const char *hosts; /* further Host names to accept, comma-separated; loopback literals, localhost, the
-                          node's name and the listen address always are; "*" accepts any */
+    const char *node; /* this node's name, which is sent as Coord-Node */
+    /* Additional accepted values of the Host header, separated by commas; "*" accepts any. Loopback
+     * addresses, localhost, the node's name and the listen addresses are always accepted. */
+    const char *hosts;
     unsigned connections_max;
-    unsigned address_max;                 /* connections of one client address; 0: all of them */
-    size_t bytes_max;                     /* of large requests and answers under way; 0: 64 MiB */
-    unsigned streams_max;                 /* 0: 16,384 */
-    uint64_t idle_ms;                     /* so long a connection is kept without a request; 0: 75 s */
-    struct quota_limits client;           /* what each client may take */
-    struct slice admin[ADMIN_TOKENS_MAX]; /* the admin tokens; empty ones are ignored */
+    unsigned address_max;       /* connections from one client address; 0: no separate limit */
+    size_t bytes_max;           /* bytes of large requests and responses in flight; 0 selects 64 MiB */
+    unsigned streams_max;       /* 0 selects 16,384 for each thread. */
+    uint64_t idle_ms;           /* how long an idle connection stays open; 0 selects 75 s */
+    struct quota_limits client; /* the quotas of each client */
+    struct slice admin[ADMIN_TOKENS_MAX]; /* Empty admin tokens are ignored. */
     struct mailbox *mailbox;
 };
 
 struct api;
 
-/* Binds and starts the threads. NULL with one line for the operator in error. */
+/* Binds the addresses and starts the threads. On failure it returns NULL and writes a one-line message for
+ * the operator to `error`. */
 struct api *api_start(const struct api_settings *settings, char *error, size_t error_size);
-unsigned api_port(const struct api *api); /* the first; 0: there are only Unix sockets */
-/* Where it listens, as in the settings, with the ports that it has got. */
+/* Returns the first TCP port, or 0 if the server listens only on Unix sockets. */
+unsigned api_port(const struct api *api);
+/* Returns the listen addresses in the format of the settings, with the ports that were actually bound. */
 const char *api_listens(const struct api *api);
-/* Less than connections_max when the process may not open as many files. */
+/* Returns the effective connection limit. It is below the setting if the process may not open enough
+ * files. */
 size_t api_connections_max(const struct api *api);
 
-/* What each client may take from now on. Any thread. */
+/* Replaces the quotas of each client. Any thread may call this. */
 void api_limit(struct api *api, const struct quota_limits *client);
-/* How often that was refused since the start, because a limit was reached. */
+/* Returns how many requests this limit has rejected since the start. */
 uint64_t api_refused(const struct api *api, enum metrics_refusal refusal);
-/* The address that was refused most often since this was asked last; else "none". */
+/* Returns the address that has got the most error responses since the previous call, or "none". */
 const char *api_worst_client(struct api *api, char text[CAPACITY_ADDRESS_TEXT]);
 
-/* Connections from now on are secured so; those that are open go on as they began. Any thread may call it. */
+/* Sets the TLS context for new connections. Open connections keep theirs. Any thread may call this. */
 void api_secure(struct api *api, struct api_tls tls);
 
-/* Clients since the start that could not be understood. */
+/* Counts the clients since the start that had a problem with TLS. */
 struct api_tls_trouble {
-    uint64_t failed;      /* handshakes; `why` tells of the last one */
-    uint64_t wrong_tls;   /* TLS spoken to a plain address */
-    uint64_t wrong_plain; /* and the other way round */
+    uint64_t failed;      /* failed handshakes; `why` describes the last one */
+    uint64_t wrong_tls;   /* TLS on a plaintext port */
+    uint64_t wrong_plain; /* plain HTTP on a TLS port */
     char why[120];
 };
 struct api_tls_trouble api_tls_trouble(struct api *api);
 
-/* Gives memory back to the system when many bytes were in flight and are not any more. To be called now and
- * then, by one thread. */
+/* Returns memory to the system after a burst of large requests or responses. One thread should call this
+ * periodically. */
 void api_tick(struct api *api);
 
-/* Replaces the admin tokens. If this removes a token, the node gets NOTICE_ADMIN. */
+/* Replaces the admin tokens and sends NOTICE_ADMIN to the node. */
 void api_admin(struct api *api, const struct slice tokens[ADMIN_TOKENS_MAX]);
-/* Stops accepting, lets answered requests leave (at most limit_ms), ends the threads. The node has answered
- * all calls before. */
+/* Stops accepting connections, waits up to `limit_ms` for responses to be written, and ends the threads.
+ * The node must already have responded to every call that it took. */
 void api_stop(struct api *api, uint64_t limit_ms);
 
 /* Frees the socket buffers and pool pages that h2o caches for each thread. Every thread that has used h2o

@@ -1,9 +1,10 @@
+/* Counts the memory of large responses that have not been sent yet, so that the node can pause reads. */
 #include "api/call/mailbox.h"
 
 #include <stdatomic.h>
 
 enum {
-    LIGHT = 128 * 1024, /* arenas up to it are not counted */
+    LIGHT = 128 * 1024, /* Arenas up to this size are not counted. */
     HEAVY = 32 * 1024 * 1024,
 };
 

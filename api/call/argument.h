@@ -1,37 +1,43 @@
-/* Setting one argument of a call from outside, with the refusal that names it. What path, query and body
- * share. */
+/* Sets the arguments of a call from client input, and builds the error that names an invalid one. The
+ * parsers for paths, query strings and bodies share these functions. */
 #ifndef COORDD_API_CALL_ARGUMENT_H
 #define COORDD_API_CALL_ARGUMENT_H
 
 #include "api/call/problem.h"
 
-/* The arguments under construction. */
+/* The record of arguments that is being filled in. */
 struct argument {
     struct setting setting;
-    const struct argument *outer; /* when they are a record in others; NULL: at the top */
-    const struct field *record;   /* the field of those that has it, */
-    size_t item;                  /* and which of its items it is, from 1; 0: it is no list */
+    const struct argument *outer; /* the enclosing record, or NULL at the top level */
+    const struct field *record;   /* the field of `outer` that contains this record */
+    size_t item;                  /* the position in that field's list, from 1; 0 if it is not a list */
     struct problem *problem;
-    unsigned depth;                        /* so many operations are around it */
-    const char *skipped;                   /* a member of the object that is no field; NULL: none */
-    const struct record *shown;            /* what GET shows, which may come back; NULL: nothing */
-    struct argument *nested, *next_nested; /* records that are given by their members, "claim.max" */
+    unsigned depth;      /* the number of enclosing operations */
+    const char *skipped; /* a JSON key that is ignored because it is not a field, or NULL */
+    /* The result of the corresponding GET, whose fields a client may send back. It may be NULL. */
+    const struct record *shown;
+    /* records that are set through dotted names, such as "claim.max" */
+    struct argument *nested, *next_nested;
 };
 
-/* Refuses with BAD_FIELD: always false. `what` completes the sentence that begins with the field's path. */
+/* Sets a BAD_FIELD problem and returns false. `what` completes a sentence that begins with the field's
+ * path. */
 bool argument_refuse(struct argument *argument, struct slice field, const char *what);
-/* How refusals call that field: "items[3].id". */
+/* Returns the path by which errors refer to the field, such as "items[3].id". */
 struct slice argument_path(const struct argument *argument, struct slice name);
-/* Refuses with what the setting complained of. */
+/* Like argument_refuse, with the error that argument->setting has recorded. */
 bool argument_refuse_complaint(struct argument *argument, const struct field *field);
-/* The field of that name; NULL, refused, when there is none or it was given already, wherever. */
+/* Returns the field with that name. If there is none, or any part of the request has already set it, this
+ * sets the problem and returns NULL. */
 const struct field *argument_field(struct argument *argument, struct slice name);
 bool argument_text(struct argument *argument, const struct field *field, struct slice text);
-/* The answer will warn of a small number of milliseconds, which may have been meant as seconds. */
+/* Adds a warning to the response if a duration without a unit is so small that the client may have meant
+ * seconds. */
 void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms);
-/* The same by name, which may lead into records: "claim.max". */
+/* Like argument_text, but finds the field by its name, which may be dotted, as in "claim.max". */
 bool argument_named(struct argument *argument, struct slice name, struct slice text);
-/* All was given: initial values, required fields, of records begun by argument_named too. */
+/* Applies the defaults and checks the required fields, including those of records that argument_named has
+ * started. Call it after all input has been read. */
 bool argument_done(struct argument *argument);
 
 #endif

@@ -1,18 +1,19 @@
-/* Bodies into arguments: one JSON object with known members, each once, or a form. What has one meaning is
- * read as meant, as in a query: 30000.0, "5", True in a form. What is not JSON is told what it is instead. */
+/* Parses request bodies into arguments. A body is a form, or one JSON object whose keys are known and
+ * unique. As in a query string, any unambiguous spelling is accepted, such as 30000.0, "5", or True in a
+ * form. If a body is not valid JSON, the error says what it appears to be. */
 #ifndef COORDD_API_CALL_BODY_H
 #define COORDD_API_CALL_BODY_H
 
 #include "api/call/argument.h"
 
-enum { BODY_MAX = 1536 * 1024, OPERATIONS_DEPTH_MAX = 8 /* within each other */ };
+enum { BODY_MAX = 1536 * 1024, OPERATIONS_DEPTH_MAX = 8 /* levels of nested operations */ };
 
-/* Sets the members of the object in `body` (at most BODY_MAX bytes) on top of what path and query gave; null
- * is not given. An empty body is no members. False: refused (BAD_JSON with the byte offset, or BAD_FIELD).
- * Call argument_done after it. */
+/* Adds the fields in `body`, which has at most BODY_MAX bytes, to those from the path and the query. A
+ * null counts as absent, and an empty body has no fields. On failure it returns false and sets the problem
+ * to BAD_FIELD, or to BAD_JSON with the byte offset. Call argument_done afterwards. */
 bool body_parse(struct slice body, struct argument *argument);
 
-/* Does the body begin as a JSON array? Then the items of that array become those of `list`. */
+/* If a body begins as a JSON array, body_parse_array stores its items in the argument `list`. */
 bool body_is_array(struct slice body);
 bool body_parse_array(struct slice body, struct argument *argument, const struct field *list);
 

@@ -243,7 +243,8 @@ static void withhold(struct exchange *exchange, struct call *call)
     discard(dispatcher, call);
 }
 
-/* Turns the node's response into what the client sees. The result is in the call's arena, so it is writable. */
+/* Turns the node's response into what the client sees. The result is in the call's arena, so it is
+ * writable. */
 static void convert_response(struct call *call)
 {
     bool condition = (call->operation->flags & OPERATION_CONDITION) || call_waits_settled(call);

@@ -1,9 +1,9 @@
 /* The interface between a protocol and the node. A protocol parses requests and encodes responses; the
  * functions here do everything else that a request needs.
  *
- * A protocol embeds a `struct client_connection` in each of its connections and a `struct exchange` in each of
- * its requests. A connection can have any number of exchanges, and they can finish in any order. A request goes
- * through these steps:
+ * A protocol embeds a `struct client_connection` in each of its connections and a `struct exchange` in each
+ * of its requests. A connection can have any number of exchanges, and they can finish in any order. A request
+ * goes through these steps:
  *
  * 1. exchange_open, and call_new for the call.
  * 2. call_identify determines the caller.
@@ -14,8 +14,8 @@
  * 7. Exactly one of the callbacks send_response, send_error and stream_begin runs, unless step 8 comes first.
  * 8. exchange_close, when the response has been written or the client has gone.
  *
- * If step 3 or 5 fails, the protocol sends the error and frees the call. Steps 5 and 6 abort if an earlier step
- * was skipped. */
+ * If step 3 or 5 fails, the protocol sends the error and frees the call. Steps 5 and 6 abort if an earlier
+ * step was skipped. */
 #ifndef COORDD_API_CALL_CALL_H
 #define COORDD_API_CALL_CALL_H
 
@@ -47,9 +47,9 @@ struct protocol {
 
     /* The node has accepted the stream. A protocol that submits no streams needs neither stream callback. */
     void (*stream_begin)(struct exchange *exchange);
-    /* Writes up to STREAM_CHUNKS_PER_WRITE chunks. The array is valid during the callback, and the chunks until
-     * stream_written or exchange_close. If `last` is true, the stream ends here and `count` may be 0. Otherwise
-     * call stream_written when the bytes have been sent. */
+    /* Writes up to STREAM_CHUNKS_PER_WRITE chunks. The array is valid during the callback, and the chunks
+     * until stream_written or exchange_close. If `last` is true, the stream ends here and `count` may be 0.
+     * Otherwise call stream_written when the bytes have been sent. */
     void (*stream_write)(struct exchange *exchange, struct chunk *const *chunks, size_t count, bool last);
 };
 
@@ -66,8 +66,8 @@ struct client_connection {
 struct exchange {
     struct client_connection *connection;
     LIST_ENTRY(exchange) link;
-    /* The requested operation, once call_prepare has succeeded. Read this instead of call->operation, which the
-     * node may change while it owns the call. */
+    /* The requested operation, once call_prepare has succeeded. Read this instead of call->operation, which
+     * the node may change while it owns the call. */
     const struct operation *operation;
     struct call *call;     /* Set while the node has the call; call->request points back here. */
     struct stream *stream; /* Set once the node has accepted the stream. */
@@ -113,7 +113,8 @@ void exchange_close(struct exchange *exchange);
  * close the connection. */
 enum quota_kind exchange_admit(struct exchange *exchange, const struct caller *caller, size_t body_size,
                                struct problem *problem);
-/* Counts the body of a response in the metrics and in the client's quota. Streams are counted automatically. */
+/* Counts the body of a response in the metrics and in the client's quota. Streams are counted
+ * automatically. */
 void exchange_count_sent(struct exchange *exchange, size_t bytes);
 
 /* --- calls (call.c) --- */
@@ -153,14 +154,15 @@ void call_shorten_deadline(struct exchange *exchange, uint64_t at_ms);
 /* Returns true if the exchange has a stream, or a call that may wait. */
 bool call_is_long_lived(const struct exchange *exchange);
 
-/* The client has cancelled its call or stream, but the protocol still has to end its response. A call ends with
- * send_error, and a stream with a last stream_write. If no response is needed, exchange_close is enough. */
+/* The client has cancelled its call or stream, but the protocol still has to end its response. A call ends
+ * with send_error, and a stream with a last stream_write. If no response is needed, exchange_close is
+ * enough. */
 void call_abandon(struct exchange *exchange);
 
 /* --- streams (stream_queue.c) --- */
 
-/* Reports that the chunks of the previous stream_write have been sent. This returns flow-control credit to the
- * node and may start the next write. */
+/* Reports that the chunks of the previous stream_write have been sent. This returns flow-control credit to
+ * the node and may start the next write. */
 void stream_written(struct exchange *exchange);
 
 #endif

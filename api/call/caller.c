@@ -10,7 +10,7 @@
 #include <strings.h>
 
 enum { SECRET_SIZE = 32, REASON_MAX = 255, TRACE_SIZE = 55 };
-#define SECRET_PREFIX "coordd_" /* for those who look for lost secrets */
+#define SECRET_PREFIX "coordd_" /* The prefix lets secret scanners recognize a leaked token. */
 
 struct admin {
     pthread_rwlock_t lock;

@@ -1,5 +1,6 @@
-/* Who sends a request (coord/access.h): by its credential. Of tokens only digests leave this file, but the
- * one that was just made. A JWT is passed on whole, because the node must verify it. */
+/* Determines the caller (coord/access.h) from a request's credential. A token is replaced by its digest
+ * here and goes no further, except for a new one from secret_make. A JWT is passed on whole, because the
+ * node must verify it. */
 #ifndef COORDD_API_CALL_CALLER_H
 #define COORDD_API_CALL_CALLER_H
 
@@ -17,15 +18,17 @@ struct admin_ids admin_ids(struct admin *admin);
 /* Empty tokens are ignored. */
 void admin_set(struct admin *admin, const struct slice tokens[ADMIN_TOKENS_MAX]);
 
-/* By its Authorization, else by the name in its certificate (empty: it has none). A call may live longer than
- * its head: what is taken of that is copied. */
+/* Identifies the caller by `authorization` ("Bearer TOKEN") or, if its `data` is NULL, by the name in the
+ * client's certificate, which may be empty. A call can outlive its request, so the result refers to
+ * neither. */
 const struct caller *caller_of(struct slice authorization, struct slice certificate, struct admin *admin,
                                struct arena *arena);
-/* The same with what the journal says of it: its address, its reason, an id. */
+/* Returns a copy of the caller with the details for the audit trail: its address, its reason and a request
+ * ID. The ID is the trace ID in `trace` (a W3C traceparent), or else random. `address` is not copied. */
 const struct caller *caller_noted(const struct caller *caller, struct slice trace, struct slice reason,
                                   struct slice address, struct arena *arena);
 
-/* A new token, and its digest. */
+/* Generates a new access token and its digest. */
 void secret_make(struct arena *arena, struct slice *token, struct slice *digest);
 
 #endif

@@ -14,10 +14,11 @@ enum { UNKNOWN = 1, LOOPBACK };
 struct capacity {
     struct capacity_limits limits;
     pthread_mutex_t mutex;
-    size_t count;                /* of all connections */
-    struct map connections;      /* by address: size_t, their number */
-    _Atomic size_t bytes, moved; /* moved: taken or given back, ever */
-    size_t moved_before, told;   /* of capacity_is_quiet_again */
+    size_t count;                /* all connections */
+    struct map connections;      /* maps an address to its number of connections (size_t) */
+    _Atomic size_t bytes, moved; /* `moved` is the sum of all bytes ever added or removed. */
+    /* `moved` at the last call of capacity_should_trim, and at the last one that returned true */
+    size_t moved_before, told;
 };
 
 struct capacity *capacity_new(const struct capacity_limits *limits)

@@ -1,5 +1,6 @@
-/* How much of a node its clients may take, counted over all api threads: connections of one address, and
- * bytes of large requests and answers that are under way. Any thread may ask. */
+/* The node-wide limits on connections, on connections from one address, and on the bytes of large requests
+ * and responses in flight. They are counted over all API threads, and all functions are thread-safe unless
+ * noted. */
 #ifndef COORDD_API_CALL_CAPACITY_H
 #define COORDD_API_CALL_CAPACITY_H
 
@@ -12,29 +13,32 @@ struct capacity;
 
 struct capacity_limits {
     size_t connections;
-    size_t others;  /* so many more for addresses that have fewer than that: no one takes all */
-    size_t address; /* connections of one address; 0: as many as there are */
+    /* Additional connections that are reserved for addresses with fewer than this many, so that one client
+     * cannot take them all. */
+    size_t others;
+    size_t address; /* connections from one address; 0: no separate limit */
     size_t bytes;
 };
 struct capacity *capacity_new(const struct capacity_limits *limits);
 void capacity_free(struct capacity *room);
 
-/* What is counted as one address: all of it in IPv4, the network (/64) in IPv6, and all of this machine
- * (loopback and Unix sockets); never 0. */
+/* Returns the nonzero key under which an address is counted. An IPv4 address counts by itself and an IPv6
+ * address by its /64 network. All loopback addresses and Unix sockets count as one. */
 uint64_t capacity_address(const struct sockaddr *address);
-/* "10.0.0.1", "2001:db8::/64", "loopback"; may lie in `text`. */
+/* capacity_address_text returns a string such as "10.0.0.1", "2001:db8::/64" or "loopback", which may be
+ * stored in `text`. */
 enum { CAPACITY_ADDRESS_TEXT = 64 };
 const char *capacity_address_text(uint64_t address, char text[CAPACITY_ADDRESS_TEXT]);
 
 enum capacity_result { CAPACITY_AVAILABLE = 1, CAPACITY_FULL, CAPACITY_FULL_FOR_ADDRESS };
-/* One more connection of that address; it is counted only when there is room left. */
+/* Counts a new connection if the limits allow it. */
 enum capacity_result capacity_add_connection(struct capacity *room, uint64_t address);
 void capacity_remove_connection(struct capacity *room, uint64_t address);
 
 /* Requests and responses up to this size are not counted, and there is always capacity for them. */
 enum { CAPACITY_SMALL_BYTES = 16 * 1024 };
 
-/* Of what is under way already; so there may be more than the limit. */
+/* These bytes are already in memory, so they are counted even if they exceed the limit. */
 void capacity_add_bytes(struct capacity *room, size_t bytes);
 void capacity_remove_bytes(struct capacity *room, size_t bytes);
 size_t capacity_bytes_free(const struct capacity *room);
@@ -43,8 +47,8 @@ static inline bool capacity_has_bytes(const struct capacity *room, size_t bytes)
 {
     return bytes <= CAPACITY_SMALL_BYTES || bytes <= capacity_bytes_free(room);
 }
-/* Little has moved since this was asked last, and much since it was true last: the allocator may hold on to
- * memory that nobody needs. For one thread that asks now and then. */
+/* Returns true once after a burst of traffic has ended, because the allocator may then be keeping unused
+ * memory. Only one thread may call this, and it should do so periodically. */
 bool capacity_is_quiet_again(struct capacity *room);
 
 #endif

@@ -4,7 +4,8 @@
 #include <stdbool.h>
 #include <string.h>
 
-/* The name may stand in logs and policies, and nothing of it is cut or changed. */
+/* The name appears in logs and policies, so an unsuitable one is rejected rather than truncated or
+ * altered. */
 static char *copy(const ASN1_STRING *string)
 {
     unsigned char *text = NULL;

@@ -1,4 +1,4 @@
-/* What a client's certificate calls it. */
+/* Extracts a client's name from its TLS certificate. */
 #ifndef COORDD_API_CALL_CERTIFICATE_H
 #define COORDD_API_CALL_CERTIFICATE_H
 
@@ -6,9 +6,9 @@
 
 enum { CERTIFICATE_NAME_MAX = 255 };
 
-/* The common name (CN) of the subject; without one, the first DNS name or URI among its alternative names.
- * NULL: it has none, more than one CN, or one that is no text of 1 to 255 bytes without control characters.
- * To be freed. */
+/* Returns the subject's common name (CN) or, if there is none, the first DNS name or URI among the
+ * alternative names. Returns NULL if there is no name, more than one CN, or a name that is not 1 to 255
+ * bytes of text without control characters. The caller frees the result. */
 char *certificate_name(const X509 *certificate);
 
 #endif

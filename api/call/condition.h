@@ -1,5 +1,5 @@
-/* Headers that make a request conditional: If-Match and If-None-Match become arguments of operations that
- * have them, Idempotency-Key and Coord-Fence a guard around a command. */
+/* Applies the conditions of a request. If-Match and If-None-Match become arguments of the operations that
+ * support them. Idempotency-Key and Coord-Fence become a guard around a command. */
 #ifndef COORDD_API_CALL_CONDITION_H
 #define COORDD_API_CALL_CONDITION_H
 
@@ -14,7 +14,8 @@ struct conditions {
     bool repeated;          /* One of these headers, or Authorization, was sent twice. */
 };
 
-/* Call when path and query are read, before the body is. False: refused, see argument->problem. */
+/* Call this after reading the path and the query, and before reading the body. On failure it returns false
+ * and sets argument->problem. */
 bool conditions_apply(const struct conditions *conditions, const struct operation *operation,
                       struct argument *argument, struct call *call);
 

@@ -62,8 +62,8 @@ static void update_gauges(struct dispatcher *dispatcher)
 }
 
 /* Encoding a large response takes a millisecond or more, so large responses are queued and sent one in each
- * pass. A stream's response is never queued: it is short even if its request was large, and it must precede the
- * stream's events. */
+ * pass. A stream's response is never queued: it is short even if its request was large, and it must precede
+ * the stream's events. */
 static void finish_calls(struct dispatcher *dispatcher, struct call *calls)
 {
     for (struct call *call = calls, *next; call; call = next) {

@@ -2,7 +2,8 @@
  * stream data back to their exchanges (call.h), enforces deadlines and answers expiry barriers. All protocols
  * that run on a thread share its dispatcher.
  *
- * The dispatcher does no polling of its own. One iteration ("pass") of the thread's event loop looks like this:
+ * The dispatcher does no polling of its own. One iteration ("pass") of the thread's event loop looks like
+ * this:
  *
  *     busy = dispatcher_begin_pass
  *     poll the sockets, without blocking if busy
@@ -90,9 +91,9 @@ bool dispatcher_begin_pass(struct dispatcher *dispatcher);
 
 /* Submits the calls of this pass to the node as one list, and answers the expiry barriers that are due.
  *
- * Before the leader expires a lease, it asks every API thread for a barrier, so that a renewal that is already
- * in a socket buffer arrives first. `passes_to_read_all` is the number of passes in which the event loop is sure
- * to read every request that has reached the machine by now. */
+ * Before the leader expires a lease, it asks every API thread for a barrier, so that a renewal that is
+ * already in a socket buffer arrives first. `passes_to_read_all` is the number of passes in which the event
+ * loop is sure to read every request that has reached the machine by now. */
 void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_all);
 
 /* While this is true, a protocol must accept its whole listen backlog in each pass. */
@@ -115,8 +116,8 @@ uint64_t dispatcher_deadline_ms(const struct dispatcher *dispatcher);
 /* Fails the calls whose deadline has passed, and ends the hold streams if the node's thread hangs. */
 void dispatcher_expire(struct dispatcher *dispatcher, uint64_t now_ms);
 
-/* Call this at shutdown, after the node has responded to every call that it took. It delivers those responses,
- * fails the remaining calls and ends all streams. */
+/* Call this at shutdown, after the node has responded to every call that it took. It delivers those
+ * responses, fails the remaining calls and ends all streams. */
 void dispatcher_drain(struct dispatcher *dispatcher);
 
 #endif

@@ -30,8 +30,8 @@ extern const struct stream_encoder stream_encoders[STREAM_FORMS];
  *
  *     {"revision":913,"more":false,"type":"acquired","path":"/locks/deploy","time":"2026-...Z","data":{...}}
  *
- * `more` means that further events of the same revision follow. A client that resumed from this revision would
- * miss them, so SSE uses the revision as the event ID only if `more` is false. */
+ * `more` means that further events of the same revision follow. A client that resumed from this revision
+ * would miss them, so SSE uses the revision as the event ID only if `more` is false. */
 static inline void stream_event(const struct event *event, const char *type, bool more, enum stream_form form,
                                 struct buffer *out)
 {
@@ -39,8 +39,8 @@ static inline void stream_event(const struct event *event, const char *type, boo
 }
 
 /* Encodes a message about the stream itself. A "bookmark" reports that all events up to `revision` have been
- * sent; "reset", "end" and "lost" give their reason in `detail`. If `resumable` is true, the client may resume
- * from `revision`, and SSE uses it as the event ID. */
+ * sent; "reset", "end" and "lost" give their reason in `detail`. If `resumable` is true, the client may
+ * resume from `revision`, and SSE uses it as the event ID. */
 static inline void stream_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
                                   enum stream_form form, struct buffer *out)
 {

@@ -1,4 +1,5 @@
-/* The api side of the mailboxes: where answers for one api thread lie. Beneath mailbox.h, for api/ only. */
+/* The API side of mailbox.h: the queues in which the node's responses wait for one API thread. Only api/
+ * uses this header. */
 #ifndef COORDD_API_CALL_INBOX_H
 #define COORDD_API_CALL_INBOX_H
 
@@ -6,35 +7,36 @@
 
 #include <pthread.h>
 
-/* One per api thread; api/http/http.h puts it first in its own structure. */
+/* The inbox of one API thread. It is part of that thread's dispatcher. */
 struct api_loop {
     struct mailbox *mailbox;
-    int event_fd; /* readable when something came */
+    int event_fd; /* readable when something has arrived */
     pthread_mutex_t mutex;
-    bool woken; /* event_fd was written and not yet emptied */
+    bool woken; /* event_fd has been written and not yet read. */
     struct call *calls, **calls_end;
     struct notice *barriers, **barriers_end;
     struct stream_batch *parcels, **parcels_end;
-    struct call *batch, **batch_end;                       /* the node thread's, within one mailbox_deliver */
-    struct stream_batch *parcel_batch, **parcel_batch_end; /* the same, of mailbox_post */
+    struct call *batch, **batch_end; /* Only the node thread uses these, during one mailbox_deliver... */
+    struct stream_batch *parcel_batch, **parcel_batch_end; /* ...and these, during one mailbox_post. */
     struct api_loop *next_batch;
 };
 
-/* Joins the mailbox. Aborts when there is no file descriptor left: this happens at start only. */
+/* Registers the inbox with the mailbox. It aborts if no file descriptor is left, so call it only at
+ * startup. */
 void inbox_open(struct api_loop *loop, struct mailbox *mailbox);
-/* Leaves it; answers still here are freed. */
+/* Unregisters the inbox and frees whatever is still in it. */
 void inbox_close(struct api_loop *loop);
 
 struct inbox {
-    struct call *calls;           /* answered, in order */
-    struct notice *barriers;      /* to be handed to mailbox_notify after the passes that they ask for */
-    struct stream_batch *parcels; /* in order; to be looked at after the calls */
+    struct call *calls;           /* calls with their responses, in order */
+    struct notice *barriers;      /* requests for barriers, which go back through mailbox_notify */
+    struct stream_batch *parcels; /* in order; they must be handled after the calls */
 };
 struct inbox inbox_take(struct api_loop *loop);
-/* Ends one round of waiting on event_fd from another thread. */
+/* Makes event_fd readable. Any thread may call this. */
 void inbox_wake(struct api_loop *loop);
 
-/* Copies the view when it is newer than *version. */
+/* If the node's view is newer than *version, this updates *view and *version and returns true. */
 bool mailbox_view_newer(struct mailbox *mailbox, uint64_t *version, struct node_view *view);
 
 #endif

@@ -1,4 +1,4 @@
-/* Refusals as people and programs read them: application/problem+json (RFC 9457) with a stable `code`. */
+/* Error responses. Their JSON form is application/problem+json (RFC 9457) with a stable `code`. */
 #ifndef COORDD_API_CALL_PROBLEM_H
 #define COORDD_API_CALL_PROBLEM_H
 
@@ -8,25 +8,25 @@
 
 struct problem {
     enum outcome outcome;
-    struct slice detail;        /* a sentence; empty: the title says it all */
-    const struct record *shape; /* facts of the state machine; NULL: none */
+    struct slice detail;        /* a sentence; if it is empty, the outcome's title is used */
+    const struct record *shape; /* the layout of `facts`, which come from the state machine, or NULL */
     const void *facts;
-    /* facts of the edge, each written only when it was set */
-    struct slice field;   /* the field or parameter it is about, as "items[3].id" */
-    const char *allow;    /* methods, "GET, HEAD" */
-    uint64_t limit;       /* what was exceeded */
-    uint64_t retry_s;     /* a header of 429 and 503, which have one in any case: 1 unless set */
-    bool has_byte_offset; /* where in the body */
+    /* The API layer adds these details. Each is written only if it is set. */
+    struct slice field;   /* the field or parameter at fault, such as "items[3].id" */
+    const char *allow;    /* the allowed methods, such as "GET, HEAD" */
+    uint64_t limit;       /* the limit that was exceeded */
+    uint64_t retry_s;     /* Retry-After, which every 429 and 503 has; by default from `facts`, or else 1 */
+    bool has_byte_offset; /* `byte_offset` is the position of the error in the body. */
     uint64_t byte_offset;
-    struct slice warning; /* of what was taken, but may not be meant so; printable ASCII */
+    struct slice warning; /* about input that was accepted but may be a mistake; printable ASCII */
 };
 
-/* One JSON object and a newline. */
+/* Appends one JSON object and a newline. */
 void problem_json(const struct problem *problem, struct buffer *out);
 
-/* outcome_facts() without the search. */
+/* Like outcome_facts, but in constant time. */
 const struct outcome_facts *problem_facts(enum outcome outcome);
-/* All outcomes in the order of the table: 0 .. problem_outcome_count() - 1. */
+/* These enumerate all outcomes in the order of their table, at the positions from 0 to the count minus 1. */
 size_t problem_outcome_count(void);
 const struct outcome_facts *problem_outcome_at(size_t position);
 size_t problem_outcome_position(enum outcome outcome);

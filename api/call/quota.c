@@ -10,13 +10,13 @@
 
 #define SECOND_NS UINT64_C(1000000000)
 
-/* A bucket fills at a rate, and holds what comes in QUOTA_SAVED_S. It is one number: when it will be full
- * again. Taking from it moves that on. */
+/* Rates are limited by token buckets that hold QUOTA_BURST_S seconds of tokens. A bucket is stored as one
+ * number, the time at which it will be full again. Taking tokens moves that time forward. */
 struct client {
     uint64_t key;
-    struct client *newer, *older; /* of those that are idle */
+    struct client *newer, *older; /* neighbors in the list of idle clients */
     uint64_t connections, waiting, refused;
-    uint64_t requests_ns, bytes_ns, refusals_ns; /* buckets */
+    uint64_t requests_ns, bytes_ns, refusals_ns; /* token buckets */
 };
 
 struct quota {
@@ -24,7 +24,9 @@ struct quota {
     pthread_mutex_t mutex;
     struct quota_limits limits;
     struct map clients;
-    struct client idle; /* a ring of those with nothing open: idle.older was seen last, idle.newer first */
+    /* The head of a circular LRU list of the clients that have nothing open. idle.older is the most
+     * recently seen client, and idle.newer is the least recently seen. */
+    struct client idle;
 };
 
 uint64_t quota_client(struct slice identity)
@@ -109,7 +111,7 @@ static struct client *find(struct quota *quota, uint64_t key)
 
 /* --- buckets --- */
 
-/* How long until there is one more in it; 0: there is. */
+/* Returns the time until the bucket has a token, or 0 if it has one now. */
 static uint64_t one_more_ns(uint64_t full_ns, uint64_t rate, uint64_t now_ns)
 {
     uint64_t missing_ns = (full_ns > now_ns ? full_ns - now_ns : 0) + SECOND_NS / rate;
@@ -164,7 +166,7 @@ bool quota_refusal(struct quota *quota, uint64_t address, unsigned count, uint64
     return many;
 }
 
-/* --- what is open --- */
+/* --- connections and waiting requests --- */
 
 static uint64_t *open_ones(struct client *client, enum quota_kind kind)
 {
@@ -179,7 +181,7 @@ struct quota_answer quota_open(struct quota *quota, uint64_t key, enum quota_kin
     uint64_t limit = kind == QUOTA_WAITING ? quota->limits.waiting : quota->limits.connections;
     uint64_t *count = open_ones(client, kind);
     if (limit && *count >= limit) {
-        answer = refusal(kind, limit, SECOND_NS); /* nobody knows */
+        answer = refusal(kind, limit, SECOND_NS); /* The time until a slot is free is unknown. */
     } else {
         if (is_idle(client)) delist(client);
         ++*count;

@@ -1,9 +1,9 @@
-/* How much of a node each client may take: connections, requests that wait, requests and bytes a second. And
- * how many refusals an address gets at once. Counted over all api threads; any thread may ask.
+/* Per-client quotas on connections, waiting requests, requests per second and bytes per second, and the
+ * rate of error responses for each address. They are counted over all API threads, and all functions are
+ * thread-safe.
  *
- * A client is a number that is not 0: capacity_address() of where it is, or quota_client() of who it is. The
- * clients that were not seen for longest are forgotten when there are too many, but for those that have
- * something open. */
+ * A client is a nonzero number: capacity_address of its address, or quota_client of its identity. When the
+ * table is full, the least recently seen client that has nothing open is evicted. */
 #ifndef COORDD_API_CALL_QUOTA_H
 #define COORDD_API_CALL_QUOTA_H
 
@@ -12,16 +12,16 @@
 #include <stdbool.h>
 
 enum {
-    QUOTA_SAVED_S = 2, /* who was silent may take at once what these seconds would have given it */
+    QUOTA_SAVED_S = 2, /* A client that was idle may use this many seconds of its rate in one burst. */
     QUOTA_CLIENTS_MAX = 10 * 1000,
-    QUOTA_REFUSALS = 1000, /* a second, that an address gets at once */
+    QUOTA_REFUSALS = 1000, /* error responses per second that an address gets without delay */
 };
 
-/* Of each client; 0: no limit. */
+/* The limits for each client. 0 means unlimited. */
 struct quota_limits {
-    uint64_t connections;     /* on which it was the last who asked, at once */
-    uint64_t waiting;         /* requests that wait, and streams, at once */
-    uint64_t requests, bytes; /* a second */
+    uint64_t connections;     /* open connections on which the client sent the latest request */
+    uint64_t waiting;         /* concurrent waiting requests and streams */
+    uint64_t requests, bytes; /* per second */
 };
 
 uint64_t quota_client(struct slice identity);
@@ -29,29 +29,32 @@ uint64_t quota_client(struct slice identity);
 struct quota;
 struct quota *quota_new(const struct quota_limits *limits);
 void quota_free(struct quota *quota);
-/* From now on. What clients had taken of the old ones a second is forgotten. */
+/* Replaces the limits, and refills every client's buckets for requests and bytes. */
 void quota_set(struct quota *quota, const struct quota_limits *limits);
-/* False: there is no limit, and nobody need ask. */
+/* Returns false if no limit is set, so that callers can skip the checks. */
 bool quota_is_on(const struct quota *quota);
 
 enum quota_kind { QUOTA_LEFT, QUOTA_CONNECTIONS, QUOTA_WAITING, QUOTA_REQUESTS, QUOTA_BYTES };
 struct quota_answer {
-    enum quota_kind over; /* QUOTA_LEFT: it may, and this was counted */
+    enum quota_kind over; /* the exceeded quota, or QUOTA_OK if the request was allowed and counted */
     uint64_t limit;
-    uint64_t retry_s; /* then there is room for one more, unless others of this client take it */
+    uint64_t retry_s; /* when to retry; another request of the same client may use the quota first */
 };
-/* One more request, with so many bytes. Bytes may go beyond the limit: then the next request waits for it. */
+/* Counts a request with a body of this size. The bytes may overdraw the quota, and later requests are then
+ * rejected until it has recovered. */
 struct quota_answer quota_request(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns);
-/* Bytes of an answer to a request that was let in. */
+/* Counts the bytes of the response to an admitted request. */
 void quota_bytes(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns);
-/* One more that is open, until quota_leave: QUOTA_CONNECTIONS or QUOTA_WAITING. */
+/* Takes a slot of the kind QUOTA_CONNECTIONS or QUOTA_WAITING, until quota_release. */
 struct quota_answer quota_open(struct quota *quota, uint64_t client, enum quota_kind kind);
 void quota_leave(struct quota *quota, uint64_t client, enum quota_kind kind);
 
-/* An address is refused something, which counts as so many refusals. True: it gets too many. */
+/* Counts an error response to an address with the weight `count`. Returns true if the address exceeds
+ * QUOTA_REFUSALS. */
 bool quota_refusal(struct quota *quota, uint64_t address, unsigned count, uint64_t now_ns);
 
-/* The address that was refused most often since this was asked last; 0: none was. */
+/* Returns the address that has got the most error responses since the previous call, or 0 if none has got
+ * any. */
 uint64_t quota_worst(struct quota *quota);
 
 #endif

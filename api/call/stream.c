@@ -35,7 +35,7 @@ uint64_t chunk_bytes_alive(void)
     return atomic_load_explicit(&bytes_alive, memory_order_relaxed);
 }
 
-/* --- parcels --- */
+/* --- batches --- */
 
 struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk, bool last)
 {

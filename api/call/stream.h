@@ -1,10 +1,11 @@
-/* Streams of events on their way from the node to clients: chunks of bytes, made once and shared by all who
- * get them; parcels, which take a chunk to many streams of one api thread; and what events look like. No h2o
- * here.
+/* How the bytes of streams get from the node to the API threads. A chunk is a reference-counted piece of
+ * encoded events that all of its recipients share. A batch takes one chunk to many streams of one API
+ * thread.
  *
- * Invariants: 1. A chunk does not change once it is in a parcel. 2. A stream whose call the node answered
- * with a success is the node's to feed until a parcel with `last` names it; then the node has forgotten it.
- */
+ * Invariants:
+ * 1. The bytes of a chunk do not change once it is in a batch.
+ * 2. After the node has responded to a stream's call with a success, it feeds the stream until a batch
+ *    with `last` names it. Then the node has forgotten the stream. */
 #ifndef COORDD_API_CALL_STREAM_H
 #define COORDD_API_CALL_STREAM_H
 
@@ -13,33 +14,35 @@
 #include <stdatomic.h>
 
 struct api_loop;
-struct stream; /* the api's end of one (api/http/http_stream.c) */
+struct stream; /* the API thread's end of a stream (stream_queue.c) */
 struct stream_batch;
 
 struct chunk {
     _Atomic uint32_t references;
     uint32_t size;
-    struct stream_batch *parcel; /* the node's: the newest one under way with it */
+    struct stream_batch *parcel; /* for the node: the newest unposted batch with this chunk */
     uint8_t bytes[];
 };
 
-struct chunk *chunk_new(struct slice bytes); /* with one reference */
+/* The new chunk has one reference. */
+struct chunk *chunk_new(struct slice bytes);
 void chunk_hold(struct chunk *chunk);
 void chunk_release(struct chunk *chunk);
-uint64_t chunk_bytes_alive(void); /* of all chunks of this process */
+/* Returns the size of all chunks in this process. */
+uint64_t chunk_bytes_alive(void);
 
 struct stream_batch {
     struct stream_batch *next;
     struct api_loop *home;
-    struct chunk *chunk; /* NULL: nothing but the end */
-    uint64_t sequence;   /* the node's */
-    bool last;           /* these streams end behind the chunk */
+    struct chunk *chunk; /* NULL if the batch only ends its streams */
+    uint64_t sequence;   /* for the node: the order in which batches were created */
+    bool last;           /* The streams end after the chunk. */
     size_t count, capacity;
     struct stream **streams;
 };
 
-struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk,
-                                      bool last); /* takes a reference */
+/* The batch takes its own reference to the chunk. */
+struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk, bool last);
 void stream_batch_add(struct stream_batch *parcel, struct stream *stream);
 void stream_batch_free(struct stream_batch *parcel);
 

@@ -3,11 +3,12 @@
  * Flow control bounds the queue. The node stops sending when too many bytes are unacknowledged, and it gets
  * credit for the bytes that the protocol has written.
  *
- * A stream can outlive its exchange, because batches that name it may still be in flight. It is freed when both
- * the client and the node are done with it.
+ * A stream can outlive its exchange, because batches that name it may still be in flight. It is freed when
+ * both the client and the node are done with it.
  *
- * The grant of a hold stream is attached to the node's session. The node normally ends such streams before its
- * session can expire. If the node's thread hangs, they end here, at the time that the node published last. */
+ * The grant of a hold stream is attached to the node's session. The node normally ends such streams before
+ * its session can expire. If the node's thread hangs, they end here, at the time that the node published
+ * last. */
 #include "api/call/call_internal.h"
 
 #include <malloc.h>

@@ -3,7 +3,8 @@
  * h2o 2.2 accepts bare line feeds and arbitrary text after a chunk size. A proxy may read such a body
  * differently and so let a second request slip past it. h2o decodes chunks in place, and the system's library
  * cannot be patched, so this scanner reads each connection's bytes before h2o does. It reads request heads
- * only far enough to find their bodies; h2o and gate.c reject malformed heads and close the connection. */
+ * only far enough to find their bodies; h2o and origin_check.c reject malformed heads and close the
+ * connection. */
 #ifndef COORDD_API_HTTP_FRAMING_H
 #define COORDD_API_HTTP_FRAMING_H
 

@@ -1,3 +1,4 @@
+/* Starts and stops the API threads, and runs their event loops. */
 #include "api/http/http.h"
 
 #include "base/check.h"
@@ -17,7 +18,7 @@
 #include <unistd.h>
 
 enum {
-    EVENTS_PER_PASS = 256, /* compiled into h2o's loop */
+    EVENTS_PER_PASS = 256, /* This limit is compiled into h2o's loop. */
     DRAIN_PASS_MS = 10,
     DRAIN_FORCED_MS = 200,
 };
@@ -35,7 +36,7 @@ const struct node_view *loop_view(struct loop *loop)
     return view;
 }
 
-/* --- what wakes the loop beside its connections --- */
+/* --- wake-ups and timers --- */
 
 static void on_wake(h2o_socket_t *socket, const char *error)
 {
@@ -70,10 +71,10 @@ static h2o_socket_t *add_descriptor(struct loop *loop, int fd, h2o_socket_cb cal
     return socket;
 }
 
-/* --- a pass and what follows it --- */
+/* --- one pass of the event loop --- */
 
-/* An alarm that rings early finds nothing due and is set anew: so it is set once in seconds, not for each
- * call. */
+/* The timer is only ever moved to an earlier time. If it fires too early, nothing is due and it is set
+ * again. This takes a system call every few seconds rather than one for each call. */
 static void set_alarm(struct loop *loop)
 {
     const struct heap *const heaps[] = {&loop->silences, &loop->rests, &loop->late};
@@ -90,8 +91,8 @@ static void set_alarm(struct loop *loop)
     if (timerfd_settime(loop->timer_fd, TFD_TIMER_ABSTIME, &at, NULL)) fatal("timerfd: %s", strerror(errno));
 }
 
-/* One pass reads at most EVENTS_PER_PASS sockets, starting with those that have waited longest. A connection that
- * is accepted in one pass is read in the next. */
+/* One pass reads at most EVENTS_PER_PASS sockets, starting with those that have waited longest. A connection
+ * that is accepted in one pass is read in the next. */
 static size_t passes_to_read_all(const struct loop *loop)
 {
     return 2 + loop->connection_count / EVENTS_PER_PASS;
@@ -111,7 +112,7 @@ static void pass(struct loop *loop, int32_t wait_ms)
     stats_tick(loop->api->pages.stats, loop_now_ms(loop));
 }
 
-/* --- a thread's life --- */
+/* --- the life of a thread --- */
 
 static void open_loop(struct loop *loop)
 {
@@ -134,13 +135,12 @@ static void open_loop(struct loop *loop)
     accept_start(loop);
 }
 
-/* Everything that was answered leaves, and who is sending a request hears that it is refused; then what is
- * left is cut off. */
+/* Writes the remaining responses and rejects the requests that are still arriving. Connections that are
+ * still open at the deadline are shut down. */
 static void drain(struct loop *loop)
 {
     uint64_t until_ms = atomic_load(&loop->api->stop_ms);
-    loop->context.shutdown_requested =
-        1; /* h2o's own call also starts a timer for HTTP/2, which we do not speak */
+    loop->context.shutdown_requested = 1; /* h2o's function for this would also start a timer for HTTP/2. */
     accept_stop(loop);
     dispatcher_drain(&loop->dispatcher);
     refuse_late(loop, UINT64_MAX);
@@ -159,7 +159,7 @@ static void close_loop(struct loop *loop)
     h2o_socket_close(loop->wake);
     h2o_socket_close(loop->alarm);
     h2o_socket_close(loop->hangups);
-    if (!loop->connection_count) { /* h2o aborts when connections outlive it; the process ends soon anyway */
+    if (!loop->connection_count) { /* h2o would abort otherwise, and the process exits soon anyway. */
         h2o_multithread_queue_t *queue = loop->context.queue;
         h2o_context_dispose(&loop->context);
         h2o_evloop_destroy(loop->evloop);
@@ -203,7 +203,8 @@ static void *run(void *arg)
 static void configure(struct api *api)
 {
     h2o_config_init(&api->config);
-    api->config.server_name = h2o_iovec_init(H2O_STRLIT("")); /* http_send.c has it: h2o would printf it */
+    /* http_send.c adds the Server header, because h2o would use printf for it. */
+    api->config.server_name = h2o_iovec_init(H2O_STRLIT(""));
     api->config.max_request_entity_size = HTTP_ENTITY_MAX;
     api->config.http1.upgrade_to_http2 = 0;
     api->host = h2o_config_register_host(&api->config, h2o_iovec_init(H2O_STRLIT("default")), 65535);
@@ -232,8 +233,9 @@ static void free_api(struct api *api)
     free(api);
 }
 
-/* Descriptors for connections, raising the process's limit when it may be raised: some are needed for spare
- * connections and the rest, and a kernel that has none left for accept() makes the loop spin. */
+/* Returns how many of the wanted connections the file limit allows, after raising that limit as far as
+ * needed and permitted. Some descriptors are reserved for spare connections and other files, because the
+ * loop would spin if accept() found none. */
 static size_t possible_connections(size_t wanted)
 {
     enum { RESERVED = 64 + HTTP_SPARES_MAX };
@@ -247,7 +249,7 @@ static size_t possible_connections(size_t wanted)
     return limit.rlim_cur > 2 * RESERVED ? limit.rlim_cur - RESERVED : limit.rlim_cur / 2;
 }
 
-/* Of the state machine, and what the api knows beside it. */
+/* Returns the routes of the state machine's operations, and the route for backups. */
 static struct routes *all_routes(void)
 {
     size_t count = 0;
@@ -329,7 +331,7 @@ struct api *api_start(const struct api_settings *settings, char *error, size_t e
     sigset_t all, before;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all,
-                    &before); /* inherited: api threads take no signals, SIGPIPE included */
+                    &before); /* The threads inherit the mask and get no signals, not even SIGPIPE. */
     for (unsigned i = 0; i < api->loop_count; i++)
         CHECK(pthread_create(&api->loops[i].thread, NULL, run, &api->loops[i]) == 0);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
@@ -403,12 +405,12 @@ void api_stop(struct api *api, uint64_t limit_ms)
     size_t left = 0;
     for (unsigned i = 0; i < api->loop_count; i++) {
         pthread_join(api->loops[i].thread, NULL);
-        dispatcher_close(&api->loops[i].dispatcher); /* not before: it is woken from here */
+        dispatcher_close(&api->loops[i].dispatcher); /* This must follow the wake-up above. */
         left += api->loops[i].connection_count;
     }
     pthread_barrier_destroy(&api->started);
     listen_forget(api);
-    if (left) return; /* h2o still points into it */
+    if (left) return; /* h2o still has pointers into `api`. */
     h2o_config_dispose(&api->config);
     free_api(api);
 }

@@ -1,10 +1,10 @@
-/* The internals of the HTTP server, which only the http*.c files include. README.md lists those files. Each API
- * thread creates and runs one `struct loop`.
+/* The internals of the HTTP server, which only the http*.c files include. README.md lists those files. Each
+ * API thread creates and runs one `struct loop`.
  *
  * Invariants:
  * 1. Only a loop's own thread touches it, except for its metrics and the inbox of its dispatcher.
- * 2. A connection has at most one request at a time. h2o disposes of a request before it passes on the next one
- *    or closes the connection.
+ * 2. A connection has at most one request at a time. h2o disposes of a request before it passes on the next
+ *    one or closes the connection.
  * 3. A connection is in loop->connections, or in loop->spares while it exceeds a connection limit. */
 #ifndef COORDD_API_HTTP_HTTP_H
 #define COORDD_API_HTTP_HTTP_H
@@ -229,17 +229,17 @@ void connections_shut(struct loop *loop);
 /* h2o cannot be told to close an idle connection, so this shuts down the read side. h2o then sees the end of
  * the input and closes the connection. */
 void connection_shut(struct connection *connection);
-/* Returns true if the connection is within the limits. A spare connection becomes a regular one if capacity has
- * become free. */
+/* Returns true if the connection is within the limits. A spare connection becomes a regular one if capacity
+ * has become free. */
 bool connection_has_room(struct connection *connection);
 
 /* --- http_head.c --- */
 
-/* Removes the next line from `rest` and returns it without its LF or CRLF. Returns false if `rest` contains no
- * complete line. */
+/* Removes the next line from `rest` and returns it without its LF or CRLF. Returns false if `rest` contains
+ * no complete line. */
 bool head_line(struct slice *rest, struct slice *line);
-/* Collects the headers that coordd uses. It also decides whether the connection is kept alive, because h2o reads
- * the Connection header too strictly. */
+/* Collects the headers that coordd uses. It also decides whether the connection is kept alive, because h2o
+ * reads the Connection header too strictly. */
 struct request_head read_head(h2o_req_t *req);
 
 /* --- http_request.c --- */
@@ -308,14 +308,14 @@ void flight_add(struct connection *connection, size_t bytes);
 bool flight_is_idle(const struct connection *connection);
 /* Closes the connections whose timeout has passed. */
 void flight_expire(struct loop *loop);
-/* Closes the connection that has been idle longest, if that is at least HTTP_REQUEST_MS. An `address` other than
- * 0 restricts the choice to that address. */
+/* Closes the connection that has been idle longest, if that is at least HTTP_REQUEST_MS. An `address` other
+ * than 0 restricts the choice to that address. */
 void flight_make_room(struct loop *loop, uint64_t address);
 
 /* --- http_send.c --- */
 
-/* Starts a response whose body is sent in parts. `size` is SIZE_MAX if the length is unknown. flight_send must
- * follow immediately. */
+/* Starts a response whose body is sent in parts. `size` is SIZE_MAX if the length is unknown. flight_send
+ * must follow immediately. */
 void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, size_t size,
                h2o_generator_t *generator);
 void send_reply(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body);

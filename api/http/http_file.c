@@ -1,6 +1,6 @@
-/* Backups on their way out: the node has written a file, and the client takes it in its own time. It has no
- * name any more, and is gone when the node hears that the request has ended, however it did. The node empties
- * it before when its disk runs full. */
+/* Sends backups. The node has written the backup to an unlinked file, which the client reads at its own
+ * pace. The file disappears when the node learns that the request has ended, for whatever reason. If the
+ * disk runs full before that, the node truncates the file. */
 #include "api/http/http.h"
 
 #include <errno.h>
@@ -14,31 +14,31 @@
 enum {
     PIECE_BYTES = 128 * 1024,
     REST_MS = 2,
-    RESTS = 8,                 /* after the last entry that was seen to be applied: others go on */
-    READER_MS = 5 * 60 * 1000, /* instead of HTTP_READER_MS: it may be a pipe to a disk or a person */
+    RESTS = 8,                 /* pieces that are delayed after the node has applied an entry */
+    READER_MS = 5 * 60 * 1000, /* This replaces HTTP_READER_MS, because the client may feed a slow pipe. */
 };
 
-/* In the pool of its request. */
+/* This is stored in the pool of its request. */
 struct file_body {
-    h2o_generator_t generator; /* first: h2o hands it back */
+    h2o_generator_t generator; /* It comes first, because h2o passes its address to send_next. */
     struct loop *loop;
     int file;
     uint64_t at, size;
     char *piece;
-    uint64_t applied; /* when the last piece was due */
-    unsigned rests;   /* still to come, one before each piece */
+    uint64_t applied; /* the node's applied index when the last piece was due */
+    unsigned rests;   /* how many more pieces are preceded by a pause */
     h2o_req_t *req;
     struct timer rest;
 };
 
-/* A client that closed its sending side may still want its backup. One that is gone answers with a reset to
- * whatever it gets, and then the socket hangs up. */
+/* A client that has closed only its sending side may still want its backup. A client that has disconnected
+ * replies to any data with a reset, which hangs up the socket. */
 void file_ask_whether_there(struct request *request)
 {
     static const char interim[] = "HTTP/1.1 100 Continue\r\n\r\n";
     struct epoll_event event = {.events = EPOLLONESHOT, .data.ptr = request};
     int fd = h2o_socket_get_fd(request->connection->socket), on_its_way = 0;
-    ioctl(fd, SIOCOUTQ, &on_its_way); /* of an earlier answer, which asks as well */
+    ioctl(fd, SIOCOUTQ, &on_its_way); /* Unacknowledged bytes of an earlier response are a probe too. */
     bool asks = !on_its_way && request->req->version >= GATE_VERSION_1_1;
     if (asks && request->connection->secure)
         secure_say(request->connection, interim, sizeof interim - 1);
@@ -54,7 +54,7 @@ static void close_file(void *arg)
     close(body->file);
 }
 
-/* The client has been told how much comes, so it sees that this is not all. */
+/* The client knows the Content-Length, so it can tell that the backup is incomplete. */
 static void break_off(h2o_req_t *req)
 {
     shutdown(h2o_socket_get_fd(connection_of(req)->socket), SHUT_RDWR);
@@ -89,8 +89,8 @@ void file_expire(struct loop *loop)
     }
 }
 
-/* A client may share machine and disk with nodes, and take its backup as fast as those can. So there is a
- * rest before each piece as long as others commit; when nobody does, it goes at once. */
+/* A client may share a machine and a disk with nodes, and reading at full speed would slow them down. So
+ * there is a pause before each piece while the node is applying entries, and none while it is idle. */
 static void send_next(h2o_generator_t *generator, h2o_req_t *req)
 {
     struct file_body *body = (struct file_body *)generator;
@@ -106,7 +106,8 @@ static void send_next(h2o_generator_t *generator, h2o_req_t *req)
     heap_set(&body->loop->rests, &body->rest, loop_now_ms(body->loop) + REST_MS);
 }
 
-/* The connection ends with it: what the kernel still has of it then is the patient one's, too. */
+/* The connection is closed after the backup, so that the long timeout also covers the bytes that are still
+ * in the kernel, and applies to no other request. */
 static void be_patient(h2o_req_t *req)
 {
     int fd = h2o_socket_get_fd(connection_of(req)->socket);
@@ -127,7 +128,7 @@ void file_send(struct loop *loop, h2o_req_t *req, struct call *call)
                                .file = call->file,
                                .size = call->file_size,
                                .piece = h2o_mem_alloc_pool(&req->pool, PIECE_BYTES)};
-    call->file_size = 0; /* the descriptor is the request's now */
+    call->file_size = 0; /* The request owns the descriptor now. */
     bool head_only = h2o_memis(req->input.method.base, req->input.method.len, H2O_STRLIT("HEAD"));
     if (!head_only) be_patient(req);
     send_head(loop, req, &reply, body->size, &body->generator);

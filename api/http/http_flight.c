@@ -1,12 +1,15 @@
-/* Bytes in flight: large requests until they are answered, and large answers until their clients have taken
- * them. h2o keeps both in memory, however many there are, and tells nobody. So this stands between its loop
- * and its callbacks on the sockets: before a read h2o is told how large a body there is room for, and refuses
- * larger ones by their head; after it, what a request has announced is counted.
+/* Wraps h2o's socket callbacks to limit the memory and the time that a client can take.
  *
- * It also watches the time that clients take, on a clock that does not jump as the one of h2o's timers does.
+ * Large requests are in flight until their response is sent, and large responses until the client has read
+ * them. h2o keeps any number of both in memory and does not report them. Before each read, the wrapper
+ * therefore sets h2o's body limit to the free capacity, so that h2o rejects a larger request by its head.
+ * After the read, it counts the size that the request has announced.
  *
- * A request that is refused before all of it was read has a client that still sends. Closing then resets the
- * connection, and the client may never see why: so the rest is thrown away for a while first. */
+ * The timeouts of connections are here too, because the clock of h2o's timers can jump.
+ *
+ * If a request is rejected before it has been read completely, its client is still sending. Closing the
+ * connection would reset it, and the client might never see the error. So the remaining input is discarded
+ * for a while first (a lingering close). */
 #include "api/http/http.h"
 
 #include <errno.h>
@@ -14,7 +17,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { EMPTY_LINE = 2 /* some clients send one after a body */ };
+enum { EMPTY_LINE = 2 /* Some clients send an extra CRLF after a body. */ };
 
 static void count(struct connection *connection, size_t bytes)
 {
@@ -42,13 +45,13 @@ void flight_add(struct connection *connection, size_t bytes)
     if (bytes > CAPACITY_SMALL_BYTES) count(connection, connection->bytes + bytes);
 }
 
-/* What a request will have, head and body, as far as its head says. h2o has read the head, and left its names
- * in lower case. */
+/* Returns the total size of a request, as far as its head announces it. h2o has parsed the head and
+ * converted the header names to lower case. */
 static size_t announced(const h2o_buffer_t *input)
 {
     struct slice rest = slice_of(input->bytes, input->size), line;
     size_t length = 0;
-    bool begun = false; /* empty lines before a request are passed over */
+    bool begun = false; /* Empty lines before a request are skipped. */
     while (head_line(&rest, &line)) {
         if (begun && !line.size) break;
         begun |= line.size > 0;
@@ -59,16 +62,16 @@ static size_t announced(const h2o_buffer_t *input)
     return input->size - rest.size + (length > rest.size ? length : rest.size);
 }
 
-/* --- a client that still sends --- */
+/* --- lingering close --- */
 
 static void end_lingering(struct connection *connection)
 {
     h2o_socket_t *socket = connection->socket;
     h2o_socket_read_stop(socket);
-    connection->write(socket, NULL); /* closes */
+    connection->write(socket, NULL); /* This closes the connection. */
 }
 
-/* The kernel throws away what TCP has, but no more than it is given room for of a Unix socket. */
+/* MSG_TRUNC discards TCP data without a buffer, but a Unix socket has to be read. */
 static void on_rest(h2o_socket_t *socket, const char *error)
 {
     enum { PER_PASS = 4 * 1024 * 1024 };
@@ -93,7 +96,7 @@ void flight_linger(struct connection *connection, h2o_socket_cb then)
     h2o_socket_read_start(connection->socket, on_rest);
 }
 
-/* --- between h2o's loop and its callbacks --- */
+/* --- the wrappers around h2o's callbacks --- */
 
 static void follow(struct connection *connection);
 
@@ -102,7 +105,8 @@ bool flight_is_malformed(const struct connection *connection)
     return framing_is_malformed(&connection->framing, connection->requests);
 }
 
-/* Of a request that this connection begins now: what it has had so far makes room, too. */
+/* Sets h2o's body limit for the connection's next request. The bytes that the connection already has in
+ * flight count as free. */
 static void set_body_limit(const struct connection *connection)
 {
     struct loop *loop = connection->loop;
@@ -117,9 +121,9 @@ static void set_body_limit(const struct connection *connection)
                                                                          : CAPACITY_SMALL_BYTES;
 }
 
-/* After an answer h2o goes on with the next request, when it was sent early. While nothing follows it may
- * still poll for a write that began outside its loop, and aborts when it hears of that: it is told to look
- * again. */
+/* After a response, h2o continues with the next request if the client has pipelined it. Otherwise h2o may
+ * still be polling for a write that began outside its loop, and it would abort on that event.
+ * h2o_socket_read_stop makes it update its polling. */
 static void on_write(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;
@@ -136,8 +140,8 @@ static void on_write(h2o_socket_t *socket, const char *error)
     follow(connection);
 }
 
-/* h2o would read on for as long as there is something, while all others wait, and would copy what it has each
- * time that its buffer is full. */
+/* Reads from the socket in place of h2o. h2o would keep reading as long as there is data, while other
+ * clients wait, and it would copy its buffer each time that it fills up. */
 static const char *fill(struct connection *connection)
 {
     enum { AT_ONCE = 64 * 1024, LEAST = 4096 };
@@ -158,9 +162,11 @@ static const char *fill(struct connection *connection)
     return secure_has_more(connection) ? fill(connection) : NULL;
 }
 
-/* The client is gone, and what it has sent is of no use. Its pages go back to the system before the allocator
- * has them, since that gives back all at once, while every thread waits. One megabyte takes 0.3 ms: of a
- * crowd that breaks off, a few leave in each pass, and the others stay readable. */
+/* Frees the input of a client that has disconnected during a large request. Returns false if that must
+ * wait for a later pass, in which the socket is still readable.
+ *
+ * The pages are returned to the system here, because the allocator would return them all in one step and
+ * block every thread. One megabyte takes 0.3 ms, so each pass frees only a limited amount. */
 static bool may_leave(const struct connection *connection)
 {
     enum { PER_PASS = 8 * 1024 * 1024 };
@@ -195,7 +201,8 @@ static bool is_reading(const struct connection *connection)
     return connection->socket->_cb.read == on_read && !connection->socket->_cb.write;
 }
 
-/* A timer that stands earlier stays: when it rings it is set anew. So a request costs none. */
+/* A timer that is set to an earlier time is left alone and set again when it fires. A request therefore
+ * needs no timer update. */
 static void allow(struct connection *connection, uint64_t ms)
 {
     struct loop *loop = connection->loop;
@@ -213,7 +220,8 @@ static void watch_time(struct connection *connection)
     connection->begun = begun;
 }
 
-/* The kernel gives up who takes nothing over TCP (TCP_USER_TIMEOUT), but not over a Unix socket. */
+/* The kernel disconnects a TCP client that does not read (TCP_USER_TIMEOUT), but not a client on a Unix
+ * socket. */
 static void watch_writing(struct connection *connection, uint64_t now_ms)
 {
     if (!connection->local || !connection->socket->_cb.write) return;
@@ -234,12 +242,12 @@ void flight_expire(struct loop *loop)
         else if (secure_give_up(connection))
             continue;
         else if (!is_reading(connection))
-            watch_writing(connection, now_ms); /* it is set anew when the request is answered */
+            watch_writing(connection, now_ms); /* The read timeout restarts after the response. */
         else if (connection->until_ms > now_ms)
             heap_set(&loop->silences, first, connection->until_ms);
         else if (connection->begun || flight_is_idle(connection))
             connection_shut(connection);
-        else { /* what has come is read next; the rest of a record may never be there */
+        else { /* Unread input has arrived, but it may be a TLS record that is never completed. */
             connection->begun = true;
             allow(connection, HTTP_REQUEST_MS);
         }

@@ -1,3 +1,4 @@
+/* Collects the headers that coordd uses from a request that h2o has parsed. */
 #include "api/http/http.h"
 
 #include <strings.h>
@@ -42,7 +43,7 @@ static void read_connection(struct slice options, struct request_head *head)
     head->keep |= h2o_contains_token((const char *)options.data, options.size, H2O_STRLIT("keep-alive"), ',');
 }
 
-/* Headers that hold a list may come in several lines. */
+/* A header whose value is a list may be split over several lines. */
 static void join(h2o_mem_pool_t *pool, struct slice *list, struct slice more)
 {
     if (list->size) {
@@ -76,7 +77,8 @@ static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct
         head->site = slice_of_iovec(header->value);
 }
 
-/* h2o keeps these to itself, and of several takes one. It has left their names in lower case. */
+/* Counts the headers that h2o consumes itself, and whose duplicates it ignores. h2o has converted their
+ * names to lower case. */
 static void read_lines(const h2o_buffer_t *input, struct request_head *head)
 {
     struct slice rest = slice_of(input->bytes, input->size), line = {0};
@@ -91,7 +93,8 @@ static void read_lines(const h2o_buffer_t *input, struct request_head *head)
     }
 }
 
-/* GET http://host/path: as proxies are asked, and everybody must understand it. Its host counts. */
+/* Every server must accept a target in absolute form (GET http://host/path). Its host overrides the Host
+ * header. */
 static void read_absolute(struct request_head *head)
 {
     struct slice target = head->target;

@@ -1,4 +1,4 @@
-/* Where clients come in: every address of --listen, in each thread. */
+/* Opens the listening sockets: every address in --listen, for each thread. */
 #include "api/http/http.h"
 
 #include "base/check.h"
@@ -15,9 +15,9 @@
 
 enum { SOCKET_MODE = 0660, PATH_BYTES = sizeof((struct sockaddr_un *)0)->sun_path };
 
-/* --- names and ports --- */
+/* --- TCP --- */
 
-/* One socket of IPv6 takes IPv4 too, where the machine has both. */
+/* Returns the wildcard address. If the machine supports both, one IPv6 socket also accepts IPv4. */
 static const char *every_address(void)
 {
     struct sockaddr_in6 any = {.sin6_family = AF_INET6};
@@ -28,7 +28,7 @@ static const char *every_address(void)
     return six ? "::" : "0.0.0.0";
 }
 
-/* "HOST:PORT" or "[ADDRESS]:PORT"; ":PORT" and "*:PORT" are every address */
+/* Resolves "HOST:PORT" or "[ADDRESS]:PORT". ":PORT" and "*:PORT" mean all addresses. */
 static struct addrinfo *resolve(const char *listen, char *error, size_t error_size)
 {
     char host[256];
@@ -36,7 +36,7 @@ static struct addrinfo *resolve(const char *listen, char *error, size_t error_si
     size_t size = colon ? (size_t)(colon - listen) : 0;
     bool port = colon && colon[1] && strlen(colon + 1) <= 5 &&
                 strspn(colon + 1, "0123456789") == strlen(colon + 1) &&
-                strtoul(colon + 1, NULL, 10) <= 65535; /* getaddrinfo takes 99999 for 34463 */
+                strtoul(colon + 1, NULL, 10) <= 65535; /* getaddrinfo would read 99999 as 34463. */
     if (!port || size >= sizeof host) {
         snprintf(error, error_size, "listen address %s is not HOST:PORT", listen);
         return NULL;
@@ -52,8 +52,8 @@ static struct addrinfo *resolve(const char *listen, char *error, size_t error_si
     return rc ? NULL : address;
 }
 
-/* Inherited by accepted connections. h2o has no limit for a client that does not read; and one whose machine
- * or network is gone while it waits for a lock says nothing: it is asked whether it is there. */
+/* Accepted connections inherit these options. h2o has no timeout for a client that does not read. TCP
+ * keepalive detects a client whose machine or network fails while it waits, for example for a lock. */
 static void limit_silence(int fd)
 {
     setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){HTTP_READER_MS}, sizeof(unsigned));
@@ -70,7 +70,7 @@ static int listen_at(const struct sockaddr *address, socklen_t size, bool shared
     if (shared) setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
     if (address->sa_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
     limit_silence(fd);
-    if (bind(fd, address, size) == 0 && listen(fd, INT_MAX /* as many as the system allows */) == 0)
+    if (bind(fd, address, size) == 0 && listen(fd, INT_MAX /* The kernel caps the backlog. */) == 0)
         return fd;
     int saved = errno;
     close(fd);
@@ -90,7 +90,8 @@ static void add_listener(struct loop *loop, const struct listener *listener)
     loop->listeners[loop->listener_count++].loop = loop;
 }
 
-/* In every thread. Port 0 becomes one, which all share. */
+/* Listens on one address in every thread. If the port is 0, all threads share the port that the first one
+ * gets. */
 static bool listen_in_loops(struct api *api, const struct addrinfo *info, bool secure, unsigned *port)
 {
     struct sockaddr_storage address = {0};
@@ -107,7 +108,7 @@ static bool listen_in_loops(struct api *api, const struct addrinfo *info, bool s
     return true;
 }
 
-/* /etc/hosts may name an address twice. */
+/* /etc/hosts may list an address twice. */
 static bool came_before(const struct addrinfo *all, const struct addrinfo *info)
 {
     while (all != info && (all->ai_addrlen != info->ai_addrlen ||
@@ -116,7 +117,7 @@ static bool came_before(const struct addrinfo *all, const struct addrinfo *info)
     return all != info;
 }
 
-/* At all addresses that the name has: localhost is 127.0.0.1 and ::1, where the machine has both. */
+/* Listens on every address of the name. For example, localhost may be both 127.0.0.1 and ::1. */
 static bool listen_on_port(struct api *api, const char *listen, bool secure, char *error, size_t error_size)
 {
     struct addrinfo *all = resolve(listen, error, error_size);
@@ -142,7 +143,7 @@ static bool listen_on_port(struct api *api, const char *listen, bool secure, cha
 
 /* --- Unix sockets --- */
 
-/* What a process left that is no more: nobody listens there. */
+/* Returns true if the file is a socket on which no process listens any more. */
 static bool is_stale(const struct sockaddr_un *address)
 {
     struct stat file;
@@ -171,7 +172,7 @@ static int bind_file(const struct sockaddr_un *address, unsigned mode)
     return -1;
 }
 
-/* All threads accept from the one socket. */
+/* All threads accept from the same socket. */
 static bool listen_on_file(struct api *api, const char *path, unsigned mode, char *error, size_t error_size)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -205,7 +206,7 @@ static bool listen_on_file(struct api *api, const char *path, unsigned mode, cha
     return true;
 }
 
-/* Another process may have put its own there since. */
+/* Another process may have replaced a file with its own socket, which must stay. */
 void listen_forget(struct api *api)
 {
     for (size_t i = 0; i < api->file_count; i++) {
@@ -218,7 +219,7 @@ void listen_forget(struct api *api)
     api->file_count = 0;
 }
 
-/* --- all of them --- */
+/* --- all addresses --- */
 
 static bool listen_on(struct api *api, const struct api_settings *settings, const char *listen, char *error,
                       size_t error_size)

@@ -1,13 +1,14 @@
-/* What is refused, and what each client may take.
+/* Sends error responses, and throttles the clients that get too many.
  *
- * A client whose requests are refused may send the next one at once, and so keep a thread busy that others
- * wait for. So an address gets only so many refusals a second at once. What is more comes a second late:
- * requests that are served are never held up, however many others of their address are refused. */
+ * A client whose request is rejected can send the next one immediately, and so keep a thread busy that
+ * other clients need. An address therefore gets only a limited number of error responses per second
+ * without delay, and further ones come a second late. Successful requests from the same address are never
+ * delayed. */
 #include "api/http/http.h"
 
 enum { LATE_MS = 1000 };
 
-/* An answer that waits. Lies in the pool of its request. */
+/* A delayed error response. It is stored in the pool of its request. */
 struct refusal {
     struct timer timer;
     struct connection *connection;
@@ -16,7 +17,7 @@ struct refusal {
     struct slice body;
 };
 
-/* --- late answers: also to who has closed its side, or that would be the way to have them at once --- */
+/* --- delayed responses --- */
 
 static void on_dispose(void *arg)
 {
@@ -51,9 +52,11 @@ static void put_off(struct connection *connection, h2o_req_t *req, const struct 
     heap_set(&loop->late, &refusal->timer, loop_now_ms(loop) + LATE_MS);
 }
 
-/* --- refusals --- */
+/* --- error responses --- */
 
-/* Not where others would miss the connection, or the memory of a large request, meanwhile. */
+/* A response is not delayed if other clients need the connection, or the memory of a large request, in the
+ * meantime. It is delayed even after a half-close, because clients could otherwise use that to avoid the
+ * delay. */
 static bool may_be_late(const struct connection *connection)
 {
     const struct loop *loop = connection->loop;

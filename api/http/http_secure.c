@@ -1,11 +1,14 @@
-/* TLS before HTTP. OpenSSL reads from the socket and shakes hands there by itself; h2o only encrypts what it
- * sends, by the same connection of OpenSSL.
+/* TLS for client connections. OpenSSL runs the handshake and reads directly from the socket. h2o only
+ * encrypts what it sends, with the same OpenSSL connection.
  *
- * A handshake takes as long as a hundred requests. So those that are ready wait in a queue, and one step of
- * one is done in a pass. While others are served, steps take half of the thread's time at most. When most of
- * the last handshakes failed they get less, down to a twentieth: nobody can tell beforehand which one will
- * fail, and many good clients that come at once fail no more often than few. Addresses from which some failed
- * lately come last, the newest first: when there are too many, some get through in time. */
+ * A handshake costs as much as a hundred requests. Handshakes that are ready therefore wait in a queue,
+ * and each pass runs one step of one handshake. While other clients are being served, handshakes get at
+ * most half of the thread's time.
+ *
+ * If most of the recent handshakes have failed, all handshakes get less time, down to a twentieth. This
+ * depends on the share of failures, because a failure cannot be predicted and a crowd of valid clients
+ * fails no more often than a few. Addresses with a recent failure come last. Among those the newest
+ * handshake comes first, so that some finish in time even if there are too many. */
 #include "api/http/http.h"
 
 #include "api/call/certificate.h"
@@ -22,20 +25,20 @@
 #include <time.h>
 
 enum {
-    LEAST_SHARE = 20,      /* when all fail, handshakes get a twentieth of the time */
-    ALL = 1024,            /* of the last handshakes, in loop->failing */
-    NEWEST = 8,            /* one counts for an eighth of them */
-    FORGET_MS = 1000,      /* after the last failure all get half of the time again */
-    FORGIVE_MS = 10 * 1000 /* after the last failure from an address */
+    LEAST_SHARE = 20,      /* If all handshakes fail, they get a twentieth of the time. */
+    ALL = 1024,            /* the value of loop->failing if all handshakes fail */
+    NEWEST = 8,            /* The newest handshake has an eighth of the weight in that average. */
+    FORGET_MS = 1000,      /* This long after the last failure, handshakes get half of the time again. */
+    FORGIVE_MS = 10 * 1000 /* An address comes last for this long after a failure. */
 };
 
 struct secure {
     struct connection *connection;
-    SSL *tls;             /* goes with h2o's socket; NULL: the client has said nothing yet */
-    BIO *direct, *of_h2o; /* the socket itself; and what collects for h2o's next write */
-    struct timer turn;    /* in loop->handshakes: a step can be done */
-    bool done;            /* the handshake */
-    char *name;           /* of the client, in its certificate, which was verified; NULL: it showed none */
+    SSL *tls;             /* h2o's socket owns it. It is NULL until the first handshake step. */
+    BIO *direct, *of_h2o; /* `direct` is the socket, and `of_h2o` buffers output for h2o's next write. */
+    struct timer turn;    /* in loop->handshakes while a step is ready */
+    bool done;            /* The handshake has succeeded. */
+    char *name;           /* the name in the client's verified certificate, or NULL */
 };
 
 static uint64_t clock_ns(clockid_t clock)
@@ -47,14 +50,15 @@ static uint64_t clock_ns(clockid_t clock)
 
 /* --- between OpenSSL and the socket --- */
 
-/* What OpenSSL writes from now on. */
+/* Selects where OpenSSL writes from now on. */
 static void write_to(struct secure *secure, BIO *target)
 {
     BIO_up_ref(target);
     SSL_set0_wbio(secure->tls, target);
 }
 
-/* h2o makes the connection, and what it needs to encrypt with it, when it would begin with a handshake. */
+/* h2o creates the OpenSSL connection, and its own state for encrypting, when it starts a handshake. This
+ * lets it start one and then takes over. */
 static void make(struct secure *secure)
 {
     h2o_socket_t *socket = secure->connection->socket;
@@ -77,7 +81,8 @@ static void make(struct secure *secure)
     write_to(secure, secure->direct);
 }
 
-/* OpenSSL may have to write while it reads (new keys, refusals): at once, since h2o knows nothing of it. */
+/* OpenSSL may have to write while it reads, for example a key update or an alert. That output goes
+ * directly to the socket, because h2o does not know about it. */
 ssize_t secure_read(const struct connection *connection, void *space, size_t size)
 {
     struct secure *secure = connection->secure;
@@ -101,11 +106,12 @@ bool secure_is_amid(const struct connection *connection)
     return connection->secure && SSL_has_pending(connection->secure->tls);
 }
 
-/* Some clients wait for ours before they close the connection, and read nothing else. TLS 1.2 shows what a
- * record is; in 1.3 none of a request is as short. OpenSSL is not asked: it would take what it reads. */
+/* Some clients send close_notify and then wait for ours without reading anything else. TLS 1.2 shows the
+ * type of a record. TLS 1.3 hides it, but no record of a request is as short as an alert. This peeks at
+ * the socket, because OpenSSL would consume the record. */
 bool secure_is_over(const struct connection *connection)
 {
-    enum { ALERT = 21, ALERT_SIZE = 2 + 1 + 16 /* with its kind and a tag */ };
+    enum { ALERT = 21, ALERT_SIZE = 2 + 1 + 16 /* the alert, its content type and the authentication tag */ };
     uint8_t head[5];
     int fd = h2o_socket_get_fd(connection->socket);
     if (secure_is_amid(connection) || recv(fd, head, sizeof head, MSG_PEEK | MSG_DONTWAIT) != sizeof head)
@@ -132,13 +138,13 @@ const char *connection_certificate(const struct connection *connection)
     return connection->secure ? connection->secure->name : NULL;
 }
 
-/* Our part of its handshake, which takes long, is done. */
+/* Returns true if the expensive part of the handshake, the server's reply, is done. */
 static bool is_answered(const struct secure *secure)
 {
     return secure->tls && BIO_number_written(secure->direct) > 0;
 }
 
-/* --- ends --- */
+/* --- closing --- */
 
 static void close_socket(h2o_socket_t *socket, const char *error)
 {
@@ -194,8 +200,8 @@ bool secure_give_up(const struct connection *connection)
     return true;
 }
 
-/* OpenSSL has told the client why. Whatever that sends meanwhile must not make the kernel reset the
- * connection before it has read it. */
+/* OpenSSL has sent an alert. The lingering close keeps further input from resetting the connection before
+ * the client has read it. */
 static void fail(struct secure *secure)
 {
     if (!secure->connection->leaving) note_failure(secure);
@@ -238,7 +244,8 @@ static void step(struct secure *secure)
     ERR_clear_error();
     int fd = h2o_socket_get_fd(socket);
     int done = SSL_accept(secure->tls), why = done == 1 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, done);
-    /* A client may keep its next words back until the last ones are acknowledged, which else takes 40 ms. */
+    /* A client may hold back its next segment until the previous one is acknowledged, which would take 40
+     * ms. */
     setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
     if (done == 1)
         finish(secure);
@@ -261,7 +268,8 @@ int32_t secure_wait_ms(const struct loop *loop, int32_t wait_ms)
     return !loop->handshakes.count ? wait_ms : others_come_first(loop) ? 1 : 0;
 }
 
-/* Its turn came too late: it would get an answer that costs a signature. */
+/* Returns true if the client has disconnected while its handshake was queued. A reply would waste a
+ * signature. */
 static bool has_left(const struct secure *secure)
 {
     struct pollfd end = {.fd = h2o_socket_get_fd(secure->connection->socket), .events = POLLRDHUP};
@@ -288,9 +296,9 @@ void secure_proceed(struct loop *loop)
     loop->handshakes_yield_ns = loop->handshakes_ns + took_ns;
 }
 
-/* --- beginnings --- */
+/* --- opening --- */
 
-/* Who speaks plain HTTP here is told so by HTTP. */
+/* A client that sends plain HTTP to a TLS port gets an HTTP error that explains the problem. */
 static void on_first(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;

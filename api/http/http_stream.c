@@ -28,7 +28,8 @@ static void start_response(struct request *request)
     send_head(request->connection->loop, request->req, &reply, SIZE_MAX, &request->generator);
 }
 
-/* After the final write h2o does not call on_proceed. It disposes of the request, which closes the exchange. */
+/* After the final write h2o does not call on_proceed. It disposes of the request, which closes the
+ * exchange. */
 void send_stream_chunks(struct exchange *exchange, struct chunk *const *chunks, size_t count, bool last)
 {
     struct request *request = request_of(exchange);
@@ -55,8 +56,8 @@ static bool accepts_only_events(const h2o_req_t *req)
     return has_header(req, H2O_TOKEN_ACCEPT, SLICE("text/event-stream"), true);
 }
 
-/* A browser's EventSource sends all three headers. Libraries in other programs send at most the first two, and
- * fetch() in a page sends the first and the last. */
+/* A browser's EventSource sends all three headers. Libraries in other programs send at most the first two,
+ * and fetch() in a page sends the first and the last. */
 static bool is_event_source(const h2o_req_t *req)
 {
     return accepts_only_events(req) && has_header(req, H2O_TOKEN_CACHE_CONTROL, SLICE("no-cache"), true) &&

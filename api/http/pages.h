@@ -1,4 +1,5 @@
-/* What every node answers by itself: health, version, metrics and the OpenAPI document. GET and HEAD only. */
+/* The pages that an API thread serves without the state machine: health, version, metrics and the OpenAPI
+ * specification. They support only GET and HEAD. */
 #ifndef COORDD_API_HTTP_PAGES_H
 #define COORDD_API_HTTP_PAGES_H
 
@@ -6,11 +7,11 @@
 #include "api/metrics/stats.h"
 #include "api/http/reply.h"
 
-/* What pages tell of. */
+/* The data from which the pages are generated. */
 struct pages {
     const char *node;
     const struct routes *routes;
-    struct slice openapi; /* made once */
+    struct slice openapi; /* generated once at startup */
     struct metrics *const *metrics;
     size_t metrics_count;
     struct stats *stats;
@@ -18,14 +19,14 @@ struct pages {
 
 struct page {
     const char *path;
-    bool open;    /* health: no Host needed, asked for by probes */
-    bool vital;   /* served even when there is no room for requests */
+    bool open;    /* a health endpoint, which probes may request with any Host */
+    bool vital;   /* It is served even when the limits reject other requests. */
     bool metrics; /* A policy can protect it (coord/metrics_access.h). */
     struct reply (*write)(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
                           enum outcome *outcome, struct buffer *body);
 };
 
-/* NULL: no page lies there. */
+/* Returns NULL if there is no page at this path. */
 const struct page *page_find(struct slice path);
 
 #endif

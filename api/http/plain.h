@@ -1,20 +1,22 @@
-/* The plain form of results (Accept: text/plain): what a shell reads without a JSON parser.
+/* The plain-text form of results (Accept: text/plain), which a shell can read without a JSON parser.
  *
- * Of an operation whose table names fields (`plain`): those, in one line with a space between them; or a line
- * for each of a list. A text without escapes is bare, anything else is JSON, which has no line breaks; what
- * is null or empty is "-". Of others: "TOKEN" of a grant; "TOKEN OWNER EXPIRES_IN_MS" of what is held (of
- * several holders the first), or "free". */
+ * If the operation's table lists fields in `plain`, they are written on one line, separated by spaces. A
+ * list gets one line for each item. A string that needs no escapes is written bare, a null or empty value
+ * as "-", and anything else as JSON without line breaks.
+ *
+ * For other operations, a grant is "TOKEN". An object that is held is "TOKEN OWNER EXPIRES_IN_MS" of its
+ * first holder, and one that is not held is "free". */
 #ifndef COORDD_API_HTTP_PLAIN_H
 #define COORDD_API_HTTP_PLAIN_H
 
 #include "coord/operation.h"
 
-/* Has it one? Operations with `plain`, with a token in their result, or with holders of tokens. */
+/* An operation has a plain form if it sets `plain`, or if its result has a token or holders with tokens. */
 bool plain_exists(const struct operation *operation);
-/* The list whose items are the lines; NULL: the result itself is the line. Aborts when `plain` names what the
- * result lacks. */
+/* Returns the list whose items become the lines, or NULL if the result itself is the only line. Aborts if
+ * `plain` names a field that the result lacks. */
 const struct field *plain_list(const struct operation *operation);
-/* Writes what is of the operation's result. */
+/* Appends a result of this operation. */
 void plain_write(const struct operation *operation, const void *result, struct buffer *out);
 
 #endif

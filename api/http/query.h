@@ -1,4 +1,5 @@
-/* Query parameters: every option of a call, by name, and what all queries take. */
+/* Parses query strings. A parameter is an argument of the operation, or one of the options that all reads
+ * share. */
 #ifndef COORDD_API_HTTP_QUERY_H
 #define COORDD_API_HTTP_QUERY_H
 
@@ -7,25 +8,26 @@
 
 enum { QUERY_WAIT_MAX_MS = 10 * 60 * 1000 };
 
-/* What operations take beside their own fields. */
+/* The options that are not fields of the operation. */
 struct query_options {
     bool stale;            /* QUERY: consistency=stale */
-    uint64_t min_revision; /* QUERY; 0: none */
-    bool since_given;      /* QUERY with an object, and streams that one GETs */
+    uint64_t min_revision; /* QUERY; 0 if absent */
+    bool since_given;      /* for a QUERY of an object, and for a stream that is opened with GET */
     uint64_t since;
-    bool wait_given; /* QUERY with an object and without a wait of its own */
+    bool wait_given; /* for a QUERY of an object that has no `wait` field of its own */
     uint64_t wait_ms;
 };
 
-/* `raw` is what stands behind the '?'. Names and values are percent-decoded, '+' is a space, empty pairs are
- * passed over; an unknown or repeated name is refused. False: refused, see argument->problem. */
+/* `raw` is the text after the '?', in the format of api/call/form.h. An unknown or repeated name is an
+ * error. On failure this returns false and sets argument->problem. */
 bool query_parse(struct slice raw, const struct operation *operation, struct argument *argument,
                  struct query_options *options);
 bool query_takes_since(const struct operation *operation);
 bool query_takes_wait(const struct operation *operation);
 
-/* What a request says of what it has seen already, after query_parse: If-None-Match of a long
- * poll, Last-Event-ID of a stream that goes on. Empty: not given. False: refused. */
+/* Applies the headers that say what the client has already seen: If-None-Match for a long poll, and
+ * Last-Event-ID for a stream that resumes. An empty value counts as absent. Call this after query_parse.
+ * On failure it returns false and sets argument->problem. */
 bool query_seen(struct slice if_none_match, struct slice last_event_id, const struct operation *operation,
                 struct argument *argument, struct query_options *options);
 

@@ -1,5 +1,5 @@
-/* What an answered call looks like over HTTP: status, body and the facts that ride in headers. No h2o here.
- */
+/* Builds the HTTP form of a response: its status, its body and the values of its headers. This code does
+ * not use h2o. */
 #ifndef COORDD_API_HTTP_REPLY_H
 #define COORDD_API_HTTP_REPLY_H
 
@@ -11,24 +11,25 @@ enum reply_form { REPLY_NOT_ACCEPTABLE, REPLY_JSON, REPLY_PLAIN, REPLY_RAW, REPL
 
 struct reply {
     int status;
-    const char *type; /* NULL: no body */
-    /* headers; 0, NULL or empty: not sent, but where a flag says so */
-    struct slice id, cursor; /* point into the call's result */
+    const char *type; /* the Content-Type, or NULL if there is no body */
+    /* The rest describes headers. A value that is 0, NULL or empty is not sent, unless its has_* flag is
+     * set. */
+    struct slice id, cursor; /* These point into the call's result. */
     uint64_t token, lease, revision;
     uint64_t version, create_revision, retry_s;
     bool has_revision, has_expires, has_age, tagged, replayed;
-    bool close; /* the connection after it: the node is going */
-    bool live;  /* a stream: proxies are to pass on at once what comes (nginx does, when told) */
+    bool close; /* Close the connection afterwards, because the node is shutting down. */
+    bool live;  /* This is a stream, so proxies such as nginx are told not to buffer it. */
     uint64_t expires_in_ms, age_ms;
     const char *allow;
-    struct slice request; /* the id by which the journal knows it; empty: it does not */
-    struct slice warning; /* points into the call */
+    struct slice request; /* the request ID in the journal, or empty if the request is not audited */
+    struct slice warning; /* This points into the call. */
 };
 
-/* By the Accept header, and what forms (api/http/plain.h) the operation has. */
+/* Chooses the form from the Accept header and the forms that the operation has (plain.h). */
 enum reply_form reply_form(struct slice accept, const struct operation *operation);
 
-/* Writes the body behind what is in `body`. */
+/* These append the body to `body`. */
 struct reply reply_to_call(const struct route *route, const struct call *call, enum reply_form form,
                            struct buffer *body);
 struct reply reply_to_problem(const struct problem *problem, struct buffer *body);

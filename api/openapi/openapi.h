@@ -1,4 +1,4 @@
-/* The OpenAPI 3.1 document, made from the operation tables. */
+/* Generates the OpenAPI 3.1 specification from the operation tables. */
 #ifndef COORDD_API_OPENAPI_OPENAPI_H
 #define COORDD_API_OPENAPI_OPENAPI_H
 

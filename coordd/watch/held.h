@@ -1,6 +1,6 @@
-/* Streams that hold something as long as they are open (lock.hold). While what they hold is still to be
- * granted, their call is that of the command that takes it; after that the watches feed the stream (watch.h)
- * and have the command undone when it ends before what it holds does. */
+/* Hold streams, which keep a grant for as long as they are open (lock.hold). Until the grant arrives, the
+ * stream's call is treated as the command that acquires it. Then the watches feed the stream (watch.h),
+ * and the command is undone if the stream ends before the grant does. */
 #ifndef COORDD_HELD_H
 #define COORDD_HELD_H
 
@@ -8,14 +8,15 @@
 #include "coord/event.h"
 #include "coord/primitive/watch.h"
 
-/* A STREAM call that holds becomes the call of its first command: true. */
+/* If the call opens a hold stream, this turns it into a call of the acquiring command and returns true. */
 bool held_prepare(struct call *call);
-/* The call is answered: it is the stream's again. True: with a grant, so that its stream can begin. */
+/* Turns the call back into the stream's call after the command's response. Returns true if the command
+ * succeeded, so that the stream can begin. */
 bool held_granted(struct call *call);
 
 struct held {
     struct held *next;
-    struct arena arena; /* of all below */
+    struct arena arena; /* owns everything that the fields below point to */
     struct watch_request request;
     const struct operation *undo;
     const void *undo_args;
@@ -24,11 +25,12 @@ struct held {
     uint64_t told_until_ms; /* the end of the session that the last keepalive was based on */
 };
 
-struct held *held_new(struct call *call); /* of a granted call */
+/* The call must have been granted. */
+struct held *held_new(struct call *call);
 void held_free(struct held *held);
-/* With this event the hold is over. */
+/* Returns true if this event ends the grant. */
 bool held_ends(const struct held *held, const struct event *event);
-/* Others may hold the same object: their ends are not for this stream. */
+/* Returns false for an event that ends another holder's grant on the same object. */
 bool held_concerns(const struct held *held, const struct event *event);
 
 #endif

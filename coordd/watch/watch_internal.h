@@ -1,6 +1,4 @@
-/* What the files of the watches share: watch.c (opening, ending, credit, signs of life), watch_topic.c (who
- * watches a path), watch_send.c (events to watchers), watch_catchup.c (from the history), watch_initial.c
- * (the present state), watch_poll.c (requests that wait for a change). */
+/* The types and functions that the files of coordd/watch share. README.md lists those files. */
 #ifndef COORDD_WATCH_INTERNAL_H
 #define COORDD_WATCH_INTERNAL_H
 
@@ -13,7 +11,7 @@
 
 enum { WATCH_SLOTS = 20 };
 
-/* A ring of things; the head is one of it. */
+/* A node of a circular doubly linked list. The head of a list is also such a node. */
 struct link {
     struct link *previous, *next;
 };
@@ -41,32 +39,33 @@ static inline bool link_is_empty(const struct link *head)
     return head->next == head;
 }
 
-/* --- who may see what (watch_reader.c) --- */
+/* --- permissions (watch_reader.c) --- */
 
 struct reader {
-    struct reader *next; /* with the same hash */
+    struct reader *next; /* the next reader with the same hash */
     uint64_t hash;
     size_t watchers;
     struct caller caller;
     struct arena arena;
-    const struct identity *identity; /* NULL: access control is off */
+    const struct identity *identity; /* NULL if access control is off */
 };
 /* Returns the caller, or an unknown one if it used an admin token that has been removed since. */
 const struct caller *watch_caller(const struct watches *watches, const struct caller *caller);
-/* Such a caller is kept as a stored one, so that its stream or long poll outlives the rotation of its token.
- */
+/* Returns true if the caller has been authenticated by an access token. Such a caller is kept as a stored
+ * caller, so that its stream or long poll outlives the rotation of the token. */
 bool is_admitted_token(const struct watches *watches, const struct caller *caller);
 struct reader *reader_of(struct watches *watches, const struct caller *caller);
-void reader_drop(struct watches *watches, struct reader *reader); /* by one of its watchers */
+/* Releases one watcher's reference. */
+void reader_drop(struct watches *watches, struct reader *reader);
 bool reader_sees(const struct reader *reader, struct slice path);
 
-/* --- who watches what (watch_topic.c) --- */
+/* --- the index of watched paths (watch_topic.c) --- */
 
-/* All who watch the same object, or the same beginning of paths, for the same types of events. */
+/* The watchers and long polls that have the same path or prefix, event types and reader. */
 struct topic {
-    struct topic *next; /* with the same hash */
+    struct topic *next; /* the next topic with the same hash */
     struct link watchers, polls;
-    struct reader *reader; /* of the watchers */
+    struct reader *reader; /* the reader of all of its watchers */
     uint64_t hash;
     bool prefix;
     size_t type_count;
@@ -75,29 +74,30 @@ struct topic {
 };
 
 struct topics {
-    struct map by_hash;                   /* chains */
-    uint32_t lengths[EVENT_PATH_MAX + 1]; /* how many topics there are with a prefix of that length */
-    uint16_t used[EVENT_PATH_MAX + 1];    /* those of which there are any, rising */
+    struct map by_hash;                   /* chains of topics */
+    uint32_t lengths[EVENT_PATH_MAX + 1]; /* the number of prefix topics for each length of prefix */
+    uint16_t used[EVENT_PATH_MAX + 1];    /* the lengths that are in use, in ascending order */
     size_t used_count, count;
 };
 
-/* `reader`: NULL for who is told only that something has happened. */
+/* Finds or creates a topic. `reader` is NULL for long polls, which are only woken and see no events. */
 struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope, struct list types,
                           struct reader *reader);
-void topics_drop(struct topics *topics, struct topic *topic); /* frees it when nobody is left in it */
+/* Frees the topic if it has no watchers or long polls left. */
+void topics_drop(struct topics *topics, struct topic *topic);
 void topics_free(struct topics *topics);
-/* Those that `path` belongs to, as an array in the arena. */
+/* Returns the topics that match `path`, as an array in the arena. */
 struct topic **topics_of(const struct topics *topics, struct slice path, struct arena *arena, size_t *count);
 bool topic_wants(const struct topic *topic, const struct event *event);
 
 /* --- watchers --- */
 
 enum watcher_state {
-    WATCHER_LIVE,    /* has all that was applied */
-    WATCHER_WAITING, /* to catch up from `seen` */
-    WATCHER_CONVOY,  /* catches up: has all up to `seen` or where the convoy is, whichever is later */
-    WATCHER_BLOCKED, /* has too much unsent; has all up to `seen` */
-    WATCHER_INITIAL, /* is being told the present state */
+    WATCHER_LIVE,    /* It has been sent everything that was applied. */
+    WATCHER_WAITING, /* It waits to join the catch-up, starting after `seen`. */
+    WATCHER_CONVOY,  /* It has been sent everything up to `seen` or `catchup_revision`, whichever is later. */
+    WATCHER_BLOCKED, /* It has too many unsent bytes, and has been sent everything up to `seen`. */
+    WATCHER_INITIAL, /* It is being sent the initial state. */
     WATCHER_STATES
 };
 
@@ -112,28 +112,29 @@ struct watcher {
     enum watcher_state state;
     enum stream_form form;
     uint64_t seen;
-    uint64_t told;     /* the newest revision that its client can resume from */
-    uint64_t unsent;   /* bytes posted and not taken yet */
-    uint64_t sequence; /* of the newest parcel for it */
+    uint64_t told;     /* the newest revision from which its client can resume */
+    uint64_t unsent;   /* bytes for which the API thread has not yet returned credit */
+    uint64_t sequence; /* of the newest batch that names it */
     uint64_t sent_revision, matched_revision;
-    size_t matched_last; /* of the events of matched_revision, the last one for it */
+    size_t matched_last; /* the position of its last event within matched_revision */
     struct initial *initial;
-    struct held *held; /* what it holds as long as it is open; NULL: nothing */
-    bool over;         /* that has ended */
+    struct held *held; /* the grant of a hold stream, or NULL */
+    bool over;         /* That grant has ended. */
 };
 
-/* The present state, told object by object (watch_initial.c). */
+/* The progress of sending the initial state, object by object (watch_initial.c). */
 struct initial {
     struct watch_scope scope;
-    size_t position; /* among the lists of objects */
-    bool begun;      /* this list */
-    uint64_t seen;   /* what was shown is as of this revision */
-    /* How far this list was shown: the last name looked at, or its number when objects are ordered by one. */
+    size_t position; /* which of the lists of objects is being sent */
+    bool begun;      /* A page of this list has been sent. */
+    uint64_t seen;   /* The objects sent so far are current as of this revision. */
+    /* The position in this list: the last name that was read, and its number if the objects are ordered by
+     * one. */
     struct buffer cursor;
     uint64_t number;
 };
 
-/* --- calls that wait (watch_poll.c) --- */
+/* --- long polls (watch_poll.c) --- */
 
 struct interest {
     struct link of_topic;
@@ -142,7 +143,7 @@ struct interest {
 };
 
 struct waiter {
-    struct call *call; /* in whose arena this lies */
+    struct call *call; /* The waiter is stored in this call's arena. */
     struct link of_woken;
     struct timer deadline, revision;
     size_t interest_count;
@@ -153,55 +154,56 @@ struct watches {
     struct pending *pending;
     const struct lease_clock *leases;
     struct watches_view view;
-    struct arena arena;                      /* one piece of work's */
+    struct arena arena;                      /* scratch memory for one step */
     struct admin_ids admins, removed_admins; /* The admin tokens accepted now, and the last ones removed. */
     struct topics topics;
-    struct map readers;  /* chains, by hash */
-    struct map watchers; /* by number */
+    struct map readers;  /* chains of readers, by hash */
+    struct map watchers; /* by call number */
     struct link states[WATCHER_STATES];
     size_t state_counts[WATCHER_STATES];
     uint64_t convoy_at;
-    struct link slots[WATCH_SLOTS]; /* each gets its sign of life at another time */
+    struct link slots[WATCH_SLOTS]; /* The slots take turns, which spreads out the heartbeats. */
     unsigned slot;
     uint64_t slot_ms; /* when the next slot is due */
     struct stream_batch *parcels, **parcels_end;
     uint64_t sequence;
-    struct chunk *bookmarks[STREAM_FORMS]; /* the newest one made, of the revision `bookmarked` */
+    struct chunk *bookmarks[STREAM_FORMS]; /* the cached bookmark for the revision in `bookmarked` */
     uint64_t bookmarked[STREAM_FORMS];
-    struct map waiter; /* by number */
+    struct map waiter; /* by call number */
     struct heap deadlines, revisions;
     struct link woken;
     struct call *due, **due_end;
     uint64_t resets;
-    struct link holders, over; /* watchers that hold something; those of them for which that has ended */
+    struct link holders, over; /* hold streams whose grant is valid, and those whose grant has ended */
     uint64_t session, session_until_ms;
-    bool keepalives_due; /* the session was renewed, and not every holder has been told yet */
+    bool keepalives_due; /* The session was renewed, and some hold streams have not been told yet. */
     struct held *ended;
-    uint64_t jwt_expires_ms; /* no reader's JWT expires before this time of day; 0: there is none */
+    uint64_t jwt_expires_ms; /* No reader's JWT expires before this wall-clock time; 0 if there is none. */
     bool stopped;
 };
 
 /* watch.c */
-/* For a browser's EventSource, which goes on by itself for ever: the events since its last one are not here.
- */
+/* Opens a stream with a "reset" event, because the events after the client's revision are not available.
+ * This is for a browser's EventSource, which resumes automatically and cannot handle an error status. */
 void watches_open_anew(struct watches *watches, struct call *call);
 struct watcher *watcher_new(struct watches *watches, struct call *call, const struct watch_request *request);
 void watcher_enter(struct watches *watches, struct watcher *watcher, enum watcher_state state);
 void watcher_end(struct watches *watches, struct watcher *watcher, struct chunk *last);
 void watcher_reset(struct watches *watches, struct watcher *watcher, uint64_t floor);
-/* What a stream says of itself, for send_chunk; with one reference. */
+/* Returns a chunk with a control message (see stream_control). The caller releases it. */
 struct chunk *watch_control(const char *type, uint64_t revision, bool resumable, const char *detail,
                             enum stream_form form);
 bool watcher_has_room(const struct watcher *watcher);
-/* Everything up to `revision` has been sent. */
+/* Sends a bookmark for `revision`, unless the client already knows that revision or is not reading. */
 void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision);
 
 /* watch_send.c */
 void send_chunk(struct watches *watches, struct watcher *watcher, struct chunk *chunk, bool last);
-/* As text, with times of day. */
+/* Encodes an event, with its times converted to wall-clock time. */
 void send_text(const struct watches *watches, struct arena *arena, const struct event *event,
                const char *type, bool more, enum stream_form form, struct buffer *text);
-/* The events of one revision to all watchers in that state; `complete` when they still lack data. */
+/* Sends the events of one revision to all watchers in the state `whom`. `complete` means that their data
+ * must still be filled in. */
 void send_revision(struct watches *watches, struct arena *arena, struct event *events,
                    enum watcher_state whom, bool complete);
 
@@ -210,13 +212,17 @@ void watch_catchup_step(struct watches *watches);
 bool watch_catchup_pending(const struct watches *watches);
 
 /* watch_hold.c */
-void holds_begin(struct watches *watches); /* streams whose first command was granted */
-void holds_step(struct watches *watches);  /* ends those that are lost or over, and sends keepalives */
-/* Sends the periodic heartbeat together with a keepalive. False: this stream gets no keepalives now. */
+/* Starts the streams whose acquiring command has succeeded. */
+void holds_begin(struct watches *watches);
+/* Ends the streams whose grant is lost or has ended, and sends keepalives. */
+void holds_step(struct watches *watches);
+/* Sends the periodic heartbeat together with a keepalive. Returns false if this stream gets no keepalives
+ * now. */
 bool hold_heartbeat(struct watches *watches, struct watcher *watcher);
 bool hold_wants(const struct watcher *watcher, const struct event *event);
 void hold_seen(struct watches *watches, struct watcher *watcher, const struct event *event);
-void hold_let_go(struct watches *watches, struct watcher *watcher); /* it is about to be freed */
+/* Call this before the watcher is freed. */
+void hold_let_go(struct watches *watches, struct watcher *watcher);
 
 /* watch_initial.c */
 struct initial *initial_new(const struct watch_scope *scope, uint64_t revision);
@@ -227,9 +233,11 @@ void initial_step(struct watches *watches);
 void polls_wake(struct watches *watches, struct topic *topic);
 void polls_wake_all(struct watches *watches);
 void polls_leases_ended(struct watches *watches, struct arena *arena, const struct lease_change *changes);
-void polls_reached(struct watches *watches); /* the view has moved on */
+/* Wakes the calls whose revision has now been applied. */
+void polls_reached(struct watches *watches);
 void polls_step(struct watches *watches);
-void polls_ahead(struct watches *watches, struct call *call); /* a STREAM that waits for a revision */
+/* Keeps a STREAM call until this node has applied its `since`. */
+void polls_ahead(struct watches *watches, struct call *call);
 void polls_gone(struct watches *watches, uint64_t number);
 void polls_stop(struct watches *watches);
 

@@ -1,4 +1,4 @@
-/* Who reads streams, and what it may see: one reader for each credential. */
+/* Decides which events a stream may see. All streams with the same credential share one reader. */
 #include "base/memory.h"
 #include "coord/coord.h"
 #include "coord/wall_time.h"

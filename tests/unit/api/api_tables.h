@@ -1,4 +1,4 @@
-/* A small primitive for tests of the edge: things with a name, that can be taken. */
+/* A small primitive for the tests of the API layer: named things that a client can take. */
 #ifndef COORDD_TESTS_UNIT_API_API_TABLES_H
 #define COORDD_TESTS_UNIT_API_API_TABLES_H
 

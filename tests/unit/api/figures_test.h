@@ -1,4 +1,5 @@
-/* Figures of primitives, from the events of entries and from the rows of a coord_world. */
+/* Helpers for testing the metrics of primitives, which come from the events and the state of a
+ * coord_world. */
 #ifndef COORDD_TESTS_UNIT_API_FIGURES_TEST_H
 #define COORDD_TESTS_UNIT_API_FIGURES_TEST_H
 
@@ -9,7 +10,7 @@
 static struct coord_world *world;
 static struct figures *figures;
 
-/* As the next entry; not every invariant after each. */
+/* Applies the operation as the next entry, without checking every invariant. */
 static inline void apply_one(const struct operation *operation, const void *args)
 {
     struct command command = {world->time_ms, operation, 0, 0, args};

@@ -1,5 +1,5 @@
 // links: api lib
-/* Who sends a request: what is known of it outlives the request. */
+/* The identity of a caller and its details for the audit trail, which must outlive the request. */
 #include "api/call/caller.h"
 #include "tests/unit/cmocka_all.h"
 

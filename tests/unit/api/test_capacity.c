@@ -1,5 +1,5 @@
 // links: api lib
-/* How much of a node its clients may take: addresses, counts, and several threads at once (TSan watches). */
+/* The node-wide limits: addresses, counts, and concurrent use (for TSan). */
 #include "api/call/capacity.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -43,7 +43,7 @@ static void clients_are_called_by_their_addresses(void **state)
     expect_text("2001:db8:0:1::1", "2001:db8:0:1::/64");
     expect_text("ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff", "ffff:ffff:ffff:ffff::/64");
     expect_text("127.8.0.1", "loopback");
-    expect_text("::2", "unknown"); /* no network */
+    expect_text("::2", "unknown"); /* Its /64 network is all zeros. */
 }
 
 static void an_address_has_so_many_connections(void **state)

@@ -1,11 +1,11 @@
 // links: api
-/* Which name a client's certificate gives it. */
+/* The name that is extracted from a client's certificate. */
 #include "api/call/certificate.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <openssl/x509v3.h>
 
-/* CN each, up to NULL; `alternative` as openssl's configuration has it, or NULL. */
+/* `common` is a NULL-terminated list of CNs. `alternative` is an alternative name of that type, or NULL. */
 static void is_called(const char *const *common, int type, const char *alternative, const char *expected)
 {
     X509 *x509 = X509_new();

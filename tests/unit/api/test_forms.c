@@ -1,6 +1,6 @@
 // links: api lib support
-/* Every field of every operation: the forms in which clients write a value all mean the same, in a JSON body,
- * a query and a form. */
+/* For every field of every operation, all accepted spellings of a value mean the same in a JSON body, a
+ * query string and a form. */
 #include "api/call/body.h"
 #include "api/http/query.h"
 #include "coord/operation.h"
@@ -11,7 +11,7 @@ enum { RECORDS_MAX = 400 };
 static const struct record *seen[RECORDS_MAX];
 static size_t seen_count;
 
-/* What is set, as it would be stored; empty: refused. */
+/* Returns the arguments as they would be stored, or an empty slice if they were rejected. */
 static struct slice stored(const struct record *record, void *data, bool done)
 {
     struct buffer out = {0};
@@ -36,7 +36,8 @@ static void expect(const struct record *record, const struct field *field, struc
     assert_true(done && slice_equal(got, right));
 }
 
-/* The first is a JSON value as the document has it; of the others those that begin with = stand in a form. */
+/* The first spelling is the JSON value of the OpenAPI specification. A spelling that begins with = is for
+ * a form. */
 static void compare(const struct record *record, const struct field *field, const char *const *forms)
 {
     struct problem problem = {0};

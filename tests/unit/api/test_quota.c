@@ -1,6 +1,6 @@
 // links: api lib
-/* What each client may take: buckets on a clock that the test holds, the table, and several threads at once
- * (TSan watches). */
+/* Per-client quotas: token buckets on a simulated clock, the table of clients, and concurrent use (for
+ * TSan). */
 #include "api/call/quota.h"
 #include "base/memory.h"
 #include "tests/unit/cmocka_all.h"
@@ -11,7 +11,7 @@ enum { ONE = 1, OTHER = 2 };
 #define MS UINT64_C(1000000)
 #define SECOND (1000 * MS)
 
-/* How many requests of so many bytes it may send now. */
+/* Returns how many requests of this size the client can send now. */
 static size_t burst(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns)
 {
     size_t count = 0;
@@ -68,7 +68,7 @@ static void who_comes_back_when_told_is_served(void **state)
     assert_int_equal(answer.over, QUOTA_BYTES);
     assert_int_equal(answer.limit, 1000);
     assert_int_equal(answer.retry_s,
-                     30); /* 31 s of them, and 2 s were saved; but one more byte must be there */
+                     30); /* The bytes take 31 s, less 2 s of burst, plus the time for one more byte. */
     assert_int_equal(quota_request(quota, OTHER, 0, now_ns + 28 * SECOND).over, QUOTA_BYTES);
     assert_int_equal(quota_request(quota, OTHER, 0, now_ns + 30 * SECOND).over, QUOTA_LEFT);
     quota_free(quota);

@@ -1,5 +1,5 @@
 // links: api lib support
-/* What GET /v1/stats says of the last minute and the last hour. */
+/* What GET /v1/stats reports for the last minute and the last hour. */
 #include "api/metrics/stats.h"
 
 #include "tests/unit/cmocka_all.h"

@@ -1,5 +1,5 @@
 // links: daemon support
-/* Streams that hold a lock, and the session by which they do. */
+/* Streams that hold a lock, and the node's session to which their grants are attached. */
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/lease/lease.h"
@@ -110,7 +110,8 @@ static void turn(struct world *world, uint64_t now_ms)
     watches_post(world->watches);
 }
 
-/* The command of a client that wants to hold that lock; its answer is known, but not yet looked at. */
+/* Applies the command of a client that wants to hold this lock. The watches have not seen its response
+ * yet. */
 static struct call *hold(struct world *world, const char *name, struct stream *stream)
 {
     struct call *call = call_new();
@@ -142,7 +143,7 @@ static void says(struct stream *stream, const char *type)
     buffer_free(&stream->text);
 }
 
-/* One grant, to be undone. */
+/* Expects exactly one grant to be undone. */
 static void is_given_back(struct world *world)
 {
     struct held *ended = watches_ended(world->watches);
@@ -183,7 +184,8 @@ static void a_stream_ends_with_the_session_it_holds_by(void **state)
     assert_true(stream.last);
     says(&stream, "\"lost\"");
     is_given_back(world);
-    assert_false(watches_session(world->watches, open_session(world), 20000)); /* nobody is left to be told */
+    /* No hold stream is left to end. */
+    assert_false(watches_session(world->watches, open_session(world), 20000));
 }
 
 static void what_another_session_was_granted_begins_no_stream(void **state)
@@ -270,7 +272,7 @@ static void a_grant_that_has_ended_gets_no_keepalive(void **state)
     assert_true(setting_text(&setting, record_field(operation->args, SLICE("name")), SLICE("a")));
     assert_true(setting_text(&setting, record_field(operation->args, SLICE("reason")), SLICE("stuck")));
     assert_true(setting_done(&setting));
-    watches_switched(world->watches); /* the stream has to find the event in the history */
+    watches_switched(world->watches); /* The stream must find the event in the history. */
     run(world, operation, args);
     watches_session(world->watches, world->session, 13000);
     turn(world, 3500);

@@ -1,5 +1,5 @@
-/* A world for the watches alone: things that are told of and listed, streams that keep what comes, no node.
- */
+/* A fixture for the watches without a node: a primitive that emits events, and streams that record their
+ * input. */
 #ifndef COORDD_TESTS_UNIT_WATCH_WATCHES_TEST_H
 #define COORDD_TESTS_UNIT_WATCH_WATCHES_TEST_H
 
@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* --- a primitive of things that are told of, and of which there is a row each --- */
+/* --- a primitive whose things emit events and have one row each --- */
 
 struct thing {
     struct slice name;
@@ -73,7 +73,7 @@ static inline void get(struct apply *apply, const void *arguments)
         apply_answer(apply, OUTCOME_KEY_NOT_FOUND, NULL, NULL);
 }
 
-/* Looks at three rows at most, so that pages end between things. */
+/* Reads at most three rows, so that the tests cross page boundaries. */
 static inline void list(struct apply *apply, const void *arguments)
 {
     const struct list_args *args = arguments;
@@ -104,7 +104,7 @@ static inline void watch_thing(struct arena *arena, const void *arguments, struc
     request->initial = args->revision & 2;
 }
 
-/* Holds when the thing's number is at least that. */
+/* The condition holds when the thing's number has reached the given one. */
 static inline void until(struct apply *apply, const void *arguments)
 {
     const struct thing *args = arguments;
@@ -162,10 +162,10 @@ static const struct primitive thing_primitive = {.name = "thing",
                                                  .event_count = 2};
 const struct primitive *const primitives[] = {&thing_primitive, NULL};
 
-/* --- the api's end --- */
+/* --- the API thread's side --- */
 
 struct stream {
-    struct buffer text; /* what has come and was not looked at */
+    struct buffer text; /* what has arrived since the test last read it */
     uint64_t unsent;
     bool last;
 };
@@ -175,7 +175,7 @@ struct api_loop {
 static struct api_loop home;
 static struct call *delivered[4096];
 static size_t delivered_count, parcel_count;
-static bool closing; /* the streams of the test are gone */
+static bool closing; /* The test's streams no longer exist. */
 
 void mailbox_deliver(struct call *calls)
 {
@@ -215,7 +215,7 @@ void call_free(struct call *call)
     free(call);
 }
 
-/* --- a world --- */
+/* --- the fixture --- */
 
 struct world {
     struct rows *rows;
@@ -350,7 +350,7 @@ static inline struct call *open_since(struct world *world, struct stream *stream
     return call;
 }
 
-/* What a stream was told of objects: "made a 1 at 3" lines, '+' for more; looked at once. */
+/* Returns and clears the stream's events, as lines like "made a 1 at 3". A '+' marks `more`. */
 static inline const char *told(struct stream *stream)
 {
     static char text[1 << 16];
