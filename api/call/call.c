@@ -108,7 +108,7 @@ static bool prepare_operation(struct exchange *exchange, struct call *call, cons
     if (operation->flags & OPERATION_WAITS) call->wait_ms = operation_wait_ms(operation, call->args);
     if (operation_has_audited(operation, call->args)) {
         struct slice address = connection->protocol->address(connection, &call->arena);
-        call->caller = caller_noted(call->caller, info->trace, info->reason, address, &call->arena);
+        call->caller = caller_for_audit(call->caller, info->trace, info->reason, address, &call->arena);
         create_secret(call); /* Every operation that creates a credential is audited. */
     }
     if (operation->kind == OPERATION_COMMAND && info->body_size > LARGE_BODY_BYTES && !call->wait_ms)

@@ -109,7 +109,7 @@ void exchange_open(struct exchange *exchange, struct client_connection *connecti
 void exchange_close(struct exchange *exchange);
 
 /* Counts a request against its client's quotas. If `caller` is NULL, the client is the address. Returns
- * QUOTA_LEFT, or sets `problem` and returns the exceeded quota. After QUOTA_CONNECTIONS the protocol should
+ * QUOTA_OK, or sets `problem` and returns the exceeded quota. After QUOTA_CONNECTIONS the protocol should
  * close the connection. */
 enum quota_kind exchange_admit(struct exchange *exchange, const struct caller *caller, size_t body_size,
                                struct problem *problem);

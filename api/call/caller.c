@@ -79,9 +79,9 @@ static struct slice digest_of(struct slice token, struct arena *arena)
 const struct caller *caller_of(struct slice authorization, struct slice certificate, struct admin *admin,
                                struct arena *arena)
 {
-    static const struct caller nobody, unknown = {.kind = CALLER_TOKEN};
+    static const struct caller anonymous, unknown = {.kind = CALLER_TOKEN};
     struct slice token = authorization;
-    if (!token.data && !certificate.size) return &nobody;
+    if (!token.data && !certificate.size) return &anonymous;
     struct caller *caller = arena_alloc(arena, sizeof *caller);
     if (!token.data) {
         *caller = (struct caller){.kind = CALLER_CERTIFICATE, .key = arena_copy(arena, certificate)};
@@ -153,16 +153,16 @@ static struct slice reason_of(struct slice header, struct arena *arena)
     return slice_of(bytes, utf8_size(slice_of(bytes, size < REASON_MAX ? size : REASON_MAX)));
 }
 
-const struct caller *caller_noted(const struct caller *caller, struct slice trace, struct slice reason,
-                                  struct slice address, struct arena *arena)
+const struct caller *caller_for_audit(const struct caller *caller, struct slice trace, struct slice reason,
+                                      struct slice address, struct arena *arena)
 {
-    struct caller *noted = arena_alloc(arena, sizeof *noted);
-    *noted = *caller;
-    noted->address = address;
-    noted->request = trace_of(trace, arena);
-    if (!noted->request.size) noted->request = random_text(16, "", arena);
-    if (reason.size) noted->reason = reason_of(reason, arena);
-    return noted;
+    struct caller *copy = arena_alloc(arena, sizeof *copy);
+    *copy = *caller;
+    copy->address = address;
+    copy->request = trace_of(trace, arena);
+    if (!copy->request.size) copy->request = random_text(16, "", arena);
+    if (reason.size) copy->reason = reason_of(reason, arena);
+    return copy;
 }
 
 void secret_make(struct arena *arena, struct slice *token, struct slice *digest)

@@ -25,8 +25,8 @@ const struct caller *caller_of(struct slice authorization, struct slice certific
                                struct arena *arena);
 /* Returns a copy of the caller with the details for the audit trail: its address, its reason and a request
  * ID. The ID is the trace ID in `trace` (a W3C traceparent), or else random. `address` is not copied. */
-const struct caller *caller_noted(const struct caller *caller, struct slice trace, struct slice reason,
-                                  struct slice address, struct arena *arena);
+const struct caller *caller_for_audit(const struct caller *caller, struct slice trace, struct slice reason,
+                                      struct slice address, struct arena *arena);
 
 /* Generates a new access token and its digest. */
 void secret_make(struct arena *arena, struct slice *token, struct slice *digest);

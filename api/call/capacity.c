@@ -18,28 +18,28 @@ struct capacity {
     struct map connections;      /* maps an address to its number of connections (size_t) */
     _Atomic size_t bytes, moved; /* `moved` is the sum of all bytes ever added or removed. */
     /* `moved` at the last call of capacity_should_trim, and at the last one that returned true */
-    size_t moved_before, told;
+    size_t moved_before, moved_at_trim;
 };
 
 struct capacity *capacity_new(const struct capacity_limits *limits)
 {
-    struct capacity *room = memory_new(sizeof *room);
-    room->limits = *limits;
-    CHECK(pthread_mutex_init(&room->mutex, NULL) == 0);
-    return room;
+    struct capacity *capacity = memory_new(sizeof *capacity);
+    capacity->limits = *limits;
+    CHECK(pthread_mutex_init(&capacity->mutex, NULL) == 0);
+    return capacity;
 }
 
-void capacity_free(struct capacity *room)
+void capacity_free(struct capacity *capacity)
 {
-    for (size_t i = 0; i < room->connections.capacity; i++) free(room->connections.slots[i].value);
-    map_free(&room->connections);
-    pthread_mutex_destroy(&room->mutex);
-    free(room);
+    for (size_t i = 0; i < capacity->connections.capacity; i++) free(capacity->connections.slots[i].value);
+    map_free(&capacity->connections);
+    pthread_mutex_destroy(&capacity->mutex);
+    free(capacity);
 }
 
 /* --- connections --- */
 
-static uint64_t of_four(uint32_t address)
+static uint64_t ipv4_key(uint32_t address)
 {
     return address >> 24 == 127 ? LOOPBACK : UINT64_C(1) << 32 | address;
 }
@@ -47,20 +47,20 @@ static uint64_t of_four(uint32_t address)
 uint64_t capacity_address(const struct sockaddr *address)
 {
     if (address->sa_family == AF_INET) {
-        struct sockaddr_in four;
-        memcpy(&four, address, sizeof four);
-        return of_four(ntohl(four.sin_addr.s_addr));
+        struct sockaddr_in ipv4;
+        memcpy(&ipv4, address, sizeof ipv4);
+        return ipv4_key(ntohl(ipv4.sin_addr.s_addr));
     }
     if (address->sa_family == AF_UNIX) return LOOPBACK;
     if (address->sa_family != AF_INET6) return UNKNOWN;
-    struct sockaddr_in6 six;
-    memcpy(&six, address, sizeof six);
-    const uint8_t *bytes = six.sin6_addr.s6_addr;
+    struct sockaddr_in6 ipv6;
+    memcpy(&ipv6, address, sizeof ipv6);
+    const uint8_t *bytes = ipv6.sin6_addr.s6_addr;
     uint64_t network = 0;
-    if (IN6_IS_ADDR_LOOPBACK(&six.sin6_addr)) return LOOPBACK;
-    if (IN6_IS_ADDR_V4MAPPED(&six.sin6_addr))
-        return of_four((uint32_t)bytes[12] << 24 | (uint32_t)bytes[13] << 16 | (uint32_t)bytes[14] << 8 |
-                       bytes[15]);
+    if (IN6_IS_ADDR_LOOPBACK(&ipv6.sin6_addr)) return LOOPBACK;
+    if (IN6_IS_ADDR_V4MAPPED(&ipv6.sin6_addr))
+        return ipv4_key((uint32_t)bytes[12] << 24 | (uint32_t)bytes[13] << 16 | (uint32_t)bytes[14] << 8 |
+                        bytes[15]);
     for (size_t i = 0; i < sizeof network; i++) network = network << 8 | bytes[i];
     return network ? network : UNKNOWN;
 }
@@ -68,79 +68,79 @@ uint64_t capacity_address(const struct sockaddr *address)
 const char *capacity_address_text(uint64_t address, char text[CAPACITY_ADDRESS_TEXT])
 {
     if (address == UNKNOWN || address == LOOPBACK) return address == UNKNOWN ? "unknown" : "loopback";
-    bool four = address >> 32 == 1;
+    bool ipv4 = address >> 32 == 1;
     uint8_t bytes[16] = {0};
-    size_t size = four ? 4 : 8;
+    size_t size = ipv4 ? 4 : 8;
     for (size_t i = 0; i < size; i++) bytes[i] = (uint8_t)(address >> 8 * (size - 1 - i));
-    inet_ntop(four ? AF_INET : AF_INET6, bytes, text, INET6_ADDRSTRLEN);
-    if (!four) memcpy(text + strlen(text), "/64", sizeof "/64");
+    inet_ntop(ipv4 ? AF_INET : AF_INET6, bytes, text, INET6_ADDRSTRLEN);
+    if (!ipv4) memcpy(text + strlen(text), "/64", sizeof "/64");
     return text;
 }
 
-static enum capacity_result look(const struct capacity *room, size_t of_address)
+static enum capacity_result check_limits(const struct capacity *capacity, size_t of_address)
 {
-    const struct capacity_limits *limits = &room->limits;
+    const struct capacity_limits *limits = &capacity->limits;
     if (limits->address && of_address >= limits->address) return CAPACITY_FULL_FOR_ADDRESS;
-    size_t most = limits->connections + (of_address < limits->others ? limits->others : 0);
-    return room->count < most ? CAPACITY_AVAILABLE : CAPACITY_FULL;
+    size_t limit = limits->connections + (of_address < limits->others ? limits->others : 0);
+    return capacity->count < limit ? CAPACITY_AVAILABLE : CAPACITY_FULL;
 }
 
-enum capacity_result capacity_add_connection(struct capacity *room, uint64_t address)
+enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t address)
 {
-    pthread_mutex_lock(&room->mutex);
-    size_t *count = map_get(&room->connections, address);
-    enum capacity_result answer = look(room, count ? *count : 0);
-    if (answer == CAPACITY_AVAILABLE) {
-        if (!count) map_put(&room->connections, address, count = memory_new(sizeof *count));
+    pthread_mutex_lock(&capacity->mutex);
+    size_t *count = map_get(&capacity->connections, address);
+    enum capacity_result result = check_limits(capacity, count ? *count : 0);
+    if (result == CAPACITY_AVAILABLE) {
+        if (!count) map_put(&capacity->connections, address, count = memory_new(sizeof *count));
         ++*count;
-        room->count++;
+        capacity->count++;
     }
-    pthread_mutex_unlock(&room->mutex);
-    return answer;
+    pthread_mutex_unlock(&capacity->mutex);
+    return result;
 }
 
-void capacity_remove_connection(struct capacity *room, uint64_t address)
+void capacity_remove_connection(struct capacity *capacity, uint64_t address)
 {
-    pthread_mutex_lock(&room->mutex);
-    size_t *count = map_get(&room->connections, address);
+    pthread_mutex_lock(&capacity->mutex);
+    size_t *count = map_get(&capacity->connections, address);
     CHECK(count && *count);
-    if (--*count == 0) free(map_remove(&room->connections, address));
-    room->count--;
-    pthread_mutex_unlock(&room->mutex);
+    if (--*count == 0) free(map_remove(&capacity->connections, address));
+    capacity->count--;
+    pthread_mutex_unlock(&capacity->mutex);
 }
 
 /* --- bytes --- */
 
-void capacity_add_bytes(struct capacity *room, size_t bytes)
+void capacity_add_bytes(struct capacity *capacity, size_t bytes)
 {
-    atomic_fetch_add_explicit(&room->bytes, bytes, memory_order_relaxed);
-    atomic_fetch_add_explicit(&room->moved, bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&capacity->bytes, bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&capacity->moved, bytes, memory_order_relaxed);
 }
 
-void capacity_remove_bytes(struct capacity *room, size_t bytes)
+void capacity_remove_bytes(struct capacity *capacity, size_t bytes)
 {
-    CHECK(atomic_fetch_sub_explicit(&room->bytes, bytes, memory_order_relaxed) >= bytes);
-    atomic_fetch_add_explicit(&room->moved, bytes, memory_order_relaxed);
+    CHECK(atomic_fetch_sub_explicit(&capacity->bytes, bytes, memory_order_relaxed) >= bytes);
+    atomic_fetch_add_explicit(&capacity->moved, bytes, memory_order_relaxed);
 }
 
-size_t capacity_bytes_used(const struct capacity *room)
+size_t capacity_bytes_used(const struct capacity *capacity)
 {
-    return atomic_load_explicit(&room->bytes, memory_order_relaxed);
+    return atomic_load_explicit(&capacity->bytes, memory_order_relaxed);
 }
 
-bool capacity_is_quiet_again(struct capacity *room)
+bool capacity_should_trim(struct capacity *capacity)
 {
-    enum { MUCH = 16 * 1024 * 1024, LITTLE = 1024 * 1024 };
-    size_t moved = atomic_load_explicit(&room->moved, memory_order_relaxed);
-    bool quiet = moved - room->moved_before < LITTLE;
-    room->moved_before = moved;
-    if (!quiet || moved - room->told < MUCH) return false;
-    room->told = moved;
+    enum { BURST_BYTES = 16 * 1024 * 1024, QUIET_BYTES = 1024 * 1024 };
+    size_t moved = atomic_load_explicit(&capacity->moved, memory_order_relaxed);
+    bool quiet = moved - capacity->moved_before < QUIET_BYTES;
+    capacity->moved_before = moved;
+    if (!quiet || moved - capacity->moved_at_trim < BURST_BYTES) return false;
+    capacity->moved_at_trim = moved;
     return true;
 }
 
-size_t capacity_bytes_free(const struct capacity *room)
+size_t capacity_bytes_free(const struct capacity *capacity)
 {
-    size_t taken = capacity_bytes_used(room);
-    return taken < room->limits.bytes ? room->limits.bytes - taken : 0;
+    size_t used = capacity_bytes_used(capacity);
+    return used < capacity->limits.bytes ? capacity->limits.bytes - used : 0;
 }

@@ -20,7 +20,7 @@ struct capacity_limits {
     size_t bytes;
 };
 struct capacity *capacity_new(const struct capacity_limits *limits);
-void capacity_free(struct capacity *room);
+void capacity_free(struct capacity *capacity);
 
 /* Returns the nonzero key under which an address is counted. An IPv4 address counts by itself and an IPv6
  * address by its /64 network. All loopback addresses and Unix sockets count as one. */
@@ -32,23 +32,23 @@ const char *capacity_address_text(uint64_t address, char text[CAPACITY_ADDRESS_T
 
 enum capacity_result { CAPACITY_AVAILABLE = 1, CAPACITY_FULL, CAPACITY_FULL_FOR_ADDRESS };
 /* Counts a new connection if the limits allow it. */
-enum capacity_result capacity_add_connection(struct capacity *room, uint64_t address);
-void capacity_remove_connection(struct capacity *room, uint64_t address);
+enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t address);
+void capacity_remove_connection(struct capacity *capacity, uint64_t address);
 
 /* Requests and responses up to this size are not counted, and there is always capacity for them. */
 enum { CAPACITY_SMALL_BYTES = 16 * 1024 };
 
 /* These bytes are already in memory, so they are counted even if they exceed the limit. */
-void capacity_add_bytes(struct capacity *room, size_t bytes);
-void capacity_remove_bytes(struct capacity *room, size_t bytes);
-size_t capacity_bytes_free(const struct capacity *room);
-size_t capacity_bytes_used(const struct capacity *room);
-static inline bool capacity_has_bytes(const struct capacity *room, size_t bytes)
+void capacity_add_bytes(struct capacity *capacity, size_t bytes);
+void capacity_remove_bytes(struct capacity *capacity, size_t bytes);
+size_t capacity_bytes_free(const struct capacity *capacity);
+size_t capacity_bytes_used(const struct capacity *capacity);
+static inline bool capacity_has_bytes(const struct capacity *capacity, size_t bytes)
 {
-    return bytes <= CAPACITY_SMALL_BYTES || bytes <= capacity_bytes_free(room);
+    return bytes <= CAPACITY_SMALL_BYTES || bytes <= capacity_bytes_free(capacity);
 }
 /* Returns true once after a burst of traffic has ended, because the allocator may then be keeping unused
  * memory. Only one thread may call this, and it should do so periodically. */
-bool capacity_is_quiet_again(struct capacity *room);
+bool capacity_should_trim(struct capacity *capacity);
 
 #endif

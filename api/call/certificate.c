@@ -10,9 +10,9 @@ static char *copy(const ASN1_STRING *string)
 {
     unsigned char *text = NULL;
     int size = ASN1_STRING_to_UTF8(&text, string);
-    bool good = size > 0 && size <= CERTIFICATE_NAME_MAX;
-    for (int i = 0; good && i < size; i++) good = text[i] >= ' ' && text[i] != 0x7f;
-    char *name = good ? strndup((const char *)text, (size_t)size) : NULL;
+    bool valid = size > 0 && size <= CERTIFICATE_NAME_MAX;
+    for (int i = 0; valid && i < size; i++) valid = text[i] >= ' ' && text[i] != 0x7f;
+    char *name = valid ? strndup((const char *)text, (size_t)size) : NULL;
     OPENSSL_free(text);
     return name;
 }

@@ -22,7 +22,7 @@ void client_connection_open(struct client_connection *connection, struct dispatc
 
 static void release_owner(struct client_connection *connection)
 {
-    if (connection->owner) quota_leave(quota_of(connection), connection->owner, QUOTA_CONNECTIONS);
+    if (connection->owner) quota_release(quota_of(connection), connection->owner, QUOTA_CONNECTIONS);
     connection->owner = 0;
 }
 
@@ -47,7 +47,7 @@ static void reject(struct dispatcher *dispatcher, const struct quota_answer *ans
         enum metrics_refusal refusal;
         const char *detail;
     } limits[] = {
-        [QUOTA_LEFT] = {REFUSED_NOT, ""},
+        [QUOTA_OK] = {REFUSED_NOT, ""},
         [QUOTA_CONNECTIONS] = {REFUSED_CLIENT_CONNECTIONS, "you have too many connections to this node"},
         [QUOTA_WAITING] = {REFUSED_CLIENT_WAITING, "too many of your requests to this node wait"},
         [QUOTA_REQUESTS] = {REFUSED_CLIENT_REQUESTS,
@@ -74,9 +74,9 @@ static uint64_t client_of(const struct client_connection *connection, const stru
  * different clients. */
 static struct quota_answer set_owner(struct client_connection *connection, uint64_t client)
 {
-    if (connection->owner == client) return (struct quota_answer){.over = QUOTA_LEFT};
+    if (connection->owner == client) return (struct quota_answer){.over = QUOTA_OK};
     struct quota_answer answer = quota_open(quota_of(connection), client, QUOTA_CONNECTIONS);
-    if (answer.over != QUOTA_LEFT) return answer;
+    if (answer.over != QUOTA_OK) return answer;
     release_owner(connection);
     connection->owner = client;
     return answer;
@@ -90,16 +90,16 @@ enum quota_kind exchange_admit(struct exchange *exchange, const struct caller *c
     if (quota_is_on(quota) && !(caller && caller->kind == CALLER_ADMIN)) {
         uint64_t client = client_of(connection, caller);
         struct quota_answer answer = set_owner(connection, client);
-        if (answer.over == QUOTA_LEFT)
+        if (answer.over == QUOTA_OK)
             answer = quota_request(quota, client, body_size, dispatcher_now_ns(connection->dispatcher));
-        if (answer.over != QUOTA_LEFT) {
+        if (answer.over != QUOTA_OK) {
             reject(connection->dispatcher, &answer, problem);
             return answer.over;
         }
         exchange->client = client;
     }
     exchange->admitted = true;
-    return QUOTA_LEFT;
+    return QUOTA_OK;
 }
 
 void exchange_count_sent(struct exchange *exchange, size_t bytes)
@@ -121,7 +121,7 @@ bool exchange_take_waiting_slot(struct exchange *exchange, struct problem *probl
 {
     if (!exchange->client) return true;
     struct quota_answer answer = quota_open(quota_of(exchange->connection), exchange->client, QUOTA_WAITING);
-    exchange->has_waiting_slot = answer.over == QUOTA_LEFT;
+    exchange->has_waiting_slot = answer.over == QUOTA_OK;
     if (!exchange->has_waiting_slot) reject(exchange->connection->dispatcher, &answer, problem);
     return exchange->has_waiting_slot;
 }
@@ -148,7 +148,7 @@ void exchange_close(struct exchange *exchange)
     if (exchange->backup_call)
         notify_node(dispatcher, &(struct notice){.kind = NOTICE_GONE, .number = exchange->backup_call});
     if (exchange->has_backup_slot) atomic_fetch_sub(&dispatcher->shared->backups, 1);
-    if (exchange->has_waiting_slot) quota_leave(dispatcher->shared->quota, exchange->client, QUOTA_WAITING);
+    if (exchange->has_waiting_slot) quota_release(dispatcher->shared->quota, exchange->client, QUOTA_WAITING);
     LIST_REMOVE(exchange, link);
     exchange_open(exchange, exchange->connection);
 }

@@ -95,7 +95,7 @@ void dispatcher_receive(struct dispatcher *dispatcher)
     while (*end) end = &(*end)->next;
     *end = inbox.barriers;
     finish_calls(dispatcher, inbox.calls);
-    streams_receive(dispatcher, inbox.parcels);
+    streams_receive(dispatcher, inbox.batches);
 }
 
 void dispatcher_wake(struct dispatcher *dispatcher)

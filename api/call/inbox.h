@@ -15,10 +15,11 @@ struct api_loop {
     bool woken; /* event_fd has been written and not yet read. */
     struct call *calls, **calls_end;
     struct notice *barriers, **barriers_end;
-    struct stream_batch *parcels, **parcels_end;
-    struct call *batch, **batch_end; /* Only the node thread uses these, during one mailbox_deliver... */
-    struct stream_batch *parcel_batch, **parcel_batch_end; /* ...and these, during one mailbox_post. */
-    struct api_loop *next_batch;
+    struct stream_batch *batches, **batches_end;
+    struct call *staged_calls,
+        **staged_calls_end; /* Only the node thread uses these, during one mailbox_deliver... */
+    struct stream_batch *staged_batches, **staged_batches_end; /* ...and these, during one mailbox_post. */
+    struct api_loop *next_staged;
 };
 
 /* Registers the inbox with the mailbox. It aborts if no file descriptor is left, so call it only at
@@ -30,7 +31,7 @@ void inbox_close(struct api_loop *loop);
 struct inbox {
     struct call *calls;           /* calls with their responses, in order */
     struct notice *barriers;      /* requests for barriers, which go back through mailbox_notify */
-    struct stream_batch *parcels; /* in order; they must be handled after the calls */
+    struct stream_batch *batches; /* in order; they must be handled after the calls */
 };
 struct inbox inbox_take(struct api_loop *loop);
 /* Makes event_fd readable. Any thread may call this. */

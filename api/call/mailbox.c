@@ -252,9 +252,9 @@ void inbox_open(struct api_loop *loop, struct mailbox *mailbox)
     CHECK(pthread_mutex_init(&loop->mutex, NULL) == 0);
     loop->calls_end = &loop->calls;
     loop->barriers_end = &loop->barriers;
-    loop->batch_end = &loop->batch;
-    loop->parcels_end = &loop->parcels;
-    loop->parcel_batch_end = &loop->parcel_batch;
+    loop->staged_calls_end = &loop->staged_calls;
+    loop->batches_end = &loop->batches;
+    loop->staged_batches_end = &loop->staged_batches;
     pthread_mutex_lock(&mailbox->mutex);
     CHECK(mailbox->loop_count < LOOPS_MAX);
     mailbox->loops[mailbox->loop_count++] = loop;
@@ -271,7 +271,7 @@ void inbox_close(struct api_loop *loop)
     pthread_mutex_unlock(&mailbox->mutex);
     free_calls(loop->calls);
     free_notices(loop->barriers);
-    free_parcels(loop->parcels);
+    free_parcels(loop->batches);
     close(loop->event_fd);
     pthread_mutex_destroy(&loop->mutex);
 }
@@ -290,11 +290,11 @@ void inbox_wake(struct api_loop *loop)
 static void deliver_batch(struct api_loop *loop)
 {
     pthread_mutex_lock(&loop->mutex);
-    *loop->calls_end = loop->batch;
-    loop->calls_end = loop->batch_end;
+    *loop->calls_end = loop->staged_calls;
+    loop->calls_end = loop->staged_calls_end;
     unlock_and_wake_loop(loop);
-    loop->batch = NULL;
-    loop->batch_end = &loop->batch;
+    loop->staged_calls = NULL;
+    loop->staged_calls_end = &loop->staged_calls;
 }
 
 void mailbox_deliver(struct call *calls)
@@ -303,25 +303,25 @@ void mailbox_deliver(struct call *calls)
     for (struct call *call = calls, *next; call; call = next) {
         next = call->next;
         struct api_loop *loop = call->home;
-        if (!loop->batch) {
-            loop->next_batch = touched;
+        if (!loop->staged_calls) {
+            loop->next_staged = touched;
             touched = loop;
         }
         call->next = NULL;
-        *loop->batch_end = call;
-        loop->batch_end = &call->next;
+        *loop->staged_calls_end = call;
+        loop->staged_calls_end = &call->next;
     }
-    for (; touched; touched = touched->next_batch) deliver_batch(touched);
+    for (; touched; touched = touched->next_staged) deliver_batch(touched);
 }
 
 static void post_batch(struct api_loop *loop)
 {
     pthread_mutex_lock(&loop->mutex);
-    *loop->parcels_end = loop->parcel_batch;
-    loop->parcels_end = loop->parcel_batch_end;
+    *loop->batches_end = loop->staged_batches;
+    loop->batches_end = loop->staged_batches_end;
     unlock_and_wake_loop(loop);
-    loop->parcel_batch = NULL;
-    loop->parcel_batch_end = &loop->parcel_batch;
+    loop->staged_batches = NULL;
+    loop->staged_batches_end = &loop->staged_batches;
 }
 
 void mailbox_post(struct stream_batch *parcels)
@@ -330,15 +330,15 @@ void mailbox_post(struct stream_batch *parcels)
     for (struct stream_batch *parcel = parcels, *next; parcel; parcel = next) {
         next = parcel->next;
         struct api_loop *loop = parcel->home;
-        if (!loop->parcel_batch) {
-            loop->next_batch = touched;
+        if (!loop->staged_batches) {
+            loop->next_staged = touched;
             touched = loop;
         }
         parcel->next = NULL;
-        *loop->parcel_batch_end = parcel;
-        loop->parcel_batch_end = &parcel->next;
+        *loop->staged_batches_end = parcel;
+        loop->staged_batches_end = &parcel->next;
     }
-    for (; touched; touched = touched->next_batch) post_batch(touched);
+    for (; touched; touched = touched->next_staged) post_batch(touched);
 }
 
 void mailbox_ask_barrier(struct mailbox *mailbox, uint64_t number)
@@ -368,13 +368,13 @@ size_t mailbox_barrier_count(const struct mailbox *mailbox)
 struct inbox inbox_take(struct api_loop *loop)
 {
     pthread_mutex_lock(&loop->mutex);
-    struct inbox inbox = {loop->calls, loop->barriers, loop->parcels};
+    struct inbox inbox = {loop->calls, loop->barriers, loop->batches};
     loop->calls = NULL;
     loop->calls_end = &loop->calls;
     loop->barriers = NULL;
     loop->barriers_end = &loop->barriers;
-    loop->parcels = NULL;
-    loop->parcels_end = &loop->parcels;
+    loop->batches = NULL;
+    loop->batches_end = &loop->batches;
     read_event(&loop->woken, loop->event_fd);
     pthread_mutex_unlock(&loop->mutex);
     return inbox;

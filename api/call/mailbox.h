@@ -152,7 +152,7 @@ int mailbox_descriptor(const struct mailbox *mailbox);
  * once. */
 void mailbox_deliver(struct call *calls);
 /* Passes stream batches to their API threads, in order. A stream's call must have been delivered before. */
-void mailbox_post(struct stream_batch *parcels);
+void mailbox_post(struct stream_batch *batches);
 /* Asks every API thread for a NOTICE_BARRIER with this number. A thread sends it after it has read all of
  * its readable sockets, starting after this request. */
 void mailbox_ask_barrier(struct mailbox *mailbox, uint64_t number);

@@ -78,13 +78,13 @@ static bool is_idle(const struct client *client)
     return !client->connections && !client->waiting;
 }
 
-static void delist(struct client *client)
+static void remove_idle(struct client *client)
 {
     client->newer->older = client->older;
     client->older->newer = client->newer;
 }
 
-static void enlist(struct quota *quota, struct client *client)
+static void add_idle(struct quota *quota, struct client *client)
 {
     client->newer = &quota->idle;
     client->older = quota->idle.older;
@@ -95,27 +95,27 @@ static struct client *find(struct quota *quota, uint64_t key)
 {
     struct client *client = map_get(&quota->clients, key), *oldest = quota->idle.newer;
     if (client) {
-        if (is_idle(client)) delist(client);
+        if (is_idle(client)) remove_idle(client);
     } else {
         if (quota->clients.count >= QUOTA_CLIENTS_MAX && oldest != &quota->idle) {
-            delist(oldest);
+            remove_idle(oldest);
             free(map_remove(&quota->clients, oldest->key));
         }
         client = memory_new(sizeof *client);
         client->key = key;
         map_put(&quota->clients, key, client);
     }
-    if (is_idle(client)) enlist(quota, client);
+    if (is_idle(client)) add_idle(quota, client);
     return client;
 }
 
 /* --- buckets --- */
 
 /* Returns the time until the bucket has a token, or 0 if it has one now. */
-static uint64_t one_more_ns(uint64_t full_ns, uint64_t rate, uint64_t now_ns)
+static uint64_t next_token_ns(uint64_t full_ns, uint64_t rate, uint64_t now_ns)
 {
     uint64_t missing_ns = (full_ns > now_ns ? full_ns - now_ns : 0) + SECOND_NS / rate;
-    return missing_ns > QUOTA_SAVED_S * SECOND_NS ? missing_ns - QUOTA_SAVED_S * SECOND_NS : 0;
+    return missing_ns > QUOTA_BURST_S * SECOND_NS ? missing_ns - QUOTA_BURST_S * SECOND_NS : 0;
 }
 
 static void take(uint64_t *full_ns, uint64_t count, uint64_t rate, uint64_t now_ns)
@@ -128,22 +128,23 @@ static struct quota_answer refusal(enum quota_kind kind, uint64_t limit, uint64_
     return (struct quota_answer){kind, limit, (after_ns + SECOND_NS - 1) / SECOND_NS};
 }
 
-static struct quota_answer ask(struct client *client, const struct quota_limits *limits, size_t bytes,
-                               uint64_t now_ns)
+static struct quota_answer take_request(struct client *client, const struct quota_limits *limits,
+                                        size_t bytes, uint64_t now_ns)
 {
-    uint64_t requests_ns = limits->requests ? one_more_ns(client->requests_ns, limits->requests, now_ns) : 0;
-    uint64_t bytes_ns = limits->bytes ? one_more_ns(client->bytes_ns, limits->bytes, now_ns) : 0;
+    uint64_t requests_ns =
+        limits->requests ? next_token_ns(client->requests_ns, limits->requests, now_ns) : 0;
+    uint64_t bytes_ns = limits->bytes ? next_token_ns(client->bytes_ns, limits->bytes, now_ns) : 0;
     if (bytes_ns > requests_ns) return refusal(QUOTA_BYTES, limits->bytes, bytes_ns);
     if (requests_ns) return refusal(QUOTA_REQUESTS, limits->requests, requests_ns);
     if (limits->requests) take(&client->requests_ns, 1, limits->requests, now_ns);
     if (limits->bytes) take(&client->bytes_ns, bytes, limits->bytes, now_ns);
-    return (struct quota_answer){.over = QUOTA_LEFT};
+    return (struct quota_answer){.over = QUOTA_OK};
 }
 
 struct quota_answer quota_request(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns)
 {
     pthread_mutex_lock(&quota->mutex);
-    struct quota_answer answer = ask(find(quota, client), &quota->limits, bytes, now_ns);
+    struct quota_answer answer = take_request(find(quota, client), &quota->limits, bytes, now_ns);
     pthread_mutex_unlock(&quota->mutex);
     return answer;
 }
@@ -160,47 +161,47 @@ bool quota_refusal(struct quota *quota, uint64_t address, unsigned count, uint64
     pthread_mutex_lock(&quota->mutex);
     struct client *client = find(quota, address);
     client->refused++;
-    bool many = one_more_ns(client->refusals_ns, QUOTA_REFUSALS, now_ns) > 0;
-    if (!many) take(&client->refusals_ns, count, QUOTA_REFUSALS, now_ns);
+    bool exceeded = next_token_ns(client->refusals_ns, QUOTA_REFUSALS, now_ns) > 0;
+    if (!exceeded) take(&client->refusals_ns, count, QUOTA_REFUSALS, now_ns);
     pthread_mutex_unlock(&quota->mutex);
-    return many;
+    return exceeded;
 }
 
 /* --- connections and waiting requests --- */
 
-static uint64_t *open_ones(struct client *client, enum quota_kind kind)
+static uint64_t *open_count(struct client *client, enum quota_kind kind)
 {
     return kind == QUOTA_WAITING ? &client->waiting : &client->connections;
 }
 
 struct quota_answer quota_open(struct quota *quota, uint64_t key, enum quota_kind kind)
 {
-    struct quota_answer answer = {.over = QUOTA_LEFT};
+    struct quota_answer answer = {.over = QUOTA_OK};
     pthread_mutex_lock(&quota->mutex);
     struct client *client = find(quota, key);
     uint64_t limit = kind == QUOTA_WAITING ? quota->limits.waiting : quota->limits.connections;
-    uint64_t *count = open_ones(client, kind);
+    uint64_t *count = open_count(client, kind);
     if (limit && *count >= limit) {
         answer = refusal(kind, limit, SECOND_NS); /* The time until a slot is free is unknown. */
     } else {
-        if (is_idle(client)) delist(client);
+        if (is_idle(client)) remove_idle(client);
         ++*count;
     }
     pthread_mutex_unlock(&quota->mutex);
     return answer;
 }
 
-void quota_leave(struct quota *quota, uint64_t key, enum quota_kind kind)
+void quota_release(struct quota *quota, uint64_t key, enum quota_kind kind)
 {
     pthread_mutex_lock(&quota->mutex);
     struct client *client = map_get(&quota->clients, key);
-    CHECK(client && *open_ones(client, kind));
-    --*open_ones(client, kind);
-    if (is_idle(client)) enlist(quota, client);
+    CHECK(client && *open_count(client, kind));
+    --*open_count(client, kind);
+    if (is_idle(client)) add_idle(quota, client);
     pthread_mutex_unlock(&quota->mutex);
 }
 
-uint64_t quota_worst(struct quota *quota)
+uint64_t quota_most_rejected(struct quota *quota)
 {
     uint64_t worst = 0, most = 0;
     pthread_mutex_lock(&quota->mutex);

@@ -12,7 +12,7 @@
 #include <stdbool.h>
 
 enum {
-    QUOTA_SAVED_S = 2, /* A client that was idle may use this many seconds of its rate in one burst. */
+    QUOTA_BURST_S = 2, /* A client that was idle may use this many seconds of its rate in one burst. */
     QUOTA_CLIENTS_MAX = 10 * 1000,
     QUOTA_REFUSALS = 1000, /* error responses per second that an address gets without delay */
 };
@@ -34,7 +34,7 @@ void quota_set(struct quota *quota, const struct quota_limits *limits);
 /* Returns false if no limit is set, so that callers can skip the checks. */
 bool quota_is_on(const struct quota *quota);
 
-enum quota_kind { QUOTA_LEFT, QUOTA_CONNECTIONS, QUOTA_WAITING, QUOTA_REQUESTS, QUOTA_BYTES };
+enum quota_kind { QUOTA_OK, QUOTA_CONNECTIONS, QUOTA_WAITING, QUOTA_REQUESTS, QUOTA_BYTES };
 struct quota_answer {
     enum quota_kind over; /* the exceeded quota, or QUOTA_OK if the request was allowed and counted */
     uint64_t limit;
@@ -47,7 +47,7 @@ struct quota_answer quota_request(struct quota *quota, uint64_t client, size_t b
 void quota_bytes(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns);
 /* Takes a slot of the kind QUOTA_CONNECTIONS or QUOTA_WAITING, until quota_release. */
 struct quota_answer quota_open(struct quota *quota, uint64_t client, enum quota_kind kind);
-void quota_leave(struct quota *quota, uint64_t client, enum quota_kind kind);
+void quota_release(struct quota *quota, uint64_t client, enum quota_kind kind);
 
 /* Counts an error response to an address with the weight `count`. Returns true if the address exceeds
  * QUOTA_REFUSALS. */
@@ -55,6 +55,6 @@ bool quota_refusal(struct quota *quota, uint64_t address, unsigned count, uint64
 
 /* Returns the address that has got the most error responses since the previous call, or 0 if none has got
  * any. */
-uint64_t quota_worst(struct quota *quota);
+uint64_t quota_most_rejected(struct quota *quota);
 
 #endif

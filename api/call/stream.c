@@ -39,26 +39,26 @@ uint64_t chunk_bytes_alive(void)
 
 struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk, bool last)
 {
-    struct stream_batch *parcel = memory_new(sizeof *parcel);
-    parcel->home = home;
-    parcel->chunk = chunk;
-    parcel->last = last;
+    struct stream_batch *batch = memory_new(sizeof *batch);
+    batch->home = home;
+    batch->chunk = chunk;
+    batch->last = last;
     if (chunk) chunk_hold(chunk);
-    return parcel;
+    return batch;
 }
 
-void stream_batch_add(struct stream_batch *parcel, struct stream *stream)
+void stream_batch_add(struct stream_batch *batch, struct stream *stream)
 {
-    if (parcel->count == parcel->capacity) {
-        parcel->capacity = parcel->capacity ? parcel->capacity * 2 : 1;
-        parcel->streams = memory_resize(parcel->streams, parcel->capacity * sizeof(struct stream *));
+    if (batch->count == batch->capacity) {
+        batch->capacity = batch->capacity ? batch->capacity * 2 : 1;
+        batch->streams = memory_resize(batch->streams, batch->capacity * sizeof(struct stream *));
     }
-    parcel->streams[parcel->count++] = stream;
+    batch->streams[batch->count++] = stream;
 }
 
-void stream_batch_free(struct stream_batch *parcel)
+void stream_batch_free(struct stream_batch *batch)
 {
-    if (parcel->chunk) chunk_release(parcel->chunk);
-    free(parcel->streams);
-    free(parcel);
+    if (batch->chunk) chunk_release(batch->chunk);
+    free(batch->streams);
+    free(batch);
 }

@@ -20,7 +20,7 @@ struct stream_batch;
 struct chunk {
     _Atomic uint32_t references;
     uint32_t size;
-    struct stream_batch *parcel; /* for the node: the newest unposted batch with this chunk */
+    struct stream_batch *batch; /* for the node: the newest unposted batch with this chunk */
     uint8_t bytes[];
 };
 
@@ -43,7 +43,7 @@ struct stream_batch {
 
 /* The batch takes its own reference to the chunk. */
 struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk, bool last);
-void stream_batch_add(struct stream_batch *parcel, struct stream *stream);
-void stream_batch_free(struct stream_batch *parcel);
+void stream_batch_add(struct stream_batch *batch, struct stream *stream);
+void stream_batch_free(struct stream_batch *batch);
 
 #endif

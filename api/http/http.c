@@ -60,7 +60,7 @@ static void on_alarm(h2o_socket_t *socket, const char *error)
     }
     flight_expire(loop);
     file_expire(loop);
-    refuse_late(loop, loop_now_ms(loop));
+    refuse_send_delayed(loop, loop_now_ms(loop));
 }
 
 static h2o_socket_t *add_descriptor(struct loop *loop, int fd, h2o_socket_cb callback)
@@ -77,7 +77,7 @@ static h2o_socket_t *add_descriptor(struct loop *loop, int fd, h2o_socket_cb cal
  * again. This takes a system call every few seconds rather than one for each call. */
 static void set_alarm(struct loop *loop)
 {
-    const struct heap *const heaps[] = {&loop->silences, &loop->rests, &loop->late};
+    const struct heap *const heaps[] = {&loop->timeouts, &loop->backup_pauses, &loop->delayed_errors};
     uint64_t at_ms = dispatcher_deadline_ms(&loop->dispatcher);
     if (loop->accept_again_ms && loop->accept_again_ms < at_ms) at_ms = loop->accept_again_ms;
     for (size_t i = 0; i < sizeof heaps / sizeof *heaps; i++) {
@@ -100,7 +100,7 @@ static size_t passes_to_read_all(const struct loop *loop)
 
 static void pass(struct loop *loop, int32_t wait_ms)
 {
-    loop->left_bytes = 0;
+    loop->freed_bytes = 0;
     wait_ms = secure_wait_ms(loop, wait_ms);
     /* This may write a response, so it must precede the h2o loop, which completes the write. */
     bool busy = dispatcher_begin_pass(&loop->dispatcher);
@@ -143,7 +143,7 @@ static void drain(struct loop *loop)
     loop->context.shutdown_requested = 1; /* h2o's function for this would also start a timer for HTTP/2. */
     accept_stop(loop);
     dispatcher_drain(&loop->dispatcher);
-    refuse_late(loop, UINT64_MAX);
+    refuse_send_delayed(loop, UINT64_MAX);
     while (loop->connection_count && boottime_ms() < until_ms) {
         connections_shut_idle(loop);
         pass(loop, DRAIN_PASS_MS);
@@ -165,10 +165,10 @@ static void close_loop(struct loop *loop)
         h2o_evloop_destroy(loop->evloop);
         free(queue);
     }
-    heap_free(&loop->silences);
+    heap_free(&loop->timeouts);
     heap_free(&loop->handshakes);
-    heap_free(&loop->rests);
-    heap_free(&loop->late);
+    heap_free(&loop->backup_pauses);
+    heap_free(&loop->delayed_errors);
     buffer_free(&loop->scratch);
 }
 
@@ -222,7 +222,7 @@ static void free_api(struct api *api)
     free(api->loops);
     routes_free(api->routes);
     buffer_free(&api->openapi);
-    origin_check_free(api->gate);
+    origin_check_free(api->origin_check);
     admin_free(api->shared.admin);
     capacity_free(api->shared.capacity);
     buffer_free(&api->listens);
@@ -236,7 +236,7 @@ static void free_api(struct api *api)
 /* Returns how many of the wanted connections the file limit allows, after raising that limit as far as
  * needed and permitted. Some descriptors are reserved for spare connections and other files, because the
  * loop would spin if accept() found none. */
-static size_t possible_connections(size_t wanted)
+static size_t allowed_connections(size_t wanted)
 {
     enum { RESERVED = 64 + HTTP_SPARES_MAX };
     struct rlimit limit;
@@ -284,7 +284,7 @@ static struct api *make_api(const struct api_settings *settings)
     api->shared.mailbox = settings->mailbox;
     api->node = h2o_strdup(NULL, settings->node, SIZE_MAX).base;
     api->node_size = strlen(api->node);
-    api->gate = origin_check_new(settings->listen, settings->node, settings->hosts);
+    api->origin_check = origin_check_new(settings->listen, settings->node, settings->hosts);
     api->shared.admin = admin_new();
     admin_set(api->shared.admin, settings->admin);
     if (admin_ids(api->shared.admin).size) notify_admins(api);
@@ -295,7 +295,7 @@ static struct api *make_api(const struct api_settings *settings)
     api->shared.streams_max = settings->streams_max;
     api->loops = memory_new(api->loop_count * sizeof *api->loops);
     api->metrics = memory_new(api->loop_count * sizeof *api->metrics);
-    size_t wanted = settings->connections_max, possible = possible_connections(wanted + wanted / 8);
+    size_t wanted = settings->connections_max, possible = allowed_connections(wanted + wanted / 8);
     size_t bytes_max = settings->bytes_max ? settings->bytes_max : HTTP_BYTES_MAX;
     api->connections_max = possible < wanted ? possible : wanted;
     api->address_max = settings->address_max;
@@ -368,7 +368,7 @@ uint64_t api_refused(const struct api *api, enum metrics_refusal refusal)
 
 const char *api_worst_client(struct api *api, char text[CAPACITY_ADDRESS_TEXT])
 {
-    uint64_t client = quota_worst(api->shared.quota);
+    uint64_t client = quota_most_rejected(api->shared.quota);
     return client ? capacity_address_text(client, text) : "none";
 }
 
@@ -395,7 +395,7 @@ struct api_tls_trouble api_tls_trouble(struct api *api)
 
 void api_tick(struct api *api)
 {
-    if (capacity_is_quiet_again(api->shared.capacity)) malloc_trim(0);
+    if (capacity_should_trim(api->shared.capacity)) malloc_trim(0);
 }
 
 void api_stop(struct api *api, uint64_t limit_ms)
@@ -409,7 +409,7 @@ void api_stop(struct api *api, uint64_t limit_ms)
         left += api->loops[i].connection_count;
     }
     pthread_barrier_destroy(&api->started);
-    listen_forget(api);
+    listen_remove_files(api);
     if (left) return; /* h2o still has pointers into `api`. */
     h2o_config_dispose(&api->config);
     free_api(api);

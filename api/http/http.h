@@ -73,12 +73,12 @@ struct loop {
     size_t connection_count;   /* including the spares */
     struct connection *spares; /* newest first */
     size_t spare_count, spares_max;
-    h2o_socket_cb read;        /* h2o's read callback, which http_flight.c wraps */
-    struct connection *served; /* the connection that h2o is handling; NULL once h2o has closed it */
-    struct heap silences;      /* the read, write and linger timeouts of the connections */
-    struct heap rests;         /* backups that pause before their next piece */
-    struct heap late;          /* delayed error responses */
-    size_t left_bytes;         /* bytes of aborted large requests that were freed in this pass */
+    h2o_socket_cb read;         /* h2o's read callback, which http_flight.c wraps */
+    struct connection *served;  /* the connection that h2o is handling; NULL once h2o has closed it */
+    struct heap timeouts;       /* the read, write and linger timeouts of the connections */
+    struct heap backup_pauses;  /* backups that pause before their next piece */
+    struct heap delayed_errors; /* delayed error responses */
+    size_t freed_bytes;         /* bytes of aborted large requests that were freed in this pass */
 
     struct heap handshakes;       /* TLS handshakes that are ready for their next step */
     uint64_t handshakes_ns;       /* No handshake step runs before this time... */
@@ -115,20 +115,20 @@ struct connection {
     h2o_socket_t *socket;
     struct secure *secure; /* NULL without TLS */
     struct connection *next, **place;
-    enum metrics_refusal why;    /* the limit that makes this a spare connection, or REFUSED_NOT */
-    bool in_flight;              /* The request has a call with the node or an open stream. */
-    bool local;                  /* The client connected over a Unix socket. */
-    bool astray;                 /* The client speaks plain HTTP on a TLS port. */
-    bool leaving;                /* The read side was shut down so that h2o closes the connection. */
-    bool sends;                  /* The request was rejected while the client was still sending it. */
-    bool splits;                 /* The client sends the head and the body in separate segments. */
-    bool begun;                  /* Part of the next request has arrived. */
-    size_t bytes;                /* bytes of the request and response that count as in flight */
-    h2o_socket_cb write;         /* h2o's write callback, which http_flight.c wraps */
-    uint64_t since_ms, until_ms; /* the start and the end of the current timeout */
-    struct timer silence;        /* fires at until_ms or earlier */
-    struct framing framing;      /* It may be several requests ahead of h2o, if the client pipelines them. */
-    uint64_t requests;           /* The number of requests that h2o has passed to us. */
+    enum metrics_refusal over_limit; /* the limit that makes this a spare connection, or REFUSED_NOT */
+    bool in_flight;                  /* The request has a call with the node or an open stream. */
+    bool local;                      /* The client connected over a Unix socket. */
+    bool plaintext_on_tls;           /* The client speaks plain HTTP on a TLS port. */
+    bool closing;                    /* The read side was shut down so that h2o closes the connection. */
+    bool still_sending;              /* The request was rejected while the client was still sending it. */
+    bool splits_segments;            /* The client sends the head and the body in separate segments. */
+    bool begun;                      /* Part of the next request has arrived. */
+    size_t bytes;                    /* bytes of the request and response that count as in flight */
+    h2o_socket_cb write;             /* h2o's write callback, which http_flight.c wraps */
+    uint64_t since_ms, until_ms;     /* the start and the end of the current timeout */
+    struct timer timeout;            /* fires at until_ms or earlier */
+    struct framing framing; /* It may be several requests ahead of h2o, if the client pipelines them. */
+    uint64_t requests;      /* The number of requests that h2o has passed to us. */
 };
 
 /* The file of a Unix socket. It is removed at shutdown unless another process has replaced it. */
@@ -149,7 +149,7 @@ struct api {
     size_t file_count;
     char *node;
     size_t node_size;
-    struct origin_check *gate;
+    struct origin_check *origin_check;
     struct routes *routes;
     struct buffer openapi;
     struct pages pages;
@@ -192,7 +192,7 @@ const struct node_view *loop_view(struct loop *loop);
 
 bool listen_all(struct api *api, const struct api_settings *settings, char *error, size_t error_size);
 /* Removes the files of the Unix sockets. */
-void listen_forget(struct api *api);
+void listen_remove_files(struct api *api);
 
 /* --- http_secure.c --- */
 
@@ -200,7 +200,7 @@ void listen_forget(struct api *api);
 void secure_open(struct connection *connection);
 void secure_close(struct connection *connection);
 /* Closes the connection and returns true if its handshake is unfinished. */
-bool secure_give_up(const struct connection *connection);
+bool secure_abort_handshake(const struct connection *connection);
 /* Runs at most one handshake step. */
 void secure_proceed(struct loop *loop);
 /* Shortens the poll timeout while handshakes are ready. */
@@ -209,13 +209,13 @@ int32_t secure_wait_ms(const struct loop *loop, int32_t wait_ms);
 ssize_t secure_read(const struct connection *connection, void *space, size_t size);
 bool secure_has_more(const struct connection *connection);
 /* Returns true if OpenSSL has buffered part of a record. */
-bool secure_is_amid(const struct connection *connection);
+bool secure_has_partial_record(const struct connection *connection);
 /* Returns true if the client's next record is an alert, such as close_notify. */
-bool secure_is_over(const struct connection *connection);
+bool secure_peek_alert(const struct connection *connection);
 /* Writes directly to the socket. h2o must have no write in flight. */
-void secure_say(const struct connection *connection, const char *text, size_t size);
+void secure_write(const struct connection *connection, const char *text, size_t size);
 /* Makes the next close skip close_notify, which would take another pass. */
-void secure_part(const struct connection *connection);
+void secure_skip_close_notify(const struct connection *connection);
 /* Returns the name in the client's verified certificate, or NULL. It lives as long as the connection. */
 const char *connection_certificate(const struct connection *connection);
 
@@ -253,11 +253,11 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
 /* Rejects a request that has not reached the node, and counts it in that row of the metrics. */
 void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem *problem);
 /* Rejects a request on a spare connection and closes the connection. */
-void refuse_for_room(struct loop *loop, h2o_req_t *req, enum metrics_refusal why);
+void refuse_over_limit(struct loop *loop, h2o_req_t *req, enum metrics_refusal why);
 /* Sends an error response. It is delayed by a second if the client's address gets too many. */
 void send_refusal(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body);
 /* Sends the delayed error responses that are due. */
-void refuse_late(struct loop *loop, uint64_t now_ms);
+void refuse_send_delayed(struct loop *loop, uint64_t now_ms);
 
 /* --- http_inflight.c --- */
 
@@ -284,7 +284,7 @@ void file_send(struct loop *loop, h2o_req_t *req, struct call *call);
 /* Sends the next piece of each backup whose pause has ended. */
 void file_expire(struct loop *loop);
 /* Finds out whether a client that waits for a backup has disconnected or only closed its sending side. */
-void file_ask_whether_there(struct request *request);
+void file_probe_client(struct request *request);
 
 /* --- http_flight.c --- */
 
@@ -310,7 +310,7 @@ bool flight_is_idle(const struct connection *connection);
 void flight_expire(struct loop *loop);
 /* Closes the connection that has been idle longest, if that is at least HTTP_REQUEST_MS. An `address` other
  * than 0 restricts the choice to that address. */
-void flight_make_room(struct loop *loop, uint64_t address);
+void flight_evict_idle(struct loop *loop, uint64_t address);
 
 /* --- http_send.c --- */
 

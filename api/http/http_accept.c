@@ -59,9 +59,9 @@ static enum metrics_refusal look_for_room(const struct connection *connection)
 bool connection_has_room(struct connection *connection)
 {
     struct loop *loop = connection->loop;
-    if (connection->why == REFUSED_NOT) return true;
-    connection->why = look_for_room(connection);
-    if (connection->why != REFUSED_NOT) return false;
+    if (connection->over_limit == REFUSED_NOT) return true;
+    connection->over_limit = look_for_room(connection);
+    if (connection->over_limit != REFUSED_NOT) return false;
     delist(connection);
     enlist(connection, &loop->connections);
     loop->spare_count--;
@@ -71,7 +71,7 @@ bool connection_has_room(struct connection *connection)
 
 void connection_shut(struct connection *connection)
 {
-    connection->leaving = true;
+    connection->closing = true;
     shutdown(h2o_socket_get_fd(connection->socket), SHUT_RD);
 }
 
@@ -80,20 +80,20 @@ static void make_way(struct loop *loop)
 {
     struct connection *oldest = NULL;
     for (struct connection *connection = loop->spares; connection; connection = connection->next)
-        if (!connection->in_flight && !connection->leaving) oldest = connection;
+        if (!connection->in_flight && !connection->closing) oldest = connection;
     if (oldest) connection_shut(oldest);
 }
 
 static void take_in(struct connection *connection)
 {
     struct loop *loop = connection->loop;
-    connection->why = look_for_room(connection);
-    if (connection->why != REFUSED_NOT) {
-        flight_make_room(loop, connection->why == REFUSED_ADDRESS ? connection->client.address : 0);
-        connection->why = look_for_room(connection);
+    connection->over_limit = look_for_room(connection);
+    if (connection->over_limit != REFUSED_NOT) {
+        flight_evict_idle(loop, connection->over_limit == REFUSED_ADDRESS ? connection->client.address : 0);
+        connection->over_limit = look_for_room(connection);
     }
     loop->connection_count++;
-    if (connection->why == REFUSED_NOT) {
+    if (connection->over_limit == REFUSED_NOT) {
         enlist(connection, &loop->connections);
         return;
     }
@@ -112,7 +112,7 @@ static void on_close(void *arg)
     delist(connection);
     client_connection_close(&connection->client);
     loop->connection_count--;
-    if (connection->why == REFUSED_NOT)
+    if (connection->over_limit == REFUSED_NOT)
         capacity_remove_connection(loop->api->shared.capacity, connection->client.address);
     else
         loop->spare_count--;
@@ -200,7 +200,7 @@ static void shut_idle(struct connection *connection)
 {
     for (struct connection *next; connection; connection = next) {
         next = connection->next;
-        if (!secure_give_up(connection) && !connection->leaving && flight_is_idle(connection))
+        if (!secure_abort_handshake(connection) && !connection->closing && flight_is_idle(connection))
             connection_shut(connection);
     }
 }

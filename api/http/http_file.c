@@ -13,8 +13,8 @@
 
 enum {
     PIECE_BYTES = 128 * 1024,
-    REST_MS = 2,
-    RESTS = 8,                 /* pieces that are delayed after the node has applied an entry */
+    PAUSE_MS = 2,
+    PAUSES = 8,                /* pieces that are delayed after the node has applied an entry */
     READER_MS = 5 * 60 * 1000, /* This replaces HTTP_READER_MS, because the client may feed a slow pipe. */
 };
 
@@ -26,23 +26,23 @@ struct file_body {
     uint64_t at, size;
     char *piece;
     uint64_t applied; /* the node's applied index when the last piece was due */
-    unsigned rests;   /* how many more pieces are preceded by a pause */
+    unsigned pauses;  /* how many more pieces are preceded by a pause */
     h2o_req_t *req;
-    struct timer rest;
+    struct timer pause;
 };
 
 /* A client that has closed only its sending side may still want its backup. A client that has disconnected
  * replies to any data with a reset, which hangs up the socket. */
-void file_ask_whether_there(struct request *request)
+void file_probe_client(struct request *request)
 {
     static const char interim[] = "HTTP/1.1 100 Continue\r\n\r\n";
     struct epoll_event event = {.events = EPOLLONESHOT, .data.ptr = request};
-    int fd = h2o_socket_get_fd(request->connection->socket), on_its_way = 0;
-    ioctl(fd, SIOCOUTQ, &on_its_way); /* Unacknowledged bytes of an earlier response are a probe too. */
-    bool asks = !on_its_way && request->req->version >= GATE_VERSION_1_1;
-    if (asks && request->connection->secure)
-        secure_say(request->connection, interim, sizeof interim - 1);
-    else if (asks)
+    int fd = h2o_socket_get_fd(request->connection->socket), unacknowledged = 0;
+    ioctl(fd, SIOCOUTQ, &unacknowledged); /* Unacknowledged bytes of an earlier response are a probe too. */
+    bool probes = !unacknowledged && request->req->version >= HEAD_VERSION_1_1;
+    if (probes && request->connection->secure)
+        secure_write(request->connection, interim, sizeof interim - 1);
+    else if (probes)
         send(fd, interim, sizeof interim - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
     epoll_ctl(request->connection->loop->hangup_epoll, EPOLL_CTL_MOD, fd, &event);
 }
@@ -50,12 +50,12 @@ void file_ask_whether_there(struct request *request)
 static void close_file(void *arg)
 {
     struct file_body *body = arg;
-    heap_remove(&body->loop->rests, &body->rest);
+    heap_remove(&body->loop->backup_pauses, &body->pause);
     close(body->file);
 }
 
 /* The client knows the Content-Length, so it can tell that the backup is incomplete. */
-static void break_off(h2o_req_t *req)
+static void abort_response(h2o_req_t *req)
 {
     shutdown(h2o_socket_get_fd(connection_of(req)->socket), SHUT_RDWR);
     req->http1_is_persistent = 0;
@@ -70,7 +70,7 @@ static void send_piece(struct file_body *body)
     do got = pread(body->file, body->piece, left < PIECE_BYTES ? left : PIECE_BYTES, (off_t)body->at);
     while (got < 0 && errno == EINTR);
     if (got <= 0) {
-        break_off(req);
+        abort_response(req);
         return;
     }
     h2o_iovec_t piece = h2o_iovec_init(body->piece, (size_t)got);
@@ -83,9 +83,9 @@ static void send_piece(struct file_body *body)
 void file_expire(struct loop *loop)
 {
     uint64_t now_ms = loop_now_ms(loop);
-    for (struct timer *first; (first = heap_first(&loop->rests)) && first->at_ms <= now_ms;) {
-        heap_remove(&loop->rests, first);
-        send_piece(CONTAINER_OF(first, struct file_body, rest));
+    for (struct timer *first; (first = heap_first(&loop->backup_pauses)) && first->at_ms <= now_ms;) {
+        heap_remove(&loop->backup_pauses, first);
+        send_piece(CONTAINER_OF(first, struct file_body, pause));
     }
 }
 
@@ -96,19 +96,19 @@ static void send_next(h2o_generator_t *generator, h2o_req_t *req)
     struct file_body *body = (struct file_body *)generator;
     uint64_t applied = loop_view(body->loop)->applied;
     (void)req;
-    if (applied != body->applied) body->rests = RESTS;
+    if (applied != body->applied) body->pauses = PAUSES;
     body->applied = applied;
-    if (!body->rests) {
+    if (!body->pauses) {
         send_piece(body);
         return;
     }
-    body->rests--;
-    heap_set(&body->loop->rests, &body->rest, loop_now_ms(body->loop) + REST_MS);
+    body->pauses--;
+    heap_set(&body->loop->backup_pauses, &body->pause, loop_now_ms(body->loop) + PAUSE_MS);
 }
 
 /* The connection is closed after the backup, so that the long timeout also covers the bytes that are still
  * in the kernel, and applies to no other request. */
-static void be_patient(h2o_req_t *req)
+static void extend_read_timeout(h2o_req_t *req)
 {
     int fd = h2o_socket_get_fd(connection_of(req)->socket);
     setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){READER_MS}, sizeof(unsigned));
@@ -130,7 +130,7 @@ void file_send(struct loop *loop, h2o_req_t *req, struct call *call)
                                .piece = h2o_mem_alloc_pool(&req->pool, PIECE_BYTES)};
     call->file_size = 0; /* The request owns the descriptor now. */
     bool head_only = h2o_memis(req->input.method.base, req->input.method.len, H2O_STRLIT("HEAD"));
-    if (!head_only) be_patient(req);
+    if (!head_only) extend_read_timeout(req);
     send_head(loop, req, &reply, body->size, &body->generator);
     if (head_only)
         flight_send(connection_of(req), req, NULL, 0, H2O_SEND_STATE_FINAL);

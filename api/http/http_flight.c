@@ -19,7 +19,7 @@
 
 enum { EMPTY_LINE = 2 /* Some clients send an extra CRLF after a body. */ };
 
-static void count(struct connection *connection, size_t bytes)
+static void set_bytes_in_flight(struct connection *connection, size_t bytes)
 {
     struct loop *loop = connection->loop;
     if (bytes <= CAPACITY_SMALL_BYTES) bytes = 0;
@@ -37,17 +37,17 @@ void flight_begin(struct connection *connection)
     connection->begun = false;
     connection->requests++;
     connection->loop->served_others = true;
-    count(connection, connection->socket->input->size);
+    set_bytes_in_flight(connection, connection->socket->input->size);
 }
 
 void flight_add(struct connection *connection, size_t bytes)
 {
-    if (bytes > CAPACITY_SMALL_BYTES) count(connection, connection->bytes + bytes);
+    if (bytes > CAPACITY_SMALL_BYTES) set_bytes_in_flight(connection, connection->bytes + bytes);
 }
 
 /* Returns the total size of a request, as far as its head announces it. h2o has parsed the head and
  * converted the header names to lower case. */
-static size_t announced(const h2o_buffer_t *input)
+static size_t announced_size(const h2o_buffer_t *input)
 {
     struct slice rest = slice_of(input->bytes, input->size), line;
     size_t length = 0;
@@ -72,14 +72,14 @@ static void end_lingering(struct connection *connection)
 }
 
 /* MSG_TRUNC discards TCP data without a buffer, but a Unix socket has to be read. */
-static void on_rest(h2o_socket_t *socket, const char *error)
+static void on_linger_read(h2o_socket_t *socket, const char *error)
 {
     enum { PER_PASS = 4 * 1024 * 1024 };
     const struct connection *connection = socket->on_close.data;
-    char room[64 * 1024];
+    char discarded[64 * 1024];
     (void)error;
     ssize_t got = connection->local
-                      ? recv(h2o_socket_get_fd(socket), room, sizeof room, MSG_DONTWAIT)
+                      ? recv(h2o_socket_get_fd(socket), discarded, sizeof discarded, MSG_DONTWAIT)
                       : recv(h2o_socket_get_fd(socket), NULL, PER_PASS, MSG_TRUNC | MSG_DONTWAIT);
     if (got > 0 || (got < 0 && (errno == EAGAIN || errno == EINTR))) return;
     end_lingering(socket->on_close.data);
@@ -89,16 +89,16 @@ void flight_linger(struct connection *connection, h2o_socket_cb then)
 {
     connection->write = then;
     h2o_buffer_consume(&connection->socket->input, connection->socket->input->size);
-    count(connection, 0);
+    set_bytes_in_flight(connection, 0);
     shutdown(h2o_socket_get_fd(connection->socket), SHUT_WR);
     struct loop *loop = connection->loop;
-    heap_set(&loop->silences, &connection->silence, loop_now_ms(loop) + HTTP_LINGER_MS);
-    h2o_socket_read_start(connection->socket, on_rest);
+    heap_set(&loop->timeouts, &connection->timeout, loop_now_ms(loop) + HTTP_LINGER_MS);
+    h2o_socket_read_start(connection->socket, on_linger_read);
 }
 
 /* --- the wrappers around h2o's callbacks --- */
 
-static void follow(struct connection *connection);
+static void wrap_callbacks(struct connection *connection);
 
 bool flight_is_malformed(const struct connection *connection)
 {
@@ -115,10 +115,10 @@ static void set_body_limit(const struct connection *connection)
         loop->config.max_request_entity_size = 0;
         return;
     }
-    size_t room = capacity_bytes_free(loop->api->shared.capacity) + connection->bytes;
-    loop->config.max_request_entity_size = room > HTTP_ENTITY_MAX        ? HTTP_ENTITY_MAX
-                                           : room > CAPACITY_SMALL_BYTES ? room
-                                                                         : CAPACITY_SMALL_BYTES;
+    size_t free_bytes = capacity_bytes_free(loop->api->shared.capacity) + connection->bytes;
+    loop->config.max_request_entity_size = free_bytes > HTTP_ENTITY_MAX        ? HTTP_ENTITY_MAX
+                                           : free_bytes > CAPACITY_SMALL_BYTES ? free_bytes
+                                                                               : CAPACITY_SMALL_BYTES;
 }
 
 /* After a response, h2o continues with the next request if the client has pipelined it. Otherwise h2o may
@@ -128,7 +128,7 @@ static void on_write(h2o_socket_t *socket, const char *error)
 {
     struct connection *connection = socket->on_close.data;
     struct loop *loop = connection->loop;
-    if (connection->sends && !error) {
+    if (connection->still_sending && !error) {
         flight_linger(connection, connection->write);
         return;
     }
@@ -137,19 +137,20 @@ static void on_write(h2o_socket_t *socket, const char *error)
     connection->write(socket, error);
     if (!loop->served) return;
     if (!socket->_cb.write && !socket->_cb.read) h2o_socket_read_stop(socket);
-    follow(connection);
+    wrap_callbacks(connection);
 }
 
 /* Reads from the socket in place of h2o. h2o would keep reading as long as there is data, while other
  * clients wait, and it would copy its buffer each time that it fills up. */
-static const char *fill(struct connection *connection)
+static const char *read_input(struct connection *connection)
 {
-    enum { AT_ONCE = 64 * 1024, LEAST = 4096 };
+    enum { READ_BYTES_MAX = 64 * 1024, READ_BYTES_MIN = 4096 };
     h2o_socket_t *socket = connection->socket;
-    size_t size = socket->input->size, wanted = connection->bytes > size ? connection->bytes - size : LEAST;
+    size_t size = socket->input->size,
+           wanted = connection->bytes > size ? connection->bytes - size : READ_BYTES_MIN;
     h2o_iovec_t space = h2o_buffer_reserve(&socket->input, wanted);
     if (!space.base) return h2o_socket_error_out_of_memory;
-    size_t most = space.len < AT_ONCE ? space.len : AT_ONCE;
+    size_t most = space.len < READ_BYTES_MAX ? space.len : READ_BYTES_MAX;
     ssize_t got = connection->secure ? secure_read(connection, space.base, most)
                                      : read(h2o_socket_get_fd(socket), space.base, most);
     if (got == 0) return h2o_socket_error_closed;
@@ -159,7 +160,7 @@ static const char *fill(struct connection *connection)
         socket->bytes_read += (size_t)got;
         socket->input->size += (size_t)got;
     }
-    return secure_has_more(connection) ? fill(connection) : NULL;
+    return secure_has_more(connection) ? read_input(connection) : NULL;
 }
 
 /* Frees the input of a client that has disconnected during a large request. Returns false if that must
@@ -167,14 +168,14 @@ static const char *fill(struct connection *connection)
  *
  * The pages are returned to the system here, because the allocator would return them all in one step and
  * block every thread. One megabyte takes 0.3 ms, so each pass frees only a limited amount. */
-static bool may_leave(const struct connection *connection)
+static bool free_aborted_input(const struct connection *connection)
 {
     enum { PER_PASS = 8 * 1024 * 1024 };
     struct loop *loop = connection->loop;
     const h2o_buffer_t *input = connection->socket->input;
     if (!connection->bytes) return true;
-    if (loop->left_bytes >= PER_PASS) return false;
-    loop->left_bytes += input->size;
+    if (loop->freed_bytes >= PER_PASS) return false;
+    loop->freed_bytes += input->size;
     size_t page = (size_t)sysconf(_SC_PAGESIZE), before = -(uintptr_t)input->bytes % page;
     if (input->size >= before + page)
         madvise(input->bytes + before, (input->size - before) / page * page, MADV_DONTNEED);
@@ -186,14 +187,14 @@ static void on_read(h2o_socket_t *socket, const char *error)
     struct connection *connection = socket->on_close.data;
     struct loop *loop = connection->loop;
     socket->bytes_read = 0;
-    error = fill(connection);
-    if (error ? !may_leave(connection) : !socket->bytes_read) return;
+    error = read_input(connection);
+    if (error ? !free_aborted_input(connection) : !socket->bytes_read) return;
     if (socket->input->size && *socket->input->bytes == HTTP_TLS_BYTE)
         metric_add(&loop->metrics->wrong_tls, 1);
     set_body_limit(connection);
     loop->served = connection;
     loop->read(socket, error);
-    if (loop->served) follow(connection);
+    if (loop->served) wrap_callbacks(connection);
 }
 
 static bool is_reading(const struct connection *connection)
@@ -203,30 +204,30 @@ static bool is_reading(const struct connection *connection)
 
 /* A timer that is set to an earlier time is left alone and set again when it fires. A request therefore
  * needs no timer update. */
-static void allow(struct connection *connection, uint64_t ms)
+static void set_timeout(struct connection *connection, uint64_t ms)
 {
     struct loop *loop = connection->loop;
     connection->since_ms = loop_now_ms(loop);
     connection->until_ms = connection->since_ms + ms;
-    if (!connection->silence.place || connection->silence.at_ms > connection->until_ms)
-        heap_set(&loop->silences, &connection->silence, connection->until_ms);
+    if (!connection->timeout.place || connection->timeout.at_ms > connection->until_ms)
+        heap_set(&loop->timeouts, &connection->timeout, connection->until_ms);
 }
 
-static void watch_time(struct connection *connection)
+static void update_read_timeout(struct connection *connection)
 {
     bool begun = connection->socket->input->size > EMPTY_LINE;
     if (!begun || !connection->begun)
-        allow(connection, begun ? HTTP_REQUEST_MS : connection->loop->api->idle_ms);
+        set_timeout(connection, begun ? HTTP_REQUEST_MS : connection->loop->api->idle_ms);
     connection->begun = begun;
 }
 
 /* The kernel disconnects a TCP client that does not read (TCP_USER_TIMEOUT), but not a client on a Unix
  * socket. */
-static void watch_writing(struct connection *connection, uint64_t now_ms)
+static void check_write_timeout(struct connection *connection, uint64_t now_ms)
 {
     if (!connection->local || !connection->socket->_cb.write) return;
     if (connection->until_ms > now_ms)
-        heap_set(&connection->loop->silences, &connection->silence, connection->until_ms);
+        heap_set(&connection->loop->timeouts, &connection->timeout, connection->until_ms);
     else
         shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
 }
@@ -234,32 +235,32 @@ static void watch_writing(struct connection *connection, uint64_t now_ms)
 void flight_expire(struct loop *loop)
 {
     uint64_t now_ms = loop_now_ms(loop);
-    for (struct timer *first; (first = heap_first(&loop->silences)) && first->at_ms <= now_ms;) {
-        struct connection *connection = CONTAINER_OF(first, struct connection, silence);
-        heap_remove(&loop->silences, first);
-        if (connection->socket->_cb.read == on_rest)
+    for (struct timer *first; (first = heap_first(&loop->timeouts)) && first->at_ms <= now_ms;) {
+        struct connection *connection = CONTAINER_OF(first, struct connection, timeout);
+        heap_remove(&loop->timeouts, first);
+        if (connection->socket->_cb.read == on_linger_read)
             end_lingering(connection);
-        else if (secure_give_up(connection))
+        else if (secure_abort_handshake(connection))
             continue;
         else if (!is_reading(connection))
-            watch_writing(connection, now_ms); /* The read timeout restarts after the response. */
+            check_write_timeout(connection, now_ms); /* The read timeout restarts after the response. */
         else if (connection->until_ms > now_ms)
-            heap_set(&loop->silences, first, connection->until_ms);
+            heap_set(&loop->timeouts, first, connection->until_ms);
         else if (connection->begun || flight_is_idle(connection))
             connection_shut(connection);
         else { /* Unread input has arrived, but it may be a TLS record that is never completed. */
             connection->begun = true;
-            allow(connection, HTTP_REQUEST_MS);
+            set_timeout(connection, HTTP_REQUEST_MS);
         }
     }
 }
 
-void flight_make_room(struct loop *loop, uint64_t address)
+void flight_evict_idle(struct loop *loop, uint64_t address)
 {
     uint64_t now_ms = loop_now_ms(loop);
     struct connection *oldest = NULL;
-    for (size_t i = 0; i < loop->silences.count; i++) {
-        struct connection *connection = CONTAINER_OF(loop->silences.timers[i], struct connection, silence);
+    for (size_t i = 0; i < loop->timeouts.count; i++) {
+        struct connection *connection = CONTAINER_OF(loop->timeouts.timers[i], struct connection, timeout);
         bool waits = is_reading(connection) && connection->since_ms + HTTP_REQUEST_MS <= now_ms;
         if (waits && (!address || connection->client.address == address) &&
             (!oldest || connection->since_ms < oldest->since_ms))
@@ -267,37 +268,38 @@ void flight_make_room(struct loop *loop, uint64_t address)
     }
     if (!oldest || !flight_is_idle(oldest)) return;
     loop->served = oldest;
-    secure_part(oldest);
+    secure_skip_close_notify(oldest);
     loop->read(oldest->socket, h2o_socket_error_closed);
 }
 
-static void forget_timers_of_h2o(struct loop *loop)
+static void cancel_h2o_timers(struct loop *loop)
 {
     h2o_linklist_t *entries = &loop->context.http1.req_timeout._entries;
     while (!h2o_linklist_is_empty(entries))
         h2o_timeout_unlink(H2O_STRUCT_FROM_MEMBER(h2o_timeout_entry_t, _link, entries->next));
 }
 
-static void follow(struct connection *connection)
+static void wrap_callbacks(struct connection *connection)
 {
-    forget_timers_of_h2o(connection->loop);
+    cancel_h2o_timers(connection->loop);
     h2o_socket_t *socket = connection->socket;
     if (socket->_cb.write && socket->_cb.write != on_write) {
         connection->write = socket->_cb.write;
         socket->_cb.write = on_write;
     }
     if (socket->_cb.read == connection->loop->read) socket->_cb.read = on_read;
-    if (connection->local && socket->_cb.write) allow(connection, HTTP_LOCAL_READER_MS);
+    if (connection->local && socket->_cb.write) set_timeout(connection, HTTP_LOCAL_READER_MS);
     if (!is_reading(connection)) return;
-    count(connection, announced(socket->input));
-    watch_time(connection);
+    set_bytes_in_flight(connection, announced_size(socket->input));
+    update_read_timeout(connection);
 }
 
 bool flight_is_idle(const struct connection *connection)
 {
     const h2o_socket_t *socket = connection->socket;
     char byte;
-    return is_reading(connection) && socket->input->size <= EMPTY_LINE && !secure_is_amid(connection) &&
+    return is_reading(connection) && socket->input->size <= EMPTY_LINE &&
+           !secure_has_partial_record(connection) &&
            recv(h2o_socket_get_fd(connection->socket), &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0;
 }
 
@@ -307,12 +309,12 @@ void flight_send(struct connection *connection, h2o_req_t *req, h2o_iovec_t *par
     struct loop *loop = connection->loop;
     loop->served = connection;
     h2o_send(req, parts, count, state);
-    if (loop->served) follow(connection);
+    if (loop->served) wrap_callbacks(connection);
 }
 
 void flight_expect(struct connection *connection)
 {
-    allow(connection, HTTP_REQUEST_MS);
+    set_timeout(connection, HTTP_REQUEST_MS);
 }
 
 void flight_open(struct connection *connection)
@@ -320,7 +322,7 @@ void flight_open(struct connection *connection)
     h2o_accept(&connection->loop->accept, connection->socket);
     connection->loop->read = connection->socket->_cb.read;
     h2o_socket_dont_read(connection->socket, 1);
-    follow(connection);
+    wrap_callbacks(connection);
     flight_expect(connection);
 }
 
@@ -328,6 +330,6 @@ void flight_close(struct connection *connection)
 {
     struct loop *loop = connection->loop;
     if (loop->served == connection) loop->served = NULL;
-    heap_remove(&loop->silences, &connection->silence);
-    count(connection, 0);
+    heap_remove(&loop->timeouts, &connection->timeout);
+    set_bytes_in_flight(connection, 0);
 }

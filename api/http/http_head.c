@@ -105,7 +105,7 @@ static void read_absolute(struct request_head *head)
     size_t end = scheme;
     if (!scheme) return;
     while (end < target.size && target.data[end] != '/' && target.data[end] != '?') end++;
-    if (head->host.data || head->version < GATE_VERSION_1_1)
+    if (head->host.data || head->version < HEAD_VERSION_1_1)
         head->host = slice_of(target.data + scheme, end - scheme);
     head->target = end < target.size ? slice_skip(target, end) : SLICE("/");
 }
@@ -124,6 +124,6 @@ struct request_head read_head(h2o_req_t *req)
     head.header_bytes = head.target.size + head.host.size;
     for (size_t i = 0; i < req->headers.size; i++) read_header(&req->pool, &req->headers.entries[i], &head);
     read_absolute(&head);
-    req->http1_is_persistent = !head.close && (head.keep || head.version >= GATE_VERSION_1_1);
+    req->http1_is_persistent = !head.close && (head.keep || head.version >= HEAD_VERSION_1_1);
     return head;
 }

@@ -82,10 +82,10 @@ static void on_readable(h2o_socket_t *socket, const char *error)
 static void handle_hangup(struct request *request, uint32_t events)
 {
     struct exchange *exchange = &request->exchange;
-    if (events == EPOLLIN && !secure_is_over(request->connection))
+    if (events == EPOLLIN && !secure_peek_alert(request->connection))
         watch_hangup(request, EPOLL_CTL_MOD);
     else if (exchange->call && exchange->operation == operation_backup && !(events & (EPOLLHUP | EPOLLERR)))
-        file_ask_whether_there(request);
+        file_probe_client(request);
     else if (call_is_long_lived(exchange))
         abandon(request);
     else

@@ -18,14 +18,14 @@ enum { SOCKET_MODE = 0660, PATH_BYTES = sizeof((struct sockaddr_un *)0)->sun_pat
 /* --- TCP --- */
 
 /* Returns the wildcard address. If the machine supports both, one IPv6 socket also accepts IPv4. */
-static const char *every_address(void)
+static const char *wildcard_address(void)
 {
     struct sockaddr_in6 any = {.sin6_family = AF_INET6};
     int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    bool six = fd >= 0 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)) == 0 &&
-               bind(fd, (const struct sockaddr *)&any, sizeof any) == 0;
+    bool dual_stack = fd >= 0 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)) == 0 &&
+                      bind(fd, (const struct sockaddr *)&any, sizeof any) == 0;
     if (fd >= 0) close(fd);
-    return six ? "::" : "0.0.0.0";
+    return dual_stack ? "::" : "0.0.0.0";
 }
 
 /* Resolves "HOST:PORT" or "[ADDRESS]:PORT". ":PORT" and "*:PORT" mean all addresses. */
@@ -46,15 +46,15 @@ static struct addrinfo *resolve(const char *listen, char *error, size_t error_si
     host[size - (brackets ? 2 : 0)] = 0;
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_PASSIVE | AI_NUMERICSERV},
                     *address = NULL;
-    int rc =
-        getaddrinfo(host[0] && strcmp(host, "*") != 0 ? host : every_address(), colon + 1, &hints, &address);
+    int rc = getaddrinfo(host[0] && strcmp(host, "*") != 0 ? host : wildcard_address(), colon + 1, &hints,
+                         &address);
     if (rc) snprintf(error, error_size, "listen address %s: %s", listen, gai_strerror(rc));
     return rc ? NULL : address;
 }
 
 /* Accepted connections inherit these options. h2o has no timeout for a client that does not read. TCP
  * keepalive detects a client whose machine or network fails while it waits, for example for a lock. */
-static void limit_silence(int fd)
+static void set_timeouts(int fd)
 {
     setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(unsigned){HTTP_READER_MS}, sizeof(unsigned));
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int));
@@ -69,7 +69,7 @@ static int listen_at(const struct sockaddr *address, socklen_t size, bool shared
     setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
     if (shared) setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof on);
     if (address->sa_family == AF_INET6) setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int));
-    limit_silence(fd);
+    set_timeouts(fd);
     if (bind(fd, address, size) == 0 && listen(fd, INT_MAX /* The kernel caps the backlog. */) == 0)
         return fd;
     int saved = errno;
@@ -109,7 +109,7 @@ static bool listen_in_loops(struct api *api, const struct addrinfo *info, bool s
 }
 
 /* /etc/hosts may list an address twice. */
-static bool came_before(const struct addrinfo *all, const struct addrinfo *info)
+static bool is_duplicate(const struct addrinfo *all, const struct addrinfo *info)
 {
     while (all != info && (all->ai_addrlen != info->ai_addrlen ||
                            memcmp(all->ai_addr, info->ai_addr, info->ai_addrlen) != 0))
@@ -125,14 +125,14 @@ static bool listen_on_port(struct api *api, const char *listen, bool secure, cha
     bool done = true;
     unsigned port = 0;
     for (const struct addrinfo *info = all; info && done; info = info->ai_next) {
-        if (came_before(all, info)) continue;
+        if (is_duplicate(all, info)) continue;
         if (api->loops[0].listener_count == HTTP_LISTENERS_MAX) break;
         done = listen_in_loops(api, info, secure, &port) || errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT;
     }
-    int why = errno;
+    int saved_errno = errno;
     freeaddrinfo(all);
     if (!done || !port) {
-        snprintf(error, error_size, "cannot listen on %s: %s", listen, strerror(why));
+        snprintf(error, error_size, "cannot listen on %s: %s", listen, strerror(saved_errno));
         return false;
     }
     if (!api->port) api->port = port;
@@ -207,7 +207,7 @@ static bool listen_on_file(struct api *api, const char *path, unsigned mode, cha
 }
 
 /* Another process may have replaced a file with its own socket, which must stay. */
-void listen_forget(struct api *api)
+void listen_remove_files(struct api *api)
 {
     for (size_t i = 0; i < api->file_count; i++) {
         const struct socket_file *mine = &api->files[i];
@@ -252,6 +252,6 @@ bool listen_all(struct api *api, const struct api_settings *settings, char *erro
     for (unsigned i = 0; i < api->loop_count; i++)
         while (api->loops[i].listener_count)
             close(api->loops[i].listeners[--api->loops[i].listener_count].fd);
-    listen_forget(api);
+    listen_remove_files(api);
     return false;
 }

@@ -6,7 +6,7 @@
  * delayed. */
 #include "api/http/http.h"
 
-enum { LATE_MS = 1000 };
+enum { DELAY_MS = 1000 };
 
 /* A delayed error response. It is stored in the pool of its request. */
 struct refusal {
@@ -22,34 +22,33 @@ struct refusal {
 static void on_dispose(void *arg)
 {
     struct refusal *refusal = arg;
-    heap_remove(&refusal->connection->loop->late, &refusal->timer);
+    heap_remove(&refusal->connection->loop->delayed_errors, &refusal->timer);
 }
 
-void refuse_late(struct loop *loop, uint64_t now_ms)
+void refuse_send_delayed(struct loop *loop, uint64_t now_ms)
 {
-    for (struct timer *first; (first = heap_first(&loop->late)) && first->at_ms <= now_ms;) {
+    for (struct timer *first; (first = heap_first(&loop->delayed_errors)) && first->at_ms <= now_ms;) {
         struct refusal *refusal = CONTAINER_OF(first, struct refusal, timer);
-        heap_remove(&loop->late, first);
+        heap_remove(&loop->delayed_errors, first);
         send_reply(loop, refusal->req, &refusal->reply, refusal->body);
     }
 }
 
-static struct slice keep(h2o_req_t *req, struct slice text)
+static struct slice copy_to_pool(h2o_req_t *req, struct slice text)
 {
     return slice_of_iovec(h2o_strdup(&req->pool, (const char *)text.data, text.size));
 }
 
-static void put_off(struct connection *connection, h2o_req_t *req, const struct reply *reply,
-                    struct slice body)
+static void delay(struct connection *connection, h2o_req_t *req, const struct reply *reply, struct slice body)
 {
     struct loop *loop = connection->loop;
     struct refusal *refusal = h2o_mem_alloc_shared(&req->pool, sizeof *refusal, on_dispose);
-    *refusal =
-        (struct refusal){.connection = connection, .req = req, .reply = *reply, .body = keep(req, body)};
-    if (reply->allow) refusal->reply.allow = (const char *)keep(req, slice_text(reply->allow)).data;
-    refusal->reply.warning = keep(req, reply->warning);
-    refusal->reply.request = keep(req, reply->request);
-    heap_set(&loop->late, &refusal->timer, loop_now_ms(loop) + LATE_MS);
+    *refusal = (struct refusal){
+        .connection = connection, .req = req, .reply = *reply, .body = copy_to_pool(req, body)};
+    if (reply->allow) refusal->reply.allow = (const char *)copy_to_pool(req, slice_text(reply->allow)).data;
+    refusal->reply.warning = copy_to_pool(req, reply->warning);
+    refusal->reply.request = copy_to_pool(req, reply->request);
+    heap_set(&loop->delayed_errors, &refusal->timer, loop_now_ms(loop) + DELAY_MS);
 }
 
 /* --- error responses --- */
@@ -57,23 +56,22 @@ static void put_off(struct connection *connection, h2o_req_t *req, const struct 
 /* A response is not delayed if other clients need the connection, or the memory of a large request, in the
  * meantime. It is delayed even after a half-close, because clients could otherwise use that to avoid the
  * delay. */
-static bool may_be_late(const struct connection *connection)
+static bool may_delay(const struct connection *connection)
 {
     const struct loop *loop = connection->loop;
-    return connection->why == REFUSED_NOT && !loop->draining &&
+    return connection->over_limit == REFUSED_NOT && !loop->draining &&
            capacity_has_bytes(loop->api->shared.capacity, HTTP_ENTITY_MAX);
 }
 
 void send_refusal(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body)
 {
     struct connection *connection = connection_of(req);
-    if (!client_connection_count_error(&connection->client, reply->status == 401) ||
-        !may_be_late(connection)) {
+    if (!client_connection_count_error(&connection->client, reply->status == 401) || !may_delay(connection)) {
         send_reply(loop, req, reply, body);
         return;
     }
     metric_add(&loop->metrics->refused[REFUSED_REFUSALS], 1);
-    put_off(connection, req, reply, body);
+    delay(connection, req, reply, body);
 }
 
 void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem *problem)
@@ -88,7 +86,7 @@ void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem 
     send_refusal(loop, req, &reply, buffer_slice(&loop->scratch));
 }
 
-void refuse_for_room(struct loop *loop, h2o_req_t *req, enum metrics_refusal why)
+void refuse_over_limit(struct loop *loop, h2o_req_t *req, enum metrics_refusal why)
 {
     bool address = why == REFUSED_ADDRESS;
     metric_add(&loop->metrics->refused[why], 1);

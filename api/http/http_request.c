@@ -14,7 +14,7 @@ static void begin_request(struct connection *connection, h2o_req_t *req)
     if (!req->entity.len) return;
     metric_add(&connection->loop->metrics->body_bytes_in, req->entity.len);
     /* If the last read returned only body bytes, the client sent the head in an earlier segment. */
-    if (connection->socket->bytes_read <= req->entity.len) connection->splits = true;
+    if (connection->socket->bytes_read <= req->entity.len) connection->splits_segments = true;
 }
 
 static struct request_info info_of(const struct request *request, const struct request_head *head,
@@ -33,7 +33,7 @@ static bool admit(struct request *request, const struct caller *caller, struct p
 {
     enum quota_kind exceeded = exchange_admit(&request->exchange, caller, request->req->entity.len, problem);
     if (exceeded == QUOTA_CONNECTIONS) request->req->http1_is_persistent = 0;
-    return exceeded == QUOTA_LEFT;
+    return exceeded == QUOTA_OK;
 }
 
 /* --- pages --- */
@@ -162,7 +162,7 @@ static void serve_operation(struct request *request, const struct request_head *
     call_identify(&request->exchange, call, &info);
     bool found = match.outcome == OUTCOME_OK, vital = found && call_is_vital(match.route->operation);
     if (!vital && !connection_has_room(request->connection)) {
-        refuse_for_room(loop, req, request->connection->why);
+        refuse_over_limit(loop, req, request->connection->over_limit);
         call_free(call);
         return;
     }
@@ -211,20 +211,20 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     size_t none = metrics_row_of_none(loop->metrics);
     struct problem problem = {0};
     begin_request(connection, req);
-    if (connection->astray && !(page && page->open)) {
+    if (connection->plaintext_on_tls && !(page && page->open)) {
         metric_add(&loop->metrics->wrong_plain, 1);
         req->http1_is_persistent = 0;
         refuse(loop, req, none,
                &(struct problem){.outcome = OUTCOME_BAD_REQUEST,
                                  .detail = SLICE("this address speaks TLS: ask it with https://")});
-    } else if (!origin_check_admits(loop->api->gate, &head, page && page->open, &problem)) {
+    } else if (!origin_check_admits(loop->api->origin_check, &head, page && page->open, &problem)) {
         /* After a malformed request it is unclear where the next one begins. */
         if (problem.outcome == OUTCOME_BAD_REQUEST) req->http1_is_persistent = 0;
         refuse(loop, req, none, &problem);
     } else if (req->entity.len > BODY_MAX) {
         refuse(loop, req, none, &(struct problem){.outcome = OUTCOME_BODY_TOO_LARGE, .limit = BODY_MAX});
     } else if (page && !page->vital && !connection_has_room(connection)) {
-        refuse_for_room(loop, req, connection->why);
+        refuse_over_limit(loop, req, connection->over_limit);
     } else if (page && !page->vital && !admit(request, NULL, &problem)) {
         refuse(loop, req, metrics_row_of_pages(loop->metrics), &problem);
     } else if (page && page->metrics && loop_view(loop)->metrics_protected) {

@@ -26,10 +26,10 @@
 
 enum {
     LEAST_SHARE = 20,      /* If all handshakes fail, they get a twentieth of the time. */
-    ALL = 1024,            /* the value of loop->failing if all handshakes fail */
-    NEWEST = 8,            /* The newest handshake has an eighth of the weight in that average. */
-    FORGET_MS = 1000,      /* This long after the last failure, handshakes get half of the time again. */
-    FORGIVE_MS = 10 * 1000 /* An address comes last for this long after a failure. */
+    FAILING_ALL = 1024,    /* the value of loop->failing if all handshakes fail */
+    FAILING_WINDOW = 8,    /* The newest handshake has an eighth of the weight in that average. */
+    THROTTLE_MS = 1000,    /* This long after the last failure, handshakes get half of the time again. */
+    PENALTY_MS = 10 * 1000 /* An address comes last for this long after a failure. */
 };
 
 struct secure {
@@ -59,7 +59,7 @@ static void write_to(struct secure *secure, BIO *target)
 
 /* h2o creates the OpenSSL connection, and its own state for encrypting, when it starts a handshake. This
  * lets it start one and then takes over. */
-static void make(struct secure *secure)
+static void create_tls(struct secure *secure)
 {
     h2o_socket_t *socket = secure->connection->socket;
     struct api *api = secure->connection->loop->api;
@@ -89,11 +89,11 @@ ssize_t secure_read(const struct connection *connection, void *space, size_t siz
     ERR_clear_error();
     write_to(secure, secure->direct);
     int got = SSL_read(secure->tls, space, size > INT32_MAX ? INT32_MAX : (int)size);
-    int why = got > 0 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, got);
+    int ssl_error = got > 0 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, got);
     write_to(secure, secure->of_h2o);
     if (got > 0) return got;
-    errno = why == SSL_ERROR_WANT_READ ? EAGAIN : EPROTO;
-    return why == SSL_ERROR_ZERO_RETURN ? 0 : -1;
+    errno = ssl_error == SSL_ERROR_WANT_READ ? EAGAIN : EPROTO;
+    return ssl_error == SSL_ERROR_ZERO_RETURN ? 0 : -1;
 }
 
 bool secure_has_more(const struct connection *connection)
@@ -101,7 +101,7 @@ bool secure_has_more(const struct connection *connection)
     return connection->secure && SSL_pending(connection->secure->tls) > 0;
 }
 
-bool secure_is_amid(const struct connection *connection)
+bool secure_has_partial_record(const struct connection *connection)
 {
     return connection->secure && SSL_has_pending(connection->secure->tls);
 }
@@ -109,18 +109,19 @@ bool secure_is_amid(const struct connection *connection)
 /* Some clients send close_notify and then wait for ours without reading anything else. TLS 1.2 shows the
  * type of a record. TLS 1.3 hides it, but no record of a request is as short as an alert. This peeks at
  * the socket, because OpenSSL would consume the record. */
-bool secure_is_over(const struct connection *connection)
+bool secure_peek_alert(const struct connection *connection)
 {
     enum { ALERT = 21, ALERT_SIZE = 2 + 1 + 16 /* the alert, its content type and the authentication tag */ };
     uint8_t head[5];
     int fd = h2o_socket_get_fd(connection->socket);
-    if (secure_is_amid(connection) || recv(fd, head, sizeof head, MSG_PEEK | MSG_DONTWAIT) != sizeof head)
+    if (secure_has_partial_record(connection) ||
+        recv(fd, head, sizeof head, MSG_PEEK | MSG_DONTWAIT) != sizeof head)
         return false;
     bool hidden = SSL_version(connection->secure->tls) == TLS1_3_VERSION;
     return hidden ? head[3] == 0 && head[4] == ALERT_SIZE : head[0] == ALERT;
 }
 
-void secure_say(const struct connection *connection, const char *text, size_t size)
+void secure_write(const struct connection *connection, const char *text, size_t size)
 {
     struct secure *secure = connection->secure;
     write_to(secure, secure->direct);
@@ -128,7 +129,7 @@ void secure_say(const struct connection *connection, const char *text, size_t si
     write_to(secure, secure->of_h2o);
 }
 
-void secure_part(const struct connection *connection)
+void secure_skip_close_notify(const struct connection *connection)
 {
     if (connection->secure && connection->secure->tls) SSL_set_quiet_shutdown(connection->secure->tls, 1);
 }
@@ -139,7 +140,7 @@ const char *connection_certificate(const struct connection *connection)
 }
 
 /* Returns true if the expensive part of the handshake, the server's reply, is done. */
-static bool is_answered(const struct secure *secure)
+static bool has_replied(const struct secure *secure)
 {
     return secure->tls && BIO_number_written(secure->direct) > 0;
 }
@@ -149,7 +150,7 @@ static bool is_answered(const struct secure *secure)
 static void close_socket(h2o_socket_t *socket, const char *error)
 {
     (void)error;
-    secure_part(socket->on_close.data);
+    secure_skip_close_notify(socket->on_close.data);
     h2o_socket_close(socket);
 }
 
@@ -165,9 +166,9 @@ void secure_close(struct connection *connection)
     connection->secure = NULL;
 }
 
-static void weigh(struct loop *loop, int failed)
+static void update_failure_rate(struct loop *loop, int failed)
 {
-    loop->failing += (failed - loop->failing) / NEWEST;
+    loop->failing += (failed - loop->failing) / FAILING_WINDOW;
 }
 
 static void note_failure(struct secure *secure)
@@ -181,8 +182,8 @@ static void note_failure(struct secure *secure)
         reason = "the client's certificate has no name";
     else if (verdict != X509_V_OK)
         reason = X509_verify_cert_error_string(verdict);
-    loop->offenders[address % HTTP_OFFENDERS] = (struct offender){address, loop_now_ms(loop) + FORGIVE_MS};
-    weigh(loop, ALL);
+    loop->offenders[address % HTTP_OFFENDERS] = (struct offender){address, loop_now_ms(loop) + PENALTY_MS};
+    update_failure_rate(loop, FAILING_ALL);
     loop->failed_ms = loop_now_ms(loop);
     metric_add(&loop->metrics->handshakes_failed, 1);
     pthread_mutex_lock(&loop->api->tls_mutex);
@@ -190,12 +191,12 @@ static void note_failure(struct secure *secure)
     pthread_mutex_unlock(&loop->api->tls_mutex);
 }
 
-bool secure_give_up(const struct connection *connection)
+bool secure_abort_handshake(const struct connection *connection)
 {
     struct secure *secure = connection->secure;
     if (!secure || secure->done) return false;
     ERR_clear_error();
-    if (is_answered(secure) && !connection->loop->draining) note_failure(secure);
+    if (has_replied(secure) && !connection->loop->draining) note_failure(secure);
     close_socket(connection->socket, NULL);
     return true;
 }
@@ -204,7 +205,7 @@ bool secure_give_up(const struct connection *connection)
  * the client has read it. */
 static void fail(struct secure *secure)
 {
-    if (!secure->connection->leaving) note_failure(secure);
+    if (!secure->connection->closing) note_failure(secure);
     ERR_clear_error();
     flight_linger(secure->connection, close_socket);
 }
@@ -221,7 +222,7 @@ static void on_ready(h2o_socket_t *socket, const char *error)
     (void)error;
     h2o_socket_read_stop(socket);
     heap_set(&loop->handshakes, &connection->secure->turn,
-             is_answered(connection->secure) ? 0
+             has_replied(connection->secure) ? 0
              : last                          ? UINT64_MAX - now_ms
                                              : now_ms);
 }
@@ -232,7 +233,7 @@ static void finish(struct secure *secure)
     secure->done = true;
     secure->name = certificate ? certificate_name(certificate) : NULL;
     write_to(secure, secure->of_h2o);
-    weigh(secure->connection->loop, 0);
+    update_failure_rate(secure->connection->loop, 0);
     metric_add(&secure->connection->loop->metrics->handshakes, 1);
     flight_open(secure->connection);
 }
@@ -240,24 +241,25 @@ static void finish(struct secure *secure)
 static void step(struct secure *secure)
 {
     h2o_socket_t *socket = secure->connection->socket;
-    if (!secure->tls) make(secure);
+    if (!secure->tls) create_tls(secure);
     ERR_clear_error();
     int fd = h2o_socket_get_fd(socket);
-    int done = SSL_accept(secure->tls), why = done == 1 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, done);
+    int done = SSL_accept(secure->tls),
+        ssl_error = done == 1 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, done);
     /* A client may hold back its next segment until the previous one is acknowledged, which would take 40
      * ms. */
     setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
     if (done == 1)
         finish(secure);
-    else if (why == SSL_ERROR_WANT_READ)
+    else if (ssl_error == SSL_ERROR_WANT_READ)
         h2o_socket_read_start(socket, on_ready);
-    else if (why == SSL_ERROR_WANT_WRITE)
+    else if (ssl_error == SSL_ERROR_WANT_WRITE)
         h2o_socket_notify_write(socket, on_ready);
     else
         fail(secure);
 }
 
-static bool others_come_first(const struct loop *loop)
+static bool is_throttled(const struct loop *loop)
 {
     uint64_t until_ns = loop->served_others ? loop->handshakes_yield_ns : loop->handshakes_ns;
     return clock_ns(CLOCK_MONOTONIC) < until_ns;
@@ -265,12 +267,12 @@ static bool others_come_first(const struct loop *loop)
 
 int32_t secure_wait_ms(const struct loop *loop, int32_t wait_ms)
 {
-    return !loop->handshakes.count ? wait_ms : others_come_first(loop) ? 1 : 0;
+    return !loop->handshakes.count ? wait_ms : is_throttled(loop) ? 1 : 0;
 }
 
 /* Returns true if the client has disconnected while its handshake was queued. A reply would waste a
  * signature. */
-static bool has_left(const struct secure *secure)
+static bool has_disconnected(const struct secure *secure)
 {
     struct pollfd end = {.fd = h2o_socket_get_fd(secure->connection->socket), .events = POLLRDHUP};
     return !secure->tls && poll(&end, 1, 0) == 1;
@@ -279,20 +281,20 @@ static bool has_left(const struct secure *secure)
 void secure_proceed(struct loop *loop)
 {
     struct timer *first = heap_first(&loop->handshakes);
-    if (!first || others_come_first(loop)) return;
+    if (!first || is_throttled(loop)) return;
     struct secure *secure = CONTAINER_OF(first, struct secure, turn);
     uint64_t from_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID);
     heap_remove(&loop->handshakes, first);
-    if (has_left(secure)) {
+    if (has_disconnected(secure)) {
         close_socket(secure->connection->socket, NULL);
         return;
     }
     loop->served_others = false;
     step(secure);
     uint64_t took_ns = clock_ns(CLOCK_THREAD_CPUTIME_ID) - from_ns;
-    uint64_t failing = loop_now_ms(loop) < loop->failed_ms + FORGET_MS ? (uint64_t)loop->failing : 0;
-    loop->handshakes_ns =
-        clock_ns(CLOCK_MONOTONIC) + took_ns * (LEAST_SHARE - 2) * failing / ALL * failing / ALL;
+    uint64_t failing = loop_now_ms(loop) < loop->failed_ms + THROTTLE_MS ? (uint64_t)loop->failing : 0;
+    loop->handshakes_ns = clock_ns(CLOCK_MONOTONIC) +
+                          took_ns * (LEAST_SHARE - 2) * failing / FAILING_ALL * failing / FAILING_ALL;
     loop->handshakes_yield_ns = loop->handshakes_ns + took_ns;
 }
 
@@ -311,7 +313,7 @@ static void on_first(h2o_socket_t *socket, const char *error)
         on_ready(socket, error);
     } else {
         secure_close(connection);
-        connection->astray = true;
+        connection->plaintext_on_tls = true;
         flight_open(connection);
     }
 }

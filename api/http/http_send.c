@@ -192,7 +192,7 @@ static void write_head(struct header_writer *writer, struct loop *loop, const st
  * first. */
 static void acknowledge_quickly(const struct connection *connection)
 {
-    if (connection->splits)
+    if (connection->splits_segments)
         setsockopt(h2o_socket_get_fd(connection->socket), IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
 }
 
@@ -238,7 +238,7 @@ void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, siz
     struct header_writer *writer = h2o_mem_alloc_pool(&req->pool, sizeof *writer);
     *writer = (struct header_writer){.req = req};
     write_head(writer, loop, reply, size);
-    if (size == SIZE_MAX && req->version < GATE_VERSION_1_1)
+    if (size == SIZE_MAX && req->version < HEAD_VERSION_1_1)
         req->http1_is_persistent = 0; /* its end is that of the body */
     h2o_start_response(req, generator);
 }
@@ -280,7 +280,7 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
     struct connection *connection = connection_of(req);
     struct loop *loop = connection->loop;
     struct problem problem = {.outcome = OUTCOME_BAD_REQUEST};
-    connection->sends = true;
+    connection->still_sending = true;
     if (flight_is_malformed(connection)) {
         problem.detail = SLICE("the chunked body is malformed: each chunk needs a hexadecimal size, and each "
                                "line must end with CRLF");

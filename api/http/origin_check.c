@@ -122,7 +122,7 @@ static bool check_host(const struct origin_check *gate, const struct request_hea
                        struct problem *problem)
 {
     struct slice name;
-    if (!head->host.data && head->version < GATE_VERSION_1_1) return true; /* no browser asks so */
+    if (!head->host.data && head->version < HEAD_VERSION_1_1) return true; /* no browser asks so */
     if (!head->host.data) {
         problem->outcome = OUTCOME_BAD_REQUEST;
         problem->detail = SLICE("the request has no Host header");
@@ -167,7 +167,7 @@ static const char *unclear_head(const struct request_head *head)
     if (head->hosts > 1) return "the request has more than one Host header";
     if (head->lengths + head->codings > 1)
         return "the request says more than once how long its body is (Content-Length, Transfer-Encoding)";
-    if (head->codings && head->version < GATE_VERSION_1_1)
+    if (head->codings && head->version < HEAD_VERSION_1_1)
         return "a body in chunks (Transfer-Encoding) needs HTTP/1.1; HTTP/1.0 has Content-Length";
     return NULL;
 }

@@ -6,7 +6,7 @@
 
 #include "api/call/condition.h"
 
-enum { GATE_HEADERS_MAX = 16 * 1024, GATE_VERSION_1_1 = 0x101 };
+enum { GATE_HEADERS_MAX = 16 * 1024, HEAD_VERSION_1_1 = 0x101 };
 
 struct request_head {
     struct slice method, target; /* `target` is the path and the query as they were sent. */
@@ -31,11 +31,11 @@ struct origin_check;
  * - any IP address, if the node listens on all addresses
  * - anything, if `hosts` contains "*" */
 struct origin_check *origin_check_new(const char *listen, const char *node, const char *hosts);
-void origin_check_free(struct origin_check *gate);
+void origin_check_free(struct origin_check *check);
 
 /* Returns false and sets `problem` if the request is rejected. For an `open` page (a health endpoint), the
  * host and the origin are not checked. */
-bool origin_check_admits(const struct origin_check *gate, const struct request_head *head, bool open,
+bool origin_check_admits(const struct origin_check *check, const struct request_head *head, bool open,
                          struct problem *problem);
 
 #endif

@@ -21,8 +21,8 @@ struct held {
     const struct operation *undo;
     const void *undo_args;
     uint64_t token;
-    uint64_t arrived_ms;    /* when the node received the request */
-    uint64_t told_until_ms; /* the end of the session that the last keepalive was based on */
+    uint64_t arrived_ms;        /* when the node received the request */
+    uint64_t reported_until_ms; /* the end of the session that the last keepalive was based on */
 };
 
 /* The call must have been granted. */

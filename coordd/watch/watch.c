@@ -16,7 +16,7 @@ struct watches *watches_new(struct pending *pending, const struct lease_clock *l
     link_open(&watches->woken);
     link_open(&watches->holders);
     link_open(&watches->over);
-    watches->parcels_end = &watches->parcels;
+    watches->batches_end = &watches->batches;
     watches->due_end = &watches->due;
     return watches;
 }
@@ -38,13 +38,13 @@ static void free_watcher(struct watches *watches, struct watcher *watcher)
 
 void watches_free(struct watches *watches)
 {
-    CHECK(watches->waiter.count == 0);
+    CHECK(watches->waiters.count == 0);
     for (size_t i = 0; i < WATCHER_STATES; i++)
         while (!link_is_empty(&watches->states[i]))
             free_watcher(watches, CONTAINER_OF(watches->states[i].next, struct watcher, of_state));
-    while (watches->parcels) {
-        struct stream_batch *parcel = watches->parcels;
-        watches->parcels = parcel->next;
+    while (watches->batches) {
+        struct stream_batch *parcel = watches->batches;
+        watches->batches = parcel->next;
         stream_batch_free(parcel);
     }
     for (struct held *held = watches_ended(watches), *next; held; held = next) {
@@ -54,7 +54,7 @@ void watches_free(struct watches *watches)
     topics_free(&watches->topics);
     map_free(&watches->readers);
     map_free(&watches->watchers);
-    map_free(&watches->waiter);
+    map_free(&watches->waiters);
     heap_free(&watches->deadlines);
     heap_free(&watches->revisions);
     arena_free(&watches->arena);
@@ -122,20 +122,20 @@ static void send_bookmark(struct watches *watches, struct watcher *watcher, uint
     }
     if (!*place) *place = watch_control("bookmark", revision, true, "", watcher->form);
     watches->bookmarked[watcher->form] = revision;
-    watcher->told = revision;
+    watcher->resume_revision = revision;
     send_chunk(watches, watcher, *place, false);
 }
 
 void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision)
 {
-    if (watcher->told < revision && watcher->unsent < WATCH_NARROW_WINDOW)
+    if (watcher->resume_revision < revision && watcher->unsent < WATCH_NARROW_WINDOW)
         send_bookmark(watches, watcher, revision);
 }
 
 static bool is_alone(const struct watches *watches)
 {
     const struct watches_view *view = &watches->view;
-    return view->unable_since_ms && view->now_ms >= view->unable_since_ms + WATCH_ALONE_MS;
+    return view->unable_since_ms && view->now_ms >= view->unable_since_ms + WATCH_NO_LEADER_MS;
 }
 
 static void end_all(struct watches *watches, const char *why)
@@ -304,18 +304,18 @@ void watches_applied(struct watches *watches, struct arena *arena, uint64_t inde
 {
     watches->view.applied = index;
     if (events && watches->topics.count) send_revision(watches, arena, events, WATCHER_LIVE, true);
-    if (watches->waiter.count) polls_leases_ended(watches, arena, leases);
+    if (watches->waiters.count) polls_leases_ended(watches, arena, leases);
 }
 
 void watches_switched(struct watches *watches)
 {
-    static const enum watcher_state behind[] = {WATCHER_LIVE, WATCHER_CONVOY};
+    static const enum watcher_state behind[] = {WATCHER_LIVE, WATCHER_CATCHING_UP};
     uint64_t applied = watches->view.applied;
     for (size_t i = 0; i < 2; i++) {
         struct link *head = &watches->states[behind[i]];
         while (!link_is_empty(head)) {
             struct watcher *watcher = CONTAINER_OF(head->next, struct watcher, of_state);
-            uint64_t at = behind[i] == WATCHER_LIVE ? applied : watches->convoy_at;
+            uint64_t at = behind[i] == WATCHER_LIVE ? applied : watches->catchup_revision;
             if (watcher->seen < at) watcher->seen = at;
             watcher_enter(watches, watcher, WATCHER_WAITING);
         }
@@ -328,11 +328,12 @@ void watches_switched(struct watches *watches)
 static void give_sign(struct watches *watches, struct watcher *watcher, struct chunk *ping)
 {
     uint64_t known = watcher->state == WATCHER_LIVE ? watches->view.applied : watcher->seen;
-    if (watcher->state == WATCHER_CONVOY && watches->convoy_at > known) known = watches->convoy_at;
+    if (watcher->state == WATCHER_CATCHING_UP && watches->catchup_revision > known)
+        known = watches->catchup_revision;
     if (watcher->unsent >= WATCH_NARROW_WINDOW || hold_heartbeat(watches, watcher)) return;
     if (ping) send_chunk(watches, watcher, ping, false);
     if (watcher->initial) return;
-    if (!ping || watcher->told < known) send_bookmark(watches, watcher, known);
+    if (!ping || watcher->resume_revision < known) send_bookmark(watches, watcher, known);
 }
 
 static void give_signs(struct watches *watches)
@@ -373,11 +374,11 @@ void watches_post(struct watches *watches)
             chunk_release(watches->bookmarks[i]);
             watches->bookmarks[i] = NULL;
         }
-    struct stream_batch *parcels = watches->parcels;
-    watches->parcels = NULL;
-    watches->parcels_end = &watches->parcels;
+    struct stream_batch *parcels = watches->batches;
+    watches->batches = NULL;
+    watches->batches_end = &watches->batches;
     for (struct stream_batch *parcel = parcels; parcel; parcel = parcel->next)
-        if (parcel->chunk) parcel->chunk->parcel = NULL;
+        if (parcel->chunk) parcel->chunk->batch = NULL;
     if (parcels) mailbox_post(parcels);
 }
 
@@ -405,7 +406,7 @@ void watches_stop(struct watches *watches)
 struct watches_counts watches_counts(const struct watches *watches)
 {
     return (struct watches_counts){watches->watchers.count, watches->state_counts[WATCHER_LIVE],
-                                   watches->waiter.count, watches->resets};
+                                   watches->waiters.count, watches->resets};
 }
 
 void watches_check(const struct watches *watches)

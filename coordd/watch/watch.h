@@ -20,8 +20,9 @@ enum {
     WATCH_WINDOW = 256 * 1024, /* A watcher with this many unsent bytes is paused. */
     WATCH_NARROW_WINDOW = 16 * 1024, /* the window while all chunks together exceed WATCH_BUDGET */
     WATCH_BUDGET = 64 * 1024 * 1024,
-    WATCH_ALONE_MS = 10000, /* Streams end after this long without a leader, because they would be stale. */
-    WATCH_AHEAD_MS = 2000   /* how long a watch waits for a revision that this node has not reached */
+    WATCH_NO_LEADER_MS =
+        10000,            /* Streams end after this long without a leader, because they would be stale. */
+    WATCH_AHEAD_MS = 2000 /* how long a watch waits for a revision that this node has not reached */
 };
 
 struct watches;

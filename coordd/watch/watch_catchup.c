@@ -13,15 +13,16 @@ static struct watcher *watcher_of(struct link *link)
 
 bool watch_catchup_pending(const struct watches *watches)
 {
-    return watches->state_counts[WATCHER_WAITING] || watches->state_counts[WATCHER_CONVOY];
+    return watches->state_counts[WATCHER_WAITING] || watches->state_counts[WATCHER_CATCHING_UP];
 }
 
 static void begin(struct watches *watches)
 {
     struct link *head = &watches->states[WATCHER_WAITING];
-    watches->convoy_at = UINT64_MAX;
+    watches->catchup_revision = UINT64_MAX;
     for (struct link *link = head->next; link != head; link = link->next)
-        if (watcher_of(link)->seen < watches->convoy_at) watches->convoy_at = watcher_of(link)->seen;
+        if (watcher_of(link)->seen < watches->catchup_revision)
+            watches->catchup_revision = watcher_of(link)->seen;
 }
 
 static void join(struct watches *watches)
@@ -30,33 +31,33 @@ static void join(struct watches *watches)
     for (struct link *link = head->next, *next; link != head; link = next) {
         next = link->next;
         struct watcher *watcher = watcher_of(link);
-        if (watcher->seen >= watches->convoy_at) watcher_enter(watches, watcher, WATCHER_CONVOY);
+        if (watcher->seen >= watches->catchup_revision) watcher_enter(watches, watcher, WATCHER_CATCHING_UP);
     }
 }
 
 /* The history was trimmed past some of them. */
 static void drop_overtaken(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_CONVOY];
+    struct link *head = &watches->states[WATCHER_CATCHING_UP];
     uint64_t floor = events_floor(watches->view.rows);
-    if (watches->convoy_at >= floor) return;
+    if (watches->catchup_revision >= floor) return;
     for (struct link *link = head->next, *next; link != head; link = next) {
         next = link->next;
         if (watcher_of(link)->seen < floor) watcher_reset(watches, watcher_of(link), floor);
     }
-    watches->convoy_at = floor;
+    watches->catchup_revision = floor;
 }
 
 static void arrive(struct watches *watches)
 {
-    struct link *head = &watches->states[WATCHER_CONVOY];
+    struct link *head = &watches->states[WATCHER_CATCHING_UP];
     for (struct link *link = head->next, *next; link != head; link = next) {
         next = link->next;
         struct watcher *watcher = watcher_of(link);
         watcher_enter(watches, watcher, WATCHER_LIVE);
         watcher_bookmark(watches, watcher, watches->view.applied);
     }
-    watches->convoy_at = watches->view.applied;
+    watches->catchup_revision = watches->view.applied;
 }
 
 static size_t size_of(const struct event *events)
@@ -69,20 +70,20 @@ static size_t size_of(const struct event *events)
 void watch_catchup_step(struct watches *watches)
 {
     if (!watch_catchup_pending(watches)) return;
-    if (!watches->state_counts[WATCHER_CONVOY]) begin(watches);
+    if (!watches->state_counts[WATCHER_CATCHING_UP]) begin(watches);
     join(watches);
     drop_overtaken(watches);
     uint64_t made = chunk_bytes_alive();
     size_t read = 0;
     for (size_t rows = 0; rows < ROWS_PER_TURN && read < BYTES_PER_TURN; rows++) {
-        if (!watches->state_counts[WATCHER_CONVOY]) return;
-        struct event *events = events_next(watches->view.rows, &watches->arena, watches->convoy_at);
+        if (!watches->state_counts[WATCHER_CATCHING_UP]) return;
+        struct event *events = events_next(watches->view.rows, &watches->arena, watches->catchup_revision);
         if (!events) {
             arrive(watches);
             return;
         }
-        send_revision(watches, &watches->arena, events, WATCHER_CONVOY, false);
-        watches->convoy_at = events->revision;
+        send_revision(watches, &watches->arena, events, WATCHER_CATCHING_UP, false);
+        watches->catchup_revision = events->revision;
         read += size_of(events);
         uint64_t alive = chunk_bytes_alive();
         if (alive > made) read += alive - made; /* values that the rows hold elsewhere */

@@ -21,7 +21,7 @@ static void add_keepalive(const struct watches *watches, struct held *held, uint
     uint64_t expires_in_ms = until_ms > from_ms ? until_ms - from_ms : 0;
     if (MUTANT(148)) expires_in_ms += 3000;
     stream_keepalive(revision, expires_in_ms, elapsed_ms, form, text);
-    held->told_until_ms = until_ms;
+    held->reported_until_ms = until_ms;
 }
 
 static bool sends_keepalives(const struct watches *watches)
@@ -57,7 +57,7 @@ static void begin(struct watches *watches, struct call *call, struct held *held)
     buffer_free(&text);
     struct watcher *watcher = watcher_new(watches, call, &held->request);
     watcher->held = held;
-    watcher->seen = watcher->told = event.revision;
+    watcher->seen = watcher->resume_revision = event.revision;
     link_add(&watches->holders, &watcher->of_holders);
     if (watcher->seen < watches->view.applied) watcher_enter(watches, watcher, WATCHER_WAITING);
     pending_reply(watches->pending, call, &(struct answer){.outcome = OUTCOME_OK}, event.revision);
@@ -168,8 +168,8 @@ static void send_keepalives(struct watches *watches)
     if (link_is_empty(&watches->holders) || !sends_keepalives(watches)) return;
     for (struct link *link = watches->holders.next; link != &watches->holders; link = link->next) {
         struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_holders);
-        if (watcher->held->told_until_ms >= watches->session_until_ms) continue;
-        watches->keepalives_due |= watcher->state == WATCHER_WAITING || watcher->state == WATCHER_CONVOY;
+        if (watcher->held->reported_until_ms >= watches->session_until_ms) continue;
+        watches->keepalives_due |= watcher->state == WATCHER_WAITING || watcher->state == WATCHER_CATCHING_UP;
         if (watcher->state == WATCHER_LIVE && watcher->unsent < WATCH_NARROW_WINDOW)
             send_keepalive(watches, watcher, &(struct buffer){0});
     }

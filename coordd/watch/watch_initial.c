@@ -340,7 +340,7 @@ static void finish(struct watches *watches, struct watcher *watcher)
     send_chunk(watches, watcher, chunk, false);
     chunk_release(chunk);
     buffer_free(&text);
-    watcher->told = applied;
+    watcher->resume_revision = applied;
     initial_free(watcher->initial);
     watcher->initial = NULL;
     watcher_enter(watches, watcher, WATCHER_LIVE);

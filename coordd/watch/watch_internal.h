@@ -93,11 +93,11 @@ bool topic_wants(const struct topic *topic, const struct event *event);
 /* --- watchers --- */
 
 enum watcher_state {
-    WATCHER_LIVE,    /* It has been sent everything that was applied. */
-    WATCHER_WAITING, /* It waits to join the catch-up, starting after `seen`. */
-    WATCHER_CONVOY,  /* It has been sent everything up to `seen` or `catchup_revision`, whichever is later. */
-    WATCHER_BLOCKED, /* It has too many unsent bytes, and has been sent everything up to `seen`. */
-    WATCHER_INITIAL, /* It is being sent the initial state. */
+    WATCHER_LIVE,        /* It has been sent everything that was applied. */
+    WATCHER_WAITING,     /* It waits to join the catch-up, starting after `seen`. */
+    WATCHER_CATCHING_UP, /* It has been sent everything up to `seen` or `catchup_revision`, whichever is later. */
+    WATCHER_BLOCKED,     /* It has too many unsent bytes, and has been sent everything up to `seen`. */
+    WATCHER_INITIAL,     /* It is being sent the initial state. */
     WATCHER_STATES
 };
 
@@ -112,9 +112,9 @@ struct watcher {
     enum watcher_state state;
     enum stream_form form;
     uint64_t seen;
-    uint64_t told;     /* the newest revision from which its client can resume */
-    uint64_t unsent;   /* bytes for which the API thread has not yet returned credit */
-    uint64_t sequence; /* of the newest batch that names it */
+    uint64_t resume_revision; /* the newest revision from which its client can resume */
+    uint64_t unsent;          /* bytes for which the API thread has not yet returned credit */
+    uint64_t sequence;        /* of the newest batch that names it */
     uint64_t sent_revision, matched_revision;
     size_t matched_last; /* the position of its last event within matched_revision */
     struct initial *initial;
@@ -161,15 +161,15 @@ struct watches {
     struct map watchers; /* by call number */
     struct link states[WATCHER_STATES];
     size_t state_counts[WATCHER_STATES];
-    uint64_t convoy_at;
+    uint64_t catchup_revision;
     struct link slots[WATCH_SLOTS]; /* The slots take turns, which spreads out the heartbeats. */
     unsigned slot;
     uint64_t slot_ms; /* when the next slot is due */
-    struct stream_batch *parcels, **parcels_end;
+    struct stream_batch *batches, **batches_end;
     uint64_t sequence;
     struct chunk *bookmarks[STREAM_FORMS]; /* the cached bookmark for the revision in `bookmarked` */
     uint64_t bookmarked[STREAM_FORMS];
-    struct map waiter; /* by call number */
+    struct map waiters; /* by call number */
     struct heap deadlines, revisions;
     struct link woken;
     struct call *due, **due_end;

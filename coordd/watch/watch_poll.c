@@ -72,7 +72,7 @@ static void let_go(struct watches *watches, struct waiter *waiter)
     link_remove(&waiter->of_woken);
     heap_remove(&watches->deadlines, &waiter->deadline);
     heap_remove(&watches->revisions, &waiter->revision);
-    map_remove(&watches->waiter, waiter->call->number);
+    map_remove(&watches->waiters, waiter->call->number);
 }
 
 static struct waiter *park(struct watches *watches, struct call *call, const struct watch_request *request)
@@ -89,7 +89,7 @@ static struct waiter *park(struct watches *watches, struct call *call, const str
         interest->topic = topics_hold(&watches->topics, &request->scopes[i], (struct list){0}, NULL);
         link_add(&interest->topic->polls, &interest->of_topic);
     }
-    map_put(&watches->waiter, call->number, waiter);
+    map_put(&watches->waiters, call->number, waiter);
     if (request->revision > watches->view.applied)
         heap_set(&watches->revisions, &waiter->revision, request->revision);
     return waiter;
@@ -141,7 +141,7 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
             memcpy((char *)answer->data + revision->offset, &call->looked_at, sizeof call->looked_at);
         return false;
     }
-    struct waiter *waiter = map_get(&watches->waiter, call->number);
+    struct waiter *waiter = map_get(&watches->waiters, call->number);
     if (waiter) let_go(watches, waiter);
     if (!call->looks++) call->looked_at = watches->view.applied;
     memcpy((char *)call->args + from->offset, cursor, more);
@@ -159,7 +159,7 @@ bool watches_keep(struct watches *watches, struct call *call, struct apply *appl
     if (!waits || !is_unchanged(watches, call, answer)) return looks_on(watches, call, answer);
     answer->outcome = OUTCOME_UNCHANGED;
     if (is_over(watches, call)) return false;
-    if (map_get(&watches->waiter, call->number)) return true;
+    if (map_get(&watches->waiters, call->number)) return true;
     struct watch_request request = {0};
     if (call->operation->watch && !call->since_given)
         call->operation->watch(&call->arena, call->args, &request);
@@ -186,8 +186,8 @@ static void wake(struct watches *watches, struct waiter *waiter)
 
 void polls_wake_all(struct watches *watches)
 {
-    for (size_t i = 0; i < watches->waiter.capacity; i++)
-        if (watches->waiter.slots[i].value) wake(watches, watches->waiter.slots[i].value);
+    for (size_t i = 0; i < watches->waiters.capacity; i++)
+        if (watches->waiters.slots[i].value) wake(watches, watches->waiters.slots[i].value);
 }
 
 void polls_wake(struct watches *watches, struct topic *topic)
@@ -301,13 +301,13 @@ static void refuse(struct watches *watches, struct waiter *waiter, enum outcome 
 
 void polls_gone(struct watches *watches, uint64_t number)
 {
-    struct waiter *waiter = map_get(&watches->waiter, number);
+    struct waiter *waiter = map_get(&watches->waiters, number);
     if (waiter) refuse(watches, waiter, OUTCOME_WAIT_BROKEN_OFF);
 }
 
 void polls_stop(struct watches *watches)
 {
-    for (size_t i = 0; i < watches->waiter.capacity; i++)
-        while (watches->waiter.slots[i].value)
-            refuse(watches, watches->waiter.slots[i].value, OUTCOME_SHUTTING_DOWN);
+    for (size_t i = 0; i < watches->waiters.capacity; i++)
+        while (watches->waiters.slots[i].value)
+            refuse(watches, watches->waiters.slots[i].value, OUTCOME_SHUTTING_DOWN);
 }

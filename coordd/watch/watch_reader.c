@@ -57,8 +57,8 @@ static bool is_same(const struct caller *a, const struct caller *b)
 
 struct reader *reader_of(struct watches *watches, const struct caller *caller)
 {
-    static const struct caller nobody;
-    if (!caller) caller = &nobody;
+    static const struct caller anonymous;
+    if (!caller) caller = &anonymous;
     struct caller kept = *caller;
     kept.stored = is_admitted_token(watches, caller);
     caller = &kept;
@@ -97,7 +97,7 @@ bool reader_sees(const struct reader *reader, struct slice path)
     return !reader || !reader->identity || identity_may(reader->identity, MAY_READ, path, false);
 }
 
-static bool may_not_go_on(const struct watcher *watcher)
+static bool has_lost_permission(const struct watcher *watcher)
 {
     const struct identity *identity = watcher->topic->reader->identity;
     const struct topic *topic = watcher->topic;
@@ -113,7 +113,7 @@ static bool has_lost_jwt(const struct watcher *watcher)
     return identity && identity->refusal;
 }
 
-static void end_those(struct watches *watches, bool (*ends)(const struct watcher *watcher))
+static void end_streams_if(struct watches *watches, bool (*ends)(const struct watcher *watcher))
 {
     for (size_t i = 0; i < WATCH_SLOTS; i++)
         for (struct link *link = watches->slots[i].next, *next; link != &watches->slots[i]; link = next) {
@@ -164,7 +164,7 @@ void watches_expire(struct watches *watches, uint64_t time_ms)
             if (expires_ms && expires_ms <= now_ms) reader->identity = &expired;
             note_expiry(watches, reader);
         }
-    end_those(watches, has_lost_jwt);
+    end_streams_if(watches, has_lost_jwt);
 }
 
 void watches_access(struct watches *watches)
@@ -172,6 +172,6 @@ void watches_access(struct watches *watches)
     for (size_t i = 0; i < watches->readers.capacity; i++)
         for (struct reader *reader = watches->readers.slots[i].value; reader; reader = reader->next)
             identify(watches, reader);
-    end_those(watches, may_not_go_on);
+    end_streams_if(watches, has_lost_permission);
     polls_wake_all(watches);
 }

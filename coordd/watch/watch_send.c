@@ -8,13 +8,13 @@ void send_chunk(struct watches *watches, struct watcher *watcher, struct chunk *
 {
     /* A parcel that is under way may take another stream along, unless a later one already goes to that
      * stream: parcels arrive in order. */
-    struct stream_batch *parcel = chunk && !last ? chunk->parcel : NULL;
+    struct stream_batch *parcel = chunk && !last ? chunk->batch : NULL;
     if (!parcel || parcel->home != watcher->home || parcel->sequence < watcher->sequence) {
         parcel = stream_batch_new(watcher->home, chunk, last);
         parcel->sequence = ++watches->sequence;
-        *watches->parcels_end = parcel;
-        watches->parcels_end = &parcel->next;
-        if (chunk && !last) chunk->parcel = parcel;
+        *watches->batches_end = parcel;
+        watches->batches_end = &parcel->next;
+        if (chunk && !last) chunk->batch = parcel;
     }
     stream_batch_add(parcel, watcher->stream);
     watcher->sequence = parcel->sequence;
@@ -126,7 +126,7 @@ static void send_to(struct sending *sending, struct watcher *watcher, size_t at)
     }
     bool more = sending->count > 1 && watcher->matched_last != at;
     watcher->sent_revision = revision;
-    if (!more) watcher->told = revision;
+    if (!more) watcher->resume_revision = revision;
     send_chunk(sending->watches, watcher, chunk_of(sending, shown, watcher->form, more), false);
     hold_seen(sending->watches, watcher, shown->event);
 }

@@ -98,8 +98,7 @@ static void start(size_t index, const struct operation *operation, uint64_t wait
     call->operation = operation;
     call->args = args;
     call->form = STREAM_NDJSON;
-    if ((call_is_vital(operation) ||
-         exchange_admit(&rpc->exchange, call->caller, 0, &problem) == QUOTA_LEFT) &&
+    if ((call_is_vital(operation) || exchange_admit(&rpc->exchange, call->caller, 0, &problem) == QUOTA_OK) &&
         call_prepare(&rpc->exchange, call, &info, &problem)) {
         call_submit(&rpc->exchange, call, 0);
         return;
@@ -340,7 +339,7 @@ static void the_connection_quota_spares_renewals(void **state)
     quota_set(world.shared.quota, &(struct quota_limits){.connections = 1});
     client_connection_open(&other, &world.dispatcher, &protocol, world.connection.address);
     exchange_open(&exchange, &other);
-    assert_int_equal(exchange_admit(&exchange, NULL, 0, &(struct problem){0}), QUOTA_LEFT);
+    assert_int_equal(exchange_admit(&exchange, NULL, 0, &(struct problem){0}), QUOTA_OK);
     start(0, get, 0);
     assert_int_equal(world.rpcs[0].outcome, OUTCOME_TOO_MANY_REQUESTS);
     start(1, &renew, 0);

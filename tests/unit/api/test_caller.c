@@ -11,7 +11,7 @@ static void what_is_known_outlives_the_head(void **state)
     struct arena arena = {0};
     struct admin *admin = admin_new();
     const struct caller *caller = caller_of((struct slice){0}, slice_text(name), admin, &arena);
-    caller = caller_noted(caller, slice_text(trace), slice_text(reason), (struct slice){0}, &arena);
+    caller = caller_for_audit(caller, slice_text(trace), slice_text(reason), (struct slice){0}, &arena);
     memset(trace, 'x', sizeof trace);
     memset(name, 'x', sizeof name);
     memset(reason, 'x', sizeof reason);
@@ -24,7 +24,8 @@ static void what_is_known_outlives_the_head(void **state)
 
 static const struct caller *noted(const char *trace, const char *reason, struct arena *arena)
 {
-    return caller_noted(&(struct caller){0}, slice_text(trace), slice_text(reason), (struct slice){0}, arena);
+    return caller_for_audit(&(struct caller){0}, slice_text(trace), slice_text(reason), (struct slice){0},
+                            arena);
 }
 
 static void a_trace_id_of_zeros_is_replaced(void **state)

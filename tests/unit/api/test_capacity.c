@@ -96,14 +96,14 @@ static void quiet_is_told_of_once(void **state)
     (void)state;
     struct capacity *room = capacity_new(&(struct capacity_limits){.bytes = MANY});
     capacity_add_bytes(room, 1000);
-    assert_false(capacity_is_quiet_again(room));
+    assert_false(capacity_should_trim(room));
     capacity_add_bytes(room, MANY);
-    assert_false(capacity_is_quiet_again(room));
-    assert_true(capacity_is_quiet_again(room));
-    assert_false(capacity_is_quiet_again(room));
+    assert_false(capacity_should_trim(room));
+    assert_true(capacity_should_trim(room));
+    assert_false(capacity_should_trim(room));
     capacity_remove_bytes(room, MANY);
-    assert_false(capacity_is_quiet_again(room));
-    assert_true(capacity_is_quiet_again(room));
+    assert_false(capacity_should_trim(room));
+    assert_true(capacity_should_trim(room));
     capacity_free(room);
 }
 

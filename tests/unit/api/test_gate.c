@@ -9,7 +9,7 @@ static struct request_head head_for(const char *host)
         .method = SLICE("POST"),
         .target = SLICE("/v1/locks/x/acquire"),
         .host = host ? slice_text(host) : (struct slice){0},
-        .version = GATE_VERSION_1_1,
+        .version = HEAD_VERSION_1_1,
     };
 }
 

@@ -1,5 +1,6 @@
 // links: api lib support
 /* What GET /v1/stats reports for the last minute and the last hour. */
+#include "api/http/route.h"
 #include "api/metrics/stats.h"
 
 #include "tests/unit/cmocka_all.h"

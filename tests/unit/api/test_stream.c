@@ -233,7 +233,7 @@ static void parcels_come_to_their_home_in_order_behind_the_calls(void **state)
         struct inbox inbox = inbox_take(&loops[i]);
         assert_ptr_equal(inbox.calls, i ? call : NULL);
         uint64_t next = i;
-        for (struct stream_batch *parcel = inbox.parcels, *after; parcel; parcel = after, next += 2) {
+        for (struct stream_batch *parcel = inbox.batches, *after; parcel; parcel = after, next += 2) {
             after = parcel->next;
             assert_int_equal(parcel->sequence, next);
             assert_int_equal(parcel->count, 1);
@@ -242,7 +242,7 @@ static void parcels_come_to_their_home_in_order_behind_the_calls(void **state)
             stream_batch_free(parcel);
         }
         assert_int_equal(next, 6 + i);
-        assert_null(inbox_take(&loops[i]).parcels);
+        assert_null(inbox_take(&loops[i]).batches);
     }
     call_free(call);
     mailbox_post(stream_batch_new(&loops[0], NULL, true)); /* nobody takes it */

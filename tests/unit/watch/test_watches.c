@@ -390,7 +390,7 @@ static void a_node_without_a_leader_ends_its_streams(void **state)
     struct stream stream = {0}, refused = {0};
     open_now(world, &stream, "", 0);
     world->view.unable_since_ms = world->view.now_ms;
-    world->view.now_ms += WATCH_ALONE_MS - 1;
+    world->view.now_ms += WATCH_NO_LEADER_MS - 1;
     turn(world);
     assert_false(stream.last);
     world->view.now_ms++;
