@@ -104,8 +104,8 @@ bool client_connection_count_error(struct client_connection *connection, bool un
 
 void exchange_open(struct exchange *exchange, struct client_connection *connection);
 /* Releases everything that the exchange has, without running any callback. If the node still has the call or
- * feeds the stream, it is told that the client has gone, and a grant that arrives later is undone. Closing an
- * exchange again, or one that has not passed call_prepare, has no effect. */
+ * feeds the stream, it is notified that the client has gone, and a grant that arrives later is undone.
+ * Closing an exchange again, or one that has not passed call_prepare, has no effect. */
 void exchange_close(struct exchange *exchange);
 
 /* Counts a request against its client's quotas. If `caller` is NULL, the client is the address. Returns

@@ -77,10 +77,10 @@ static h2o_socket_t *add_descriptor(struct loop *loop, int fd, h2o_socket_cb cal
  * again. This takes a system call every few seconds rather than one for each call. */
 static void set_alarm(struct loop *loop)
 {
-    const struct heap *const heaps[] = {&loop->timeouts, &loop->backup_pauses, &loop->delayed_errors};
+    const struct heap *const heaps[] = {&loop->timeouts, &loop->backup_pauses, &loop->delayed_errors, NULL};
     uint64_t at_ms = dispatcher_deadline_ms(&loop->dispatcher);
     if (loop->accept_again_ms && loop->accept_again_ms < at_ms) at_ms = loop->accept_again_ms;
-    for (size_t i = 0; i < sizeof heaps / sizeof *heaps; i++) {
+    for (size_t i = 0; heaps[i]; i++) {
         const struct timer *first = heap_first(heaps[i]);
         if (first && first->at_ms < at_ms) at_ms = first->at_ms;
     }
@@ -246,7 +246,7 @@ static size_t allowed_connections(size_t wanted)
         if (setrlimit(RLIMIT_NOFILE, &limit) || getrlimit(RLIMIT_NOFILE, &limit)) return 1;
     }
     if (limit.rlim_cur >= wanted + RESERVED) return wanted;
-    return limit.rlim_cur > 2 * RESERVED ? limit.rlim_cur - RESERVED : limit.rlim_cur / 2;
+    return limit.rlim_cur > (rlim_t)2 * RESERVED ? limit.rlim_cur - RESERVED : limit.rlim_cur / 2;
 }
 
 /* Returns the routes of the state machine's operations, and the route for backups. */
@@ -254,8 +254,8 @@ static struct routes *all_routes(void)
 {
     size_t count = 0;
     while (primitives[count]) count++;
-    const struct primitive **all = memory_new((count + 2) * sizeof *all);
-    memcpy(all, primitives, count * sizeof *all);
+    const struct primitive **all = memory_new((count + 2) * sizeof(struct primitive *));
+    memcpy(all, primitives, count * sizeof(struct primitive *));
     all[count] = &backup_primitive;
     struct routes *routes = routes_new(all);
     free(all);
@@ -294,7 +294,7 @@ static struct api *make_api(const struct api_settings *settings)
     api->shared.threads = api->loop_count;
     api->shared.streams_max = settings->streams_max;
     api->loops = memory_new(api->loop_count * sizeof *api->loops);
-    api->metrics = memory_new(api->loop_count * sizeof *api->metrics);
+    api->metrics = memory_new(api->loop_count * sizeof(struct metrics *));
     size_t wanted = settings->connections_max, possible = allowed_connections(wanted + wanted / 8);
     size_t bytes_max = settings->bytes_max ? settings->bytes_max : HTTP_BYTES_MAX;
     api->connections_max = possible < wanted ? possible : wanted;

@@ -19,7 +19,7 @@ struct reply {
     uint64_t version, create_revision, retry_s;
     bool has_revision, has_expires, has_age, tagged, replayed;
     bool close; /* Close the connection afterwards, because the node is shutting down. */
-    bool live;  /* This is a stream, so proxies such as nginx are told not to buffer it. */
+    bool live;  /* This is a stream, so a header asks proxies such as nginx not to buffer it. */
     uint64_t expires_in_ms, age_ms;
     const char *allow;
     struct slice request; /* the request ID in the journal, or empty if the request is not audited */
