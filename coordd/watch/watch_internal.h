@@ -95,7 +95,7 @@ bool topic_wants(const struct topic *topic, const struct event *event);
 enum watcher_state {
     WATCHER_LIVE,        /* It has been sent everything that was applied. */
     WATCHER_WAITING,     /* It waits to join the catch-up, starting after `seen`. */
-    WATCHER_CATCHING_UP, /* It has been sent everything up to `seen` or `catchup_revision`, whichever is later. */
+    WATCHER_CATCHING_UP, /* It has everything up to the later of `seen` and `catchup_revision`. */
     WATCHER_BLOCKED,     /* It has too many unsent bytes, and has been sent everything up to `seen`. */
     WATCHER_INITIAL,     /* It is being sent the initial state. */
     WATCHER_STATES
