@@ -272,6 +272,20 @@ static void who_takes_the_leaders_place_leads(void **state)
     assert_true(group_says(world, "\"leader\":\"a\"") && group_says(world, "\"former_leader\":null"));
 }
 
+/* A suspect member still holds its lease, so it may still be acting as the leader. */
+static void a_suspect_member_remains_the_leader(void **state)
+{
+    struct coord_world *world = *state;
+    struct member member;
+    begin(world);
+    uint64_t before = leader_token(world);
+    group_world_observe(world, 1, "g", "a", OBSERVED_SILENT, 0);
+    assert_true(group_world_member(world, "g", "a", &member));
+    assert_int_equal(member.state, MEMBER_SUSPECT);
+    assert_true(group_says(world, "\"leader\":\"a\""));
+    assert_int_equal(leader_token(world), before);
+}
+
 /* Both leases end in one entry, in either order. */
 static void the_last_one_and_its_time_may_end_together(void **state)
 {
@@ -364,6 +378,7 @@ int main(void)
         COORD_TEST(who_is_not_to_drain_after_all_leads_again_at_once),
         COORD_TEST(a_group_that_wants_one_again_waits_for_the_last_one),
         COORD_TEST(who_takes_the_leaders_place_leads),
+        COORD_TEST(a_suspect_member_remains_the_leader),
         COORD_TEST(the_last_one_and_its_time_may_end_together),
         COORD_TEST(a_group_whose_last_leader_drains_may_be_deleted),
         COORD_TEST(a_large_fleet_that_drains_does_not_either),

@@ -81,6 +81,17 @@ static void the_leader_drops_a_command_of_a_replaced_session(void **state)
     assert_int_equal(next->outcome, OUTCOME_CREATED);
 }
 
+/* A follower sends a frame again if the leader's confirmation is late. */
+static void the_leader_executes_a_repeated_frame_once(void **state)
+{
+    (void)state;
+    submit_command();
+    const struct wire_propose *frame = forward();
+    assert_int_equal(deliver(frame), 1);
+    assert_int_equal(deliver(frame), 0);
+    commit_and_apply();
+}
+
 /* --- rejections --- */
 
 /* The leader of the previous term rejects the follower's command because its disk is full. Returns the
@@ -126,6 +137,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_leader_drops_a_command_of_a_replaced_session),
+        TEST(the_leader_executes_a_repeated_frame_once),
         TEST(a_rejection_counts_in_its_own_term),
         TEST(a_rejection_is_ignored_after_the_command_was_sent_to_the_next_leader),
     };

@@ -195,6 +195,28 @@ static void a_checkpoint_does_not_count_the_time_without_a_quorum(void **state)
     assert_in_range(left_ms, TTL_MS / 2 - HEARTBEAT_MS, TTL_MS / 2);
 }
 
+/* The remaining time in the lease's committed checkpoint, or 0 if it has none. */
+static uint64_t committed_checkpoint(uint64_t lease)
+{
+    struct lease_row row;
+    assert_true(lease_next(world.leader.rows, &world.arena, lease - 1, &row) && row.id == lease);
+    return row.left_ms;
+}
+
+/* The next leader would otherwise give the lease only the time of the checkpoint, and expire it early. */
+static void a_renewal_succeeds_only_after_the_checkpoint_is_cleared(void **state)
+{
+    (void)state;
+    uint64_t lease = create_lease();
+    assert_int_not_equal(checkpoint_after(TTL_MS * 3 / 4, UINT64_MAX), 0);
+    run_connected(AMPLE_MS);
+    assert_int_not_equal(committed_checkpoint(lease), 0);
+    const struct call *renewal = send_renewal(lease);
+    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->outcome; ms += TURN_MS) run_connected(TURN_MS);
+    assert_int_equal(renewal->outcome, OUTCOME_OK);
+    assert_int_equal(committed_checkpoint(lease), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -209,6 +231,7 @@ int main(void)
         TEST(an_expiry_waits_for_a_round_that_began_after_the_deadline),
         TEST(a_leader_that_hears_no_quorum_does_not_report_a_lease_as_silent),
         TEST(a_checkpoint_does_not_count_the_time_without_a_quorum),
+        TEST(a_renewal_succeeds_only_after_the_checkpoint_is_cleared),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
