@@ -15,12 +15,11 @@ endforeach()
 option(COORDD_TESTS "build the tests" ON)
 option(COORDD_WERROR "treat warnings as errors, as tests/run.sh does" OFF)
 option(COORDD_STATIC "link h2o, LMDB and jansson into the program, as a release does" OFF)
-set(COORDD_MUTANT 0 CACHE STRING "a known bug to build in, by its number: lib/base/mutant.h")
 set(COORDD_SANITIZE "" CACHE STRING "sanitizers for everything, e.g. address,undefined or thread")
 
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Wvla -Wmissing-prototypes
   $<$<BOOL:${COORDD_WERROR}>:-Werror> -fstack-protector-strong -fno-omit-frame-pointer)
-add_compile_definitions(_GNU_SOURCE COORDD_VERSION="${PROJECT_VERSION}" COORDD_MUTANT=${COORDD_MUTANT})
+add_compile_definitions(_GNU_SOURCE COORDD_VERSION="${PROJECT_VERSION}")
 add_link_options(-Wl,-z,relro,-z,now)
 if(COORDD_SANITIZE)
   add_compile_options(-fsanitize=${COORDD_SANITIZE} -fno-sanitize-recover=all -g1 # lines are enough, and sooner there

@@ -29,10 +29,6 @@ foreach(source ${unit_tests})
   endif()
 endforeach()
 
-if(NOT COORDD_SANITIZE AND COORDD_MUTANT EQUAL 0 AND CMAKE_GENERATOR STREQUAL Ninja)
-  add_tier_test(unit.mutants full compute ${CMAKE_CURRENT_SOURCE_DIR}/unit/mutants.sh ${CMAKE_BINARY_DIR})
-endif()
-
 # The commit of each release, and where cluster.released.COMMIT builds it.
 file(STRINGS released/versions.txt released_versions)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS released/versions.txt)

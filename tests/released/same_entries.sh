@@ -8,6 +8,6 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 SEEDS="1 200" ENTRIES=$work/entries ENTRIES_LEVEL=$3 "$lives" >"$work/log" 2>&1 || { tail -c 2000 "$work/log"; exit 1; }
 cd "$1"
-"${CC:-cc}" -std=c11 -O1 -D_GNU_SOURCE -DCOORDD_MUTANT=0 -Ilib -I. "$here/replay.c" tests/support/rows_memory.c build/liblib.a \
+"${CC:-cc}" -std=c11 -O1 -D_GNU_SOURCE -Ilib -I. "$here/replay.c" tests/support/rows_memory.c build/liblib.a \
     -o "$work/replay"
 "$work/replay" "$work/entries"

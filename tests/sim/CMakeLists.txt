@@ -27,9 +27,3 @@ add_tier_test(sim.next_seeds quick compute CORES 2 $<TARGET_FILE:sim> 9 22 1 2)
 add_tier_test(sim.seeds full compute CORES 2 $<TARGET_FILE:sim> 31 370 1 2)
 add_tier_test(sim.more_seeds campaign compute CORES 2 $<TARGET_FILE:sim> -c 401 5000 1 2)
 add_tier_test(sim.same_seed_same_life quick compute ${CMAKE_COMMAND} -DSIM=$<TARGET_FILE:sim> -P ${CMAKE_CURRENT_SOURCE_DIR}/same.cmake)
-
-# Each known bug for which README.md lists a seed must be caught within the 400 seeds that CI runs.
-file(STRINGS README.md rows REGEX "^\\|.* [0-9]+ \\([0-9]+\\) \\|$")
-string(REGEX MATCHALL "[0-9]+ \\([0-9]+\\)" mutants "${rows}")
-list(TRANSFORM mutants REPLACE " .*" "")
-add_tier_test(sim.mutants campaign compute CORES 2 env BUILD=${CMAKE_BINARY_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/mutants.sh 400 ${mutants})

@@ -28,7 +28,7 @@ def run(top, command):
 
 def clang_tidy(top, build):
     """`build` has compile_commands.json; a file that it does not build is looked at with the tree's include paths."""
-    flags = ["-std=c11", "-D_GNU_SOURCE", "-DCOORDD_MUTANT=0", '-DCOORDD_VERSION="0"', f"-I{top}", f"-I{top}/lib"]
+    flags = ["-std=c11", "-D_GNU_SOURCE", '-DCOORDD_VERSION="0"', f"-I{top}", f"-I{top}/lib"]
     commands = (Path(build) / "compile_commands.json")
     built = commands.read_text(encoding="utf-8") if commands.is_file() else ""
     names = [name for name in new_files(top) if name.endswith(".c")]

@@ -1,5 +1,5 @@
-/* mutants.sh links this file into a test program, so that the program runs only the case that the environment
- * variable TEST_CASE names. */
+/* run.py links this file into a unit test program, so that the program runs only the case that the
+ * environment variable TEST_CASE names. */
 #include "tests/unit/cmocka_all.h"
 
 #include <stdlib.h>

@@ -1,0 +1,18 @@
+# The patches do not exist yet while the product still contains the bugs as conditions.
+file(GLOB patches CONFIGURE_DEPENDS */*.patch)
+if(NOT patches)
+  return()
+endif()
+
+if(COORDD_SANITIZE) # The plain build runs these tests.
+  return()
+endif()
+set(runner ${CMAKE_CURRENT_SOURCE_DIR}/run.py)
+add_tier_test(mutants.check quick compute ${runner} check)
+
+# The runner takes its compiler and linker commands from Ninja.
+if(CMAKE_GENERATOR STREQUAL Ninja)
+  add_pytests(mutants full compute ENVIRONMENT "TEST_BUILD=${CMAKE_BINARY_DIR}")
+  add_tier_test(mutants.sample full compute ${runner} test --sample --build ${CMAKE_BINARY_DIR})
+  add_tier_test(mutants.all campaign compute CORES 2 ${runner} test --build ${CMAKE_BINARY_DIR})
+endif()
