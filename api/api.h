@@ -56,7 +56,7 @@ void api_limit(struct api *api, const struct quota_limits *client);
 /* Returns how many requests this limit has rejected since the start. */
 uint64_t api_refused(const struct api *api, enum metrics_refusal refusal);
 /* Returns the address that has got the most error responses since the previous call, or "none". */
-const char *api_worst_client(struct api *api, char text[CAPACITY_ADDRESS_TEXT]);
+const char *api_most_rejected_address(struct api *api, char text[CAPACITY_ADDRESS_TEXT]);
 
 /* Sets the TLS context for new connections. Open connections keep theirs. Any thread may call this. */
 void api_secure(struct api *api, struct api_tls tls);

@@ -105,7 +105,7 @@ void limits_tick(struct api *api)
         pairs[i] = (struct log_pair){metrics_limit(i), log_number(refused[i] - logged[i])};
     }
     if (!all || (logged_ms && now_ms < logged_ms + LOG_INTERVAL_MS)) return;
-    pairs[METRICS_REFUSALS] = (struct log_pair){"client", api_worst_client(api, text)};
+    pairs[METRICS_REFUSALS] = (struct log_pair){"client", api_most_rejected_address(api, text)};
     log_pairs(LOG_WARN, "requests were refused: a limit is reached", pairs, METRICS_REFUSALS + 1);
     memcpy(logged, refused, sizeof logged);
     logged_ms = now_ms;

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-_Static_assert((int)BEARER_TOKEN_MAX >= (int)GATE_HEADERS_MAX,
+_Static_assert((int)BEARER_TOKEN_MAX >= (int)HEAD_BYTES_MAX,
                "a client can send every token that a node accepts");
 
 /* The maximum size allows for UTF-16, a byte-order mark and blank lines. */

@@ -172,7 +172,7 @@ bool backup_read(struct backup_reader *reader, struct slice bytes)
     return !reader->failed;
 }
 
-bool backup_read_all(struct backup_reader *reader)
+bool backup_read_finish(struct backup_reader *reader)
 {
     if (reader->failed || reader->expected == EXPECT_EOF) return !reader->failed;
     reader->failed = true;

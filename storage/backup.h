@@ -35,7 +35,7 @@ void backup_reader_free(struct backup_reader *reader);
 /* Feeds the next bytes. Returns false if they are invalid or if `take` stopped the reader. */
 bool backup_read(struct backup_reader *reader, struct slice bytes);
 /* Signals the end of the input. Returns true if the backup was complete and valid. */
-bool backup_read_all(struct backup_reader *reader);
+bool backup_read_finish(struct backup_reader *reader);
 /* Describes the error as the rest of a sentence whose subject is the file, such as "is empty". Returns ""
  * if `take` stopped the reader. */
 const char *backup_fault(const struct backup_reader *reader);

@@ -62,7 +62,7 @@ static bool trusted_file_system(struct datadir *directory)
                       "trusted; name a "
                       "directory on a local disk (--data-dir)",
                       directory->path, name);
-    if (kind == FILE_SYSTEM_PASSED_ON) memcpy(directory->passed_on_by, name, sizeof name);
+    if (kind == FILE_SYSTEM_PASS_THROUGH) memcpy(directory->passed_on_by, name, sizeof name);
     file_system_write_in_place(directory->path);
     return true;
 }

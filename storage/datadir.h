@@ -31,7 +31,7 @@ void datadir_not_restored(struct datadir *directory);
 /* Deletes the log and the state, which must be closed. The directory is fresh afterwards and keeps its node
  * id. A crash leaves it unchanged or fresh. */
 bool datadir_discard(struct datadir *directory, char *error, size_t error_size);
-/* Returns the name of the file system if it is a pass-through one (FILE_SYSTEM_PASSED_ON), otherwise "". */
+/* Returns the name of the file system if it is a pass-through one (FILE_SYSTEM_PASS_THROUGH), otherwise "". */
 const char *datadir_passed_on_by(const struct datadir *directory);
 /* Returns true if the directory has no completely created log, so the node belongs to no cluster yet. */
 bool datadir_fresh(const struct datadir *directory);

@@ -14,7 +14,7 @@ struct datadir {
     bool restores;                             /* a backup is being restored into the directory */
     uint64_t cluster, node;                    /* 0 until they are known */
     char state_dir[RAFTLOG_STATE_DIR_MAX + 1]; /* name of the state directory in use */
-    char passed_on_by[FILE_SYSTEM_NAME_SIZE];  /* empty unless the kind is FILE_SYSTEM_PASSED_ON */
+    char passed_on_by[FILE_SYSTEM_NAME_SIZE];  /* empty unless the kind is FILE_SYSTEM_PASS_THROUGH */
     char *error;
     size_t error_size;
 };

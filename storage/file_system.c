@@ -38,7 +38,7 @@ static enum file_system classify_fuse(const char *path, char name[FILE_SYSTEM_NA
     static const char *const pass_through[] = {"virtiofs", "fuse.fuse-overlayfs", "fuseblk"};
     if (find_mount_type(path, name))
         for (size_t i = 0; i < sizeof pass_through / sizeof *pass_through; i++)
-            if (strcmp(name, pass_through[i]) == 0) return FILE_SYSTEM_PASSED_ON;
+            if (strcmp(name, pass_through[i]) == 0) return FILE_SYSTEM_PASS_THROUGH;
     return FILE_SYSTEM_REMOTE;
 }
 

@@ -4,7 +4,7 @@
 
 enum file_system {
     FILE_SYSTEM_LOCAL,
-    FILE_SYSTEM_PASSED_ON, /* pass-through: a FUSE program or a VM host is relied on to forward flushes */
+    FILE_SYSTEM_PASS_THROUGH, /* pass-through: a FUSE program or a VM host is relied on to forward flushes */
     FILE_SYSTEM_REMOTE
 };
 enum { FILE_SYSTEM_NAME_SIZE = 64 };

@@ -143,7 +143,7 @@ static void write_all(void *context)
 {
     struct snapshot *snapshot = context;
     while (!atomic_load(&snapshot->stopped) && snapshot_step(snapshot, STEP_BYTES))
-        worker_rest(&snapshot->stopped);
+        worker_throttle(&snapshot->stopped);
     snapshot->failed |= snapshot->view != NULL;
     close_view(snapshot);
 }

@@ -61,10 +61,10 @@ struct snapshot_intake;
 /* Starts receiving a snapshot into a new, empty state. Returns NULL and sets `error` on failure. */
 struct snapshot_intake *snapshot_intake_begin(struct datadir *directory, char *error, size_t error_size);
 enum intake_result {
-    INTAKE_MORE,    /* the chunk was accepted, and more must follow */
-    INTAKE_WHOLE,   /* the last chunk was accepted; the new state is verified and durable */
-    INTAKE_BAD,     /* the chunk is out of order, damaged or inconsistent; start over */
-    INTAKE_NO_ROOM, /* the disk is full */
+    INTAKE_MORE,     /* the chunk was accepted, and more must follow */
+    INTAKE_WHOLE,    /* the last chunk was accepted; the new state is verified and durable */
+    INTAKE_BAD,      /* the chunk is out of order, damaged or inconsistent; start over */
+    INTAKE_NO_SPACE, /* the disk is full */
 };
 enum intake_result snapshot_intake_chunk(struct snapshot_intake *intake, uint64_t number, struct slice chunk);
 /* Returns the snapshot's position, which is known after the first chunk. */

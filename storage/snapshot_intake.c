@@ -68,7 +68,7 @@ static enum intake_result take_rows(struct snapshot_intake *intake, struct slice
     intake->last.size = 0;
     buffer_add_slice(&intake->last, key);
     if (next_state_commit_is_due(&intake->next_state) && !next_state_commit(&intake->next_state))
-        return INTAKE_NO_ROOM;
+        return INTAKE_NO_SPACE;
     return INTAKE_MORE;
 }
 
@@ -82,7 +82,7 @@ static enum intake_result take_end(struct snapshot_intake *intake, struct slice 
     if (!same && !MUTANT(42)) return INTAKE_BAD;
     struct state_mark mark = {place->index, place->term, place->time_ms, digest};
     state_adopt_mark(intake->next_state.state, &mark);
-    if (state_commit(intake->next_state.state)) return INTAKE_NO_ROOM;
+    if (state_commit(intake->next_state.state)) return INTAKE_NO_SPACE;
     intake->whole = true;
     if (MUTANT(43)) return INTAKE_WHOLE;
     next_state_sync(&intake->next_state);

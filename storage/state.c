@@ -107,7 +107,7 @@ static int finish(struct stored *stored, bool commit)
     MDB_txn *txn = stored->txn;
     if (stored->cursor) mdb_cursor_close(stored->cursor);
     stored->cursor = NULL;
-    stored_forget_place(stored);
+    stored_invalidate_cursor(stored);
     stored->txn = NULL;
     if (txn && commit) return mdb_txn_commit(txn);
     if (txn) mdb_txn_abort(txn);
@@ -165,7 +165,7 @@ static bool read_mark(struct state *state, char *error, size_t size)
         return refuse(error, size, "%s belongs to another node than the log beside it; " REMEDY, state->dir);
     state->mark = (struct state_mark){numbers[3], numbers[4], numbers[5], numbers[6]};
     state->committed = state->synced = state->mark;
-    rows_anew(state->rows, numbers[6]);
+    rows_reset(state->rows, numbers[6]);
     return true;
 }
 
@@ -299,7 +299,7 @@ struct state *state_open(const char *dir, uint64_t cluster, uint64_t node, size_
 void state_abandon(struct state *state)
 {
     finish(&state->stored, false);
-    rows_anew(state->rows, state->committed.digest);
+    rows_reset(state->rows, state->committed.digest);
 }
 
 void state_close(struct state *state)
@@ -376,8 +376,8 @@ void state_set_mark(struct state *state, uint64_t applied, uint64_t term, uint64
     CHECK(applied == state->mark.applied + 1 && term >= state->mark.term && time_ms >= state->mark.time_ms);
     state->mark = (struct state_mark){.applied = applied, .term = term, .time_ms = time_ms};
     state->marks++;
-    size_t held = rows_held(state->rows);
-    if (held > HELD_BYTES) rows_store_some(state->rows, held > HELD_MANY ? STORED_ROWS : SIZE_MAX);
+    size_t held = rows_buffered(state->rows);
+    if (held > HELD_BYTES) rows_flush_some(state->rows, held > HELD_MANY ? STORED_ROWS : SIZE_MAX);
 }
 
 void state_adopt_mark(struct state *state, const struct state_mark *mark)
@@ -401,7 +401,7 @@ size_t state_dirty(const struct state *state)
 size_t state_pages(const struct state *state)
 {
     enum { BYTES = 4096 };
-    return state->stored.pages + rows_held(state->rows) / BYTES;
+    return state->stored.pages + rows_buffered(state->rows) / BYTES;
 }
 
 struct state_space state_space(const struct state *state)
@@ -433,7 +433,7 @@ int state_commit(struct state *state)
         state_map_fit(stored, &state->space);
         return 0;
     }
-    rows_store(state->rows);
+    rows_flush(state->rows);
     stored_transaction(stored);
     CHECK(pthread_equal(stored->owner, pthread_self()));
     state_must(put_mark(state), "mark");
@@ -445,7 +445,7 @@ int state_commit(struct state *state)
     measure(state);
     if (error) {
         state->mark = state->committed;
-        rows_anew(state->rows, state->committed.digest);
+        rows_reset(state->rows, state->committed.digest);
         ballast_drop(state->dir);
         return -ENOSPC;
     }

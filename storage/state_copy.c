@@ -51,7 +51,7 @@ static bool copy_rows(struct state_copy *copy)
         state_append(copy->next.state, key, value);
         if (state_pages(copy->next.state) < PAGES_PER_COMMIT) continue;
         if (!next_state_commit(&copy->next)) return false;
-        worker_rest(&copy->canceled);
+        worker_throttle(&copy->canceled);
     }
     CHECK(rows_digest(state_rows(copy->next.state)) == copy->mark.digest);
     state_adopt_mark(copy->next.state, &copy->mark);
@@ -97,8 +97,8 @@ struct state_copy *state_copy_begin(struct datadir *directory, struct state *sta
 
 enum copy_stage state_copy_stage(const struct state_copy *copy)
 {
-    if (copy->worker && !worker_done(copy->worker)) return COPY_UNDER_WAY;
-    if (copy->switched) return COPY_OVER;
+    if (copy->worker && !worker_done(copy->worker)) return COPY_RUNNING;
+    if (copy->switched) return COPY_FINISHED;
     return copy->next.state ? COPY_READY : COPY_FAILED;
 }
 
@@ -131,14 +131,14 @@ int state_copy_switch(struct state_copy *copy, struct datadir_contents *contents
     return 0;
 }
 
-void state_copy_give_up(struct state_copy *copy)
+void state_copy_cancel(struct state_copy *copy)
 {
     atomic_store(&copy->canceled, true);
 }
 
 void state_copy_end(struct state_copy *copy)
 {
-    state_copy_give_up(copy);
+    state_copy_cancel(copy);
     if (copy->worker) worker_end(copy->worker);
     next_state_drop(&copy->next);
     remove_old(copy);

@@ -15,10 +15,10 @@ bool state_copy_is_worth_it(const struct datadir *directory, const struct state 
 struct state_copy *state_copy_begin(struct datadir *directory, struct state *state);
 
 enum copy_stage {
-    COPY_UNDER_WAY,
-    COPY_READY,  /* state_copy_state holds the state as of state_copy_begin */
-    COPY_FAILED, /* there was not enough space, or the copy was canceled */
-    COPY_OVER    /* the copy is in use, and the old state has been removed */
+    COPY_RUNNING,
+    COPY_READY,   /* state_copy_state holds the state as of state_copy_begin */
+    COPY_FAILED,  /* there was not enough space, or the copy was canceled */
+    COPY_FINISHED /* the copy is in use, and the old state has been removed */
 };
 enum copy_stage state_copy_stage(const struct state_copy *copy);
 /* Returns the copy. Requires COPY_READY. */
@@ -33,7 +33,7 @@ uint64_t state_copy_from(const struct state_copy *copy);
 int state_copy_switch(struct state_copy *copy, struct datadir_contents *contents);
 
 /* Cancels the copy. A thread that is still copying stops soon, with COPY_FAILED. */
-void state_copy_give_up(struct state_copy *copy);
+void state_copy_cancel(struct state_copy *copy);
 /* Waits for the thread, removes whichever state is not in use, and frees `copy`. */
 void state_copy_end(struct state_copy *copy);
 

@@ -38,7 +38,7 @@ void state_must(int error, const char *what);
 struct stored *state_stored(struct state *state);
 
 /* Invalidates the cached cursor position. */
-static inline void stored_forget_place(struct stored *stored)
+static inline void stored_invalidate_cursor(struct stored *stored)
 {
     stored->key = (struct slice){0};
     stored->sought.size = 0;

@@ -41,7 +41,7 @@ static void touch(struct stored *stored, const void *place, size_t value_size)
 static bool move(struct stored *stored, MDB_val *k, MDB_val *v, MDB_cursor_op to)
 {
     stored_transaction(stored);
-    stored_forget_place(stored);
+    stored_invalidate_cursor(stored);
     int error = mdb_cursor_get(stored->cursor, k, v, to);
     if (error != MDB_NOTFOUND) state_must(error, "get");
     return error != MDB_NOTFOUND;
@@ -74,7 +74,7 @@ static void put(struct stored *stored, struct slice key, struct slice value, uns
     uint32_t crc = row_crc(key, value);
     MDB_val k = state_val(key), v = {value.size + CRC_SIZE, NULL};
     stored_transaction(stored);
-    stored_forget_place(stored);
+    stored_invalidate_cursor(stored);
     state_must(mdb_cursor_put(stored->cursor, &k, &v, MDB_RESERVE | flags), "put");
     if (value.size) memcpy(v.mv_data, value.data, value.size);
     memcpy((char *)v.mv_data + value.size, &crc, CRC_SIZE);
@@ -134,7 +134,7 @@ uint64_t state_check(struct state *state)
     MDB_val k, v;
     uint64_t count = 0, digest = 0;
     struct buffer last = {0};
-    rows_store(state_rows(state));
+    rows_flush(state_rows(state));
     for (bool more = move(stored, &k, &v, MDB_FIRST); more; more = move(stored, &k, &v, MDB_NEXT)) {
         struct slice key = slice_of(k.mv_data, k.mv_size);
         CHECK(slice_compare(buffer_slice(&last), key) < 0);

@@ -53,7 +53,7 @@ void worker_end(struct worker *worker)
     free(worker);
 }
 
-void worker_rest(const atomic_bool *canceled)
+void worker_throttle(const atomic_bool *canceled)
 {
     enum { POLL_NS = 10000000 };
     int64_t now = now_ns(), until = now + now - resumed_ns;

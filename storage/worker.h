@@ -17,6 +17,6 @@ void worker_end(struct worker *worker);
 /* Throttles the worker; the work function calls it periodically. It sleeps for as long as the thread has
  * worked since the previous call, which leaves the disk to others half of the time. It returns early once
  * *canceled is set, because another thread may be waiting for the worker. */
-void worker_rest(const atomic_bool *canceled);
+void worker_throttle(const atomic_bool *canceled);
 
 #endif

@@ -17,18 +17,18 @@ static void set_weight(struct call *call, size_t weight)
     call->weight = weight;
 }
 
-void answer_made(struct call *call)
+void response_backlog_add(struct call *call)
 {
     size_t size = arena_size(&call->arena);
     set_weight(call, size > SMALL_BYTES ? size : 0);
 }
 
-void answer_gone(struct call *call)
+void response_backlog_remove(struct call *call)
 {
     set_weight(call, 0);
 }
 
-bool answers_pile_up(void)
+bool response_backlog_is_full(void)
 {
     return atomic_load_explicit(&backlog_bytes, memory_order_relaxed) > BACKLOG_BYTES_MAX;
 }

@@ -31,9 +31,9 @@ static bool set_json(struct argument *argument, const struct field *field, struc
 {
     struct buffer text = {0};
     bool lines = memchr(value.data, '\n', value.size) || memchr(value.data, '\r', value.size), done = false;
-    for (int form = lines ? JSON_ONE_LINE : JSON_AS_IT_IS; !done && form <= JSON_SHORTEST; form++) {
+    for (int form = lines ? JSON_ONE_LINE : JSON_VERBATIM; !done && form <= JSON_SHORTEST; form++) {
         text.size = 0;
-        json_pass(value, (enum json_form)form, argument->setting.arena, &text);
+        json_copy_text(value, (enum json_form)form, argument->setting.arena, &text);
         done = setting_json(&argument->setting, field, buffer_slice(&text));
     }
     buffer_free(&text);

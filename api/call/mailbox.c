@@ -79,7 +79,7 @@ struct call *call_new(void)
 void call_free(struct call *call)
 {
     if (call->file_size) close(call->file);
-    answer_gone(call);
+    response_backlog_remove(call);
     if (spare.count == SPARE_CALLS_MAX) {
         arena_free(&call->arena);
         free(call);

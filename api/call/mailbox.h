@@ -54,16 +54,16 @@ struct call {
     uint64_t file_size; /* If this is not 0, the response is a backup in the file descriptor `file`. */
     int file;
     /* Only the node uses these. */
-    struct slice by;        /* the caller's name, for an audited operation */
-    uint64_t index;         /* the index of its entry, once that is proposed and known */
-    bool last_look;         /* The wait has ended, so the next read determines the response. */
-    uint64_t untouched;     /* No event up to this revision concerned the object that the call reads. */
-    bool admitted;          /* A check against the newest state has confirmed the caller's permission. */
-    bool doubted;           /* The local state denies the call, so the newest state must decide. */
-    unsigned looks;         /* pages of a list that were skipped because they were empty */
-    uint64_t looked_at;     /* the revision at which the first page was skipped */
-    struct call_hold *hold; /* STREAM: set if it acquires something to hold (coordd/watch/held.h) */
-    size_t weight;          /* the bytes that answer_made has counted */
+    struct slice by;            /* the caller's name, for an audited operation */
+    uint64_t index;             /* the index of its entry, once that is proposed and known */
+    bool wait_expired;          /* The wait has ended, so the next read determines the response. */
+    uint64_t unchanged_through; /* No event up to this revision concerned the object that the call reads. */
+    bool admitted;              /* A check against the newest state has confirmed the caller's permission. */
+    bool needs_fresh_check;     /* The local state denies the call, so the newest state must decide. */
+    unsigned skipped_pages;     /* pages of a list that were skipped because they were empty */
+    uint64_t first_page_revision; /* the revision at which the first page was skipped */
+    struct call_hold *hold;       /* STREAM: set if it acquires something to hold (coordd/watch/held.h) */
+    size_t weight;                /* the bytes that response_backlog_add has counted */
     /* If the request had a JWT (coordd/node/request/jwt_callers.h), these are the original caller and the
      * revision of the issuers against which the JWT was verified. */
     const struct caller *bearer;
@@ -117,10 +117,10 @@ void call_free(struct call *call);
 
 /* Large responses are counted for the whole process (answers.c), from when the node has built them until
  * their calls are freed. */
-void answer_made(struct call *call);
-void answer_gone(struct call *call);
+void response_backlog_add(struct call *call);
+void response_backlog_remove(struct call *call);
 /* Returns true if so many bytes of large responses are unsent that the node should pause reads. */
-bool answers_pile_up(void);
+bool response_backlog_is_full(void);
 
 struct mailbox;
 struct mailbox *mailbox_new(void);
@@ -177,7 +177,7 @@ struct node_view {
     uint64_t log_bytes, state_rows_dirty;
     uint64_t syncs, entries_saved, batches, snapshots; /* counters */
     uint64_t expired_leases, renewals, leaderships;    /* counters */
-    struct reason_count stood[REASONS_MAX]; /* counters of the elections that this node has started */
+    struct reason_count elections[REASONS_MAX]; /* counters of the elections that this node has started */
     /* counters of the times that it has stepped down as leader */
     struct reason_count stepped_down[REASONS_MAX];
     uint64_t heartbeats; /* counter of the group heartbeats that it has received as leader */

@@ -366,7 +366,7 @@ uint64_t api_refused(const struct api *api, enum metrics_refusal refusal)
     return sum;
 }
 
-const char *api_worst_client(struct api *api, char text[CAPACITY_ADDRESS_TEXT])
+const char *api_most_rejected_address(struct api *api, char text[CAPACITY_ADDRESS_TEXT])
 {
     uint64_t client = quota_most_rejected(api->shared.quota);
     return client ? capacity_address_text(client, text) : "none";

@@ -182,9 +182,9 @@ bool origin_check_admits(const struct origin_check *gate, const struct request_h
         problem->detail = slice_text(unclear);
         return false;
     }
-    if (head->header_bytes > GATE_HEADERS_MAX) {
+    if (head->header_bytes > HEAD_BYTES_MAX) {
         problem->outcome = OUTCOME_HEADERS_TOO_LARGE;
-        problem->limit = GATE_HEADERS_MAX;
+        problem->limit = HEAD_BYTES_MAX;
         return false;
     }
     return open || (check_host(gate, head, problem) && check_site(head, problem));

@@ -6,7 +6,7 @@
 
 #include "api/call/condition.h"
 
-enum { GATE_HEADERS_MAX = 16 * 1024, HEAD_VERSION_1_1 = 0x101 };
+enum { HEAD_BYTES_MAX = 16 * 1024, HEAD_VERSION_1_1 = 0x101 };
 
 struct request_head {
     struct slice method, target; /* `target` is the path and the query as they were sent. */

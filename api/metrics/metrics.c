@@ -286,7 +286,7 @@ static void node_counters(struct buffer *out, const struct node_view *view)
     one(out, "watches_reset_total", "counter",
         "Streams that ended because the history was trimmed past them.", view->watches_reset);
     one(out, "leaderships_total", "counter", "Times that this node became leader.", view->leaderships);
-    by_reason(out, "elections_total", "Times that this node stood for election, by reason.", view->stood);
+    by_reason(out, "elections_total", "Times that this node stood for election, by reason.", view->elections);
     by_reason(out, "leaderships_ended_total", "Times that this node stepped down, by reason.",
               view->stepped_down);
 }

@@ -245,7 +245,7 @@ static bool fetch(struct backup *backup)
                               .on_data = handle_chunk,
                               .context = backup};
     if (client_send(backup->client, &request, &backup->response) && backup->response.complete &&
-        backup_read_all(backup->reader))
+        backup_read_finish(backup->reader))
         return true;
     explain_failure(backup);
     return false;

@@ -374,7 +374,7 @@ static CURLcode send_to_node(struct client *client, const char *key)
 
 bool response_is_rejection(const struct response *response)
 {
-    const struct outcome_facts *facts = outcome_called(response_string(response, "code"));
+    const struct outcome_facts *facts = outcome_by_code(response_string(response, "code"));
     return facts && facts->outcome < OUTCOME_BAD_REQUEST && facts->outcome != OUTCOME_SESSION_OVER &&
            facts->outcome != OUTCOME_RETRY_IN_FLIGHT && facts->outcome != OUTCOME_RETRY_FULL;
 }

@@ -184,7 +184,7 @@ static int payload_file(const struct work *work)
     if (string && !work->args->json)
         buffer_add_slice(&text, json_unquote(work->payload, &arena));
     else if (!none || work->args->json)
-        json_pass(work->payload, JSON_SHORTEST, &arena, &text);
+        json_copy_text(work->payload, JSON_SHORTEST, &arena, &text);
     int file = memfd_create("payload", MFD_CLOEXEC);
     FILE *out = file < 0 ? NULL : fdopen(dup(file), "w");
     if (!out) abort();

@@ -112,7 +112,7 @@ void node_publish_state(struct node *node)
                                                       .ahead_ms = ahead_ms,
                                                       .now_ms = node->now_ms,
                                                       .latest_ms = node->saved_ms,
-                                                      .unable_since_ms = node->leader.unknown_since_ms});
+                                                      .no_leader_since_ms = node->leader.unknown_since_ms});
 }
 
 const char *node_name(const struct node *node)

@@ -90,7 +90,7 @@ static inline void node_run_again(struct node *node)
 /* Whether the API threads hold so many large responses that reads must wait until those have been sent. */
 static inline bool node_is_crowded(struct node *node)
 {
-    bool crowded = answers_pile_up();
+    bool crowded = response_backlog_is_full();
     node->crowded |= crowded;
     return crowded;
 }

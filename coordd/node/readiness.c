@@ -10,7 +10,7 @@
 #include "coordd/node/request/authorize.h"
 #include "coordd/node/request/proposals.h"
 
-enum { REQUEST_TIMEOUT_MS = 5000 }; /* Equals HTTP_ANSWER_MS, after which a client gets a 504. */
+enum { REQUEST_TIMEOUT_MS = 5000 }; /* Equals CALL_TIMEOUT_MS, after which a client gets a 504. */
 
 static bool has_lasted(const struct node *node, uint64_t since_ms, uint64_t duration_ms)
 {

@@ -12,7 +12,7 @@
 struct recover {
     struct datadir *directory;
     struct datadir_contents contents;
-    struct survivor_told result;
+    struct survivor_result result;
     unsigned user; /* the owner of the files if root acts for a different user, otherwise 0 */
     char error[OFFLINE_ERROR];
 };
@@ -31,7 +31,7 @@ static int usage(FILE *out)
 
 static void report(const struct recover *recover, const char *data_dir)
 {
-    const struct survivor_told *result = &recover->result;
+    const struct survivor_result *result = &recover->result;
     printf("recovered %s: node %s is a new cluster of one (%016llx) with all that it had, up to revision "
            "%llu; it goes on from revision %llu\n"
            "start it as before; the others enter with empty directories: "
@@ -73,7 +73,7 @@ static bool run(struct recover *recover, const struct config *config)
     struct arena found = {0};
     bool good = datadir_open(recover->directory, &settings, &found, contents, error, OFFLINE_ERROR) &&
                 offline_supports_level(level_of(state_rows(contents->state)), config->data_dir, error) &&
-                survivor_goes_on(recover->directory, contents, wallclock_ms(), &recover->result, error);
+                survivor_recover(recover->directory, contents, wallclock_ms(), &recover->result, error);
     if (good) report(recover, config->data_dir);
     arena_free(&found);
     return good;

@@ -53,7 +53,7 @@ static bool read_file(struct restore *restore, struct backup_reader *reader)
         snprintf(restore->error, sizeof restore->error, "%s cannot be read: %s", restore->file,
                  strerror(errno));
         good = false;
-    } else if (!(good = good && backup_read_all(reader)) && *backup_fault(reader)) {
+    } else if (!(good = good && backup_read_finish(reader)) && *backup_fault(reader)) {
         snprintf(restore->error, sizeof restore->error, "%s %s", restore->file, backup_fault(reader));
     }
     if (file) fclose(file);
@@ -81,7 +81,7 @@ static bool import_chunk(void *context, uint64_t number, struct slice chunk)
 {
     struct restore *restore = context;
     enum intake_result result = snapshot_intake_chunk(restore->intake, number, chunk);
-    if (result == INTAKE_NO_ROOM)
+    if (result == INTAKE_NO_SPACE)
         snprintf(
             restore->error, sizeof restore->error,
             "the disk is full, or the process is out of address space (ulimit -v); free some space, or name "

@@ -103,11 +103,11 @@ static bool has_no_data(const struct survivor *survivor, const struct datadir *d
     return true;
 }
 
-bool survivor_goes_on(struct datadir *directory, struct datadir_contents *contents, uint64_t now_ms,
-                      struct survivor_told *result, char error[OFFLINE_ERROR])
+bool survivor_recover(struct datadir *directory, struct datadir_contents *contents, uint64_t now_ms,
+                      struct survivor_result *result, char error[OFFLINE_ERROR])
 {
     struct survivor survivor = {.contents = contents, .error = error};
-    *result = (struct survivor_told){.cluster = random_number(), .self = find_self(&contents->found)};
+    *result = (struct survivor_result){.cluster = random_number(), .self = find_self(&contents->found)};
     bool good = !has_no_data(&survivor, directory) &&
                 next_state_begin(&survivor.next, directory, result->cluster, error, OFFLINE_ERROR) &&
                 copy_rows(&survivor) && apply_log(&survivor);

@@ -135,7 +135,7 @@ void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t
 static bool is_alone(const struct watches *watches)
 {
     const struct watches_view *view = &watches->view;
-    return view->unable_since_ms && view->now_ms >= view->unable_since_ms + WATCH_NO_LEADER_MS;
+    return view->no_leader_since_ms && view->now_ms >= view->no_leader_since_ms + WATCH_NO_LEADER_MS;
 }
 
 static void end_all(struct watches *watches, const char *why)

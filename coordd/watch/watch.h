@@ -38,7 +38,7 @@ struct watches_view {
     uint64_t ahead_ms;               /* the offset from entry time to wall-clock time */
     uint64_t now_ms;
     uint64_t latest_ms; /* the latest clock reading of this iteration; after now_ms if a flush took long */
-    uint64_t unable_since_ms; /* since when no leader has been known; 0 while one is known */
+    uint64_t no_leader_since_ms; /* since when no leader has been known; 0 while one is known */
 };
 void watches_see(struct watches *watches, const struct watches_view *view);
 

@@ -166,7 +166,8 @@ static void show(struct watches *watches, struct watcher *watcher, struct slice 
         return;
     const struct answer *answer = query(watches, watcher, get, setting.data);
     if (answer->outcome != OUTCOME_OK || !answer->shape) return;
-    bool untold = get == operation_lease_get && !lease_tells(answer->data); /* no event tells its end */
+    bool untold =
+        get == operation_lease_get && !lease_emits_events(answer->data); /* no event tells its end */
     if (untold) return;
     struct event event = {.revision = watches->view.applied,
                           .time_ms = watches->view.time_ms,

@@ -15,7 +15,7 @@ static bool is_touched(struct watches *watches, const struct call *call)
 {
     struct watch_request request = {0};
     struct arena arena = {0};
-    uint64_t at = call->since > call->untouched ? call->since : call->untouched;
+    uint64_t at = call->since > call->unchanged_through ? call->since : call->unchanged_through;
     bool touched = at < events_floor(watches->view.rows);
     watch_object(&request, &arena, call->operation, call->args);
     for (size_t rows = 0; !touched && at < watches->view.applied; rows++) {
@@ -97,7 +97,7 @@ static struct waiter *park(struct watches *watches, struct call *call, const str
 
 static bool is_over(const struct watches *watches, const struct call *call)
 {
-    return call->last_look || watches->view.now_ms >= call_wait_end_ms(call);
+    return call->wait_expired || watches->view.now_ms >= call_wait_end_ms(call);
 }
 
 /* --- lists --- */
@@ -136,14 +136,15 @@ static bool looks_on(struct watches *watches, struct call *call, const struct an
     if (items->type != FIELD_LIST || !from) return false;
     memcpy(&list, (const char *)answer->data + items->offset, sizeof list);
     size_t more = list.count ? 0 : cursor_size(shape, answer->data, &cursor);
-    if (!more || call->last_look || watches->stopped || call->looks == LOOKS_MAX) {
-        if (call->looks && revision)
-            memcpy((char *)answer->data + revision->offset, &call->looked_at, sizeof call->looked_at);
+    if (!more || call->wait_expired || watches->stopped || call->skipped_pages == LOOKS_MAX) {
+        if (call->skipped_pages && revision)
+            memcpy((char *)answer->data + revision->offset, &call->first_page_revision,
+                   sizeof call->first_page_revision);
         return false;
     }
     struct waiter *waiter = map_get(&watches->waiters, call->number);
     if (waiter) let_go(watches, waiter);
-    if (!call->looks++) call->looked_at = watches->view.applied;
+    if (!call->skipped_pages++) call->first_page_revision = watches->view.applied;
     memcpy((char *)call->args + from->offset, cursor, more);
     call->args = record_copy(args, call->args, &call->arena, NULL, NULL);
     again(watches, call);
@@ -259,7 +260,7 @@ static void end_wait(struct watches *watches, struct waiter *waiter)
     bool woken = waiter->of_woken.next;
     let_go(watches, waiter);
     call->caller = watch_caller(watches, call->caller);
-    if (call->event_source && !watches->view.unable_since_ms) {
+    if (call->event_source && !watches->view.no_leader_since_ms) {
         watches_open_anew(watches, call); /* the cluster was made anew, and counts from the beginning */
         return;
     }
@@ -268,14 +269,15 @@ static void end_wait(struct watches *watches, struct waiter *waiter)
         pending_reply(watches->pending, call, &ahead, watches->view.applied);
         return;
     }
-    if (!woken) call->untouched = watches->view.applied;
-    call->last_look = true;
+    if (!woken) call->unchanged_through = watches->view.applied;
+    call->wait_expired = true;
     again(watches, call);
 }
 
 void polls_step(struct watches *watches)
 {
-    for (size_t i = 0; i < RUNS_PER_TURN && !link_is_empty(&watches->woken) && !answers_pile_up(); i++)
+    for (size_t i = 0; i < RUNS_PER_TURN && !link_is_empty(&watches->woken) && !response_backlog_is_full();
+         i++)
         run(watches, CONTAINER_OF(watches->woken.next, struct waiter, of_woken));
     for (struct timer *first;
          (first = heap_first(&watches->deadlines)) && first->at_ms <= watches->view.now_ms;)

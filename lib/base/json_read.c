@@ -370,9 +370,9 @@ struct slice json_unquote(struct slice string, struct arena *arena)
     return slice_of(out, size);
 }
 
-void json_pass(struct slice value, enum json_form form, struct arena *arena, struct buffer *out)
+void json_copy_text(struct slice value, enum json_form form, struct arena *arena, struct buffer *out)
 {
-    if (form == JSON_AS_IT_IS) {
+    if (form == JSON_VERBATIM) {
         buffer_add_slice(out, value);
         return;
     }
@@ -395,7 +395,7 @@ struct slice json_shortest(struct slice text, struct buffer *out)
     struct arena arena = {0};
     struct json_fault fault;
     bool valid = json_check(text, &arena, &fault);
-    if (valid) json_pass(text, JSON_SHORTEST, &arena, out);
+    if (valid) json_copy_text(text, JSON_SHORTEST, &arena, out);
     arena_free(&arena);
     return valid ? buffer_slice(out) : text;
 }

@@ -20,7 +20,7 @@ struct json_fault {
  * into the arena. */
 bool json_check(struct slice text, struct arena *arena, struct json_fault *fault);
 
-/* Removes the white space around a value. This function and the following ones, up to json_pass, require
+/* Removes the white space around a value. This function and the following ones, up to json_copy_text, require
  * text that has passed json_check. */
 struct slice json_trim(struct slice text);
 /* Returns the text between the brackets of an object or array. */
@@ -32,10 +32,10 @@ bool json_next(struct slice *inside, struct slice *name, struct slice *value);
 struct slice json_member(struct slice object, const char *wanted, struct arena *arena);
 /* Decodes a JSON string. The result may contain U+0000. */
 struct slice json_unquote(struct slice string, struct arena *arena);
-/* How json_pass copies a value. JSON_ONE_LINE removes the white space between tokens, and JSON_SHORTEST
+/* How json_copy_text copies a value. JSON_ONE_LINE removes the white space between tokens, and JSON_SHORTEST
  * also removes unnecessary escapes. Numbers are never changed. */
-enum json_form { JSON_AS_IT_IS, JSON_ONE_LINE, JSON_SHORTEST };
-void json_pass(struct slice value, enum json_form form, struct arena *arena, struct buffer *out);
+enum json_form { JSON_VERBATIM, JSON_ONE_LINE, JSON_SHORTEST };
+void json_copy_text(struct slice value, enum json_form form, struct arena *arena, struct buffer *out);
 /* Writes the JSON_SHORTEST form of the text to `out` and returns it. Texts that differ only in white space
  * and escapes have the same form. Text that is not valid JSON is returned unchanged. */
 struct slice json_shortest(struct slice text, struct buffer *out);

@@ -83,7 +83,7 @@ uint64_t access_revision(struct rows *rows)
     return access_row_of(rows).changed;
 }
 
-void access_turn(struct apply *apply, bool on)
+void access_set_enabled(struct apply *apply, bool on)
 {
     struct key key = key_of(KEY_ACCESS);
     struct access_row row = {on, apply->index};
@@ -93,7 +93,7 @@ void access_turn(struct apply *apply, bool on)
 
 void access_changed(struct apply *apply)
 {
-    access_turn(apply, access_is_on(apply->rows));
+    access_set_enabled(apply, access_is_on(apply->rows));
 }
 
 /* --- resolving the caller --- */
@@ -512,7 +512,7 @@ static bool matches_any_object(struct slice path)
     return false;
 }
 
-struct slice access_rule_complaint(struct apply *apply, const struct access_rule *rule)
+struct slice access_rule_error(struct apply *apply, const struct access_rule *rule)
 {
     static const char *const verbs[] = {"read", "use", "manage", "operate"};
     const struct slice *may = rule->may.items;

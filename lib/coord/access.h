@@ -84,7 +84,7 @@ struct identity {
 bool access_is_on(struct rows *rows);
 /* Returns the index of the last entry that changed any rights, or 0. */
 uint64_t access_revision(struct rows *rows);
-void access_turn(struct apply *apply, bool on);
+void access_set_enabled(struct apply *apply, bool on);
 void access_changed(struct apply *apply); /* Call this when a policy or a token has changed. */
 
 /* Resolves apply->caller, in the arena; NULL means the node itself. This is the only function that turns a
@@ -135,7 +135,7 @@ bool access_skips_hidden(const struct apply *apply);
 bool access_next_shown(struct apply *apply, struct slice name, struct slice *next);
 
 /* Returns why the rule is invalid, or an empty string if it is valid. */
-struct slice access_rule_complaint(struct apply *apply, const struct access_rule *rule);
+struct slice access_rule_error(struct apply *apply, const struct access_rule *rule);
 
 struct policy_row {
     struct list rules; /* struct access_rule */

@@ -34,7 +34,7 @@ struct identity;
 struct caller;
 struct blocked_request;
 struct on_expire;
-struct redo_pass;
+struct retry_pass;
 struct ended_wait;
 
 struct apply {
@@ -59,9 +59,9 @@ struct apply {
     bool node_stops;             /* This entry cancels a wait because the client's node is stopping. */
     bool in_txn;                 /* A transaction is running, so no operation may wait. */
     /* The blocked request that is being run again, or NULL for a new request. */
-    const struct blocked_request *redo;
+    const struct blocked_request *blocked_request;
     /* Where blocked_request.c queues its next passes; if NULL, they run immediately. */
-    struct redo_pass **redo_passes;
+    struct retry_pass **retry_passes;
     struct {
         struct slice lock;     /* The name as the client sent it; empty if there is no fence. */
         struct slice election; /* The election that issued the token; empty if a lock did. */
@@ -83,7 +83,7 @@ struct apply {
          * reads and for all other operations. */
         *heartbeats;
     /* The same data, writable, for operations that report something to the leader. */
-    struct heartbeats *heartbeats_told;
+    struct heartbeats *writable_heartbeats;
 };
 
 /* Initializes the context for one entry or one query. For a query, pass the applied index and the time of

@@ -32,7 +32,7 @@ static inline void budget_spend(struct apply *apply, uint64_t rows)
     if (apply->in_txn && rule_holds(apply, RULE_ENTRY_BUDGET)) apply->budget_spent += rows;
 }
 
-static inline bool budget_is_over(const struct apply *apply)
+static inline bool budget_is_exceeded(const struct apply *apply)
 {
     return apply->in_txn && rule_holds(apply, RULE_ENTRY_BUDGET) && budget_spent(apply) > BUDGET_ROWS;
 }

@@ -83,8 +83,8 @@ void coord_force_new_cluster(struct apply *apply, uint64_t gap)
     struct key key = key_of(KEY_TASK_ID);
     uint64_t last = rows_number(apply->rows, key_slice(&key)), next = apply->index * TASKS;
     rows_set_number(apply->rows, key_slice(&key), next > last ? next : last + gap * TASKS);
-    events_begin_anew(apply, apply->index - gap);
-    lease_begin_anew(apply);
+    events_reset(apply, apply->index - gap);
+    lease_reset_all(apply);
     journal_add(apply, &(struct journal_entry){
                            .kind = JOURNAL_BACKUP,
                            .path = SLICE("/cluster"),

@@ -252,7 +252,7 @@ void events_keep(struct apply *apply)
     if (due && trim(apply, &row, due * (TRIM_BYTES / TRIM_BYTES_A_ROW))) go_on_later(apply);
 }
 
-void events_begin_anew(struct apply *apply, uint64_t last)
+void events_reset(struct apply *apply, uint64_t last)
 {
     struct row row, newest = {0};
     struct key lost = key_of(KEY_LOST);

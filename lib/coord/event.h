@@ -71,11 +71,11 @@ uint64_t events_floor(struct rows *rows);
 /* Empties the history and sets its floor to apply->index, because a new cluster starts from the rows of an
  * old one. A watcher with an earlier revision may have seen changes that these rows lack. `last` is the
  * newest entry that the rows reflect. The caller must keep nothing else in the arena. */
-void events_begin_anew(struct apply *apply, uint64_t last);
+void events_reset(struct apply *apply, uint64_t last);
 /* Returns true if only an earlier cluster can have issued the revision, after the state that this cluster
  * started from was saved. */
 bool events_lost(struct rows *rows, uint64_t revision);
-/* Returns the `last` argument of the events_begin_anew call at that index, or 0 if there was no such call. */
+/* Returns the `last` argument of the events_reset call at that index, or 0 if there was no such call. */
 uint64_t events_last_before(struct rows *rows, uint64_t index);
 void events_check(struct rows *rows, struct arena *arena);
 

@@ -62,7 +62,7 @@ void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t 
     apply_offer_to(apply, index, outcome, operation->result, result);
 }
 
-bool offer_stands(struct apply *apply, uint64_t index)
+bool offer_is_open(struct apply *apply, uint64_t index)
 {
     struct key key = offer_key(index);
     struct slice value;
@@ -221,7 +221,7 @@ static void undo_grant(struct apply *apply, const struct operation_result *grant
     run_internally(apply, undo, undo_args(apply->arena, undo, granted->shape, granted->data, index));
 }
 
-bool offer_take_back(struct apply *apply, uint64_t index)
+bool offer_roll_back(struct apply *apply, uint64_t index)
 {
     const struct operation_result *granted = remove_offer(apply, index).answer.items;
     if (granted) undo_grant(apply, granted, index);
@@ -260,7 +260,7 @@ void offer_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enu
 {
     (void)tag;
     if (reason == END_CLIENT_GONE)
-        offer_take_back(apply, index);
+        offer_roll_back(apply, index);
     else
         wait_register(apply, index, wait_primitive.code, slice_of(NULL, 0));
 }
@@ -271,7 +271,7 @@ void offer_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, en
     (void)lease, (void)reason;
     CHECK(take_u64be(&tag, &index));
     apply_answer_to(apply, index, OUTCOME_SESSION_OVER, NULL, NULL);
-    offer_take_back(apply, index);
+    offer_roll_back(apply, index);
 }
 
 void offer_check(struct rows *rows, struct arena *arena)

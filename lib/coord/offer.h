@@ -29,7 +29,7 @@
 void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t ttl_ms,
                  const struct operation *operation, enum outcome outcome, const void *result);
 /* Returns true if the request of entry `index` has an offer that its node has not accepted yet. */
-bool offer_stands(struct apply *apply, uint64_t index);
+bool offer_is_open(struct apply *apply, uint64_t index);
 /* Call this when a new request of the same lease asks for the offered object and receives the grant. The
  * offer counts as accepted, and the request of entry `index` fails with OUTCOME_WAIT_BROKEN_OFF, like any
  * waiter that another request replaces. Returns true if the offer was still open, which means that no
@@ -60,7 +60,7 @@ bool grant_has_ended(struct apply *apply, const struct operation_result *granted
  * Returns the response, or NULL if there is no such offer. */
 const struct operation_result *offer_take(struct apply *apply, uint64_t index);
 /* Rolls back the offer without responding to its request. Returns false if there is no such offer. */
-bool offer_take_back(struct apply *apply, uint64_t index);
+bool offer_roll_back(struct apply *apply, uint64_t index);
 
 /* The wait_ended hook of wait_primitive. After a timeout the client still expects a response as long as
  * its node is alive, so the offer remains until the node accepts it. */

@@ -25,7 +25,7 @@ const struct outcome_facts *outcome_facts(enum outcome outcome)
     check_failed(__FILE__, __LINE__, "an outcome of the table");
 }
 
-const struct outcome_facts *outcome_called(const char *code)
+const struct outcome_facts *outcome_by_code(const char *code)
 {
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         if (strcmp(all[i].code, code) == 0) return &all[i];

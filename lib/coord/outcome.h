@@ -148,6 +148,6 @@ bool outcome_exists(uint64_t number);
 const struct outcome_facts *outcome_facts(enum outcome outcome);
 
 /* Returns the outcome with that code, or NULL if there is none. */
-const struct outcome_facts *outcome_called(const char *code);
+const struct outcome_facts *outcome_by_code(const char *code);
 
 #endif

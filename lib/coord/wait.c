@@ -11,7 +11,7 @@
  * what. While there is some, the leader proposes entries with the command `pulse`; each does the oldest
  * piece.
  *
- * A timer is work for an entry stamped with its time or later: row KEY_TIMER, or KEY_DAY_TIMER for a time of
+ * A timer is work for an entry stamped with its time or later: row KEY_TIMER, or KEY_WALL_TIMER for a time of
  * day (daytime.h). When the time of the first has come, the leader proposes entries with the command `due`;
  * each does at most TIMERS_MAX of them.
  *
@@ -196,9 +196,9 @@ bool timer_move_wall_time(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms
 {
     bool moved = *slot_ms != at_ms;
     if (!rule_holds(apply, RULE_WALL_TIME)) return timer_move(apply, slot_ms, at_ms, primitive, tag);
-    if (*slot_ms && !clear_timer(apply, KEY_DAY_TIMER, *slot_ms, primitive, tag))
+    if (*slot_ms && !clear_timer(apply, KEY_WALL_TIMER, *slot_ms, primitive, tag))
         timer_clear(apply, *slot_ms, primitive, tag);
-    if (at_ms) set_timer(apply, KEY_DAY_TIMER, at_ms, primitive, tag);
+    if (at_ms) set_timer(apply, KEY_WALL_TIMER, at_ms, primitive, tag);
     *slot_ms = at_ms;
     return moved;
 }
@@ -220,11 +220,11 @@ static uint64_t first_due_ms(struct rows *rows, enum key_kind *list)
     uint64_t due_ms, at_ms;
     *list = KEY_TIMER;
     if (!first_timer(rows, KEY_TIMER, &key, &due_ms)) due_ms = UINT64_MAX;
-    if (!first_timer(rows, KEY_DAY_TIMER, &key, &at_ms)) return due_ms;
+    if (!first_timer(rows, KEY_WALL_TIMER, &key, &at_ms)) return due_ms;
     at_ms -= wall_time_ahead_ms(rows);
     if ((int64_t)at_ms < 0) at_ms = 0; /* before any entry */
     if (at_ms >= due_ms) return due_ms;
-    *list = KEY_DAY_TIMER;
+    *list = KEY_WALL_TIMER;
     return at_ms;
 }
 
@@ -378,7 +378,7 @@ static void check_waits(struct rows *rows, struct arena *arena)
 {
     static const enum key_kind kinds[] = {KEY_WAIT, KEY_DEFERRED};
     check_timers(rows, KEY_TIMER);
-    check_timers(rows, KEY_DAY_TIMER);
+    check_timers(rows, KEY_WALL_TIMER);
     offer_check(rows, arena);
     for (size_t i = 0; i < 2; i++) {
         struct key from = key_of(kinds[i]);

@@ -84,13 +84,13 @@ static enum raft_refusal consider(const struct raft *raft, const struct raft_con
     enum raft_refusal why = may_change(raft);
     if (why != RAFT_ACCEPTED) return why;
     if (!is_well_formed(next) || !difference(raft_config_now(raft), next, &before, &after))
-        return RAFT_SENSELESS;
+        return RAFT_INVALID_CHANGE;
     bool voted = before && before->membership == RAFT_VOTER;
     bool votes = after && after->membership == RAFT_VOTER;
     bool comes = after && (!before || before->node != after->node);
-    if (votes && comes) return RAFT_SENSELESS;
+    if (votes && comes) return RAFT_INVALID_CHANGE;
     if (voted && !comes && after && after->membership == RAFT_LEARNER)
-        return RAFT_SENSELESS; /* it would be promoted */
+        return RAFT_INVALID_CHANGE; /* it would be promoted */
     if (votes && !voted && !has_caught_up(raft, raft_peer_of(raft, after->node))) return RAFT_BEHIND;
     if (votes != voted && !quorum_answers(raft, next)) return RAFT_NO_QUORUM;
     return RAFT_ACCEPTED;

@@ -168,7 +168,7 @@ enum raft_refusal {
     RAFT_CHANGE_PENDING, /* another change is not committed yet */
     /* Invalid change: no member or more than one differs, there are too many members or no voter, a new
      * node would start as a voter, or a voter would become a learner. */
-    RAFT_SENSELESS,
+    RAFT_INVALID_CHANGE,
     RAFT_BEHIND, /* the member has not caught up, so it cannot become a voter */
     /* too few of the new voters respond, or the target of a transfer is not a responsive voter */
     RAFT_NO_QUORUM,

@@ -459,11 +459,11 @@ enum raft_refusal net_change(struct net *net, uint64_t id, uint64_t node, int me
     size_t place = 0;
     while (place < next.member_count && next.members[place].node != node) place++;
     if (membership == 0) {
-        if (place == next.member_count) return RAFT_SENSELESS;
+        if (place == next.member_count) return RAFT_INVALID_CHANGE;
         next.members[place] = next.members[--next.member_count];
         next.members[next.member_count] = (struct raft_member){0};
     } else {
-        if (place == RAFT_MEMBERS_MAX) return RAFT_SENSELESS;
+        if (place == RAFT_MEMBERS_MAX) return RAFT_INVALID_CHANGE;
         if (place == next.member_count) next.member_count++;
         next.members[place].node = node;
         next.members[place].membership = (enum raft_membership)membership;

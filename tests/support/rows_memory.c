@@ -138,7 +138,7 @@ struct rows *rows_memory_clone(struct rows *rows)
 {
     const struct stored *stored = rows_stored(rows);
     struct stored *clone = memory_new(sizeof *clone);
-    rows_store(rows);
+    rows_flush(rows);
     clone->block_count = clone->block_capacity = stored->block_count;
     clone->blocks = memory_new(stored->block_count * sizeof(struct block *));
     clone->count = stored->count;
@@ -154,7 +154,7 @@ struct rows *rows_memory_clone(struct rows *rows)
 size_t rows_memory_count(struct rows *rows)
 {
     struct key level = key_of(KEY_LEVEL);
-    rows_store(rows);
+    rows_flush(rows);
     return rows_stored(rows)->count - (find(rows_stored(rows), key_slice(&level)) != NULL);
 }
 

@@ -88,7 +88,7 @@ static void reject(struct node *node, const struct cluster_request *call, enum r
     case RAFT_NO_QUORUM:
         respond(node, call, OUTCOME_QUORUM_AT_RISK, NULL, members_missing(node));
         break;
-    case RAFT_SENSELESS:
+    case RAFT_INVALID_CHANGE:
         respond(node, call, OUTCOME_CHANGE_REFUSED, NULL,
                 "at most 7 voters and 9 members; the last voter cannot be removed");
         break;
@@ -236,7 +236,7 @@ static void add_member(struct node *node, struct cluster_request call)
         }
     }
     if (slot == RAFT_MEMBERS_MAX || levels_rising(node)) {
-        reject(node, &call, levels_rising(node) ? RAFT_CHANGE_PENDING : RAFT_SENSELESS);
+        reject(node, &call, levels_rising(node) ? RAFT_CHANGE_PENDING : RAFT_INVALID_CHANGE);
     } else if (slot < next.member_count) {
         replace_member(node, call, next, slot);
     } else {

@@ -28,7 +28,7 @@ bool backups_take(struct node *node, struct call *call)
 {
     struct call **tail = &node->disk.backups.first;
     if (call->operation != operation_backup || call->min_revision > node->apply.index) return false;
-    if (call->last_look) { /* The client has disconnected. */
+    if (call->wait_expired) { /* The client has disconnected. */
         pending_refuse(node->pending, call, OUTCOME_WAIT_BROKEN_OFF, "");
         return true;
     }

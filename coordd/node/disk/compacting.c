@@ -85,7 +85,7 @@ void compacting_turn(struct node *node)
         return;
     }
     switch (state_copy_stage(copy)) {
-    case COPY_UNDER_WAY:
+    case COPY_RUNNING:
         break;
     case COPY_READY:
         catch_up(node, state_copy_state(copy));
@@ -97,7 +97,7 @@ void compacting_turn(struct node *node)
         LOG_FACT(WARN, "the state could not be copied for want of room: it keeps its file for now");
         end(node);
         break;
-    case COPY_OVER:
+    case COPY_FINISHED:
         end(node);
         break;
     }
@@ -107,8 +107,8 @@ bool compacting_stop(struct node *node)
 {
     struct state_copy *copy = node->disk.compacting.copy;
     if (!copy) return true;
-    state_copy_give_up(copy);
-    if (state_copy_stage(copy) == COPY_UNDER_WAY) return false;
+    state_copy_cancel(copy);
+    if (state_copy_stage(copy) == COPY_RUNNING) return false;
     end(node);
     return true;
 }

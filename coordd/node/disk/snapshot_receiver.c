@@ -72,7 +72,7 @@ static void store_chunk(struct node *node, const struct wire_chunk *chunk)
         discard(node);
         reply(node, WIRE_BAD);
         break;
-    case INTAKE_NO_ROOM:
+    case INTAKE_NO_SPACE:
         LOG_FACT(ERROR, "the disk is full: the snapshot cannot be received; beginning anew");
         discard(node);
         reply(node, WIRE_BAD);

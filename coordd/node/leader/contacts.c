@@ -103,7 +103,7 @@ static void send_copy(struct node *node, uint64_t to, uint64_t term, uint64_t no
 
 bool contacts_add_renewal(struct node *node, uint64_t lease)
 {
-    if (lease_clock_standing(node->leases, lease) == LEASE_GONE) return false;
+    if (lease_clock_state(node->leases, lease) == LEASE_GONE) return false;
     record(&node->leader.contacts, lease, (int64_t)node->now_ms);
     if (!node_is_alone(node)) buffer_add(&node->leader.contacts.renewed, &lease, sizeof lease);
     return true;

@@ -118,7 +118,7 @@ static void record_election(struct node *node)
     if (strcmp(reason, "handed_over") == 0) succession_received(node);
     LOG(INFO, "standing for election", {"why", reason}, {"leader", node_member_name(node, leader)},
         {"silent_for_ms", log_number(silent_ms)}, {"term", log_number(node->status.term)});
-    count_reason(node->view.stood, reason);
+    count_reason(node->view.elections, reason);
     node->leader.last_election = (struct last_election){reason, leader, silent_ms};
 }
 

@@ -26,7 +26,7 @@ static void send_remaining_ttls(struct node *node, const struct raft_status *sta
     struct wire_remaining_ttls ttls = {status->last_index, status->last_term, {items, 0}};
     size_t cursor = 0;
     for (int frame = 0; frame < FRAMES_MAX; frame++) {
-        ttls.items.count = lease_clock_lefts(node->leases, &cursor, node->now_ms, items, ITEMS_MAX);
+        ttls.items.count = lease_clock_remaining_ttls(node->leases, &cursor, node->now_ms, items, ITEMS_MAX);
         for (size_t i = 0; ttls.items.count && i < config->member_count; i++)
             if (config->members[i].node != node->identity.node)
                 node_send(node, config->members[i].node, WIRE_REMAINING_TTLS, &ttls);
@@ -70,7 +70,7 @@ void lease_handoff_start_leading(struct node *node)
     bool valid =
         MUTANT(181) || (previous && previous->index == handoff->last && previous->term == handoff->last_term);
     for (size_t i = 0; valid && i < handoff->deadlines.size / sizeof *items; i++)
-        lease_clock_is_over(node->leases, items[i].lease, items[i].generation, items[i].left_ms);
+        lease_clock_shorten(node->leases, items[i].lease, items[i].generation, items[i].left_ms);
     buffer_free(&handoff->deadlines);
     handoff->last = 0;
 }
@@ -83,7 +83,7 @@ bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t ar
     if (node->apply.index <= node->leader.lease_handoff.sent_at_index && !MUTANT(183)) return true;
     bool needs_checkpoint = !MUTANT(180) && lease_clock_hear(node->leases, lease, arrived_ms);
     if (needs_checkpoint && lease_clock_any_heard(node->leases)) node_run_again(node);
-    return needs_checkpoint || lease_clock_standing(node->leases, lease) == LEASE_EXPIRING;
+    return needs_checkpoint || lease_clock_state(node->leases, lease) == LEASE_EXPIRING;
 }
 
 void lease_handoff_free(struct node *node)

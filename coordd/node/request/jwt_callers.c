@@ -165,7 +165,7 @@ struct call *jwt_callers_admit(struct node *node, struct call *calls)
 bool jwt_callers_retry(struct node *node, struct call *call)
 {
     if (!call->bearer || call->issuers_revision == issuers_revision(node->rows)) return false;
-    call->doubted = false;
+    call->needs_fresh_check = false;
     node_run_again(node);
     postponed_add(node, call);
     return true;

@@ -129,7 +129,7 @@ static void queue_response(struct pending *pending, struct call *call)
         return;
     }
     call->next = NULL;
-    answer_made(call);
+    response_backlog_add(call);
     *pending->answered_end = call;
     pending->answered_end = &call->next;
 }
@@ -203,7 +203,7 @@ static void set_response(struct call *call, const struct answer *answer, uint64_
     call->result = answer->shape ? answer->data : NULL;
     call->detail = arena_copy(&call->arena, answer->detail);
     call->replayed = answer->replayed;
-    call->revision = call->looks ? call->looked_at : revision;
+    call->revision = call->skipped_pages ? call->first_page_revision : revision;
 }
 
 void pending_reply_stale(struct pending *pending, struct call *call, const struct answer *answer,

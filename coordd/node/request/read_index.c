@@ -95,15 +95,16 @@ static void begin_apply(struct node *node, struct apply *apply)
 static void query(struct node *node, struct apply *apply, const struct operation *operation, const void *args)
 {
     if ((operation->flags & OPERATION_AT_LEADER) && node->leader.term)
-        apply->heartbeats = apply->heartbeats_told = node->heartbeats;
+        apply->heartbeats = apply->writable_heartbeats = node->heartbeats;
     coord_query(apply, operation, args);
 }
 
 /* Whether only the leader can run the query, regardless of which node has the client. */
 static bool is_for_leader(const struct read_request *request)
 {
-    return request->kind == READ_REMOTE_CALL || (request->kind == READ_CALL && !request->call->doubted &&
-                                                 (request->call->operation->flags & OPERATION_AT_LEADER));
+    return request->kind == READ_REMOTE_CALL ||
+           (request->kind == READ_CALL && !request->call->needs_fresh_check &&
+            (request->call->operation->flags & OPERATION_AT_LEADER));
 }
 
 /* --- sending requests to the leader --- */
@@ -360,7 +361,7 @@ static void recheck_permission(struct node *node, struct call *call)
     if (!admits) pending_reply(node->pending, call, apply.answers, node->apply.index);
     arena_reset(&node->arena);
     if (!admits) return;
-    call->doubted = false;
+    call->needs_fresh_check = false;
     call->admitted = true;
     node_run_again(node);
     postponed_add(node, call); /* The call is submitted again in the next turn. */
@@ -370,7 +371,7 @@ static bool serve_call(struct node *node, struct read_request *request)
 {
     struct call *call = request->call;
     if (jwt_callers_retry(node, call)) return true;
-    if (call->doubted) {
+    if (call->needs_fresh_check) {
         recheck_permission(node, call);
         return true;
     }
@@ -510,7 +511,7 @@ void read_index_respond(struct node *node)
 void read_index_client_gone(struct node *node, uint64_t number)
 {
     for (struct read_request *request = node->request.read_index.first; request; request = request->next)
-        if (request->kind == READ_CALL && request->call->number == number) request->call->last_look = true;
+        if (request->kind == READ_CALL && request->call->number == number) request->call->wait_expired = true;
 }
 
 /* A renewal fails after a third of its shortest TTL at the latest, so that the holder has time to react. */

@@ -29,7 +29,7 @@ bool renewals_may_renew(struct node *node, struct read_request *request, size_t 
 {
     bool requested = request->renews && position < request->count && request->leases[position] == lease;
     if (requested && request->announced[position]) return true;
-    if (lease_clock_standing(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
+    if (lease_clock_state(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
     if (node_is_alone(node)) return contacts_add_renewal(node, lease);
     request->round = 0;
     node_run_again(node);

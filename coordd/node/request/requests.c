@@ -137,7 +137,7 @@ void requests_calls(struct node *node, struct call *calls)
             pending_refuse(node->pending, call, OUTCOME_SHUTTING_DOWN, "");
         else if (levels_hold_or_reject(node, call) || authorize_holds(node, call))
             continue;
-        else if ((call->doubted = authorize_needs_read_index(node, call)))
+        else if ((call->needs_fresh_check = authorize_needs_read_index(node, call)))
             read_index_add_call(node, call);
         else if (call->operation->kind == OPERATION_COMMAND)
             submit_command(node, call);
@@ -314,7 +314,7 @@ void requests_gone(struct node *node, struct notice *gone)
         jwt_callers_gone(node, notice->number);
         backups_client_gone(node, notice->number);
         for (struct call *call = node->request.stale_reads.first; call; call = call->next)
-            call->last_look |= call->number == notice->number;
+            call->wait_expired |= call->number == notice->number;
         free(notice);
     }
     release_stream_grants(node);

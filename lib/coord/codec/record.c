@@ -109,10 +109,10 @@ static uint64_t what_is_in(const struct field *field, const void *data)
 static void encode_bytes(const struct field *field, struct slice bytes, uint64_t level, struct buffer *out)
 {
     struct buffer shortest = {0};
-    if ((field->flags & FIELD_SECRET) && level == RECORD_ALIKE)
+    if ((field->flags & FIELD_SECRET) && level == RECORD_CANONICAL)
         return; /* made anew for each request: it says nothing of what was asked */
     if (field->type == FIELD_ZONE) bytes = zone_stored_at(bytes, level);
-    if (field->type == FIELD_JSON && (level < 3 || level == RECORD_ALIKE))
+    if (field->type == FIELD_JSON && (level < 3 || level == RECORD_CANONICAL))
         bytes = json_shortest(bytes, &shortest);
     tag(field, true, out);
     encode_sized(out, bytes);
@@ -126,7 +126,7 @@ void record_encode_at(const struct record *record, const void *data, uint64_t le
         uint64_t number = what_is_in(field, data);
         if (!number || field->level > level) continue;
         if (field->type <= FIELD_BOOL) {
-            if (level == RECORD_ALIKE && field->level >= 3 && number == field->initial) continue;
+            if (level == RECORD_CANONICAL && field->level >= 3 && number == field->initial) continue;
             tag(field, false, out);
             buffer_add_varint(out, number);
         } else if (field->type == FIELD_RECORD) {

@@ -175,10 +175,10 @@ void record_encode(const struct record *record, const void *data, struct buffer 
  * later levels. JSON values are kept as written from level 3 on, and are reduced to their shortest form
  * below it.
  *
- * The pseudo-level RECORD_ALIKE gives a canonical encoding for comparing requests that were made at
+ * The pseudo-level RECORD_CANONICAL gives a canonical encoding for comparing requests that were made at
  * different levels. It uses the shortest form of JSON, and omits secrets and any field of level 3 or later
  * that has its default value. */
-#define RECORD_ALIKE (UINT64_MAX - 1)
+#define RECORD_CANONICAL (UINT64_MAX - 1)
 void record_encode_at(const struct record *record, const void *data, uint64_t level, struct buffer *out);
 /* Like record_encode_at, but prefixes the encoding with its size as a varint. */
 void record_encode_sized(const struct record *record, const void *data, uint64_t level, struct buffer *out);

@@ -124,7 +124,7 @@ static bool put_cron(struct setting *setting, const struct field *field, struct 
 {
     struct cron cron;
     const char *why;
-    text = text_blanks(text, setting->arena);
+    text = text_collapse_spaces(text, setting->arena);
     if (plain_text(text, false) && !cron_parse(text, &cron, &why)) {
         setting->complaint = arena_printf(setting->arena, "%s: %s", field->name, why);
         return false;
@@ -136,7 +136,7 @@ static bool put_cron(struct setting *setting, const struct field *field, struct 
 static bool put_zone(struct setting *setting, const struct field *field, struct slice text)
 {
     struct slice stored;
-    text = text_blanks(text, setting->arena);
+    text = text_collapse_spaces(text, setting->arena);
     if (!check_text(setting, field, text)) return false;
     enum zone_known known = zone_from_text(text, setting->arena, &stored);
     if (known == ZONE_IRREGULAR)

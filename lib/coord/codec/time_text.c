@@ -37,7 +37,7 @@ struct slice text_trim(struct slice text)
     return text;
 }
 
-struct slice text_blanks(struct slice text, struct arena *arena)
+struct slice text_collapse_spaces(struct slice text, struct arena *arena)
 {
     text = text_trim(text);
     uint8_t *out = arena_alloc(arena, text.size + 1);

@@ -26,7 +26,7 @@ uint64_t time_from_number(uint64_t number);
 /* Removes leading and trailing white space. */
 struct slice text_trim(struct slice text);
 /* Like text_trim, but also replaces each inner run of white space with one space. */
-struct slice text_blanks(struct slice text, struct arena *arena);
+struct slice text_collapse_spaces(struct slice text, struct arena *arena);
 /* Converts an ASCII letter to lowercase. */
 uint8_t text_lower(uint8_t letter);
 /* Compares the text with `word`, ignoring ASCII case. `word` must be lowercase. */

@@ -26,14 +26,14 @@ static void begin(struct apply *apply, const void *args)
 {
     (void)args;
     if (!access_is_on(apply->rows)) journal_access_enabled(apply);
-    if (!access_is_on(apply->rows)) access_turn(apply, true);
+    if (!access_is_on(apply->rows)) access_set_enabled(apply, true);
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
 }
 
 static void end(struct apply *apply, const void *args)
 {
     (void)args;
-    if (access_is_on(apply->rows)) access_turn(apply, false);
+    if (access_is_on(apply->rows)) access_set_enabled(apply, false);
     apply_answer(apply, OUTCOME_NOTHING, NULL, NULL);
 }
 
@@ -115,7 +115,7 @@ static void policy_put(struct apply *apply, const void *arguments)
     struct key key = key_with(KEY_POLICY, args->name);
     struct policy_row row = {args->rules, apply->index};
     for (size_t i = 0; i < args->rules.count; i++) {
-        struct slice error = access_rule_complaint(apply, &rules[i]);
+        struct slice error = access_rule_error(apply, &rules[i]);
         if (!error.size) continue;
         reject_invalid(apply, error);
         return;

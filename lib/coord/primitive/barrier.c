@@ -137,7 +137,7 @@ static void leave(struct apply *apply, const void *arguments)
     if (inside) update_parties(apply, &barrier, me, NULL);
     bool finished = args->token == barrier.ended,
          broken = !finished && (!current || args->token == barrier.broken);
-    if (finished || broken || (!args->wait_ms && !apply->redo))
+    if (finished || broken || (!args->wait_ms && !apply->blocked_request))
         simple_answer(apply, &kind, broken ? OUTCOME_BARRIER_BROKEN : OUTCOME_OK, &barrier);
     else if (!simple_wait_or_reject(apply, &kind, &operations[OP_LEAVE], args, OUTCOME_BARRIER_CLOSED,
                                     &barrier))
@@ -197,9 +197,10 @@ static void enter(struct apply *apply, const void *arguments)
 {
     const struct barrier_args *args = arguments;
     struct barrier barrier;
-    if (!apply->redo && !arrive(apply, args)) return;
+    if (!apply->blocked_request && !arrive(apply, args)) return;
     simple_load(apply, &kind, args->name, &barrier);
-    struct party *me = find(&barrier, args->id, apply->redo ? apply->redo->request : apply->index);
+    struct party *me =
+        find(&barrier, args->id, apply->blocked_request ? apply->blocked_request->request : apply->index);
     if (!me) {
         simple_answer(apply, &kind, OUTCOME_BARRIER_BROKEN, &barrier);
     } else if (me->inside) {

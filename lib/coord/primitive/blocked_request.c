@@ -76,15 +76,15 @@ static void dequeue(const struct blocked *blocked)
 bool blocked_request_wait(struct apply *apply, const struct operation *operation, struct slice name,
                           const void *args, enum outcome refusal, const void *facts)
 {
-    if (apply->redo && !apply->redo->timed_out) {
+    if (apply->blocked_request && !apply->blocked_request->timed_out) {
         apply_waits(apply);
         return true;
     }
     struct blocked_row row = {.lease = record_number(operation->args, args, "lease"),
                               .session = apply->origin};
     struct waiter waiter = {row.lease, row.session, apply->index};
-    bool may_wait = !apply->redo && !apply->in_txn && operation_wait_ms(operation, args);
-    if (may_wait && waiter_is_heard(apply, waiter)) {
+    bool may_wait = !apply->blocked_request && !apply->in_txn && operation_wait_ms(operation, args);
+    if (may_wait && waiter_has_session(apply, waiter)) {
         struct key key = queue_key(operation, name);
         struct operation_item item = {operation,
                                       record_copy(operation->args, args, apply->arena, NULL, NULL)};
@@ -159,11 +159,11 @@ static bool run_again(const struct blocked *blocked, bool timed_out)
     /* The current log entry has a different caller, whose state is restored below. */
     struct apply saved = *apply;
     bool replayed;
-    apply->redo = &retry;
+    apply->blocked_request = &retry;
     apply->origin = blocked->row.session;
     access_forget(apply);
     bool answered = txn_run(apply, blocked->item, &result, &replayed);
-    apply->redo = NULL;
+    apply->blocked_request = NULL;
     apply->origin = saved.origin;
     apply->caller = saved.caller;
     apply->identity = saved.identity;
@@ -179,19 +179,19 @@ static bool run_again(const struct blocked *blocked, bool timed_out)
 /* One pass through a queue. When a pass ends a dead waiter, the waiter's primitive may change its object
  * and call blocked_request_retry. Those new passes run before the interrupted pass continues. They are
  * kept on an explicit stack, because recursion would go one level deeper for every dead waiter. */
-struct redo_pass {
+struct retry_pass {
     struct slice queue, place; /* `place` is the position of the last waiter that the pass visited. */
     int visited;
-    struct redo_pass *next;
+    struct retry_pass *next;
 };
 
 /* Loads the next waiter of the pass. Returns false if there is none, or if the rest had to be deferred. */
-static bool next_blocked(struct apply *apply, struct redo_pass *pass, struct blocked *blocked)
+static bool next_blocked(struct apply *apply, struct retry_pass *pass, struct blocked *blocked)
 {
     struct key key = key_with(KEY_BLOCKED_REQUEST, pass->queue);
     struct blocked_row row;
     if (!waiters_next(apply, key_slice(&key), &pass->place, &row_record, &row)) return false;
-    if (apply->in_txn || apply->redo || pass->visited++ == RETRIES_PER_PASS_MAX) {
+    if (apply->in_txn || apply->blocked_request || pass->visited++ == RETRIES_PER_PASS_MAX) {
         work_defer(apply, BLOCKED_REQUEST_CODE, pass->queue);
         return false;
     }
@@ -202,12 +202,12 @@ static bool next_blocked(struct apply *apply, struct redo_pass *pass, struct blo
 
 static void serve_queue(struct apply *apply, struct slice queue)
 {
-    struct redo_pass *top = arena_alloc(apply->arena, sizeof *top);
+    struct retry_pass *top = arena_alloc(apply->arena, sizeof *top);
     top->queue = arena_copy(apply->arena, queue);
-    if (apply->redo_passes) {
-        top->next = *apply->redo_passes;
-        *apply->redo_passes = top;
-        apply->redo_passes = &top->next;
+    if (apply->retry_passes) {
+        top->next = *apply->retry_passes;
+        *apply->retry_passes = top;
+        apply->retry_passes = &top->next;
         return;
     }
     while (top) {
@@ -215,9 +215,9 @@ static void serve_queue(struct apply *apply, struct slice queue)
         bool found = next_blocked(apply, top, &blocked);
         enum outcome ended = found ? waiter_ended(apply, waiter_of(&blocked)) : (enum outcome)0;
         if (ended) {
-            apply->redo_passes = &top;
+            apply->retry_passes = &top;
             end_wait(&blocked, ended);
-            apply->redo_passes = NULL;
+            apply->retry_passes = NULL;
         } else if (!found || !run_again(&blocked, false)) {
             top = top->next;
         }

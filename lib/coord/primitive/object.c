@@ -48,7 +48,7 @@ bool object_lease_lives(struct apply *apply, uint64_t lease)
     struct lease_row row;
     if (!lease_get(apply, lease, &row))
         apply_answer(apply, lease_missing(apply, lease), NULL, NULL);
-    else if (!lease_is_clients(&row))
+    else if (!lease_is_client_visible(&row))
         apply_answer(apply, OUTCOME_LEASE_NOT_FOUND, NULL, NULL);
     else
         return lease_is_own(apply, lease);
@@ -75,7 +75,7 @@ bool object_lease_admits(struct apply *apply, uint64_t lease, uint64_t ttl_ms)
                             SLICE("it lasts as long as its lease: give either lease or ttl"));
     else if (!object_lease_usable(apply, lease))
         return false;
-    else if (!lease_has_room(apply, lease))
+    else if (!lease_has_capacity(apply, lease))
         apply_answer(apply, OUTCOME_LEASE_FULL, NULL, NULL);
     else
         return true;
@@ -85,7 +85,7 @@ bool object_lease_admits(struct apply *apply, uint64_t lease, uint64_t ttl_ms)
 uint64_t object_lease_for(struct apply *apply, uint64_t lease, uint64_t ttl_ms, struct slice owner)
 {
     if (!ttl_ms) ttl_ms = LEASE_TTL_DEFAULT_MS;
-    uint64_t request = apply->redo ? apply->redo->request : apply->index;
+    uint64_t request = apply->blocked_request ? apply->blocked_request->request : apply->index;
     return lease ? lease : lease_start_for(apply, request, ttl_ms, owner);
 }
 

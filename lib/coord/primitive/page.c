@@ -52,7 +52,7 @@ static bool inspect_next(struct page *page, struct slice *name)
 {
     struct slice key;
     if (!seek(page, &key)) return false;
-    if (page->items.count == page->limit || page->looks++ >= INSPECTED_MAX) {
+    if (page->items.count == page->limit || page->inspected++ >= INSPECTED_MAX) {
         page->cursor = page->last;
         return false;
     }

@@ -33,7 +33,7 @@ struct page {
     struct key prefix, next;
     struct slice last;
     size_t head; /* the size of the part of a row key that precedes the name */
-    uint64_t limit, looks;
+    uint64_t limit, inspected;
 };
 #define PAGE_ITEMS(place, label, item, phrase)                                                               \
     FIELD(place, LIST, page, items, label, .record = &(item), .about = phrase)

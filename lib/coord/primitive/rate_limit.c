@@ -179,7 +179,7 @@ static void take(struct apply *apply, const void *arguments)
                             SLICE("it never holds so many: raise burst"));
         return;
     }
-    if (waits && !waiter_is_heard(apply, (struct waiter){0, apply->origin, apply->index})) {
+    if (waits && !waiter_has_session(apply, (struct waiter){0, apply->origin, apply->index})) {
         apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
         return;
     }

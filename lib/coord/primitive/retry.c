@@ -198,7 +198,7 @@ static void answer_as(struct apply *apply, const struct operation_result *result
 static uint64_t digest_of(const struct operation_item *item)
 {
     struct buffer bytes = {0};
-    record_encode_at(item->operation->args, item->args, RECORD_ALIKE, &bytes);
+    record_encode_at(item->operation->args, item->args, RECORD_CANONICAL, &bytes);
     uint64_t digest = row_hash(slice_text(item->operation->name), buffer_slice(&bytes));
     buffer_free(&bytes);
     return digest;

@@ -262,7 +262,7 @@ static const struct txn_refusal *decide(struct apply *apply, const struct txn_ar
     for (size_t i = 0; i < args->conditions.count && held; i++) {
         struct operation_result result;
         int status = status_of(apply, &conditions[i]);
-        if (budget_is_over(apply)) return &too_much;
+        if (budget_is_exceeded(apply)) return &too_much;
         held = status < 400 && (status != STATUS_UNCHANGED || !rule_holds(apply, RULE_WAITS_IN_VAIN));
         if (status != STATUS_SENSELESS) continue;
         CHECK(txn_run(apply, &conditions[i], &result, &replayed)); /* once more, for its answer */
@@ -324,7 +324,7 @@ static const struct txn_refusal *run(struct apply *apply, const struct txn_args 
         if (!answered) results[i] = waits(&items[i]);
         if (!is_txn(&items[i])) decisions->bytes += size_of(apply, &results[i]);
         if (decisions->bytes > TXN_ANSWER_MAX) return &too_large; /* the rest is not gathered first */
-        if (budget_is_over(apply)) return &too_much;
+        if (budget_is_exceeded(apply)) return &too_much;
         bool command = items[i].operation->kind == OPERATION_COMMAND;
         if (command && !is_success(&results[i])) return refusal_of(apply, held, i, &results[i]);
     }

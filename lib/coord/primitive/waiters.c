@@ -18,7 +18,7 @@ void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive,
 {
     uint64_t session = session_of(apply, waiter);
     if (waiter.lease) lease_attach(apply, waiter.lease, primitive, tag);
-    if (session && waiter_is_heard(apply, waiter)) lease_attach(apply, session, primitive, tag);
+    if (session && waiter_has_session(apply, waiter)) lease_attach(apply, session, primitive, tag);
     if (waiter.request) wait_register(apply, waiter.request, primitive, tag);
 }
 
@@ -30,7 +30,7 @@ void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive,
     if (waiter.request) wait_forget(apply, waiter.request);
 }
 
-bool waiter_is_heard(struct apply *apply, struct waiter waiter)
+bool waiter_has_session(struct apply *apply, struct waiter waiter)
 {
     uint64_t session = session_of(apply, waiter);
     struct lease_row row;
@@ -41,7 +41,7 @@ enum outcome waiter_ended(struct apply *apply, struct waiter waiter)
 {
     struct lease_row row;
     if (waiter.lease && !lease_get(apply, waiter.lease, &row)) return OUTCOME_LEASE_OVER;
-    if (!waiter_is_heard(apply, waiter)) return OUTCOME_SESSION_OVER;
+    if (!waiter_has_session(apply, waiter)) return OUTCOME_SESSION_OVER;
     if (!rule_holds(apply, RULE_WAITS_ATTENDED)) return (enum outcome)0;
     if (!waiter.request) return MUTANT(121) || MUTANT(129) ? (enum outcome)0 : OUTCOME_NOTHING;
     enum outcome refusal = access_wait_refusal(apply, waiter.request);

@@ -27,7 +27,7 @@ void waiter_attach(struct apply *apply, struct waiter waiter, uint8_t primitive,
 void waiter_detach(struct apply *apply, struct waiter waiter, uint8_t primitive, struct slice tag);
 
 /* Returns whether the session of the waiter's node is alive. A request may start waiting only if it is. */
-bool waiter_is_heard(struct apply *apply, struct waiter waiter);
+bool waiter_has_session(struct apply *apply, struct waiter waiter);
 /* Returns why the waiter can no longer receive a grant, or 0 if it still can. Call it before every grant.
  * OUTCOME_NOTHING means that there is no client to respond to. */
 enum outcome waiter_ended(struct apply *apply, struct waiter waiter);

@@ -32,7 +32,7 @@ enum key_kind {
     KEY_CANDIDATE = 'C',       /* name 0, queue position -> candidate_row */
     KEY_ELECTION_KEPT = 'G',   /* eviction index of elections */
     KEY_KEY = 'k',             /* KV key -> its newest kv_version, without the value */
-    KEY_KEY_GONE = 'x',        /* deleted KV key -> its newest kv_version, for the history */
+    KEY_KEY_DELETED = 'x',     /* deleted KV key -> its newest kv_version, for the history */
     KEY_VERSION = 'v',         /* index, KV key -> kv_version with the value */
     KEY_SPACE = 'K',           /* (none) -> kv_space: the dense revision */
     KEY_LEASE_KEYS = 'n',      /* lease -> number of its KV keys, if more than one */
@@ -71,7 +71,7 @@ enum key_kind {
     KEY_LEASE_HOLDS = '0',     /* lease -> number of its attachments, only if it has had many */
     KEY_LOST = '1',            /* first index of a new cluster -> last index of the old state */
     KEY_WALL_TIME = '2',       /* (none) -> wall-clock time minus entry time (wall_time.h) */
-    KEY_DAY_TIMER = '3',       /* like KEY_TIMER, but by wall-clock time */
+    KEY_WALL_TIMER = '3',      /* like KEY_TIMER, but by wall-clock time */
     KEY_TZDATA = '4',          /* (none) -> the newest tzdata version that schedules use */
     KEY_JOURNAL = '5',         /* number -> journal_entry (primitive/journal.h) */
     KEY_ACCESS = '6',          /* (none) -> access_row; 'a': access_admins.h; 'i': retry_scope.h */

@@ -29,16 +29,16 @@ struct rows *rows_new(struct stored *stored, uint64_t digest, size_t buffer_max)
 void rows_free(struct rows *rows);
 struct stored *rows_stored(const struct rows *rows);
 /* Flushes the whole write buffer to the backing store. */
-void rows_store(struct rows *rows);
+void rows_flush(struct rows *rows);
 /* Flushes the first `max` buffered rows in key order. */
-void rows_store_some(struct rows *rows, size_t max);
+void rows_flush_some(struct rows *rows, size_t max);
 /* Discards the write buffer and all caches after the backing store has changed, for example by a rollback. */
-void rows_anew(struct rows *rows, uint64_t digest);
+void rows_reset(struct rows *rows, uint64_t digest);
 /* Adds a row whose key is greater than all existing keys. The write buffer must be empty. */
 void rows_append(struct rows *rows, struct slice key, struct slice value);
 /* Returns the number of puts and deletes so far that changed a row, plus one for each 4 KiB of a value. */
 size_t rows_changes(const struct rows *rows);
 /* Returns the size of the write buffer in bytes. */
-size_t rows_held(const struct rows *rows);
+size_t rows_buffered(const struct rows *rows);
 
 #endif

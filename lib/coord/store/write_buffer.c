@@ -93,7 +93,7 @@ size_t rows_changes(const struct rows *rows)
     return rows->changes;
 }
 
-size_t rows_held(const struct rows *rows)
+size_t rows_buffered(const struct rows *rows)
 {
     return rows->buffer_bytes;
 }
@@ -204,7 +204,7 @@ static void clear_buffer(struct rows *rows)
     arena_reset(&rows->arena);
 }
 
-void rows_store_some(struct rows *rows, size_t max)
+void rows_flush_some(struct rows *rows, size_t max)
 {
     for (size_t i = 0; i < 256; i++) {
         struct kind *kind = &rows->kinds[i];
@@ -217,12 +217,12 @@ void rows_store_some(struct rows *rows, size_t max)
     clear_buffer(rows);
 }
 
-void rows_store(struct rows *rows)
+void rows_flush(struct rows *rows)
 {
-    rows_store_some(rows, SIZE_MAX);
+    rows_flush_some(rows, SIZE_MAX);
 }
 
-void rows_anew(struct rows *rows, uint64_t digest)
+void rows_reset(struct rows *rows, uint64_t digest)
 {
     clear_buffer(rows);
     for (size_t i = 0; i < 256; i++) rows->kinds[i].singleton.known = false;
@@ -276,7 +276,7 @@ bool rows_put(struct rows *rows, struct slice key, struct slice value)
     rows->digest += row_hash(key, value);
     count_change(rows, key, value.size);
     set_value(rows, buffered ? buffered : add_buffered(rows, key, present), value);
-    if (rows->buffer_bytes > rows->buffer_max) rows_store(rows);
+    if (rows->buffer_bytes > rows->buffer_max) rows_flush(rows);
     return !present;
 }
 

@@ -34,7 +34,7 @@ struct model_task *model_all(void)
 
 bool model_live(const struct model_task *task)
 {
-    return task->state && !task_is_over(task->state);
+    return task->state && !task_is_terminal(task->state);
 }
 
 static void copy_name(char *to, struct slice name)
@@ -401,7 +401,8 @@ static void forget(const struct apply *apply, const struct command *command, str
 {
     bool by_time = command->operation == operation_timer;
     uint64_t same = 0;
-    if (!task_is_over(task->state)) sim_fail("task %llu is forgotten before it is over", (number)task->id);
+    if (!task_is_terminal(task->state))
+        sim_fail("task %llu is forgotten before it is over", (number)task->id);
     for (const struct model_task *other = newest; other; other = other->next)
         same += other->queue == task->queue && other->state == task->state;
     bool surplus = same > task->queue->config.retain_max;
@@ -475,7 +476,7 @@ void model_event(const struct apply *apply, const struct command *command, const
         task->left_claimed_ms = task->claimed_ms;
         task->left_state = state;
     }
-    task->was_over |= task_is_over(state);
+    task->was_over |= task_is_terminal(state);
     task->state = task->last_state = state;
     task->changed_index = apply->index;
     task->changed_ms = apply->time_ms;

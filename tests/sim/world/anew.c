@@ -267,11 +267,11 @@ static void recover(struct sim_node *sim)
     struct arena arena = {0};
     struct datadir_settings settings = {.name = sim->name};
     struct datadir_contents contents;
-    struct survivor_told told;
+    struct survivor_result told;
     struct datadir *directory = datadir_take(sim->data_dir, error, sizeof error);
     CHECK(datadir_node(directory, error, sizeof error));
     if (!datadir_open(directory, &settings, &arena, &contents, error, sizeof error) ||
-        !survivor_goes_on(directory, &contents, time_ms(), &told, error))
+        !survivor_recover(directory, &contents, time_ms(), &told, error))
         sim_fail("%s cannot be recovered: %s", sim->name, error);
     close_all(directory, &contents);
     arena_free(&arena);
@@ -300,7 +300,7 @@ static void restore(struct sim_node *sim)
     CHECK(datadir_open(directory, &settings, &arena, &contents, error, sizeof error));
     struct snapshot_intake *intake = snapshot_intake_begin(directory, error, sizeof error);
     struct backup_reader *reader = backup_reader_new(take_chunk, intake);
-    if (!backup_read(reader, buffer_slice(anew.restoring)) || !backup_read_all(reader))
+    if (!backup_read(reader, buffer_slice(anew.restoring)) || !backup_read_finish(reader))
         sim_fail("a backup %s", backup_fault(reader));
     if (!force_new_cluster(snapshot_intake_state(intake), &contents, alone.cluster, &alone.config.members[0],
                            time_ms(), error, sizeof error))

@@ -153,7 +153,7 @@ static void fall_back(struct state *state)
     struct stored *committed = rows_stored(state->image->committed);
     struct buffer from = {0};
     struct slice key, value;
-    rows_store(state->rows);
+    rows_flush(state->rows);
     while (stored_seek(rows_stored(state->rows), slice_of(NULL, 0), &key, &value)) {
         from.size = 0;
         buffer_add_slice(&from, key);
@@ -247,7 +247,7 @@ void worker_end(struct worker *worker)
     free(worker);
 }
 
-void worker_rest(const atomic_bool *given_up)
+void worker_throttle(const atomic_bool *given_up)
 {
     (void)given_up;
 }

@@ -155,12 +155,12 @@ void call_free(struct call *call)
     free(call);
 }
 
-void answer_made(struct call *call)
+void response_backlog_add(struct call *call)
 {
     (void)call;
 }
 
-bool answers_pile_up(void)
+bool response_backlog_is_full(void)
 {
     return false;
 }

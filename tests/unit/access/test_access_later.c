@@ -163,7 +163,7 @@ static bool begin_offer(struct coord_world *world, size_t kind, int object)
     waiter_got = (enum outcome)0;
     world->on_other = note_waiter;
     end_wait(world, kind, object);
-    return offer_stands(&(struct apply){.rows = world->rows}, waiting);
+    return offer_is_open(&(struct apply){.rows = world->rows}, waiting);
 }
 
 static int take_offer(struct coord_world *world)
@@ -217,7 +217,7 @@ static void a_revoked_provisional_grant_still_reports_finished_tasks(void **stat
     waiting = world->index;
     world->on_other = note_waiter;
     SEND(ADMIN, "queue.enqueue", "{'queue':'q'}");
-    assert_true(offer_stands(&(struct apply){.rows = world->rows}, waiting));
+    assert_true(offer_is_open(&(struct apply){.rows = world->rows}, waiting));
     set_policy(world, "w", UNRELATED);
     world->on_other = note_no_tasks;
     assert_int_equal(take_offer(world), 200);

@@ -139,7 +139,7 @@ static void health_asks_no_host(void **state)
     struct problem problem = {0};
     head.site = SLICE("cross-site");
     assert_true(origin_check_admits(gate, &head, true, &problem));
-    head.header_bytes = GATE_HEADERS_MAX + 1;
+    head.header_bytes = HEAD_BYTES_MAX + 1;
     assert_false(origin_check_admits(gate, &head, true, &problem));
     origin_check_free(gate);
 }
@@ -149,7 +149,7 @@ static void heads_have_limits(void **state)
     (void)state;
     struct origin_check *gate = origin_check_new("127.0.0.1:7400", "n1", NULL);
     struct request_head head = head_for("localhost");
-    head.header_bytes = GATE_HEADERS_MAX;
+    head.header_bytes = HEAD_BYTES_MAX;
     assert_int_equal(question(gate, &head), OUTCOME_OK);
     head.header_bytes++;
     assert_int_equal(question(gate, &head), OUTCOME_HEADERS_TOO_LARGE);

@@ -162,14 +162,14 @@ static void large_answers_are_counted_until_they_are_freed(void **state)
     struct call *calls[MANY];
     (void)state;
     for (size_t i = 0; i < MANY; i++) {
-        assert_int_equal(answers_pile_up(), i > 33);
+        assert_int_equal(response_backlog_is_full(), i > 33);
         calls[i] = call_new();
         arena_alloc(&calls[i]->arena, 1000 * 1000);
-        answer_made(calls[i]);
-        answer_made(calls[i]);
+        response_backlog_add(calls[i]);
+        response_backlog_add(calls[i]);
     }
     for (size_t i = 0; i < MANY; i++) call_free(calls[i]);
-    assert_false(answers_pile_up());
+    assert_false(response_backlog_is_full());
 }
 
 static void mail_keeps_its_order(void **state)

@@ -22,7 +22,7 @@ static inline void guests_let_in(struct rows *rows, struct arena *arena)
     struct key a = key_with(KEY_POLICY, SLICE("cert:a")), b = key_with(KEY_POLICY, SLICE("cert:b"));
     struct apply apply;
     apply_begin(&apply, rows, arena, 1, 1, 0);
-    access_turn(&apply, true);
+    access_set_enabled(&apply, true);
     row_put(&apply, key_slice(&a), &policy_row_record, &policy);
     row_put(&apply, key_slice(&b), &policy_row_record, &policy);
 }

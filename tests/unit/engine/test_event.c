@@ -308,7 +308,7 @@ static void a_new_cluster_has_a_history_of_its_own(void **state)
     coord_world_do(world, "kv.delete", "{\"key\":\"gone\"}");
     world->index += 1000;
     begin(world, &apply);
-    events_begin_anew(&apply, apply.index);
+    events_reset(&apply, apply.index);
     uint64_t floor = world->index;
     assert_int_equal(events_floor(world->rows), floor);
     assert_null(next(world, floor));

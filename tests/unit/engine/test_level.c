@@ -87,7 +87,7 @@ static void json_is_kept_as_written_since_level_3(void **state)
     static const struct record record = RECORD("kept", outer, fields);
     const struct slice written = SLICE("{\"a\": [1.50, \"caf\\u00e9\"]}"),
                        shortest = SLICE("{\"a\":[1.50,\"caf\u00e9\"]}");
-    const uint64_t levels[] = {1, 2, 3, RECORD_ALIKE, UINT64_MAX};
+    const uint64_t levels[] = {1, 2, 3, RECORD_CANONICAL, UINT64_MAX};
     struct arena arena = {0};
     for (size_t i = 0; i < sizeof levels / sizeof *levels; i++) {
         struct buffer bytes = {0};
@@ -116,8 +116,8 @@ static void what_is_not_given_is_alike_at_all_levels(void **state)
                            sizeof(uint64_t));
             record_encode_at(record, data, LEVEL_NEWEST - 1, &bytes);
             assert_true(record_decode(record, before, buffer_slice(&bytes), &arena));
-            record_encode_at(record, data, RECORD_ALIKE, &now);
-            record_encode_at(record, before, RECORD_ALIKE, &then);
+            record_encode_at(record, data, RECORD_CANONICAL, &now);
+            record_encode_at(record, before, RECORD_CANONICAL, &then);
             assert_true(slice_equal(buffer_slice(&now), buffer_slice(&then)));
             buffer_free(&bytes);
             buffer_free(&now);

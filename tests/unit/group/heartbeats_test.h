@@ -194,7 +194,7 @@ static inline enum outcome question(struct leader *leader, const char *name, con
     const struct operation *operation = parse(leader, name, slice_text(json), &args);
     apply_begin(&apply, leader->rows, &leader->arena, leader->index, TERM, wall_ms(leader));
     heartbeats_clock(leader->heartbeats, leader->now_ms, wall_ms(leader));
-    if (!stale) apply.heartbeats = apply.heartbeats_told = leader->heartbeats;
+    if (!stale) apply.heartbeats = apply.writable_heartbeats = leader->heartbeats;
     coord_query(&apply, operation, args);
     note_answer(leader, &apply);
     heartbeats_check(leader->heartbeats);

@@ -142,12 +142,12 @@ static void what_a_member_says_is_kept(void **state)
 {
     struct leader *leader = *state;
     uint64_t token = join(leader, "a", "");
-    assert_int_equal(heartbeats_status(leader->heartbeats, SLICE("web"), SLICE("a"))->said_ms, 0);
+    assert_int_equal(heartbeats_status(leader->heartbeats, SLICE("web"), SLICE("a"))->reported_ms, 0);
     leader->now_ms += 1234;
     heartbeat(leader, "a", token, ",\"load\":5,\"inflight\":6,\"capacity\":7,\"metrics\":{\"q\":[1,2]}");
     const struct member_status *member_status =
         heartbeats_status(leader->heartbeats, SLICE("web"), SLICE("a"));
-    assert_int_equal(member_status->said_ms, WALL_MS + 1234);
+    assert_int_equal(member_status->reported_ms, WALL_MS + 1234);
     assert_int_equal(member_status->load, 5);
     assert_int_equal(member_status->inflight, 6);
     assert_int_equal(member_status->capacity, 7);
@@ -185,7 +185,7 @@ static void who_joins_again_begins_anew(void **state)
     const struct member_status *member_status =
         heartbeats_status(leader->heartbeats, SLICE("web"), SLICE("a"));
     assert_int_equal(member_status->load, 0);
-    assert_int_equal(member_status->said_ms, 0);
+    assert_int_equal(member_status->reported_ms, 0);
     assert_int_equal(member_status->metrics.size, 0);
     assert_int_equal(due(leader), 0);
     leader->now_ms += SUSPECT_MS;
@@ -245,7 +245,7 @@ static void a_new_leader_has_heard_everybody(void **state)
     start_leading(leader);
     assert_true(heartbeats_ready(leader->heartbeats));
     assert_int_equal(heartbeats_members(leader->heartbeats, SLICE("web"))->count, 8);
-    assert_int_equal(heartbeats_status(leader->heartbeats, SLICE("web"), SLICE("a"))->said_ms, 0);
+    assert_int_equal(heartbeats_status(leader->heartbeats, SLICE("web"), SLICE("a"))->reported_ms, 0);
     leader->now_ms += 20499;
     assert_int_equal(due(leader), 0);
     leader->now_ms++;

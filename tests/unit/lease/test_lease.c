@@ -65,18 +65,18 @@ static void a_lease_is_full_at_its_limit(void **unused)
     (void)unused;
     uint64_t lease = new_lease(), other = new_lease();
     for (uint64_t i = 0; i < LEASE_HOLDS_MAX; i++) {
-        assert_true(lease_has_room(&entry, lease));
+        assert_true(lease_has_capacity(&entry, lease));
         attach(lease, i, i + 1);
     }
-    assert_false(lease_has_room(&entry, lease));
-    assert_true(lease_has_room(&entry, other));
+    assert_false(lease_has_capacity(&entry, lease));
+    assert_true(lease_has_capacity(&entry, other));
     lease_check(rows, &arena);
     attach(lease, 5, 6); /* it hangs there already */
     detach(lease, 0, 1);
     detach(lease, 0, 1);
-    assert_true(lease_has_room(&entry, lease));
+    assert_true(lease_has_capacity(&entry, lease));
     attach(lease, 0, 1);
-    assert_false(lease_has_room(&entry, lease));
+    assert_false(lease_has_capacity(&entry, lease));
     lease_check(rows, &arena);
     detach(lease, 0, LEASE_HOLDS_MAX);
     lease_check(rows, &arena);
@@ -91,17 +91,17 @@ static void what_hung_there_at_level_1_counts(void **unused)
     uint64_t lease = new_lease(), small = new_lease();
     attach(small, 0, 100);
     attach(lease, 0, LEASE_HOLDS_MAX + 100);
-    assert_true(lease_has_room(&entry, lease));
+    assert_true(lease_has_capacity(&entry, lease));
     level_begin(rows, LEVEL_NEWEST);
     begin();
-    assert_false(lease_has_room(&entry, lease));
-    assert_true(lease_has_room(&entry, small));
+    assert_false(lease_has_capacity(&entry, lease));
+    assert_true(lease_has_capacity(&entry, small));
     attach(small, 100, LEASE_HOLDS_MAX);
-    assert_false(lease_has_room(&entry, small));
+    assert_false(lease_has_capacity(&entry, small));
     detach(lease, 0, 100);
-    assert_false(lease_has_room(&entry, lease));
+    assert_false(lease_has_capacity(&entry, lease));
     detach(lease, 100, 101);
-    assert_true(lease_has_room(&entry, lease));
+    assert_true(lease_has_capacity(&entry, lease));
     lease_check(rows, &arena);
 }
 
@@ -112,7 +112,7 @@ static void the_count_ends_with_the_lease(void **unused)
     size_t before = rows_memory_count(rows);
     uint64_t lease = lease_start(&entry, LEASE_OWN, 10000, SLICE(""), SLICE(""));
     attach(lease, 0, 50);
-    assert_true(lease_has_room(&entry, lease));
+    assert_true(lease_has_capacity(&entry, lease));
     detach(lease, 0, 50);
     assert_int_equal(rows_memory_count(rows), before);
 }

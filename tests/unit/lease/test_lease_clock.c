@@ -46,7 +46,7 @@ static void taking_office_gives_everybody_a_full_ttl(void **state)
     struct world *world = *state;
     uint64_t lease = make(world, 1000);
     assert_false(lease_clock_is_leading(world->clock));
-    assert_int_equal(lease_clock_standing(world->clock, lease), LEASE_GONE);
+    assert_int_equal(lease_clock_state(world->clock, lease), LEASE_GONE);
     start_leading(world, 50000);
     assert_true(lease_clock_is_leading(world->clock));
     assert_int_equal(lease_clock_next_ms(world->clock), 50000 + 1010 + 100);
@@ -96,13 +96,13 @@ static void an_expiring_lease_is_not_renewed(void **state)
     assert_int_equal(due(world, 1110, items, 4), 1);
     assert_int_equal(items[0].lease, first);
     assert_int_equal(items[0].generation, 1);
-    assert_int_equal(lease_clock_standing(world->clock, first), LEASE_EXPIRING);
-    assert_int_equal(lease_clock_standing(world->clock, second), LEASE_ALIVE);
+    assert_int_equal(lease_clock_state(world->clock, first), LEASE_EXPIRING);
+    assert_int_equal(lease_clock_state(world->clock, second), LEASE_ALIVE);
     assert_false(lease_clock_renew(world->clock, first, 1111));
     assert_int_equal(lease_clock_remaining(world->clock, first, 500), 0);
     assert_int_equal(due(world, 1110, items, 4), 0);
     follow(world, first, 0, 0, 1200); /* its end was applied */
-    assert_int_equal(lease_clock_standing(world->clock, first), LEASE_GONE);
+    assert_int_equal(lease_clock_state(world->clock, first), LEASE_GONE);
     assert_int_equal(lease_clock_count(world->clock), 1);
 }
 
@@ -127,7 +127,7 @@ static void a_touch_voids_an_expiry(void **state)
     start_leading(world, 0);
     assert_int_equal(due(world, 2000, items, 1), 1);
     follow(world, lease, 1000, 9, 2050);
-    assert_int_equal(lease_clock_standing(world->clock, lease), LEASE_ALIVE);
+    assert_int_equal(lease_clock_state(world->clock, lease), LEASE_ALIVE);
     assert_int_equal(lease_clock_next_ms(world->clock), 2050 + 1010 + 100);
     assert_int_equal(due(world, 9000, items, 1), 1);
     assert_int_equal(items[0].generation, 9);
@@ -278,7 +278,7 @@ static void a_transfer_also_reports_a_lease_with_no_time_left(void **state)
     for (uint64_t now_ms = 8050; now_ms < 9000; now_ms += 500) {
         size_t place = 0;
         due(world, now_ms, &(struct lease_expire_item){0}, 1);
-        assert_int_equal(lease_clock_lefts(world->clock, &place, now_ms, items, 4), 1);
+        assert_int_equal(lease_clock_remaining_ttls(world->clock, &place, now_ms, items, 4), 1);
         assert_true(items[0].lease == lease && items[0].left_ms == 0);
     }
 }
@@ -356,7 +356,7 @@ static void what_is_silent_since_before_the_machine_began_is_seen(void **state)
     size_t seen = 0;
     for (uint64_t term = 1; term <= 64; term++) {
         lease_clock_start_leading(world->clock, world->rows, &world->arena, term, 1000);
-        lease_clock_is_over(world->clock, lease, world->index, 1000 + 16000);
+        lease_clock_shorten(world->clock, lease, world->index, 1000 + 16000);
         seen += lease_clock_silent(world->clock, 1000 + 8000, items, 4);
         lease_clock_stop_leading(world->clock);
     }

@@ -16,7 +16,7 @@ static void undo(struct coord_world *world, uint64_t token)
     struct lock lock;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     lock_load(&lock, &apply, SLICE("a"));
-    lock_take_back(&lock, token, token);
+    lock_roll_back(&lock, token, token);
     lock_save(&lock);
     coord_check(world->rows, &world->arena);
     arena_reset(&world->arena);

@@ -157,7 +157,7 @@ static int set_up(void **state)
 static void none_is_written_for_a_client_that_left_before(void **state)
 {
     struct node node = {.apply.index = 7};
-    struct call gone = {.operation = operation_backup, .number = 1, .last_look = true},
+    struct call gone = {.operation = operation_backup, .number = 1, .wait_expired = true},
                 here = {.operation = operation_backup, .number = 2};
     (void)state;
     assert_true(backups_take(&node, &gone));

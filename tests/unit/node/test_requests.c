@@ -12,7 +12,7 @@ static void the_last_look_is_in_a_turn_that_comes_at_once(void **state)
 {
     struct node node = {.request.session.id = 1, .now_ms = 10000};
     struct call call = {
-        .operation = operation_by_name(SLICE("kv.get")), .arrived_ms = 3000, .last_look = true};
+        .operation = operation_by_name(SLICE("kv.get")), .arrived_ms = 3000, .wait_expired = true};
     (void)state;
     read_index_open(&node, 0);
     requests_open(&node);

@@ -236,7 +236,7 @@ static void an_answer_has_a_bound(void **state)
     for (int i = 0; i < 5; i++) enqueue_large(world, 300 * 1024, "");
     claim(world, "w", ",\"max\":5");
     assert_int_equal(queue_now_is(world).counts[TASK_CLAIMED], 3);
-    assert_true(world->answer.size < QUEUE_ANSWER_BYTES_MAX + 4096);
+    assert_true(world->answer.size < QUEUE_RESPONSE_BYTES_MAX + 4096);
     claim(world, "w", ",\"max\":5");
     assert_int_equal(queue_now_is(world).counts[TASK_CLAIMED], 5);
     enqueue_large(world, QUEUE_PAYLOAD_MAX - 2, "");
@@ -295,7 +295,7 @@ static void results_that_do_not_fit(void **state)
     SAYS("{\"id\":\"15\",\"state\":\"done\",\"result\":\"rrr");
     SAYS("{\"id\":\"16\",\"state\":\"done\",\"result\":null}");
     SAYS("{\"id\":\"20\",\"state\":\"done\",\"result\":null}");
-    assert_true(world->answer.size < QUEUE_ANSWER_BYTES_MAX + 4096);
+    assert_true(world->answer.size < QUEUE_RESPONSE_BYTES_MAX + 4096);
 }
 
 /* --- workers --- */

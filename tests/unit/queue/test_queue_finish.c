@@ -249,7 +249,7 @@ static void a_deadline_is_the_end_in_any_state(void **state)
         assert_state(world, id, TASK_DEAD);
         assert_int_equal(task_of(world, id).dead_reason, DEAD_DEADLINE);
     }
-    assert_true(task_is_over(task_of(world, 3).state));
+    assert_true(task_is_terminal(task_of(world, 3).state));
     struct task task = task_of(world, 1);
     assert_int_equal(attempt_of(&task, 0)->end, ATTEMPT_DEADLINE);
     assert_int_equal(worker_of(world).claimed, 0);

@@ -41,7 +41,7 @@ static bool may_become(uint64_t before, uint64_t after, bool same_token)
 {
     if (before == after) return true;
     if (before == TASK_DEAD) return after == TASK_READY || after == TASK_CLAIMED || after == TASK_BLOCKED;
-    if (task_is_over(before)) return false;
+    if (task_is_terminal(before)) return false;
     switch ((enum task_state)after) {
     case TASK_BLOCKED:
         return before == 0;
@@ -205,7 +205,7 @@ static void cancel_one(struct lives *lives)
     struct task task = task_of(world, id);
     enum outcome outcome = DO("queue.cancel", "{'queue':'%.*s','id':'%llu','grace':%llu}",
                               SLICE_ARGS(task.queue), N(id), N(draw(lives, 2) * 2000));
-    assert_int_equal(outcome, task_is_over(lives->tasks[id].state) ? OUTCOME_TASK_OVER : OUTCOME_OK);
+    assert_int_equal(outcome, task_is_terminal(lives->tasks[id].state) ? OUTCOME_TASK_OVER : OUTCOME_OK);
 }
 
 static void redrive(struct lives *lives)
@@ -321,7 +321,7 @@ static void live(uint64_t seed)
     for (int i = 0; i < STEPS; i++) step(&lives);
     work_all_off(&lives);
     for (uint64_t id = 1; id <= lives.last; id++)
-        assert_true(task_is_over(lives.tasks[id].state) || is_held(&lives, &lives.tasks[id]));
+        assert_true(task_is_terminal(lives.tasks[id].state) || is_held(&lives, &lives.tasks[id]));
     coord_world_free(world);
 }
 

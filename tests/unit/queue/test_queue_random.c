@@ -61,16 +61,16 @@ static void follow(const struct event *event)
     task->touched = true;
     if (id > life.highest) life.highest = id;
     if (to == QUEUE_TASK_FORGOTTEN) {
-        assert_true(task_is_over(task->state));
+        assert_true(task_is_terminal(task->state));
         task->state = UINT64_MAX;
     } else if (to <= TASK_STATES) {
         assert_true(task_may_follow(task->state, to));
         life.claims += to == TASK_CLAIMED;
-        life.over += task_is_over(to);
+        life.over += task_is_terminal(to);
         task->state = to;
     } else {
         assert_true((task->state == TASK_CLAIMED) == (to != QUEUE_TASK_REPLACED) &&
-                    !task_is_over(task->state));
+                    !task_is_terminal(task->state));
     }
 }
 
@@ -453,7 +453,7 @@ static void break_off(void)
     if (!args.index) return;
     life.waits[args.index] = args.reason == END_TIMEOUT;
     apply_payload(operation_wait_cancel, &args);
-    life.waits[args.index] = offer_stands(&(struct apply){.rows = life.world->rows}, args.index);
+    life.waits[args.index] = offer_is_open(&(struct apply){.rows = life.world->rows}, args.index);
 }
 
 /* The node that has the client, unless it dies first. */

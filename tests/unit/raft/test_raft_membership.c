@@ -152,21 +152,21 @@ static void senseless_changes_are_refused(void **state)
     const struct raft_config now = *raft_config_in_force(net->nodes[leader].raft);
     struct raft_config next = now;
     enum raft_refusal why;
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* no change */
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* no change */
     next.member_count = 1;
     memset(&next.members[1], 0, 2 * sizeof next.members[1]);
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* two leave */
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* two leave */
     next = (struct raft_config){0};
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* nobody stays */
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* nobody stays */
     next = now;
     next.members[3] = (struct raft_member){.node = 4, .membership = RAFT_VOTER};
     next.member_count = 4;
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* comes as a voter */
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* comes as a voter */
     next.members[3] = next.members[0];
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* twice the same */
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* twice the same */
     next.members[3] = (struct raft_member){.membership = RAFT_LEARNER};
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* node 0 */
-    assert_int_equal(net_change(net, leader, other, RAFT_LEARNER), RAFT_SENSELESS);
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* node 0 */
+    assert_int_equal(net_change(net, leader, other, RAFT_LEARNER), RAFT_INVALID_CHANGE);
     next = now;
     memcpy(next.members[1].address, "b:1", 4);
     index = raft_change(net->nodes[leader].raft, &next, &why);
@@ -175,8 +175,8 @@ static void senseless_changes_are_refused(void **state)
     net_deliver_all(net);
     assert_string_equal(raft_config_in_force(net->nodes[other].raft)->members[1].address, "b:1");
     struct net *alone = elected(1, 1);
-    assert_int_equal(net_change(alone, 1, 1, 0), RAFT_SENSELESS); /* the last voter */
-    assert_int_equal(net_change(alone, 1, 1, RAFT_OBSERVER), RAFT_SENSELESS);
+    assert_int_equal(net_change(alone, 1, 1, 0), RAFT_INVALID_CHANGE); /* the last voter */
+    assert_int_equal(net_change(alone, 1, 1, RAFT_OBSERVER), RAFT_INVALID_CHANGE);
     net_free(alone);
     net_free(net);
 }
@@ -193,13 +193,13 @@ static void a_member_is_replaced(void **state)
     size_t place = 0;
     while (next.members[place].node != gone) place++;
     next.members[place].node = fourth;
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* as a voter */
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* as a voter */
     next.members[place].membership = RAFT_LEARNER;
     next.members[!place].address[0] = 'b';
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* and another one moves */
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* and another one moves */
     next.members[!place].address[0] = 0;
     next.members[next.member_count++] = (struct raft_member){.node = 5, .membership = RAFT_LEARNER};
-    assert_int_equal(refused(net, leader, &next), RAFT_SENSELESS); /* and another one comes */
+    assert_int_equal(refused(net, leader, &next), RAFT_INVALID_CHANGE); /* and another one comes */
     next.members[--next.member_count] = (struct raft_member){0};
     net_crash(net, gone);
     assert_true(raft_change(net->nodes[leader].raft, &next, &why) != 0);
@@ -220,9 +220,9 @@ static void there_are_at_most_nine_members_and_seven_voters(void **state)
     changed(net, net_add(net), RAFT_OBSERVER);
     net_pass(net, 500);
     assert_int_equal(net_membership(net, leader, eighth), RAFT_LEARNER); /* caught up, and no room */
-    assert_int_equal(net_change(net, leader, eighth, RAFT_VOTER), RAFT_SENSELESS);
+    assert_int_equal(net_change(net, leader, eighth, RAFT_VOTER), RAFT_INVALID_CHANGE);
     assert_int_equal(raft_learner_ready(net->nodes[leader].raft), 0);
-    assert_int_equal(net_change(net, leader, 10, RAFT_OBSERVER), RAFT_SENSELESS);
+    assert_int_equal(net_change(net, leader, 10, RAFT_OBSERVER), RAFT_INVALID_CHANGE);
     net_free(net);
 }
 

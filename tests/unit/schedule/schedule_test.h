@@ -136,7 +136,7 @@ static inline bool has_task(struct coord_world *world, unsigned id, const char *
 /* The first time of day that is due of a schedule; 0: none. */
 static inline uint64_t next_timer(struct coord_world *world)
 {
-    struct key from = key_of(KEY_DAY_TIMER);
+    struct key from = key_of(KEY_WALL_TIMER);
     struct slice key, value;
     while (rows_next(world->rows, &from, 1, &key, &value)) {
         struct slice rest = slice_skip(key, 1);

@@ -34,10 +34,10 @@ static const char *fault_of(const uint8_t *data, size_t size, size_t piece)
     bool good = true;
     for (size_t at = 0; good && at < size; at += piece)
         good = backup_read(reader, slice_of(data + at, size - at < piece ? size - at : piece));
-    good = good && backup_read_all(reader);
+    good = good && backup_read_finish(reader);
     snprintf(fault, sizeof fault, "%s", backup_fault(reader));
     assert_true(good == !*fault);
-    assert_false(!good && backup_read_all(reader));
+    assert_false(!good && backup_read_finish(reader));
     backup_reader_free(reader);
     return good ? NULL : fault;
 }
@@ -49,7 +49,7 @@ static void a_whole_one_is_read_in_any_pieces(void **state)
     const size_t pieces[] = {1, 7, 4096, 1000000, all.size};
     for (size_t i = 0; i < 5; i++) assert_null(fault_of(all.data, all.size, pieces[i]));
     struct backup_reader *reader = backup_reader_new(NULL, NULL);
-    assert_true(backup_read(reader, slice_of(all.data, all.size)) && backup_read_all(reader));
+    assert_true(backup_read(reader, slice_of(all.data, all.size)) && backup_read_finish(reader));
     assert_true(backup_head(reader)->cluster == f->from.contents.found.identity.cluster);
     assert_int_equal(backup_head(reader)->level, 1);
     assert_string_equal(backup_head(reader)->version, COORDD_VERSION);
@@ -78,7 +78,7 @@ static void its_chunks_are_those_of_the_snapshot(void **state)
     struct bytes all = make_backup(f);
     struct taken taken = {.stop_at = UINT64_MAX, .f = f};
     struct backup_reader *reader = backup_reader_new(take, &taken);
-    assert_true(backup_read(reader, slice_of(all.data, all.size)) && backup_read_all(reader));
+    assert_true(backup_read(reader, slice_of(all.data, all.size)) && backup_read_finish(reader));
     assert_int_equal(taken.next, snapshot_chunks(f->snapshot));
     backup_reader_free(reader);
     taken = (struct taken){.stop_at = 2, .f = f};

@@ -269,7 +269,7 @@ static void no_room_for_the_rows(void **state)
             result = snapshot_intake_chunk(f->intake, i, chunk_of(f, i));
         faults_clear();
         if (result == INTAKE_WHOLE) break;
-        assert_int_equal(result, INTAKE_NO_ROOM);
+        assert_int_equal(result, INTAKE_NO_SPACE);
         assert_int_equal(snapshot_intake_chunk(f->intake, i - 1, chunk_of(f, i - 1)), INTAKE_BAD);
         stop_receiving(f);
         met++;

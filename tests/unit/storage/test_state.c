@@ -71,7 +71,7 @@ static void a_large_entry_is_stored_in_pieces(void **state)
         snprintf(key, sizeof key, "%05d", i);
         put(f, key, "some value of the row, of no great size");
     }
-    for (size_t held = rows_held(f->rows); held; held = rows_held(f->rows), marks++) mark(f);
+    for (size_t held = rows_buffered(f->rows); held; held = rows_buffered(f->rows), marks++) mark(f);
     assert_in_range(marks, 4, 10);
     assert_int_equal(state_check(f->state), ROWS);
     for (int i = 0; i < ROWS; i++) {

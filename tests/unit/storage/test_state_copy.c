@@ -97,7 +97,7 @@ static int tear_down(void **state)
 
 static enum copy_stage await(const struct state_copy *copy)
 {
-    while (state_copy_stage(copy) == COPY_UNDER_WAY) usleep(1000);
+    while (state_copy_stage(copy) == COPY_RUNNING) usleep(1000);
     return state_copy_stage(copy);
 }
 
@@ -137,7 +137,7 @@ static void a_copy_with_what_came_since_takes_over(void **state)
     for (uint64_t i = from + 1; i <= f->applied; i++) apply(state_copy_state(copy), i);
     assert_int_equal(state_copy_switch(copy, &f->contents), 0);
     assert_int_equal(state_copy_from(copy), UINT64_MAX);
-    assert_int_equal(await(copy), COPY_OVER);
+    assert_int_equal(await(copy), COPY_FINISHED);
     assert_false(exists(f->path, "state-1"));
     state_copy_end(copy);
     assert_true(state_space(state_of(f)).file_bytes < LARGE);
@@ -165,7 +165,7 @@ static void a_crash_leaves_the_old_one_or_the_copy(void **state)
     snprintf(command, sizeof command, "cp -a %s %s-before", f->path, f->path);
     assert_int_equal(system(command), 0);
     assert_int_equal(state_copy_switch(copy, &f->contents), 0);
-    assert_int_equal(await(copy), COPY_OVER);
+    assert_int_equal(await(copy), COPY_FINISHED);
     state_copy_end(copy);
     close_directory(f); /* without a commit */
     open_directory(f);

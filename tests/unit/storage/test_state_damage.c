@@ -167,7 +167,7 @@ static void a_file_without_the_pages_that_nothing_needs_is_whole(void **state)
     for (int i = 0; i < 8; i++) { /* the later ones find pages that the earlier ones gave back */
         put(f, "a", i % 2 ? "1" : "2");
         if (i > 3) rows_put(f->rows, SLICE("gone"), slice_of(large, sizeof large));
-        rows_store(f->rows);
+        rows_flush(f->rows);
         if (i > 3) rows_delete(f->rows, SLICE("gone"));
         mark(f);
         assert_int_equal(state_commit(f->state), 0);

@@ -26,7 +26,7 @@ static void work(void *context)
     times->began_ms = now_ms();
     nanosleep(&(struct timespec){WORK_MS / 1000, 0}, NULL);
     times->worked_ms = now_ms();
-    worker_rest(&times->given_up);
+    worker_throttle(&times->given_up);
     times->rested_ms = now_ms();
 }
 

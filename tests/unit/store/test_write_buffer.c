@@ -14,8 +14,8 @@ static void rows_are_those_of_a_table(void **state)
         model_begin(&model, seed);
         for (int i = 0; i < 1500; i++) {
             model_step(&model, rows);
-            if (model_draw(&model, 200) == 0) rows_store(rows);
-            if (model_draw(&model, 50) == 0) rows_store_some(rows, model_draw(&model, 40));
+            if (model_draw(&model, 200) == 0) rows_flush(rows);
+            if (model_draw(&model, 50) == 0) rows_flush_some(rows, model_draw(&model, 40));
             if (i % 300 == 0) model_compare(&model, rows);
         }
         model_compare(&model, rows);
@@ -47,9 +47,9 @@ static void what_is_soon_gone_is_never_stored(void **state)
     rows_put(rows, SLICE("a"), SLICE("1"));
     assert_int_equal(count_stored(rows), 0);
     assert_int_equal(rows_changes(rows), 201);
-    rows_store(rows);
+    rows_flush(rows);
     assert_int_equal(count_stored(rows), 1);
-    assert_int_equal(rows_held(rows), 0);
+    assert_int_equal(rows_buffered(rows), 0);
     static uint8_t large[100001];
     rows_put(rows, SLICE("b"), slice_of(large, sizeof large));
     assert_int_equal(count_stored(rows), 2);
@@ -82,15 +82,15 @@ static void some_are_stored_after_others(void **state)
     struct slice value;
     (void)state;
     for (const char *key = "0123456789"; *key; key++) rows_put(rows, slice_of(key, 1), SLICE("old"));
-    size_t held = rows_held(rows);
-    rows_store_some(rows, 4);
+    size_t held = rows_buffered(rows);
+    rows_flush_some(rows, 4);
     assert_int_equal(count_stored(rows), 4);
-    assert_int_equal(rows_held(rows), held);
+    assert_int_equal(rows_buffered(rows), held);
     rows_put(rows, SLICE("3"), SLICE("new"));
     assert_true(rows_get(rows, SLICE("3"), &value) && slice_is(value, "new"));
-    rows_store_some(rows, 8);
+    rows_flush_some(rows, 8);
     assert_int_equal(count_stored(rows), 10);
-    assert_int_equal(rows_held(rows), 0);
+    assert_int_equal(rows_buffered(rows), 0);
     assert_true(rows_get(rows, SLICE("3"), &value) && slice_is(value, "new"));
     rows_free(rows);
     rows_memory_free(memory);

@@ -389,7 +389,7 @@ static void a_node_without_a_leader_ends_its_streams(void **state)
     struct world *world = *state;
     struct stream stream = {0}, refused = {0};
     open_now(world, &stream, "", 0);
-    world->view.unable_since_ms = world->view.now_ms;
+    world->view.no_leader_since_ms = world->view.now_ms;
     world->view.now_ms += WATCH_NO_LEADER_MS - 1;
     turn(world);
     assert_false(stream.last);
@@ -400,7 +400,7 @@ static void a_node_without_a_leader_ends_its_streams(void **state)
     struct call *call = open_now(world, &refused, "", 0);
     deliver(world);
     assert_int_equal(call->outcome, OUTCOME_NO_LEADER);
-    world->view.unable_since_ms = 0;
+    world->view.no_leader_since_ms = 0;
     turn(world);
     call = open_now(world, &refused, "", 0);
     deliver(world);

@@ -96,7 +96,7 @@ static void what_the_history_cannot_tell_is_answered(void **state)
 static void begin_anew(struct world *world)
 {
     apply_begin(&world->apply, world->rows, &world->arena, world->view.applied + 1000, 1, 5000);
-    events_begin_anew(&world->apply, world->apply.index);
+    events_reset(&world->apply, world->apply.index);
     world->view.applied = world->apply.index;
     watches_see(world->watches, &world->view);
 }
@@ -166,7 +166,7 @@ static void at_the_end_of_the_wait_the_newest_state_is_looked_at(void **state)
     turn(world);
     assert_ptr_equal(watches_due(world->watches), call);
     assert_null(call->next);
-    assert_true(call->last_look);
+    assert_true(call->wait_expired);
     assert_false(run(world, call));
     deliver(world);
     assert_int_equal(call->outcome, OUTCOME_UNCHANGED);

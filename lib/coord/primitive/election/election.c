@@ -106,10 +106,11 @@ static bool take_back(struct election *election, uint64_t request)
 {
     struct term *term = arena_alloc(election->apply->arena, sizeof *term);
     *term = *election->row.leader;
-    if (!election_knows_told(term)) return lease_was_made_for(election->apply, term->lease, request);
-    if (!grant_delivery_revert(election->apply, &term->told, term->token > request ? term->token : request))
+    if (!election_tracks_delivery(term)) return lease_was_made_for(election->apply, term->lease, request);
+    if (!grant_delivery_revert(election->apply, &term->delivery,
+                               term->token > request ? term->token : request))
         return false;
-    if (!grant_delivery_count(&term->told)) return true;
+    if (!grant_delivery_count(&term->delivery)) return true;
     election->row.leader = term;
     election->noted = true;
     election_save(election);
@@ -516,7 +517,7 @@ const struct primitive election_primitive = {
     .wait_ended = election_wait_ended,
     .path = election_path,
     .waiters = election_waiters,
-    .yield = election_asked,
+    .yield = election_yield_of_tag,
     .is_grant = is_grant,
     .token_is_current = election_is_current,
     .fence_prefix = "election/",

@@ -56,14 +56,14 @@ struct term {
     struct slice candidate, value;
     uint64_t request; /* The entry of the request that waited for this term, or 0 if it did not wait. */
     /* The requests that were notified of the term. It is empty for a term from level 1. */
-    struct grant_delivery told;
+    struct grant_delivery delivery;
     uint64_t priority; /* It is also 0 for a term that began below level 3. */
     /* The leader's identity, if a connection holds the term. Otherwise the lease stores the identity. */
     struct slice by;
 };
-static inline bool election_knows_told(const struct term *term)
+static inline bool election_tracks_delivery(const struct term *term)
 {
-    return term->told.steps.size || term->told.before;
+    return term->delivery.steps.size || term->delivery.before;
 }
 
 struct term_past {
@@ -133,7 +133,7 @@ extern const struct record election_yield_record, election_yielding_record, elec
 void election_yield(struct apply *apply, const void *args);
 /* Returns the pending request that the leader resign, or NULL. */
 const struct yield_request *election_yield_of(const struct election *election);
-const struct yield_request *election_asked(struct apply *apply, struct slice tag);
+const struct yield_request *election_yield_of_tag(struct apply *apply, struct slice tag);
 
 /* --- election_row.c --- */
 void election_load(struct election *election, struct apply *apply, struct slice name);
@@ -171,7 +171,7 @@ void election_deferred(struct apply *apply, struct slice tag);
  * node has failed. Call it while the candidate is still attached to its lease. */
 void election_remember_place(struct election *election, const struct candidacy *candidacy);
 /* Gives the candidacy its lease's remembered place, if the candidate name and the priority are unchanged. */
-void election_come_back(struct election *election, struct candidacy *candidacy);
+void election_restore_place(struct election *election, struct candidacy *candidacy);
 /* Deletes the lease's remembered place, if it has one. */
 void election_forget_place(struct election *election, uint64_t lease);
 void election_timer(struct apply *apply, uint64_t at_ms, struct slice tag);

@@ -64,7 +64,7 @@ static bool can_wait(struct election *election, const struct candidacy *candidac
     struct apply *apply = election->apply;
     if (apply->in_txn)
         election_senseless(apply, "a transaction does not wait, and somebody else leads");
-    else if (!waiter_is_heard(apply, election_waiter(candidacy)))
+    else if (!waiter_has_session(apply, election_waiter(candidacy)))
         apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
     else if (election->row.candidates >= ELECTION_CANDIDATES_MAX)
         election_refuse(election, OUTCOME_TOO_MANY_WAITERS, 0);
@@ -113,7 +113,7 @@ static void end_displaced_term(struct election *election, const struct candidacy
 
 static void campaign_as_new(struct election *election, struct candidacy *candidacy, bool wait)
 {
-    election_come_back(election, candidacy);
+    election_restore_place(election, candidacy);
     bool displaced = displaces(election, candidacy);
     bool next = displaced || (!election->row.leader && is_first(election, candidacy));
     if (next && election_has_elected(election)) {
@@ -137,11 +137,11 @@ static void record_delivery(struct election *election, uint64_t priority)
     struct term *term = arena_alloc(apply->arena, sizeof *term);
     if (!rule_holds(apply, RULE_REPEATED_CAMPAIGNS)) return;
     *term = *election->row.leader;
-    if (!election_knows_told(term)) /* The term began at level 1. */
-        term->told = (struct grant_delivery){.before = 1, .heard = term->token, .last = term->token};
+    if (!election_tracks_delivery(term)) /* The term began at level 1. */
+        term->delivery = (struct grant_delivery){.before = 1, .heard = term->token, .last = term->token};
     if (term->request && offer_settle(apply, term->request))
-        grant_delivery_revert(apply, &term->told, term->token);
-    grant_delivery_add(apply, &term->told, DELIVERY_ACQUIRED);
+        grant_delivery_revert(apply, &term->delivery, term->token);
+    grant_delivery_add(apply, &term->delivery, DELIVERY_ACQUIRED);
     term->priority = priority;
     election->row.leader = term;
     election->noted = true;
@@ -187,7 +187,7 @@ static void campaign_again(struct election *election, struct candidacy *candidac
         election_refuse(election, OUTCOME_ELECTION_HELD, position_of(election, before));
         return;
     }
-    if (!waiter_is_heard(apply, election_waiter(candidacy))) {
+    if (!waiter_has_session(apply, election_waiter(candidacy))) {
         apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
         return;
     }
@@ -220,7 +220,7 @@ static void campaign_by_lease(struct election *election, struct candidacy *candi
         displace_from_queue(election, candidacy, &before);
     else if (waits)
         campaign_again(election, candidacy, &before, wait);
-    else if (lease_has_room(election->apply, candidacy->lease))
+    else if (lease_has_capacity(election->apply, candidacy->lease))
         campaign_as_new(election, candidacy, wait);
     else
         election_refuse(election, OUTCOME_LEASE_FULL, 0);

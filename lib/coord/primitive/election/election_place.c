@@ -45,7 +45,7 @@ void election_remember_place(struct election *election, const struct candidacy *
     timer_set(apply, left.until_ms, ELECTION_CODE, timer_tag(election, left.lease));
 }
 
-void election_come_back(struct election *election, struct candidacy *candidacy)
+void election_restore_place(struct election *election, struct candidacy *candidacy)
 {
     struct candidacy left;
     if (!remembered_place(election, candidacy->lease, &left)) return;

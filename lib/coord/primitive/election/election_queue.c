@@ -31,7 +31,7 @@ void election_elect(struct election *election, const struct candidacy *candidacy
                           .value = candidacy->value,
                           .priority = candidacy->priority,
                           .request = candidacy->answer_index == apply->index ? 0 : candidacy->answer_index};
-    grant_delivery_add(apply, &term->told, DELIVERY_ACQUIRED);
+    grant_delivery_add(apply, &term->delivery, DELIVERY_ACQUIRED);
     if (candidacy->on_session) {
         term->lease = candidacy->origin;
         term->by = wait_by(apply, candidacy->answer_index);

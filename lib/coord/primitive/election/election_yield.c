@@ -11,7 +11,7 @@ const struct yield_request *election_yield_of(const struct election *election)
     return request;
 }
 
-const struct yield_request *election_asked(struct apply *apply, struct slice tag)
+const struct yield_request *election_yield_of_tag(struct apply *apply, struct slice tag)
 {
     struct slice name, rest;
     struct election election;

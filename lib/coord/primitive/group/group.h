@@ -349,7 +349,7 @@ void member_forget_oldest(struct group *group, enum member_state state);
 bool member_forget_due(struct group *group, struct member *member);
 /* Updates the group's deletion timer. Call it after the settings change, the group is deleted, or the
  * member that departed first rejoins. */
-void group_forget_look(struct group *group);
+void group_forget_refresh(struct group *group);
 void group_forget_timer(struct apply *apply, struct slice name); /* Handles GROUP_WORK_FORGET. */
 
 /* --- group_detect.c ---
@@ -544,9 +544,9 @@ void group_check(struct rows *rows, struct arena *arena);
 /* --- the effects of transitions on the leader and the shards --- */
 void group_leader_timer(struct apply *apply, struct slice name); /* Handles GROUP_WORK_LEADER. */
 /* Updates the group's leader. Call it after every transition. */
-void group_leader_look(struct group *group);
+void group_leader_refresh(struct group *group);
 /* Handles the end of the former leader's delay lease. */
-void group_former_over(struct group *group, uint64_t lease);
+void group_former_lease_ended(struct group *group, uint64_t lease);
 struct slice group_former_tag(struct group *group); /* Returns the tag that is attached to that lease. */
 /* Schedules a rebalance if the group has shards. Call it after every transition. */
 void group_shards_look(struct group *group);

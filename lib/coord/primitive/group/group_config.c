@@ -116,9 +116,9 @@ void group_put(struct apply *apply, const void *arguments)
     group_emit(&group, NULL, GROUP_SET);
     group_guard_set(&group, &before);
     group_guard_look(&group);
-    group_leader_look(&group);
+    group_leader_refresh(&group);
     group_shards_look(&group);
-    group_forget_look(&group);
+    group_forget_refresh(&group);
     group_save(&group);
     apply_answer(apply, made ? OUTCOME_CREATED : OUTCOME_OK, &group_view_record, group_view_of(&group));
 }
@@ -163,7 +163,7 @@ static void delete_members(struct group *group)
     }
     if (group_count(&group->row) > DELETED_MAX) {
         group->row.deleted = group->apply->index;
-        group_forget_look(group);
+        group_forget_refresh(group);
         return;
     }
     while (member_next(group, 0, &from, &member)) {

@@ -54,7 +54,7 @@ static const enum member_state departed_states[] = {MEMBER_FAILED, MEMBER_LEFT};
 
 /* Only the oldest member of each state matters here. If its own timer is early enough, that timer calls
  * this function again. */
-void group_forget_look(struct group *group)
+void group_forget_refresh(struct group *group)
 {
     uint64_t at_ms = 0, soon_ms = group->apply->time_ms + NEXT_ENTRY_MS;
     if (!rule_holds(group->apply, RULE_GONE_MEMBERS)) return;
@@ -83,7 +83,7 @@ void group_forget_timer(struct apply *apply, struct slice name)
             member_forget(&group, &member);
             count++;
         }
-    group_forget_look(&group);
+    group_forget_refresh(&group);
     group_save_forgotten(&group);
 }
 
@@ -98,6 +98,6 @@ bool member_forget_due(struct group *group, struct member *member)
         member_set_timer(group, member, member_forget_ms(group, member));
         member_put(group, member);
     }
-    group_forget_look(group);
+    group_forget_refresh(group);
     return due;
 }

@@ -210,7 +210,7 @@ static void join_anew(struct group *group, struct member *member, bool known, co
         member->caller = NULL;
         say(group->apply, member, args);
         member_begin(group, member, alive ? MEMBER_TAKEN_OVER : known ? MEMBER_REJOINED : MEMBER_JOINED);
-        if (!alive) group_forget_look(group); /* the one that went first may be another */
+        if (!alive) group_forget_refresh(group); /* the one that went first may be another */
         apply_answer(group->apply, OUTCOME_CREATED, &group_joined_record, joined(group, member));
     }
 }

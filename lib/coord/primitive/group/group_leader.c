@@ -70,11 +70,11 @@ static void retire(struct group *group, struct slice leader)
     lease_attach(apply, row->former_lease, GROUP_CODE, group_former_tag(group));
 }
 
-void group_former_over(struct group *group, uint64_t lease)
+void group_former_lease_ended(struct group *group, uint64_t lease)
 {
     CHECK(group->row.former_lease == lease);
     forget_former(group);
-    group_leader_look(group);
+    group_leader_refresh(group);
 }
 
 /* --- the next leader --- */
@@ -133,7 +133,7 @@ static void appoint(struct group *group, const struct member *member)
 }
 
 /* Each leader needs its own token, so a second leader in one entry is appointed by a later entry. */
-void group_leader_look(struct group *group)
+void group_leader_refresh(struct group *group)
 {
     struct member member;
     struct slice before = group->row.leader;
@@ -161,7 +161,7 @@ void group_leader_timer(struct apply *apply, struct slice name)
     group_load(&group, apply, name);
     group.row.leader_timer_ms = 0;
     group.changed = true;
-    group_leader_look(&group);
+    group_leader_refresh(&group);
     group_save(&group);
 }
 
@@ -194,7 +194,7 @@ void group_leader_ack(struct apply *apply, const void *arguments)
         if (group.row.former.size && args->token == group.row.former_token) {
             if (!group_speaks_for(&group, group.row.former)) return;
             forget_former(&group);
-            group_leader_look(&group);
+            group_leader_refresh(&group);
             group_save(&group);
         }
         apply_answer(apply, OUTCOME_OK, &group_view_record, group_view_of(&group));

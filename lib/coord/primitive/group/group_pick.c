@@ -339,9 +339,9 @@ static struct picked_one take(struct apply *apply, const struct pick_args *args,
                               const struct member_status *member_status, size_t others, bool panic,
                               uint64_t served)
 {
-    heartbeats_picked(apply->heartbeats_told, args->group, member_status->id, served);
+    heartbeats_picked(apply->writable_heartbeats, args->group, member_status->id, served);
     bool probe = member_status->standing == STANDING_TRIAL && !panic;
-    if (probe) heartbeats_probe(apply->heartbeats_told, member_status, others);
+    if (probe) heartbeats_probe(apply->writable_heartbeats, member_status, others);
     return (struct picked_one){member_status->id, member_status->address, member_status->zone,
                                member_status->token, probe};
 }
@@ -352,7 +352,7 @@ static void answer(struct group *group, const struct pick_args *args, struct fie
     struct apply *apply = group->apply;
     struct picked *picked = arena_alloc(apply->arena, sizeof *picked);
     struct picked_one *all = arena_alloc(apply->arena, args->n * sizeof *all);
-    uint64_t turn = heartbeats_next_turn(apply->heartbeats_told, args->group);
+    uint64_t turn = heartbeats_next_turn(apply->writable_heartbeats, args->group);
     size_t count = 0, candidate_count = among.count + (probe != NULL);
     among.dice = group_score(args->group, SLICE("pick"), 1) ^ turn << 20;
     if (probe) all[count++] = take(apply, args, probe, among.count, panic, 0);

@@ -60,7 +60,7 @@ const struct record group_reported_record = RECORD("group_reported", reported, r
 
 static bool count_calls(struct apply *apply, const struct report_args *args, const struct result *result)
 {
-    struct heartbeats *heartbeats = apply->heartbeats_told;
+    struct heartbeats *heartbeats = apply->writable_heartbeats;
     struct member_calls calls = {
         .ok = (uint32_t)result->ok, .failed = (uint32_t)result->failed, .slow = (uint32_t)result->slow};
     if (!heartbeats_report(heartbeats, args->group, result->id, args->reporter, result->ok,
@@ -75,7 +75,7 @@ void group_report(struct apply *apply, const void *arguments)
     const struct report_args *args = arguments;
     const struct result *results = args->results.items;
     struct group group;
-    if (!apply->heartbeats_told) {
+    if (!apply->writable_heartbeats) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
                             SLICE("reports are for the leader: not with consistency=stale"));
         return;

@@ -95,7 +95,7 @@ static void put_on_probation(struct group *group, struct member *member)
 static void follow(struct group *group)
 {
     group_guard_look(group);
-    group_leader_look(group);
+    group_leader_refresh(group);
     group_shards_look(group);
 }
 

@@ -121,7 +121,7 @@ static const struct field member_fields[] = {
     FIELD(11, UINT, member_view, said.inflight, "inflight", .about = "as its last heartbeat said"),
     FIELD(12, UINT, member_view, said.capacity, "capacity", .about = "as its last heartbeat said"),
     FIELD(13, JSON, member_view, said.metrics, "metrics", .about = "as its last heartbeat said"),
-    FIELD(14, TIME, member_view, said.said_ms, "as_of",
+    FIELD(14, TIME, member_view, said.reported_ms, "as_of",
           .about = "of that heartbeat; null: this leader has heard none"),
     FIELD(15, UINT, member_view, member.token, "token", .about = "of the membership"),
     FIELD(16, LEASE, member_view, member.lease, "lease", .about = "of the membership; null: it is over"),

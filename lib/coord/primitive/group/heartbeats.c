@@ -177,7 +177,7 @@ uint64_t heartbeat_deadline_ms(const struct heartbeats *heartbeats, const struct
 
 void heartbeat_schedule(struct heartbeats *heartbeats, struct heartbeat *heartbeat)
 {
-    heartbeat->told = false;
+    heartbeat->reported_silent = false;
     if (heartbeat->member_status.state != MEMBER_ALIVE)
         heap_remove(&heartbeats->deadlines, &heartbeat->deadline);
     else
@@ -236,11 +236,11 @@ void heartbeat_begin(struct heartbeats *heartbeats, struct heartbeat *heartbeat,
     struct member_status *member_status = &heartbeat->member_status;
     heartbeat_want_no_more(heartbeats, heartbeat, ~0u);
     heartbeat_acquit(heartbeat);
-    heartbeat->told = false;
+    heartbeat->reported_silent = false;
     heartbeat->contact_ms = now_ms;
     heartbeat->heard_ms = heartbeat->granted_ms = 0;
     heartbeat->intervals = heartbeat->mean16 = heartbeat->variance16 = heartbeat->streak = 0;
-    member_status->said_ms = member_status->load = member_status->inflight = member_status->capacity =
+    member_status->reported_ms = member_status->load = member_status->inflight = member_status->capacity =
         member_status->health = member_status->picks = 0;
     member_status->calls = (struct member_calls){0};
     free((void *)(uintptr_t)member_status->metrics.data);
@@ -259,7 +259,8 @@ void heartbeat_look(struct heartbeats *heartbeats, struct heartbeat *heartbeat, 
         heartbeat->streak = 0;
         heartbeat_want_no_more(heartbeats, heartbeat, WANTS_HEALTH);
     }
-    bool timed = heartbeat->told || heartbeat->deadline.at_ms <= heartbeat_deadline_ms(heartbeats, heartbeat);
+    bool timed = heartbeat->reported_silent ||
+                 heartbeat->deadline.at_ms <= heartbeat_deadline_ms(heartbeats, heartbeat);
     if (member_status->state != MEMBER_ALIVE || !heartbeat->deadline.place || !timed)
         heartbeat_schedule(heartbeats, heartbeat);
 }
@@ -314,7 +315,7 @@ static void take_note(struct heartbeats *heartbeats, struct heartbeat *heartbeat
     if (!read) return;
     struct member_status *member_status = &heartbeat->member_status;
     uint64_t ago_ms = heartbeats->now_ms > arrived_ms ? heartbeats->now_ms - arrived_ms : 0;
-    member_status->said_ms = heartbeats->time_ms > ago_ms ? heartbeats->time_ms - ago_ms : 0;
+    member_status->reported_ms = heartbeats->time_ms > ago_ms ? heartbeats->time_ms - ago_ms : 0;
     member_status->picks = 0;
     member_status->load = note.load;
     member_status->inflight = note.inflight;
@@ -395,7 +396,7 @@ size_t heartbeats_due(struct heartbeats *heartbeats, uint64_t by_ms, struct obse
         /* Suspected, it leaves the heap; else (the log thought otherwise) it is due again some time later. */
         heap_set(&heartbeats->deadlines, first,
                  silent ? by_ms + 1 + heartbeat_span_ms(heartbeat) : deadline_ms);
-        heartbeat->told = silent;
+        heartbeat->reported_silent = silent;
     }
     return count;
 }

@@ -91,7 +91,7 @@ struct member_status {
     bool draining;
     struct slice address;
     /* The next fields come from the member's latest report. */
-    uint64_t said_ms; /* Milliseconds since 1970, or 0 if this leader has had no report. */
+    uint64_t reported_ms; /* Milliseconds since 1970, or 0 if this leader has had no report. */
     uint64_t load, inflight, capacity, health;
     struct slice metrics;
     uint64_t picks;            /* The number of picks since that report. */

@@ -58,8 +58,8 @@ struct heartbeat {
     /* The number of heartbeats in a row that reported the same health, different from the logged one. */
     uint64_t streak;
     struct timer deadline;
-    bool told;      /* The member was reported as silent, and the timer is set to report it again. */
-    unsigned wants; /* The pending proposals, as bits of enum wanted. */
+    bool reported_silent; /* The member was reported as silent, and the timer is set to report it again. */
+    unsigned wants;       /* The pending proposals, as bits of enum wanted. */
     struct heartbeat *wants_before, *wants_after;
     struct trial *trial;
     uint64_t probing_ms, probes; /* The start of the current probe window, and its probes. */

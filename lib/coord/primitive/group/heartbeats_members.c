@@ -322,7 +322,7 @@ static void check_live_group(const struct heartbeats *heartbeats, const struct l
         CHECK(!heartbeat->member_status.lease ||
               map_get(&heartbeats->by_lease, heartbeat->member_status.lease) == heartbeat);
         CHECK((heartbeat->deadline.place != 0) == (heartbeat->member_status.state == MEMBER_ALIVE));
-        CHECK(!heartbeat->deadline.place || heartbeat->told ||
+        CHECK(!heartbeat->deadline.place || heartbeat->reported_silent ||
               heartbeat->deadline.at_ms <= heartbeat_deadline_ms(heartbeats, heartbeat));
     }
 }

@@ -108,7 +108,7 @@ static bool has_room(struct apply *apply, const struct put_args *args, const str
 {
     if (!args->lease || (live && live->lease == args->lease)) return true;
     bool room = kv_lease_keys(apply, args->lease) < KV_LEASE_KEYS_MAX;
-    if (room && (!rule_holds(apply, RULE_LEASE_ROOM) || lease_has_room(apply, args->lease))) return true;
+    if (room && (!rule_holds(apply, RULE_LEASE_ROOM) || lease_has_capacity(apply, args->lease))) return true;
     struct kv_refusal *facts = arena_alloc(apply->arena, sizeof *facts);
     *facts = (struct kv_refusal){.key = args->key, .lease = args->lease, .limit = KV_LEASE_KEYS_MAX};
     apply_answer(apply, OUTCOME_LEASE_FULL, &kv_refusal_record, facts);

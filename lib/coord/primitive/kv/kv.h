@@ -2,7 +2,7 @@
  *
  * Rows:
  *     KEY_KEY key           -> the newest kv_version of an existing key, without its value
- *     KEY_KEY_GONE key      -> the same for a deleted key (a tombstone)
+ *     KEY_KEY_DELETED key      -> the same for a deleted key (a tombstone)
  *     KEY_VERSION index key -> kv_version
  *     KEY_SPACE             -> kv_space
  *     KEY_LEASE_KEYS lease  -> the number of keys attached to the lease, if there are several
@@ -22,7 +22,7 @@
  *
  * Invariants (kv_check):
  *
- * 1. A key has either a KEY_KEY row or a KEY_KEY_GONE row, and that row agrees with its KEY_VERSION row.
+ * 1. A key has either a KEY_KEY row or a KEY_KEY_DELETED row, and that row agrees with its KEY_VERSION row.
  *    Revisions decrease along the list of versions. The list ends at a version that created the key, or
  *    where the history ends.
  * 2. An older version exists exactly as long as the history holds the event that replaced it. The same

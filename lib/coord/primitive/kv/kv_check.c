@@ -78,8 +78,8 @@ static uint64_t check_keys(struct apply *apply, enum key_kind kind, uint64_t *ro
     uint64_t keys = 0;
     while (next_row(apply->rows, &from, &key)) {
         CHECK(key.size && key.size <= KV_KEY_MAX && kv_newest(apply, key, &newest) && !newest.value.size);
-        CHECK(newest.deleted == (kind == KEY_KEY_GONE));
-        struct key at = key_of(kind == KEY_KEY ? KEY_KEY_GONE : KEY_KEY);
+        CHECK(newest.deleted == (kind == KEY_KEY_DELETED));
+        struct key at = key_of(kind == KEY_KEY ? KEY_KEY_DELETED : KEY_KEY);
         key_bytes(&at, key);
         CHECK(!rows_get(apply->rows, key_slice(&at), &other));
         *rows += check_chain(apply, key, &newest);
@@ -150,7 +150,7 @@ void kv_check(struct rows *rows, struct arena *arena)
 {
     struct apply apply = {.rows = rows, .arena = arena};
     uint64_t versions = 0, attached = 0, keys = check_keys(&apply, KEY_KEY, &versions, &attached);
-    check_keys(&apply, KEY_KEY_GONE, &versions, &attached);
+    check_keys(&apply, KEY_KEY_DELETED, &versions, &attached);
     CHECK(check_space(&apply, keys) == versions);
     check_attachments(&apply, attached);
     kv_guard_check(rows, arena);

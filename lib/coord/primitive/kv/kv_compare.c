@@ -185,12 +185,12 @@ static void compare_range(struct apply *apply, const struct compare_args *args, 
     struct kv_version version;
     struct slice key = {0};
     uint64_t looks = KEYS_MAX + 1, found = 0;
-    for (; !budget_is_over(apply) && kv_scan_next(apply, &scan, &looks, &key, &version); found++)
+    for (; !budget_is_exceeded(apply) && kv_scan_next(apply, &scan, &looks, &key, &version); found++)
         if (!fits(apply, args, target, key, &version)) {
             kv_refuse(apply, OUTCOME_PRECONDITION_FAILED, key, &version);
             return;
         }
-    if (budget_is_over(apply)) /* the values are large */
+    if (budget_is_exceeded(apply)) /* the values are large */
         apply_answer(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL);
     else if (!looks)
         kv_refuse_limit(apply, KEYS_MAX, SLICE("compare fewer keys at once"));

@@ -62,7 +62,7 @@ static bool read(struct apply *apply, const struct key *at, struct kv_version *v
 
 bool kv_newest(struct apply *apply, struct slice key, struct kv_version *version)
 {
-    struct key there = key_with(KEY_KEY, key), gone = key_with(KEY_KEY_GONE, key);
+    struct key there = key_with(KEY_KEY, key), gone = key_with(KEY_KEY_DELETED, key);
     return read(apply, &there, version) || read(apply, &gone, version);
 }
 
@@ -112,8 +112,8 @@ static void put_both(struct apply *apply, struct slice key, const struct kv_vers
                      const struct kv_version *version)
 {
     struct key of_version = version_key(key, version->revision);
-    struct key of_key = key_with(version->deleted ? KEY_KEY_GONE : KEY_KEY, key);
-    struct key other = key_with(version->deleted ? KEY_KEY : KEY_KEY_GONE, key);
+    struct key of_key = key_with(version->deleted ? KEY_KEY_DELETED : KEY_KEY, key);
+    struct key other = key_with(version->deleted ? KEY_KEY : KEY_KEY_DELETED, key);
     uint8_t room[512];
     struct buffer row = BUFFER_ON(room);
     CHECK(apply->level);
@@ -227,7 +227,7 @@ void kv_forget(struct apply *apply, struct slice key, uint64_t revision)
 
 void kv_forget_deleted(struct apply *apply, struct slice key, uint64_t revision)
 {
-    struct key gone = key_with(KEY_KEY_GONE, key);
+    struct key gone = key_with(KEY_KEY_DELETED, key);
     struct kv_version newest;
     if (!read(apply, &gone, &newest) || newest.revision != revision) return;
     rows_delete(apply->rows, key_slice(&gone));
@@ -375,7 +375,7 @@ static bool next_newest(struct apply *apply, struct kv_scan *scan, struct kv_ver
 {
     struct slice key, row, other, other_row;
     bool there = next_row(apply, scan, KEY_KEY, &key, &row);
-    bool gone = scan->at != KV_NEWEST && next_row(apply, scan, KEY_KEY_GONE, &other, &other_row);
+    bool gone = scan->at != KV_NEWEST && next_row(apply, scan, KEY_KEY_DELETED, &other, &other_row);
     if (gone && (!there || slice_compare(other, key) < 0)) {
         key = other;
         row = other_row;

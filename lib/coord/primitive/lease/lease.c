@@ -191,7 +191,7 @@ void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
     row_put(apply, key_slice(&key), &row_record, &row);
 }
 
-void lease_begin_anew(struct apply *apply)
+void lease_reset_all(struct apply *apply)
 {
     struct lease_row row;
     for (uint64_t last = 0; lease_next(apply->rows, apply->arena, last, &row); last = row.id) {
@@ -235,7 +235,7 @@ static void count_one(struct apply *apply, uint8_t primitive, struct slice what,
 }
 
 /* What was attached to a lease at level 1 was not counted: that is done when more is to come. */
-bool lease_has_room(struct apply *apply, uint64_t lease)
+bool lease_has_capacity(struct apply *apply, uint64_t lease)
 {
     if (!rule_holds(apply, RULE_ATTACHMENT_LIMIT)) return true;
     struct key key = holds_key(lease);
@@ -325,7 +325,7 @@ bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct le
     return true;
 }
 
-bool lease_is_clients(const struct lease_row *row)
+bool lease_is_client_visible(const struct lease_row *row)
 {
     return row->kind == LEASE_NAMED || row->kind == LEASE_OWN || row->kind == LEASE_MEMBER;
 }

@@ -59,7 +59,7 @@ void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms);
 /* Gives every lease its full TTL again when a new cluster starts from these rows, because the old cluster
  * may have confirmed renewals that the rows do not reflect. The caller must keep nothing else in the
  * arena. */
-void lease_begin_anew(struct apply *apply);
+void lease_reset_all(struct apply *apply);
 /* Ends the lease and calls the lease_ended hook for each attachment, in key order. */
 void lease_end(struct apply *apply, uint64_t lease, enum end_reason reason);
 /* Ends several leases together. All of them are deleted before the first lease_ended hook is called. */
@@ -69,7 +69,7 @@ void lease_end_all(struct apply *apply, const uint64_t *leases, size_t count, en
 void lease_attach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag);
 /* Whether a client may attach more to a lease that it named. A command calls this before lease_attach, and
  * fails with OUTCOME_LEASE_FULL if it returns false. */
-bool lease_has_room(struct apply *apply, uint64_t lease);
+bool lease_has_capacity(struct apply *apply, uint64_t lease);
 /* Removes the attachment. A LEASE_OWN or LEASE_DELAY lease ends silently with its last attachment. */
 void lease_detach(struct apply *apply, uint64_t lease, uint8_t primitive, struct slice tag);
 
@@ -134,7 +134,7 @@ void lease_expiry_actions_run(struct apply *apply);
 
 /* --- lease_operations.c --- */
 extern const struct operation *const operation_lease_create, *const operation_lease_get;
-bool lease_tells(const void *view); /* Whether the lease in a result of lease.get emits events. */
+bool lease_emits_events(const void *view); /* Whether the lease in a result of lease.get emits events. */
 struct lease_id_args {
     uint64_t id;
 };
@@ -163,7 +163,7 @@ void lease_check(struct rows *rows, struct arena *arena);
  * and otherwise OUTCOME_LEASE_NOT_FOUND. */
 enum outcome lease_missing(const struct apply *apply, uint64_t lease);
 /* Whether clients may name the lease. They cannot name a lock delay or a node's session. */
-bool lease_is_clients(const struct lease_row *row);
+bool lease_is_client_visible(const struct lease_row *row);
 /* Calls `each` for at most `max` attachments of the lease, in key order. */
 void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
                            void (*each)(struct apply *apply, uint8_t primitive, struct slice tag,

@@ -197,7 +197,7 @@ void lease_clock_follow(struct lease_clock *clock, const struct lease_change *ch
     }
 }
 
-enum lease_standing lease_clock_standing(const struct lease_clock *clock, uint64_t lease)
+enum lease_state lease_clock_state(const struct lease_clock *clock, uint64_t lease)
 {
     const struct timed_lease *timed = lease ? map_get(&clock->leases, lease) : NULL;
     return !timed ? LEASE_GONE : timed->expiring ? LEASE_EXPIRING : LEASE_ALIVE;
@@ -317,8 +317,8 @@ void lease_clock_not_heard(struct lease_clock *clock, const uint64_t *leases, si
 
 /* --- handing over --- */
 
-size_t lease_clock_lefts(const struct lease_clock *clock, size_t *place, uint64_t now_ms,
-                         struct lease_silent_item *items, size_t max)
+size_t lease_clock_remaining_ttls(const struct lease_clock *clock, size_t *place, uint64_t now_ms,
+                                  struct lease_silent_item *items, size_t max)
 {
     size_t count = 0;
     for (; count < max && *place < clock->leases.capacity; ++*place) {
@@ -330,7 +330,7 @@ size_t lease_clock_lefts(const struct lease_clock *clock, size_t *place, uint64_
     return count;
 }
 
-void lease_clock_is_over(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms)
+void lease_clock_shorten(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms)
 {
     struct timed_lease *timed = map_get(&clock->leases, lease);
     if (!timed || timed->expiring || timed->generation != generation || timed->over_ms <= over_ms) return;
@@ -353,7 +353,7 @@ void lease_clock_set_last_contact(struct lease_clock *clock, uint64_t lease, int
     int64_t over_ms = at_ms + (int64_t)timed->ttl_ms,
             silent_ms = at_ms + (int64_t)(lesser(timed->ttl_ms, LEASE_TTL_MAX_MS) / 2);
     uint64_t earliest_ms = lesser(timed->deadline.at_ms, now_ms + TAKEOVER_HEARTBEATS * clock->heartbeat_ms);
-    lease_clock_is_over(clock, lease, timed->generation, over_ms > 0 ? (uint64_t)over_ms : 0);
+    lease_clock_shorten(clock, lease, timed->generation, over_ms > 0 ? (uint64_t)over_ms : 0);
     if (timed->deadline.at_ms < earliest_ms) heap_set(&clock->deadlines, &timed->deadline, earliest_ms);
     if (!timed->noted && silent_ms < (int64_t)timed->look.at_ms)
         heap_set(&clock->looks, &timed->look, silent_ms > (int64_t)now_ms ? (uint64_t)silent_ms : now_ms);

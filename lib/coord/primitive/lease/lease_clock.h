@@ -41,12 +41,12 @@ void lease_clock_not_heard(struct lease_clock *clock, const uint64_t *leases,
                            /* Queues the leases again after their lease.heard entry could not be proposed. */
                            size_t count);
 
-enum lease_standing {
+enum lease_state {
     LEASE_GONE,
     LEASE_ALIVE,
     LEASE_EXPIRING /* An expiry is in the log but not yet applied, so renewals must wait (step 2a). */
 };
-enum lease_standing lease_clock_standing(const struct lease_clock *clock, uint64_t lease);
+enum lease_state lease_clock_state(const struct lease_clock *clock, uint64_t lease);
 /* Step 3. After the round is confirmed, restarts the TTL from the arrival of the renewal (t0). Returns
  * false if the lease has ended or is expiring. */
 bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arrived_ms);
@@ -69,12 +69,12 @@ void lease_clock_not_proposed(struct lease_clock *clock, const struct lease_expi
  * a leader whose iterations are all slow still expires leases. */
 void lease_clock_gap(struct lease_clock *clock, uint64_t gap_ms);
 
-/* Step 8. The old leader calls lease_clock_lefts to export the remaining times, at most `max` per call.
+/* Step 8. The old leader calls lease_clock_remaining_ttls to export the remaining times, at most `max` per call.
  * *place is a cursor that starts at 0, and the function returns 0 at the end. Once the next leader leads,
- * it calls lease_clock_is_over to make a lease run out at over_ms, provided that the generation matches. */
-size_t lease_clock_lefts(const struct lease_clock *clock, size_t *place, uint64_t now_ms,
-                         struct lease_silent_item *items, size_t max);
-void lease_clock_is_over(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms);
+ * it calls lease_clock_shorten to make a lease run out at over_ms, provided that the generation matches. */
+size_t lease_clock_remaining_ttls(const struct lease_clock *clock, size_t *place, uint64_t now_ms,
+                                  struct lease_silent_item *items, size_t max);
+void lease_clock_shorten(struct lease_clock *clock, uint64_t lease, uint64_t generation, uint64_t over_ms);
 
 /* The index of the entry that created or last touched the lease, or 0 if the lease is unknown. */
 uint64_t lease_clock_generation(const struct lease_clock *clock, uint64_t lease);

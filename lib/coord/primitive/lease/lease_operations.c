@@ -17,7 +17,7 @@ enum { BUDGET_ON_EXPIRE_BYTES = 32 /* These rows are decoded, so they cost more 
 bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row)
 {
     if (lease_get(apply, lease, row)) {
-        if (lease_is_clients(row)) return true;
+        if (lease_is_client_visible(row)) return true;
         apply_answer(apply, OUTCOME_LEASE_NOT_FOUND, NULL, NULL);
         return false;
     }
@@ -165,7 +165,7 @@ static void view(struct apply *apply, const struct lease_row *row, struct lease_
     lease_each_attachment(apply, row->id, HOLDS_MAX, add_hold, &view->holds);
 }
 
-bool lease_tells(const void *view)
+bool lease_emits_events(const void *view)
 {
     return ((const struct lease_view *)view)->kind == LEASE_NAMED;
 }
@@ -221,7 +221,7 @@ static void list(struct apply *apply, const void *arguments)
             result->cursor = last;
             break;
         }
-        if (!lease_is_clients(&row) || !slice_starts_with(row.owner, args->prefix)) continue;
+        if (!lease_is_client_visible(&row) || !slice_starts_with(row.owner, args->prefix)) continue;
         if (!access_shows(apply, arena_printf(apply->arena, "L%llx", (unsigned long long)row.id))) continue;
         struct lease_view *shown = &views[result->leases.count++];
         view(apply, &row, shown, &bytes);

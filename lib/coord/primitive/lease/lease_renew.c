@@ -128,7 +128,8 @@ void lease_renews_many(struct apply *apply, const void *arguments)
     struct lease_row row;
     for (size_t i = 0; i < args->ids.count; i++) {
         uint64_t lease = ((const uint64_t *)args->ids.items)[i];
-        bool known = lease_get(apply, lease, &row) && lease_is_clients(&row) && lease_belongs(apply, lease);
+        bool known =
+            lease_get(apply, lease, &row) && lease_is_client_visible(&row) && lease_belongs(apply, lease);
         apply_renews(apply, known ? lease : 0); /* 0 is never renewed: counted as gone below */
     }
 }

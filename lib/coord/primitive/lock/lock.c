@@ -54,8 +54,8 @@ static bool was_released(const struct lock *lock, uint64_t token)
 void lock_give_back(struct lock *lock, struct holder_row *holder, enum end_reason reason)
 {
     if (--holder->count) {
-        if (lock_knows_told(holder) && !grant_delivery_cancel_own(lock->apply, &holder->told))
-            grant_delivery_add(lock->apply, &holder->told, DELIVERY_RELEASED);
+        if (lock_tracks_delivery(holder) && !grant_delivery_cancel_own(lock->apply, &holder->delivery))
+            grant_delivery_add(lock->apply, &holder->delivery, DELIVERY_RELEASED);
         lock_put_holder(lock, holder);
         lock_emit(lock, LOCK_COUNTED, holder);
     } else {
@@ -71,8 +71,8 @@ static void release(struct apply *apply, const void *arguments)
     struct holder_row holder;
     lock_load(&lock, apply, args->name);
     if (args->request) {
-        uint64_t lease = lock_take_back(&lock, args->token, args->request);
-        if (lease) lock_leave_circle(&lock, lease);
+        uint64_t lease = lock_roll_back(&lock, args->token, args->request);
+        if (lease) lock_fail_if_deadlocked(&lock, lease);
         answer_release(&lock, args->token, 0);
     } else if (lock_holder(&lock, args->token, &holder)) {
         if (!lock_is_own(&lock, &holder)) return;

@@ -116,7 +116,7 @@ struct holder_row {
     /* The number of locks that this request was granted together, or 0 for a single-lock request. */
     uint64_t many;
     /* The requests that were notified of the hold. It is empty for a grant at level 1. */
-    struct grant_delivery told;
+    struct grant_delivery delivery;
 
     /* uint64_t: the tokens that upgrades replaced, oldest first. Each still has a row. */
     struct list former;
@@ -200,9 +200,9 @@ void lock_forget_place(struct lock *lock, const struct lock_request *left);
 void lock_timer(struct apply *apply, uint64_t at_ms, struct slice tag);
 
 /* Returns false for a hold that was granted at level 1, which has no record of deliveries. */
-static inline bool lock_knows_told(const struct holder_row *holder)
+static inline bool lock_tracks_delivery(const struct holder_row *holder)
 {
-    return holder->told.steps.size || holder->told.before;
+    return holder->delivery.steps.size || holder->delivery.before;
 }
 
 /* --- lock_upgrade.c --- */
@@ -215,18 +215,18 @@ void lock_delete_hold(struct lock *lock, const struct holder_row *holder);
 /* Records that another request of the same lease is notified of the hold. With `again`, that request also
  * increments the hold count. Returns true if the hold was still a provisional grant (offer.h). The caller
  * must then settle the offer, after it has made this call for every lock of the offer. */
-bool lock_tell_holder(struct lock *lock, struct holder_row *holder, bool again);
+bool lock_record_delivery(struct lock *lock, struct holder_row *holder, bool again);
 /* Rolls back what the request of entry `request` was granted under `token`, because its client never
  * received the response. That may be the hold, an upgrade or a reentrant acquisition. Other requests of
  * the lease that were notified keep the hold.
  *
  * Returns the lease if it no longer holds this lock, otherwise 0. The caller passes that lease to
- * lock_leave_circle after it has rolled back all the locks of the request. */
-uint64_t lock_take_back(struct lock *lock, uint64_t token, uint64_t request);
+ * lock_fail_if_deadlocked after it has rolled back all the locks of the request. */
+uint64_t lock_roll_back(struct lock *lock, uint64_t token, uint64_t request);
 /* Fails the lease's wait with a deadlock error if it now closes a cycle. When a hold is rolled back, a
  * wait to upgrade it becomes an ordinary wait behind other waiters, which may in turn be waiting for this
  * lease. */
-void lock_leave_circle(struct lock *lock, uint64_t lease);
+void lock_fail_if_deadlocked(struct lock *lock, uint64_t lease);
 
 /* --- lock_queue.c --- */
 /* Returns why the waiter can no longer be granted anything, or 0. See waiter_ended in waiters.h. */
@@ -303,7 +303,7 @@ struct lock_cycle_step {
 };
 /* The locks that the caller has loaded and not yet saved. If `gets` is set, that request is about to be
  * granted the first of them ahead of the queue. Otherwise the request waits. */
-struct lock_hand {
+struct loaded_locks {
     struct lock *locks;
     size_t count;
     const struct lock_request *gets;
@@ -311,8 +311,8 @@ struct lock_hand {
 /* Returns whether the request would wait for itself, and if so fills `cycle` with struct lock_cycle_step.
  * The request must already be in its queues or be about to be granted a lock. Only a request that names a
  * lease or several locks can be part of a cycle. */
-bool lock_closes_cycle(struct apply *apply, const struct lock_request *request, const struct lock_hand *hand,
-                       struct list *cycle);
+bool lock_closes_cycle(struct apply *apply, const struct lock_request *request,
+                       const struct loaded_locks *hand, struct list *cycle);
 
 /* --- lock_operator.c --- */
 extern const struct record lock_transfer_record, lock_break_record, lock_broken_record, lock_yield_record,

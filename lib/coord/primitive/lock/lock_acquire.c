@@ -151,7 +151,7 @@ static bool granted_now(struct lock *lock, const struct lock_request *request,
 
 static bool can_wait(struct lock *lock, const struct lock_request *request)
 {
-    if (!waiter_is_heard(lock->apply, lock_waiter(request))) {
+    if (!waiter_has_session(lock->apply, lock_waiter(request))) {
         apply_answer(lock->apply, OUTCOME_SESSION_OVER, NULL, NULL);
         return false;
     }
@@ -168,7 +168,7 @@ static void queue_up(struct lock *lock, const struct lock_request *request)
     struct list cycle;
     if (!can_wait(lock, request)) return;
     lock_enqueue(lock, request);
-    if (lock_closes_cycle(lock->apply, request, &(struct lock_hand){lock, 1, NULL}, &cycle)) {
+    if (lock_closes_cycle(lock->apply, request, &(struct loaded_locks){lock, 1, NULL}, &cycle)) {
         lock_dequeue(lock, request);
         *lock = before;
         refuse_deadlock(lock, cycle);
@@ -202,7 +202,7 @@ static bool serve_from_hold(struct lock *lock, const struct lock_request *reques
     bool less = requests_less(request, holder);
     if (!same && !less) return false;
     uint64_t count = holder->count;
-    bool anew = lock_tell_holder(lock, holder, reentrant);
+    bool anew = lock_record_delivery(lock, holder, reentrant);
     if (anew) offer_settle(lock->apply, holder->request);
     if (less && !reentrant) {
         lock->row.used -= holder->permits - request->permits;
@@ -261,7 +261,7 @@ static bool take_over(struct lock *lock, struct lock_request *request, struct lo
         refuse(lock, OUTCOME_LOCK_HELD, lock_position(lock, waiter));
         return true;
     }
-    if (!waiter_is_heard(lock->apply, lock_waiter(request))) {
+    if (!waiter_has_session(lock->apply, lock_waiter(request))) {
         apply_answer(lock->apply, OUTCOME_SESSION_OVER, NULL, NULL);
         return true;
     }
@@ -306,7 +306,7 @@ static bool take_from_former_self(struct lock *lock, const struct lock_request *
     if (!former_hold(lock, request, &former)) return false;
     if (!lock_may_grant(lock)) {
         lock_refuse_second_grant(lock);
-    } else if (lock_closes_cycle(lock->apply, request, &(struct lock_hand){lock, 1, request}, &cycle)) {
+    } else if (lock_closes_cycle(lock->apply, request, &(struct loaded_locks){lock, 1, request}, &cycle)) {
         refuse_deadlock(lock, cycle);
     } else {
         lock_end_holder(lock, &former, END_TRANSFERRED, slice_of(NULL, 0));
@@ -325,7 +325,8 @@ static void acquire_new(struct lock *lock, struct lock_request *request, bool wa
         refuse(lock, OUTCOME_LOCK_HELD, 0);
     else if (lock->apply->in_txn && !granted_now(lock, request, NULL))
         return;
-    else if (fits && lock_closes_cycle(lock->apply, request, &(struct lock_hand){lock, 1, request}, &cycle))
+    else if (fits &&
+             lock_closes_cycle(lock->apply, request, &(struct loaded_locks){lock, 1, request}, &cycle))
         refuse_deadlock(lock, cycle);
     else if (fits && lock_may_grant(lock))
         lock_grant(lock, request);
@@ -349,7 +350,7 @@ static void come_back(struct lock *lock, struct lock_request *request)
 static bool turn_down_offer(struct lock *lock, const struct holder_row *holder)
 {
     CHECK(!lock->changed);
-    if (!holder->request || !offer_take_back(lock->apply, holder->request)) return false;
+    if (!holder->request || !offer_roll_back(lock->apply, holder->request)) return false;
     apply_answer_to(lock->apply, holder->request, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
     lock_load(lock, lock->apply, lock->name);
     return true;
@@ -387,7 +388,7 @@ static void acquire_again(struct lock *lock, struct lock_request *request, const
 static void acquire_by_lease(struct lock *lock, struct lock_request *request, const struct acquire_args *args)
 {
     struct slice guard = object_tag(lock->apply, lock->name, LOCK_TAG_PIN, slice_of(NULL, 0));
-    bool room = lease_has_room(lock->apply, args->lease);
+    bool room = lease_has_capacity(lock->apply, args->lease);
     lease_attach(lock->apply, args->lease, LOCK_CODE, guard);
     acquire_again(lock, request, args, room);
     lease_detach(lock->apply, args->lease, LOCK_CODE, guard);

@@ -107,7 +107,7 @@ static bool served_from_holds(struct apply *apply, struct lock *locks, const str
     for (size_t i = 0; i < holds->wanted; i++) {
         struct held held = holds->items[i];
         items[i] = (struct lock_granted_item){held.lock->name, held.holder.token};
-        lock_tell_holder(held.lock, &held.holder, false);
+        lock_record_delivery(held.lock, &held.holder, false);
     }
     for (size_t i = 0; i < holds->wanted; i++) offer_settle(apply, holds->items[i].holder.request);
     lock_many_answer(apply, many, many->request->lease, items, holds->wanted);
@@ -126,7 +126,7 @@ static bool turns_down_offer(struct apply *apply, struct lock *locks, const stru
         for (size_t k = 0; k < holds->wanted && served; k++)
             told += holds->items[k].holder.request == holder->request;
         if (served && (!told || told >= holder->many)) continue;
-        if (!holder->request || !offer_take_back(apply, holder->request)) continue;
+        if (!holder->request || !offer_roll_back(apply, holder->request)) continue;
         apply_answer_to(apply, holder->request, OUTCOME_WAIT_BROKEN_OFF, NULL, NULL);
         return true;
     }
@@ -202,7 +202,7 @@ static bool goes_on(struct apply *apply, struct lock_many *many, bool wait)
         lock_load(&lock, apply, lock_many_name(many, i));
         if (!lock_awaited_by(&lock, request->lease, &waiter)) continue;
         bool same = waiter.many && lock_many_get(apply, waiter.arrived, &before) && same_wait(many, &before);
-        bool heard = waiter_is_heard(apply, lock_waiter(request));
+        bool heard = waiter_has_session(apply, lock_waiter(request));
         if (wait && !heard)
             apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
         else if (!wait)
@@ -219,7 +219,7 @@ static bool goes_on(struct apply *apply, struct lock_many *many, bool wait)
 
 static bool can_wait(struct apply *apply, struct lock *locks, const struct lock_many *many)
 {
-    if (!waiter_is_heard(apply, lock_waiter(many->request))) {
+    if (!waiter_has_session(apply, lock_waiter(many->request))) {
         apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
         return false;
     }
@@ -254,7 +254,7 @@ static void wait_unless_in_a_circle(struct apply *apply, const struct lock_many 
     struct list cycle;
     request.many = many->names.count;
     lock_many_wait(apply, many);
-    if (lock_closes_cycle(apply, &request, &(struct lock_hand){NULL, 0, NULL}, &cycle)) {
+    if (lock_closes_cycle(apply, &request, &(struct loaded_locks){NULL, 0, NULL}, &cycle)) {
         lock_many_end(apply, request.arrived, OUTCOME_DEADLOCK);
         refuse_deadlock(apply, lock_many_load(apply, many), many, cycle);
     } else {
@@ -269,7 +269,7 @@ static bool passes_into_a_circle(struct apply *apply, struct lock *locks, const 
 {
     struct list cycle;
     for (size_t i = chosen.from; i < chosen.to; i++) {
-        struct lock_hand hand = {&locks[i], 1, many->request};
+        struct loaded_locks hand = {&locks[i], 1, many->request};
         if (!lock_closes_cycle(apply, many->request, &hand, &cycle)) continue;
         refuse_deadlock(apply, locks, many, cycle);
         return true;
@@ -317,7 +317,7 @@ void lock_acquire_many(struct apply *apply, const void *arguments)
     if (args->lease && !object_lease_usable(apply, args->lease)) return;
     struct lock_many many = {.names = args->names, .any = args->any, .request = request_of(apply, args)};
     struct slice guard = object_tag(apply, lock_many_name(&many, 0), LOCK_TAG_PIN, slice_of(NULL, 0));
-    bool room = !args->lease || lease_has_room(apply, args->lease);
+    bool room = !args->lease || lease_has_capacity(apply, args->lease);
     if (args->lease) {
         lease_touch(apply, args->lease);
         lease_attach(apply, args->lease, LOCK_CODE, guard); /* while one wait is replaced by another */
@@ -402,13 +402,13 @@ static void take_back(struct apply *apply, const struct release_args *args)
     budget_spend(apply, args->locks.count * BUDGET_EVENT);
     for (size_t i = 0; i < args->locks.count; i++) {
         lock_load(&lock, apply, items[i].name);
-        leases[i] = lock_take_back(&lock, items[i].token, args->request);
+        leases[i] = lock_roll_back(&lock, items[i].token, args->request);
         lock_save(&lock);
     }
     for (size_t i = 0; i < args->locks.count; i++) {
         if (!leases[i]) continue;
         lock_load(&lock, apply, items[i].name);
-        lock_leave_circle(&lock, leases[i]);
+        lock_fail_if_deadlocked(&lock, leases[i]);
         lock_save(&lock);
     }
 }

@@ -33,7 +33,7 @@ struct member {
 
 struct search {
     struct apply *apply;
-    const struct lock_hand *hand;
+    const struct loaded_locks *hand;
     uint64_t arrived; /* the request in question, when it is for several locks and names a lease: else 0 */
     struct member *members;
     size_t count, room, pairs;
@@ -294,8 +294,8 @@ static void look_around(struct search *search)
     }
 }
 
-bool lock_closes_cycle(struct apply *apply, const struct lock_request *request, const struct lock_hand *hand,
-                       struct list *cycle)
+bool lock_closes_cycle(struct apply *apply, const struct lock_request *request,
+                       const struct loaded_locks *hand, struct list *cycle)
 {
     struct member first = {.lease = request->lease,
                            .many = request->lease ? 0 : request->arrived,

@@ -39,7 +39,7 @@ static bool successor(struct lock *lock, struct slice to, const struct holder_ro
     struct lease_row lease;
     uint64_t id = lease_from_text(to);
     *waits = true;
-    bool known = id && lease_get(lock->apply, id, &lease) && lease_is_clients(&lease);
+    bool known = id && lease_get(lock->apply, id, &lease) && lease_is_client_visible(&lease);
     if (known && lock_awaited_by(lock, id, request))
         return !request->many && !lock_waiter_ended(lock->apply, request);
     if (!known || id == holder->lease) return waiter_named(lock, to, request);
@@ -57,7 +57,7 @@ static bool successor(struct lock *lock, struct slice to, const struct holder_ro
 static bool lease_may_have(struct lock *lock, uint64_t lease)
 {
     if (!object_lease_usable(lock->apply, lease)) return false;
-    if (!rule_holds(lock->apply, RULE_LEASE_ROOM) || lease_has_room(lock->apply, lease)) return true;
+    if (!rule_holds(lock->apply, RULE_LEASE_ROOM) || lease_has_capacity(lock->apply, lease)) return true;
     apply_answer(lock->apply, OUTCOME_LEASE_FULL, &lock_held_record, lock_facts(lock, 0));
     return false;
 }
@@ -83,7 +83,7 @@ void lock_transfer(struct apply *apply, const void *arguments)
                (request.lease && lock_held_by(&lock, request.lease, &other))) {
         apply_answer_detail(apply, OUTCOME_MODE_CONFLICT, &lock_held_record, lock_facts(&lock, 0),
                             SLICE("the one it should go to does not fit beside the other holders"));
-    } else if (lock_closes_cycle(apply, &request, &(struct lock_hand){&lock, 1, &request}, &cycle)) {
+    } else if (lock_closes_cycle(apply, &request, &(struct loaded_locks){&lock, 1, &request}, &cycle)) {
         apply_answer(apply, OUTCOME_DEADLOCK, &lock_held_record, lock_facts_of_cycle(&lock, cycle));
     } else if (!lock_may_grant(&lock)) {
         lock_refuse_second_grant(&lock);

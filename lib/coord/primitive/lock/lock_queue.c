@@ -81,7 +81,7 @@ void lock_grant(struct lock *lock, const struct lock_request *request)
                                      .since_ms = apply->time_ms,
                                      .count = 1,
                                      .attributes = request->attributes};
-    grant_delivery_add(apply, &holder.told, DELIVERY_ACQUIRED);
+    grant_delivery_add(apply, &holder.delivery, DELIVERY_ACQUIRED);
     if (request->upgrades) {
         CHECK(lock_holder_row(lock, request->upgrades, &old));
         lock_replace(lock, request, &old, &holder);

@@ -44,13 +44,13 @@ static const struct field holder_fields[] = {
     FIELD(6, UINT, holder_row, count, "count"),
     LOCK_ORIGINAL_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* 7 to 9 */
     FIELD(10, UINT, holder_row, request, "request", .level = 2),
-    FIELD(11, BYTES, holder_row, told.steps, "told", .level = 2),
+    FIELD(11, BYTES, holder_row, delivery.steps, "told", .level = 2),
     FIELD(12, LEASES, holder_row, former, "former", .level = 2),
     FIELD(13, UINT, holder_row, now, "now", .level = 2),
     FIELD(14, UINT, holder_row, many, "many", .level = 2),
-    FIELD(15, UINT, holder_row, told.before, "before", .level = 2),
-    FIELD(16, UINT, holder_row, told.heard, "heard", .level = 2),
-    FIELD(17, UINT, holder_row, told.last, "last", .level = 2),
+    FIELD(15, UINT, holder_row, delivery.before, "before", .level = 2),
+    FIELD(16, UINT, holder_row, delivery.heard, "heard", .level = 2),
+    FIELD(17, UINT, holder_row, delivery.last, "last", .level = 2),
     FIELD(18, TEXT, holder_row, by, "by", .level = 3),
     LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
@@ -313,7 +313,7 @@ static void check_holders(struct lock *lock)
     for (uint64_t last = 0; lock_next_holder(lock, last, &holder); last = holder.token) {
         CHECK(holder.mode == lock->row.mode && holder.token <= lock->row.token && holder.count >= 1);
         CHECK(lease_get(lock->apply, holder.lease, &lease));
-        CHECK(!lock_knows_told(&holder) || holder.count == grant_delivery_count(&holder.told));
+        CHECK(!lock_tracks_delivery(&holder) || holder.count == grant_delivery_count(&holder.delivery));
         count++;
         used += holder.permits;
     }

@@ -50,7 +50,7 @@ static void remember_former(struct lock *lock, const struct holder_row *old, str
 /* Returns the hold's record of deliveries. A hold from level 1 has none and counts as delivered. */
 static struct grant_delivery deliveries_of(const struct holder_row *holder)
 {
-    if (lock_knows_told(holder)) return holder->told;
+    if (lock_tracks_delivery(holder)) return holder->delivery;
     return (struct grant_delivery){.before = holder->count, .heard = holder->token, .last = holder->token};
 }
 
@@ -62,8 +62,8 @@ void lock_replace(struct lock *lock, const struct lock_request *request, const s
         return;
     }
     remember_former(lock, old, holder);
-    holder->told = deliveries_of(old);
-    grant_delivery_add(lock->apply, &holder->told,
+    holder->delivery = deliveries_of(old);
+    grant_delivery_add(lock->apply, &holder->delivery,
                        request->reentrant ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
     holder->count = old->count + request->reentrant;
     if (!holder->attributes.owner.size) holder->attributes.owner = old->attributes.owner;
@@ -76,7 +76,7 @@ void lock_delete_hold(struct lock *lock, const struct holder_row *holder)
     lock_delete_holder(lock, holder->token);
 }
 
-bool lock_tell_holder(struct lock *lock, struct holder_row *holder, bool again)
+bool lock_record_delivery(struct lock *lock, struct holder_row *holder, bool again)
 {
     struct apply *apply = lock->apply;
     if (!rule_holds(apply, RULE_LOCK_COUNTS)) {
@@ -84,11 +84,11 @@ bool lock_tell_holder(struct lock *lock, struct holder_row *holder, bool again)
         return false;
     }
     /* If the grant is still provisional, its original request is never notified. This request replaces it. */
-    bool provisional = holder->request && offer_stands(apply, holder->request);
-    holder->told = deliveries_of(holder);
-    if (provisional && !MUTANT(125)) grant_delivery_revert(apply, &holder->told, holder->token);
-    grant_delivery_add(apply, &holder->told, again ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
-    holder->count = provisional ? grant_delivery_count(&holder->told) : holder->count + again;
+    bool provisional = holder->request && offer_is_open(apply, holder->request);
+    holder->delivery = deliveries_of(holder);
+    if (provisional && !MUTANT(125)) grant_delivery_revert(apply, &holder->delivery, holder->token);
+    grant_delivery_add(apply, &holder->delivery, again ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
+    holder->count = provisional ? grant_delivery_count(&holder->delivery) : holder->count + again;
     lock_note_holder(lock, holder);
     return provisional;
 }
@@ -101,7 +101,7 @@ static void roll_back_upgrades(struct lock *lock, struct holder_row *holder)
 {
     struct holder_row step = *holder;
     size_t count = holder->former.count < LOCK_FORMER_MAX ? holder->former.count : 0;
-    while (count && !grant_delivery_since(&holder->told, step.token))
+    while (count && !grant_delivery_since(&holder->delivery, step.token))
         CHECK(lock_holder_row(lock, former(holder)[--count], &step));
     bool shared = holder->mode == LOCK_EXCLUSIVE && step.mode == LOCK_SHARED;
     if (!shared && step.permits >= holder->permits) return;
@@ -112,12 +112,12 @@ static void roll_back_upgrades(struct lock *lock, struct holder_row *holder)
     lock_emit(lock, LOCK_DOWNGRADED, holder);
 }
 
-void lock_leave_circle(struct lock *lock, uint64_t lease)
+void lock_fail_if_deadlocked(struct lock *lock, uint64_t lease)
 {
     struct lock_request waiter;
     struct list cycle;
     if (!lock_awaited_by(lock, lease, &waiter) || waiter.lease != lease || waiter.many) return;
-    if (!lock_closes_cycle(lock->apply, &waiter, &(struct lock_hand){lock, 1, NULL}, &cycle)) return;
+    if (!lock_closes_cycle(lock->apply, &waiter, &(struct loaded_locks){lock, 1, NULL}, &cycle)) return;
     lock_dequeue(lock, &waiter);
     /* The waiter's rights are not known here. */
     if (access_is_on(lock->apply->rows)) lock_veil_cycle(lock, cycle, NULL);
@@ -127,14 +127,14 @@ void lock_leave_circle(struct lock *lock, uint64_t lease)
     lock_advance(lock);
 }
 
-uint64_t lock_take_back(struct lock *lock, uint64_t token, uint64_t request)
+uint64_t lock_roll_back(struct lock *lock, uint64_t token, uint64_t request)
 {
     struct holder_row holder;
     if (!lock_holder(lock, token, &holder)) return 0;
     uint64_t count = holder.count;
-    if (grant_delivery_revert(lock->apply, &holder.told, token > request ? token : request))
-        holder.count = grant_delivery_count(&holder.told);
-    else if (!lock_knows_told(&holder) && lease_was_made_for(lock->apply, holder.lease, request))
+    if (grant_delivery_revert(lock->apply, &holder.delivery, token > request ? token : request))
+        holder.count = grant_delivery_count(&holder.delivery);
+    else if (!lock_tracks_delivery(&holder) && lease_was_made_for(lock->apply, holder.lease, request))
         holder.count--;
     else
         return 0;

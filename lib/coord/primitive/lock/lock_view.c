@@ -352,7 +352,7 @@ static const struct hold *listed_holder(struct lock *lock, const struct list_arg
         if (args->older_ms && held_ms <= args->older_ms) return NULL;
         if (!args->owner.size || slice_equal(row.attributes.owner, args->owner))
             return shown_hold(lock, &row);
-        page->looks++;
+        page->inspected++;
     }
     return NULL;
 }

@@ -64,7 +64,7 @@ enum {
     QUEUE_DOUBTS_MAX = 50, /* A task dies after this many unexplained losses. */
     QUEUE_FEW = 3,         /* If at most this many tasks remain, all of them may be poison tasks. */
     /* The most bytes of payloads and inputs in one response to a claim. */
-    QUEUE_ANSWER_BYTES_MAX = 1024 * 1024,
+    QUEUE_RESPONSE_BYTES_MAX = 1024 * 1024,
     QUEUE_WORK_MAX = 256 /* The most tasks that a timer or deferred work processes in one entry. */
 };
 #define QUEUE_DURATION_MAX_MS (366ull * 24 * 3600 * 1000)
@@ -81,7 +81,7 @@ enum task_state {
     TASK_STATES = TASK_EXPIRED
 };
 extern const char *const task_state_choices[];
-static inline bool task_is_over(uint64_t state)
+static inline bool task_is_terminal(uint64_t state)
 {
     return state >= TASK_DONE;
 }
@@ -138,7 +138,7 @@ extern const struct record queue_config_record;
 extern const struct queue_config queue_config_default;
 
 /* The recent record of one worker or of all: when a task was last finished, and what was lost since. */
-struct lately {
+struct recent_outcomes {
     /* `lost` is 0 for nothing, a task's ID, (lease | LOST_TOGETHER) for several tasks of one lease, or
      * LOST_SEVERAL for unrelated losses. */
     uint64_t finished_ms, lost;
@@ -165,9 +165,9 @@ struct queue_row {
     uint64_t rate_us;
     uint64_t rate_timer_ms, sweep_timer_ms; /* When these timers fire, or 0 if they are not set. */
     uint64_t deduplicated, enqueued, claimed, done, failed, lost, released, dead; /* Lifetime totals. */
-    struct lately lately; /* The record of all workers together. */
-    struct list turns;    /* uint64_t: for each priority, the time of the latest group's round-robin turn. */
-    uint64_t renews;      /* The entry whose new limits are still being applied to existing tasks, or 0. */
+    struct recent_outcomes lately; /* The record of all workers together. */
+    struct list turns; /* uint64_t: for each priority, the time of the latest group's round-robin turn. */
+    uint64_t renews;   /* The entry whose new limits are still being applied to existing tasks, or 0. */
     /* All ready tasks before `passed` are suspects (task_is_suspect), except for some between `first` and
      * `last`, which are 0 if there is no exception. A claim that cannot take a suspect searches only that
      * range and the tasks from `passed` on. */
@@ -427,7 +427,7 @@ enum outcome queue_enqueue(struct apply *apply, struct slice name, const struct 
 /* --- queue_dependencies.c --- */
 static inline bool task_has_failed(uint64_t state)
 {
-    return task_is_over(state) && state != TASK_DONE;
+    return task_is_terminal(state) && state != TASK_DONE;
 }
 /* Makes the child depend on an existing parent, whose state is returned in *state. Call it once per
  * parent, when the child has its ID but is not stored yet. A parent that has already failed counts in
@@ -456,7 +456,7 @@ struct claim_ask {
 extern const struct record claim_ask_record; /* The nested argument of queue.next. */
 struct worker_row {
     uint64_t claimed, attempts, done, failed, lost, released, run_ms, last_ms;
-    struct lately lately;
+    struct recent_outcomes lately;
 };
 void worker_load(struct apply *apply, struct slice queue, struct slice worker, struct worker_row *row);
 void worker_save(struct apply *apply, struct slice queue, struct slice worker, const struct worker_row *row);
@@ -547,8 +547,8 @@ bool task_is_to_come(const struct apply *apply, const struct task *task);
 uint64_t task_shown_start_ms(const struct apply *apply, const struct task *task);
 
 /* Applies new settings to the existing tasks (queue_renew.c). */
-void queue_renew(struct queue *queue, const struct queue_config *before);
-void renew_deferred(struct apply *apply, struct slice rest); /* Handles WORK_RENEW. */
+void queue_apply_limits(struct queue *queue, const struct queue_config *before);
+void queue_apply_limits_deferred(struct apply *apply, struct slice rest); /* Handles WORK_RENEW. */
 
 /* --- the operations: arguments, results and apply functions, for the table in queue.c --- */
 

@@ -144,7 +144,7 @@ static struct key numbered(enum key_kind kind, uint64_t number)
 static void check_timer(struct checking *checking, uint64_t timer_ms, enum queue_work work, struct slice rest)
 {
     struct slice what = queue_work_tag(&checking->apply, work, rest);
-    struct key key = numbered(work == WORK_WALL_TIME ? KEY_DAY_TIMER : KEY_TIMER, timer_ms);
+    struct key key = numbered(work == WORK_WALL_TIME ? KEY_WALL_TIMER : KEY_TIMER, timer_ms);
     key_byte(&key, QUEUE_CODE);
     key_bytes(&key, what);
     CHECK(!timer_ms || is_there(checking, &key));
@@ -161,7 +161,7 @@ static void check_rows(struct checking *checking, const struct task *task)
     if (!task->owns_key) return;
     struct key key = queue_key_of(KEY_TASK_KEY, task->queue);
     key_bytes(&key, task->key);
-    CHECK(!task_is_over(task->state) && rows_number(checking->apply.rows, key_slice(&key)) == task->id);
+    CHECK(!task_is_terminal(task->state) && rows_number(checking->apply.rows, key_slice(&key)) == task->id);
     checking->owners++;
 }
 
@@ -172,7 +172,7 @@ static void check_lane(struct checking *checking, const struct task *task, enum 
     struct slice name = group ? task->group : task->key;
     bool waits = task->stage == (group ? STAGE_GROUP : STAGE_KEY);
     if (!holds && !waits) return;
-    CHECK(holds != waits && name.size && !task_is_over(task->state));
+    CHECK(holds != waits && name.size && !task_is_terminal(task->state));
     struct key lane = queue_key_of(KEY_LANE, task->queue), waiting = queue_key_of(KEY_LANE_TASK, task->queue);
     key_byte(&lane, (uint8_t)kind);
     key_bytes(&lane, name);
@@ -228,8 +228,8 @@ static void check_edges(struct checking *checking, const struct task *task)
     const struct edges *edges = map_get(&checking->edges, task->id);
     if (!edges) edges = &none;
     CHECK(task->dependants == edges->dependants);
-    CHECK(task_is_over(task->state) ? edges->parents <= task->parents : edges->parents == task->parents);
-    if (!task_is_over(task->state)) CHECK(task->needs == edges->needs);
+    CHECK(task_is_terminal(task->state) ? edges->parents <= task->parents : edges->parents == task->parents);
+    if (!task_is_terminal(task->state)) CHECK(task->needs == edges->needs);
     CHECK(task->state != TASK_BLOCKED || task->needs);
 }
 
@@ -246,7 +246,7 @@ static void check_tasks(struct checking *checking)
         check_place(checking, &task);
         check_claim(checking, &task);
         check_edges(checking, &task);
-        CHECK(!task.timer_ms || !task_is_over(task.state)); /* 6 */
+        CHECK(!task.timer_ms || !task_is_terminal(task.state)); /* 6 */
         CHECK(task.timer_ms || task.day_timer_ms || task.state != TASK_SCHEDULED);
         CHECK(task.day_timer_ms ==
               (task.state == TASK_SCHEDULED && task.by_wall_time ? task.not_before_ms : 0));
@@ -300,7 +300,7 @@ static void check_queue(struct checking *checking, struct slice name)
     const struct queue_row *row = &queue.row;
     for (size_t state = 1; state <= TASK_STATES; state++) { /* 1 */
         CHECK(row->counts[state] == of->counts[state]);
-        if (task_is_over(state)) over += of->counts[state];
+        if (task_is_terminal(state)) over += of->counts[state];
     }
     CHECK(row->waiters == of->waiters);
     CHECK(!row->deferred || of->hand_outs);

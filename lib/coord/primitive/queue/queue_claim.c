@@ -204,7 +204,7 @@ static struct queue_waiter new_waiter(const struct apply *apply, const struct cl
 /* OUTCOME_OK: it can. A wait needs somebody who listens. */
 static enum outcome can_wait(struct queue *queue, const struct queue_waiter *waiter)
 {
-    if (!waiter_is_heard(queue->apply, waiter_of(waiter))) return OUTCOME_SESSION_OVER;
+    if (!waiter_has_session(queue->apply, waiter_of(waiter))) return OUTCOME_SESSION_OVER;
     if (queue->row.waiters >= QUEUE_WAITERS_MAX) return OUTCOME_TOO_MANY_WAITERS;
     return OUTCOME_OK;
 }
@@ -239,7 +239,7 @@ static void count_task(struct apply *apply, uint8_t primitive, struct slice what
 static uint64_t room_on(struct queue *queue, uint64_t lease)
 {
     uint64_t count = 0;
-    if (lease && !lease_has_room(queue->apply, lease)) return 0;
+    if (lease && !lease_has_capacity(queue->apply, lease)) return 0;
     if (!lease || queue->row.counts[TASK_CLAIMED] < QUEUE_LEASE_TASKS_MAX - QUEUE_CLAIM_MAX)
         return QUEUE_CLAIM_MAX;
     lease_each_attachment(queue->apply, lease, QUEUE_LEASE_TASKS_MAX, count_task, &count);

@@ -149,7 +149,7 @@ static void set(struct queue *queue, const struct put_args *args)
     queue_set_timer(queue, WORK_RATE, 0); /* the time that was waited for under the old rate */
     queue_want_sweep(queue);              /* what is kept may be kept for less */
     if (ages) rank_all_again(queue);
-    queue_renew(queue, &before);
+    queue_apply_limits(queue, &before);
     queue_look_at_lanes(queue, (struct slice){0});
     queue_hand_out(queue);
     queue_save(queue);
@@ -305,7 +305,7 @@ static void forget_all(struct queue *queue)
     struct task task;
     CHECK(task_scan_begin(&scan, queue->apply, queue->name, 0, (struct slice){0}));
     while (task_scan_next(&scan, &task)) {
-        if (!task_is_over(task.state)) task_cancel(queue, &task, SLICE("the queue was deleted"));
+        if (!task_is_terminal(task.state)) task_cancel(queue, &task, SLICE("the queue was deleted"));
         /* those over that it kept too many of may have gone with it */
         if (task_get(queue->apply, task.id, &task)) task_forget(queue, &task);
     }

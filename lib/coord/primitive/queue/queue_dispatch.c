@@ -172,7 +172,7 @@ static struct share *first_among_gathered(struct sharing *sharing, const struct 
         first = NULL;
         for (size_t i = 0; i < sharing->share_count; i++) {
             struct share *share = &sharing->shares[i];
-            if (share->count && share->bytes + offer->bytes > QUEUE_ANSWER_BYTES_MAX) share->full = true;
+            if (share->count && share->bytes + offer->bytes > QUEUE_RESPONSE_BYTES_MAX) share->full = true;
             if (may_take(share, offer) && (!first || in_flight(share) < in_flight(first))) first = share;
         }
     } while (first && offer->suspect && lease_has_suspect(sharing->queue, first));
@@ -203,7 +203,7 @@ static struct list inputs_of(struct apply *apply, struct list after, size_t *byt
         inputs[i].state = queue_task_state(apply, parents[i]);
         struct slice result = {0};
         if (fits && inputs[i].state == TASK_DONE) result = task_result(apply, parents[i]);
-        fits = fits && *bytes + result.size <= QUEUE_ANSWER_BYTES_MAX;
+        fits = fits && *bytes + result.size <= QUEUE_RESPONSE_BYTES_MAX;
         if (!fits) continue;
         inputs[i].result = result;
         *bytes += result.size;

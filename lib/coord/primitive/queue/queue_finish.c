@@ -54,7 +54,7 @@ static void count_for_worker(struct queue *queue, const struct task *task, enum 
     worker.lost += end == ATTEMPT_LOST || end == ATTEMPT_TIMEOUT;
     worker.released += end == ATTEMPT_RELEASED;
     worker.run_ms += queue->apply->time_ms - task->claimed_ms;
-    if (is_finish(queue, end)) worker.lately = (struct lately){.finished_ms = queue->apply->time_ms};
+    if (is_finish(queue, end)) worker.lately = (struct recent_outcomes){.finished_ms = queue->apply->time_ms};
     worker.last_ms = queue->apply->time_ms;
     worker_save(queue->apply, queue->name, task->worker, &worker);
 }
@@ -66,7 +66,8 @@ static void end_attempt(struct queue *queue, struct task *task, enum attempt_end
     task->error = error;
     remember(queue, task, end);
     count_for_worker(queue, task, end);
-    if (is_finish(queue, end)) queue->row.lately = (struct lately){.finished_ms = queue->apply->time_ms};
+    if (is_finish(queue, end))
+        queue->row.lately = (struct recent_outcomes){.finished_ms = queue->apply->time_ms};
     if (end == ATTEMPT_FAILED) {
         task->failures++;
         queue->row.failed++;
@@ -209,7 +210,7 @@ static bool is_lost_with_others(const struct queue *queue, const struct task *ta
     return others;
 }
 
-static void add_loss(struct lately *lately, uint64_t lost)
+static void add_loss(struct recent_outcomes *lately, uint64_t lost)
 {
     lately->lost = !lately->lost || lately->lost == lost ? lost : LOST_SEVERAL;
 }
@@ -231,7 +232,7 @@ static void note_loss(struct queue *queue, const struct task *task, uint64_t los
  * takes some more. */
 static bool is_to_blame(struct queue *queue, const struct task *task, uint64_t lost)
 {
-    const struct lately *all = &queue->row.lately, *own = all;
+    const struct recent_outcomes *all = &queue->row.lately, *own = all;
     struct worker_row worker;
     worker_load(queue->apply, queue->name, task->worker, &worker);
     if (worker.attempts > 1) own = &worker.lately;
@@ -352,7 +353,7 @@ void queue_cancel_task(struct apply *apply, uint64_t id, struct slice reason)
 {
     struct queue queue;
     struct task task;
-    if (!task_get(apply, id, &task) || task_is_over(task.state)) return;
+    if (!task_get(apply, id, &task) || task_is_terminal(task.state)) return;
     queue_load(&queue, apply, task.queue);
     task_ask_to_cancel(&queue, &task, reason, QUEUE_GRACE_MS);
     queue_hand_out(&queue);

@@ -312,7 +312,7 @@ void queue_cancel(struct apply *apply, const void *arguments)
     queue_load(&queue, apply, args->queue);
     if (!task_get(apply, task_id_of(args->id), &task) || !slice_equal(task.queue, queue.name)) {
         claim_refuse(&queue, args->id, OUTCOME_TASK_NOT_FOUND);
-    } else if (task_is_over(task.state)) {
+    } else if (task_is_terminal(task.state)) {
         claim_refuse(&queue, args->id, OUTCOME_TASK_OVER);
     } else {
         task_ask_to_cancel(&queue, &task, args->reason, args->grace_ms);

@@ -89,14 +89,15 @@ static bool is_enough(const struct many_args *args, struct task_scan *scan, cons
 /* It was cancelled just now, and kept for others that have gone since. */
 static bool is_free_by_now(const struct apply *apply, const struct task *task)
 {
-    return task_is_over(task->state) && task->order == apply->index && rule_holds(apply, RULE_NEEDED_AGAIN);
+    return task_is_terminal(task->state) && task->order == apply->index &&
+           rule_holds(apply, RULE_NEEDED_AGAIN);
 }
 
 static void purge(struct queue *queue, struct task *task, struct many_result *result)
 {
     uint64_t id = task->id;
     if (result->kept && is_free_by_now(queue->apply, task)) result->kept--;
-    if (!task_is_over(task->state)) task_cancel(queue, task, SLICE("purged"));
+    if (!task_is_terminal(task->state)) task_cancel(queue, task, SLICE("purged"));
     bool there = task_get(queue->apply, id, task);
     if (there && task_is_needed(task)) {
         result->kept++;
@@ -108,7 +109,7 @@ static void purge(struct queue *queue, struct task *task, struct many_result *re
 
 static void count(const struct task *task, struct many_result *result)
 {
-    if (task_is_over(task->state) && task_is_needed(task))
+    if (task_is_terminal(task->state) && task_is_needed(task))
         result->kept++;
     else
         result->count++;
@@ -116,7 +117,7 @@ static void count(const struct task *task, struct many_result *result)
 
 static bool is_to_go(const struct many_args *args, const struct apply *apply, const struct task *task)
 {
-    bool seen = task_is_over(task->state) && task->order == apply->index && task_is_needed(task);
+    bool seen = task_is_terminal(task->state) && task->order == apply->index && task_is_needed(task);
     return !seen && (args->state || task->state != TASK_CLAIMED) &&
            (!args->group.size || slice_equal(args->group, task->group));
 }
@@ -235,7 +236,7 @@ static bool redrive_one(struct queue *queue, const struct many_args *args, struc
     }
     if (task.state == TASK_DEAD || task.state == TASK_SCHEDULED) {
         redrive(queue, &task, result, &looked);
-    } else if (task_is_over(task.state)) {
+    } else if (task_is_terminal(task.state)) {
         refuse(queue->apply, OUTCOME_TASK_OVER, "only tasks that are dead can be redriven");
         return false;
     }

@@ -57,7 +57,7 @@ static bool is_stricter(uint64_t now, uint64_t before)
     return now && (!before || now < before);
 }
 
-void queue_renew(struct queue *queue, const struct queue_config *before)
+void queue_apply_limits(struct queue *queue, const struct queue_config *before)
 {
     const struct queue_config *now = &queue->config;
     struct queue then = {.config = *before};
@@ -70,7 +70,7 @@ void queue_renew(struct queue *queue, const struct queue_config *before)
     renew(queue, order[0], (struct slice){0});
 }
 
-void renew_deferred(struct apply *apply, struct slice rest)
+void queue_apply_limits_deferred(struct apply *apply, struct slice rest)
 {
     struct queue queue;
     struct slice state;

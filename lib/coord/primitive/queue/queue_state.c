@@ -160,7 +160,7 @@ static void arrive(struct queue *queue, struct task *task, enum task_state state
         if (!back) task->rank = task_rank(queue, task, apply->time_ms);
         lane_enter(queue, task);
     }
-    if (task_is_over(state) || (state == TASK_CLAIMED && task->dedup == DEDUP_WAITING))
+    if (task_is_terminal(state) || (state == TASK_CLAIMED && task->dedup == DEDUP_WAITING))
         task_free_key(task, apply);
     task_set_timer(queue, task);
     task_put(apply, task);
@@ -172,7 +172,7 @@ static void arrive(struct queue *queue, struct task *task, enum task_state state
 static void settle(struct queue *queue, struct task *task)
 {
     if (task->state == TASK_CLAIMED) lane_claimed(queue, task);
-    if (!task_is_over(task->state)) return;
+    if (!task_is_terminal(task->state)) return;
     if (task->parents) parents_let_go(queue->apply, task);
     if (task->dependants) dependants_emit(queue, task);
     queue_want_sweep(queue);
@@ -195,7 +195,7 @@ void task_enter(struct queue *queue, struct task *task, enum task_state state)
 {
     bool was_claimed = task->state == TASK_CLAIMED, is_put_off = task->state == TASK_READY;
     depart(queue, task);
-    if (task_is_over(state) || (is_put_off && state == TASK_SCHEDULED))
+    if (task_is_terminal(state) || (is_put_off && state == TASK_SCHEDULED))
         lane_give_back(queue, task, false);
     else if (was_claimed)
         lane_give_back(queue, task, queue_blocks_group(queue));
@@ -221,7 +221,7 @@ void task_store(struct queue *queue, struct task *task)
 
 void task_forget(struct queue *queue, struct task *task)
 {
-    CHECK(task_is_over(task->state) && !task_is_needed(task));
+    CHECK(task_is_terminal(task->state) && !task_is_needed(task));
     struct key key = task_state_key(task);
     CHECK(rows_delete(queue->apply->rows, key_slice(&key)));
     queue->row.counts[task->state]--;

@@ -39,7 +39,7 @@ static bool may_expire(const struct task *task)
 static uint64_t next_timer_ms(const struct task *task)
 {
     uint64_t timer_ms = 0;
-    if (task_is_over(task->state)) return 0;
+    if (task_is_terminal(task->state)) return 0;
     if (task->state == TASK_SCHEDULED && !task->by_wall_time) sooner(&timer_ms, task->not_before_ms);
     if (may_expire(task)) sooner(&timer_ms, task->expires_ms);
     if (task->state == TASK_CLAIMED) {
@@ -240,7 +240,7 @@ void queue_deferred(struct apply *apply, struct slice tag)
         hand_out(apply, rest, true);
         return;
     case WORK_RENEW:
-        renew_deferred(apply, rest);
+        queue_apply_limits_deferred(apply, rest);
         return;
     case WORK_DEPENDANTS:
         dependants_deferred(apply, rest);

@@ -65,8 +65,8 @@ static const char *nonsense(const struct schedule_config *config)
 static bool same(const struct schedule_config *a, const struct schedule_config *b)
 {
     struct buffer one = {0}, other = {0};
-    record_encode_at(&schedule_config_record, a, RECORD_ALIKE, &one);
-    record_encode_at(&schedule_config_record, b, RECORD_ALIKE, &other);
+    record_encode_at(&schedule_config_record, a, RECORD_CANONICAL, &one);
+    record_encode_at(&schedule_config_record, b, RECORD_CANONICAL, &other);
     bool equal = slice_equal(buffer_slice(&one), buffer_slice(&other));
     buffer_free(&one);
     buffer_free(&other);

@@ -32,7 +32,7 @@ static bool drop_over(struct schedule *schedule)
     for (size_t i = 0; i < tasks->count; i++) {
         struct schedule_task task = ((const struct schedule_task *)tasks->items)[i];
         enum task_state state = queue_task_state(schedule->apply, task.id);
-        if (!state || task_is_over(state) || !is_its_own(schedule, task.id)) continue;
+        if (!state || task_is_terminal(state) || !is_its_own(schedule, task.id)) continue;
         kept[count++] = task;
         blocked |= state == TASK_BLOCKED;
     }

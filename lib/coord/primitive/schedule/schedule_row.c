@@ -247,7 +247,7 @@ static void check_one(struct schedule *schedule)
     CHECK(!row->config->paused && row->next_ms == schedule_after(schedule, row->next_ms - 1));
     CHECK(row->timer_ms >= schedule_timer_ms(schedule, row->next_ms) &&
           timer_is_in(schedule->apply, schedule, KEY_TIMER) !=
-              timer_is_in(schedule->apply, schedule, KEY_DAY_TIMER));
+              timer_is_in(schedule->apply, schedule, KEY_WALL_TIMER));
 }
 
 void schedule_check(struct rows *rows, struct arena *arena)
@@ -266,5 +266,5 @@ void schedule_check(struct rows *rows, struct arena *arena)
         timed += schedule.row.next_ms > 0;
     }
     CHECK(count == schedule_count(rows) &&
-          timed == count_timers(rows, KEY_TIMER) + count_timers(rows, KEY_DAY_TIMER));
+          timed == count_timers(rows, KEY_TIMER) + count_timers(rows, KEY_WALL_TIMER));
 }
