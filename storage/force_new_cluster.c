@@ -1,6 +1,5 @@
 #include "storage/force_new_cluster.h"
 
-#include "base/mutant.h"
 #include "coord/coord.h"
 #include "coord/event.h"
 
@@ -20,7 +19,6 @@ static void convert_rows(struct next_state *next, const struct state_mark *mark,
 
 static uint64_t first_index(uint64_t applied, uint64_t now_ms)
 {
-    if (MUTANT(170)) return applied + NEW_CLUSTER_GAP;
     uint64_t index = now_ms > NEW_CLUSTER_EPOCH_MS ? (now_ms - NEW_CLUSTER_EPOCH_MS) * NEW_CLUSTER_PER_MS : 0;
     return index > applied ? index : applied + NEW_CLUSTER_GAP;
 }

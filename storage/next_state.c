@@ -1,7 +1,6 @@
 #include "storage/next_state.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "storage/disk.h"
 
 #include <errno.h>
@@ -59,7 +58,6 @@ int next_state_switch(struct next_state *next, struct datadir_contents *contents
     char old[PATH_SIZE];
     memcpy(beginning.state_dir, next->name, sizeof beginning.state_dir);
     datadir_inside(directory, directory->state_dir, old);
-    if (MUTANT(48)) datadir_remove(old);
     if (raftlog_begin_anew(contents->log, &beginning) == -ENOSPC) return -ENOSPC;
     state_close(contents->state);
     datadir_remove(old);

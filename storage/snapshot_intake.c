@@ -4,7 +4,6 @@
  * log only when everything in it is on the device; until then a start removes it. */
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/mutant.h"
 #include "storage/next_state.h"
 #include "storage/snapshot_chunk.h"
 
@@ -79,12 +78,11 @@ static enum intake_result take_end(struct snapshot_intake *intake, struct slice 
     if (!chunk_take_end(chunk, &rows, &digest)) return INTAKE_BAD;
     bool same = rows == intake->rows && digest == place->digest &&
                 rows_digest(state_rows(intake->next_state.state)) == digest;
-    if (!same && !MUTANT(42)) return INTAKE_BAD;
+    if (!same) return INTAKE_BAD;
     struct state_mark mark = {place->index, place->term, place->time_ms, digest};
     state_adopt_mark(intake->next_state.state, &mark);
     if (state_commit(intake->next_state.state)) return INTAKE_NO_SPACE;
     intake->whole = true;
-    if (MUTANT(43)) return INTAKE_WHOLE;
     next_state_sync(&intake->next_state);
     return INTAKE_WHOLE;
 }

@@ -20,7 +20,6 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/memory.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "storage/ballast.h"
 #include "storage/disk.h"
@@ -451,6 +450,5 @@ int state_commit(struct state *state)
     }
     state->synced = state->committed;
     state->committed = state_mark(state);
-    if (MUTANT(51)) state->synced = state->committed;
     return 0;
 }

@@ -8,7 +8,6 @@
  * contain such nodes. */
 #include "coordd/node/digests.h"
 
-#include "base/mutant.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coordd/log.h"
@@ -80,8 +79,7 @@ static const struct digest *reported_by(const struct node *node, uint64_t voter,
 {
     for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++) {
         const struct digest *reported = &node->apply.digests.others[i].reported[slot(index)];
-        if (node->apply.digests.others[i].node == voter && (reported->index == index || MUTANT(150)))
-            return reported;
+        if (node->apply.digests.others[i].node == voter && reported->index == index) return reported;
     }
     return NULL;
 }

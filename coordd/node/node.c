@@ -2,7 +2,6 @@
 #include "coordd/node/node.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/lease/lease_clock.h"
 #include "coordd/node/applying.h"
@@ -21,7 +20,6 @@
 #include "coordd/node/disk/snapshot_sender.h"
 #include "coordd/node/dispatch.h"
 #include "coordd/node/leader/contacts.h"
-#include "coordd/node/leader/expiry.h"
 #include "coordd/node/leader/leader_tasks.h"
 #include "coordd/node/leader/leadership.h"
 #include "coordd/node/leader/lease_handoff.h"
@@ -67,7 +65,6 @@ static struct mail collect_input(struct node *node)
     if (node->now_ms - last_ms > node->settings.heartbeat_ms) {
         lease_clock_gap(node->leases, node->now_ms - last_ms);
         heartbeats_gap(node->heartbeats, node->now_ms - last_ms, node->now_ms);
-        if (MUTANT(140) && node->leader.expiry.stage == EXPIRY_READY) expiry_cancel(node);
     }
     if (node->leader.term) heartbeats_clock(node->heartbeats, node->now_ms, entry_time_now_ms(node));
     pending_clock(node->pending, node->leases, node->now_ms);

@@ -3,7 +3,6 @@
  * A frozen or disconnected node cannot tell its clients to stop. So each stream gets a keepalive event with
  * the grant, with each heartbeat, and whenever a leader has confirmed a renewal of the node's session. A
  * client stops when the time in its last keepalive has passed (api/guide/clients.md has the rule). */
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coordd/watch/watch_internal.h"
 
@@ -19,7 +18,6 @@ static void add_keepalive(const struct watches *watches, struct held *held, uint
     uint64_t until_ms = watches->session_until_ms, from_ms = now_ms + KEEPALIVE_MARGIN_MS;
     uint64_t elapsed_ms = now_ms > held->arrived_ms ? now_ms - held->arrived_ms : 0;
     uint64_t expires_in_ms = until_ms > from_ms ? until_ms - from_ms : 0;
-    if (MUTANT(148)) expires_in_ms += 3000;
     stream_keepalive(revision, expires_in_ms, elapsed_ms, form, text);
     held->reported_until_ms = until_ms;
 }
@@ -68,9 +66,8 @@ static void begin(struct watches *watches, struct call *call, struct held *held)
 /* What was granted by a session that is over may be another's by the time the answer is known. */
 static bool is_ours(const struct watches *watches, const struct call *call)
 {
-    bool lives = watches->view.now_ms < watches->session_until_ms &&
-                 record_number(call->shape, call->result, "lease") == watches->session;
-    return lives || MUTANT(141);
+    return watches->view.now_ms < watches->session_until_ms &&
+           record_number(call->shape, call->result, "lease") == watches->session;
 }
 
 void holds_begin(struct watches *watches)
@@ -135,7 +132,7 @@ static bool lose_all(struct watches *watches)
 
 bool watches_session(struct watches *watches, uint64_t session, uint64_t until_ms)
 {
-    bool other = session != watches->session && !MUTANT(141);
+    bool other = session != watches->session;
     watches->keepalives_due |= until_ms > watches->session_until_ms;
     watches->session = session;
     watches->session_until_ms = until_ms;

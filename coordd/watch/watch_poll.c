@@ -2,7 +2,6 @@
  * kept while it is run again and again, at most once a turn, each time something touched what it reads. */
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/mutant.h"
 #include "coord/access_later.h"
 #include "coordd/watch/watch_internal.h"
 
@@ -34,7 +33,7 @@ static bool is_touched(struct watches *watches, const struct call *call)
  * future that a restore took back: such a revision is the object's own, or tells nothing. */
 static bool is_seen(struct watches *watches, struct call *call, uint64_t revision)
 {
-    bool told = call->since >= events_floor(watches->view.rows) || MUTANT(171);
+    bool told = call->since >= events_floor(watches->view.rows);
     if (revision != call->since && (!told || revision > call->since)) return false;
     /* The history may be trimmed while the call waits. With a stale read this node may not have come so far.
      */

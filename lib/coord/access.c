@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "base/mutant.h"
 #include "coord/access_admins.h"
 #include "coord/wall_time.h"
 #include "coord/level.h"
@@ -124,7 +123,7 @@ static bool is_retired(const struct token_row *row, struct slice digest)
 {
     const struct token_secret *secrets = row->secrets.items;
     for (size_t i = 0; i < row->secrets.count; i++)
-        if (slice_equal(secrets[i].digest, digest)) return secrets[i].retired && !MUTANT(221);
+        if (slice_equal(secrets[i].digest, digest)) return secrets[i].retired;
     return false;
 }
 

@@ -1,7 +1,6 @@
 #include "coord/access_later.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/wait.h"
 
@@ -151,7 +150,7 @@ static bool follows_revision(const struct caller *caller)
 enum outcome access_rights_refusal(struct apply *apply, uint64_t request, struct slice encoded)
 {
     struct wait_rights rights;
-    if (!encoded.size || MUTANT(220)) return (enum outcome)0;
+    if (!encoded.size) return (enum outcome)0;
     CHECK(record_decode(&rights_record, &rights, encoded, apply->arena) && rights.caller);
     if (follows_revision(rights.caller) && access_revision(apply->rows) < request) return (enum outcome)0;
     return access_recheck(apply, rights.caller, (enum may)rights.may, rights.paths);

@@ -5,7 +5,6 @@
 #include "coord/offer.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access_later.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
@@ -48,7 +47,7 @@ void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t 
                  const struct operation *operation, enum outcome outcome, const void *result)
 {
     bool immediate = index == apply->index || !origin || !lasts_long(ttl_ms);
-    if (immediate || !rule_holds(apply, RULE_GRANTS_OFFERED) || MUTANT(120) || MUTANT(122)) {
+    if (immediate || !rule_holds(apply, RULE_GRANTS_OFFERED)) {
         apply_answer_to(apply, index, outcome, operation->result, result);
         return;
     }

@@ -19,7 +19,6 @@
 #include "coord/wait.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access_later.h"
 #include "coord/coord.h"
 #include "coord/wall_time.h"
@@ -79,7 +78,7 @@ void wait_register(struct apply *apply, uint64_t index, uint8_t primitive, struc
         put_work(apply->rows, caller_key(index), wait_primitive.code, apply->identity->name);
         access_wait_begins(apply);
     }
-    if (!apply->fence.lock.size || index != apply->index || MUTANT(123)) return;
+    if (!apply->fence.lock.size || index != apply->index) return;
     if (!rule_holds(apply, RULE_FENCED_WAITS)) return;
     struct key fence = {.size = 0};
     key_number(&fence, apply->fence.token);
@@ -185,7 +184,7 @@ void timer_clear(struct apply *apply, uint64_t at_ms, uint8_t primitive, struct 
 bool timer_move(struct apply *apply, uint64_t *slot_ms, uint64_t at_ms, uint8_t primitive, struct slice tag)
 {
     if (*slot_ms == at_ms) return false;
-    if (*slot_ms && !MUTANT(86)) timer_clear(apply, *slot_ms, primitive, tag);
+    if (*slot_ms) timer_clear(apply, *slot_ms, primitive, tag);
     if (at_ms) timer_set(apply, at_ms, primitive, tag);
     *slot_ms = at_ms;
     return true;

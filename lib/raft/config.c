@@ -100,7 +100,7 @@ bool raft_is_voter(const struct raft *raft, uint64_t node)
 bool raft_may_stand(const struct raft *raft)
 {
     uint64_t self = raft->settings.self, index = raft_placed_now(raft)->index;
-    if (raft_is_voter(raft, self) || MUTANT(29)) return true;
+    if (raft_is_voter(raft, self)) return true;
     if (index <= raft->hard.commit) return false;
     const struct raft_member *before = raft_config_member(raft_config_at(raft, index - 1), self);
     return before && before->membership == RAFT_VOTER;
@@ -110,7 +110,7 @@ size_t raft_config_quorum(const struct raft_config *config)
 {
     size_t voters = 0;
     for (size_t i = 0; i < config->member_count; i++) voters += config->members[i].membership == RAFT_VOTER;
-    return MUTANT(39) ? (voters + 1) / 2 : voters / 2 + 1;
+    return voters / 2 + 1;
 }
 
 size_t raft_quorum(const struct raft *raft)
@@ -165,7 +165,6 @@ void raft_config_push(struct raft *raft, uint64_t index, struct slice payload)
 void raft_config_undo(struct raft *raft, uint64_t from)
 {
     size_t count = raft->configs.count;
-    if (MUTANT(12)) return;
     while (raft->configs.count > 1 &&
            ((struct placed_config *)ring_at(&raft->configs, raft->configs.count - 1))->index >= from)
         ring_drop_last(&raft->configs, 1);
@@ -201,9 +200,9 @@ uint64_t raft_quorum_reached(const struct raft *raft, uint64_t own, uint64_t (*o
 {
     uint64_t values[RAFT_MEMBERS_MAX];
     size_t count = 0;
-    if (raft_is_voter(raft, raft->settings.self) || MUTANT(24)) values[count++] = own;
+    if (raft_is_voter(raft, raft->settings.self)) values[count++] = own;
     for (size_t i = 0; i < raft->peer_count; i++)
-        if (raft->peers[i].votes || MUTANT(11)) values[count++] = of(&raft->peers[i]);
+        if (raft->peers[i].votes) values[count++] = of(&raft->peers[i]);
     for (size_t i = 1; i < count; i++) /* falling order */
         for (size_t k = i; k > 0 && values[k - 1] < values[k]; k--) {
             uint64_t swap = values[k];

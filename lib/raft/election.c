@@ -11,7 +11,7 @@ static void enter_term(struct raft *raft, uint64_t term, uint64_t vote)
     raft->hard.term = term;
     raft->hard.vote = vote;
     raft->round_answered = raft->index_answered = 0;
-    raft->hard_dirty |= !MUTANT(23);
+    raft->hard_dirty = true;
     ring_drop_last(&raft->queued_after, raft->queued_after.count);
     ring_drop_last(&raft->output_after, raft->output_after.count);
 }
@@ -49,14 +49,13 @@ void raft_become_follower(struct raft *raft, uint64_t term, uint64_t leader)
 
 bool raft_heard_lately(const struct raft *raft)
 {
-    if (MUTANT(10)) return false;
     if (raft->role == RAFT_LEADER) return true; /* CheckQuorum ends that by itself */
     return raft->leader && raft->now_ms - raft->heard_at_ms < raft->settings.election_ms;
 }
 
 static size_t granted(const struct raft *raft)
 {
-    size_t count = raft_is_voter(raft, raft->settings.self) || MUTANT(29);
+    size_t count = raft_is_voter(raft, raft->settings.self);
     for (size_t i = 0; i < raft->peer_count; i++) count += raft->peers[i].votes && raft->peers[i].granted;
     return count;
 }
@@ -73,7 +72,7 @@ static void ask_all(struct raft *raft, enum raft_message_kind kind, uint64_t ter
                                        .transfer = transfer,
                                        .index = entries_last(&raft->log),
                                        .log_term = entries_last_term(&raft->log)};
-        if (kind == RAFT_PRE_VOTE || MUTANT(21))
+        if (kind == RAFT_PRE_VOTE)
             raft_send_now(raft, message);
         else
             raft_send_after(raft, message); /* the own vote must be durable first */
@@ -103,7 +102,7 @@ void raft_campaign(struct raft *raft)
     bool may = raft_may_stand(raft);
     raft_reset_election(raft);
     ask_again_soon(raft);
-    if (may || !MUTANT(75)) raft->leader = 0; /* whoever it is does not reach this node */
+    raft->leader = 0; /* whoever it is does not reach this node */
     if (!may) return;
     raft->role = RAFT_PRE_CANDIDATE;
     ask_all(raft, RAFT_PRE_VOTE, raft->hard.term + 1, false);
@@ -114,7 +113,7 @@ void raft_campaign(struct raft *raft)
 bool raft_gone(struct raft *raft, uint64_t node, uint64_t now_ms)
 {
     if (now_ms > raft->now_ms) raft->now_ms = now_ms;
-    if (raft->role != RAFT_FOLLOWER || !raft->leader || (raft->leader != node && !MUTANT(78))) return false;
+    if (raft->role != RAFT_FOLLOWER || !raft->leader || raft->leader != node) return false;
     raft->leader = 0;
     raft->eager_until_ms = raft->now_ms + raft->settings.election_ms;
     raft->election_at_ms = raft->now_ms + raft_random(raft) % raft->settings.heartbeat_ms;
@@ -124,7 +123,7 @@ bool raft_gone(struct raft *raft, uint64_t node, uint64_t now_ms)
 static bool log_is_as_new(const struct raft *raft, const struct raft_message *message)
 {
     uint64_t term = entries_last_term(&raft->log);
-    return MUTANT(8) || message->log_term > term ||
+    return message->log_term > term ||
            (message->log_term == term && message->index >= entries_last(&raft->log));
 }
 
@@ -136,7 +135,7 @@ static void reply(struct raft *raft, const struct raft_message *to, uint64_t ter
                                    .to = to->from,
                                    .term = term,
                                    .reject = reject};
-    if (pre || MUTANT(20))
+    if (pre)
         raft_send_now(raft, message);
     else
         raft_send_after(raft, message);
@@ -154,7 +153,6 @@ void raft_receive_vote(struct raft *raft, const struct raft_message *message)
         return;
     }
     bool free = raft->hard.vote == message->from || (raft->hard.vote == 0 && raft->leader == 0);
-    if (MUTANT(9) || (MUTANT(18) && message->transfer)) free = true;
     bool grant = message->term == raft->hard.term && free && log_is_as_new(raft, message);
     if (grant) {
         raft->hard_dirty |= raft->hard.vote != message->from;
@@ -169,9 +167,7 @@ void raft_receive_vote_reply(struct raft *raft, const struct raft_message *messa
     bool pre = message->kind == RAFT_PRE_VOTE_REPLY;
     uint64_t asked = pre ? raft->hard.term + 1 : raft->hard.term;
     struct peer *peer = raft_peer(raft, message->from);
-    if (raft->role != (pre ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE) || !peer ||
-        (message->term != asked && !MUTANT(33)))
-        return;
+    if (raft->role != (pre ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE) || !peer || message->term != asked) return;
     if (message->reject) {
         ask_again_soon(raft);
         return;

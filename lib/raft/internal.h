@@ -2,7 +2,6 @@
 #ifndef COORDD_RAFT_INTERNAL_H
 #define COORDD_RAFT_INTERNAL_H
 
-#include "base/mutant.h"
 #include "raft/entries.h"
 #include "raft/progress.h"
 

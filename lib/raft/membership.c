@@ -73,8 +73,8 @@ static bool has_caught_up(const struct raft *raft, const struct peer *peer)
 static enum raft_refusal may_change(const struct raft *raft)
 {
     if (raft->role != RAFT_LEADER) return RAFT_NOT_LEADER;
-    if (raft->hard.commit < raft->noop && !MUTANT(4)) return RAFT_NOT_READY;
-    if (raft_placed_now(raft)->index > raft->hard.commit && !MUTANT(5)) return RAFT_CHANGE_PENDING;
+    if (raft->hard.commit < raft->noop) return RAFT_NOT_READY;
+    if (raft_placed_now(raft)->index > raft->hard.commit) return RAFT_CHANGE_PENDING;
     return raft->transfer_until_ms ? RAFT_TRANSFERRING : RAFT_ACCEPTED;
 }
 

@@ -37,12 +37,10 @@ static void restore(struct raft *raft, const struct raft_restored *restored)
     for (size_t i = 0; i < restored->entry_count; i++) {
         const struct raft_entry *entry = &restored->entries[i];
         entries_append(&raft->log, entry, entry->index > restored->applied);
-        if (entry->kind == RAFT_CONFIG && !(MUTANT(13) && entry->index > restored->hard.commit))
-            raft_config_push(raft, entry->index, entry->payload);
+        if (entry->kind == RAFT_CONFIG) raft_config_push(raft, entry->index, entry->payload);
     }
     uint64_t last = entries_last(&raft->log);
     raft->hard = restored->hard;
-    if (MUTANT(34)) raft->hard.vote = 0;
     if (raft->hard.commit < restored->applied) raft->hard.commit = restored->applied;
     CHECK(raft->hard.commit <= last && restored->applied >= restored->base_index);
     CHECK(raft->hard.term >= entries_last_term(&raft->log));
@@ -99,7 +97,7 @@ static void look_at_quorum(struct raft *raft)
         raft->peers[i].active = false;
     }
     raft->quorum_at_ms = raft->now_ms + raft->settings.election_ms;
-    if (active < raft_quorum(raft) && !MUTANT(26)) raft_become_follower(raft, raft->hard.term, 0);
+    if (active < raft_quorum(raft)) raft_become_follower(raft, raft->hard.term, 0);
 }
 
 void raft_tick(struct raft *raft, uint64_t now_ms)
@@ -132,7 +130,7 @@ static bool accept_term(struct raft *raft, const struct raft_message *message)
 {
     bool granted = message->kind == RAFT_PRE_VOTE_REPLY && !message->reject;
     if (message->term <= raft->hard.term || granted) return true;
-    if (message->kind == RAFT_PRE_VOTE && !MUTANT(31)) return true;
+    if (message->kind == RAFT_PRE_VOTE) return true;
     if (message->kind == RAFT_VOTE && !message->transfer && raft_heard_lately(raft)) return false;
     if (message->kind == RAFT_TIMEOUT_NOW) return false; /* of a leader that this node has not heard */
     if (message->kind != RAFT_APPEND) raft_become_follower(raft, message->term, 0);
@@ -224,10 +222,6 @@ void raft_output(struct raft *raft, struct raft_output *output)
     output->save_hard = raft->hard_dirty || output->entry_count; /* the commit hint rides along */
     raft->hard_out = raft->hard_dirty;
     raft->hard_dirty = false;
-    if (MUTANT(19)) {
-        raft->durable = last;
-        raft_advance_commit(raft);
-    }
 }
 
 void raft_flushing(struct raft *raft)
@@ -236,7 +230,6 @@ void raft_flushing(struct raft *raft)
     raft->saving = false;
     if (!raft->flushing) raft->flushing_to = entries_last(&raft->log);
     raft->flushing = true;
-    if (MUTANT(200)) raft->durable = raft->flushing_to;
     raft_leave_if_removed(raft);
 }
 
@@ -323,8 +316,8 @@ bool raft_has(struct raft *raft, uint64_t index, uint64_t term)
     CHECK(!raft->saving);
     enum term_at known = entries_term_at(&raft->log, index, &here);
     if (known == TERM_COMPACTED || index <= raft_committed(raft)) return true;
-    if (known == TERM_BEYOND || (here != term && !MUTANT(17))) return false;
-    if (index > raft->durable && !MUTANT(35)) return false;
+    if (known == TERM_BEYOND || here != term) return false;
+    if (index > raft->durable) return false;
     if (index > raft->hard.commit) raft->hard.commit = index;
     return true;
 }
@@ -335,11 +328,8 @@ void raft_install(struct raft *raft, const struct raft_base *base)
     CHECK(raft->hard.term >= base->term && base->index >= raft->log.base_index);
     entries_free(&raft->log);
     entries_start(&raft->log, base->index, base->term, base->chain);
-    if (!MUTANT(30)) {
-        ring_drop_last(&raft->configs, raft->configs.count);
-        *(struct placed_config *)ring_push(&raft->configs) =
-            (struct placed_config){base->index, base->config};
-    }
+    ring_drop_last(&raft->configs, raft->configs.count);
+    *(struct placed_config *)ring_push(&raft->configs) = (struct placed_config){base->index, base->config};
     raft->hard.commit = raft->durable = raft->written = base->index;
     raft->unsaved = base->index + 1;
     raft_follow_config(raft);
@@ -362,7 +352,7 @@ struct raft_status raft_status(const struct raft *raft)
                                 .commit = raft->hard.commit,
                                 .last_index = entries_last(&raft->log),
                                 .last_term = entries_last_term(&raft->log),
-                                .ready = leads && (raft->hard.commit >= raft->noop || MUTANT(36)),
+                                .ready = leads && raft->hard.commit >= raft->noop,
                                 .ready_index = leads ? raft->noop : 0,
                                 .heard_ms = leads ? raft_quorum_heard_ms(raft) : raft->heard_at_ms,
                                 .change_index = raft_placed_now(raft)->index,

@@ -42,7 +42,7 @@ static bool may_send_entries(const struct raft *raft, const struct peer *peer)
  * other entries. */
 bool raft_may_send(const struct raft *raft)
 {
-    return raft->role == RAFT_LEADER && (raft_hard_is_saved(raft) || MUTANT(22));
+    return raft->role == RAFT_LEADER && raft_hard_is_saved(raft);
 }
 
 bool raft_wants_entries(struct raft *raft, uint64_t *node, uint64_t *first)
@@ -106,10 +106,10 @@ uint64_t raft_quorum_heard_ms(const struct raft *raft)
 void raft_advance_commit(struct raft *raft)
 {
     uint64_t term = 0, reached = raft_quorum_reached(raft, raft->durable, match_of);
-    if (reached > raft->durable && !MUTANT(201)) reached = raft->durable;
+    if (reached > raft->durable) reached = raft->durable;
     if (raft->role != RAFT_LEADER || reached <= raft->hard.commit) return;
     if (entries_term_at(&raft->log, reached, &term) != TERM_KNOWN) return;
-    if (term != raft->hard.term && !MUTANT(1)) return;
+    if (term != raft->hard.term) return;
     raft->hard.commit = reached;
 }
 
@@ -191,7 +191,7 @@ static void refused(struct raft *raft, struct peer *peer, const struct raft_mess
 {
     uint64_t at = message->commit; /* the index that was refused */
     if (peer->state == PEER_REPLICATE) {
-        if (at > peer->match && !MUTANT(32)) peer_probe(peer, peer->match + 1);
+        if (at > peer->match) peer_probe(peer, peer->match + 1);
         return;
     }
     if (at != peer->next - 1 || message->index >= at) return; /* of an older append, or senseless */
@@ -202,13 +202,12 @@ void raft_receive_append_reply(struct raft *raft, const struct raft_message *mes
 {
     struct peer *peer = raft_peer(raft, message->from);
     bool past = message->term != raft->hard.term;
-    if (raft->role != RAFT_LEADER || !peer || (past && !MUTANT(14) && !MUTANT(15))) return;
+    if (raft->role != RAFT_LEADER || !peer || past) return;
     peer->active = true;
     peer->heard_ms = raft->now_ms;
-    uint64_t round = MUTANT(27) ? raft->round_sent : MUTANT(15) && past ? 0 : message->round;
+    uint64_t round = message->round;
     if (round <= raft->round_sent && round > peer->round) peer->round = round;
     raft_confirm_rounds(raft);
-    if (MUTANT(14) && past) return;
     if (message->reject)
         refused(raft, peer, message);
     else if (message->index <= entries_last(&raft->log)) {
@@ -234,7 +233,7 @@ static void truncate(struct raft *raft, uint64_t index)
     raft_config_undo(raft, index);
     if (raft->unsaved > index) raft->unsaved = index;
     if (raft->durable >= index) raft->durable = index - 1;
-    if (raft->flushing_to >= index && !MUTANT(202)) raft->flushing_to = index - 1;
+    if (raft->flushing_to >= index) raft->flushing_to = index - 1;
 }
 
 /* The chains of what is offered follow from the one before: a message that breaks them was damaged on its
@@ -271,7 +270,6 @@ static void accept(struct raft *raft, const struct raft_entry *entry)
         if (entries_chain_at(&raft->log, entry->index) != entry->chain) diverged(entry);
         return;
     }
-    if (known == TERM_KNOWN && MUTANT(25)) return;
     if (known == TERM_KNOWN) truncate(raft, entry->index);
     entries_append(&raft->log, entry, true);
     if (entry->kind == RAFT_CONFIG) raft_config_push(raft, entry->index, entry->payload);
@@ -305,9 +303,7 @@ static void reply(struct raft *raft, const struct raft_message *to, bool reject,
                                    .commit = reject ? to->index : 0,
                                    .round = to->round,
                                    .reject = reject};
-    if (MUTANT(2))
-        raft_send_now(raft, message);
-    else if (raft->flushing && raft_hard_is_saved(raft))
+    if (raft->flushing && raft_hard_is_saved(raft))
         reply_beside_flush(raft, message);
     else
         raft_send_after(raft, message);
@@ -350,9 +346,7 @@ void raft_receive_append(struct raft *raft, const struct raft_message *message)
     }
     for (size_t i = 0; i < message->entry_count; i++) accept(raft, &message->entries[i]);
     uint64_t last = message->index + message->entry_count;
-    if (MUTANT(7) && last < entries_last(&raft->log) && last >= raft->hard.commit) truncate(raft, last + 1);
-    if (MUTANT(28)) last = entries_last(&raft->log);
-    uint64_t commit = message->commit < last || MUTANT(6) ? message->commit : last;
+    uint64_t commit = message->commit < last ? message->commit : last;
     bool more = commit > raft->hard.commit && commit <= entries_last(&raft->log);
     if (more) raft->hard.commit = commit;
     /* That something is committed, which was acknowledged before, needs no answer. */

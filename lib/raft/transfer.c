@@ -67,7 +67,7 @@ void raft_tend_transfer(struct raft *raft)
 void raft_leave_if_removed(struct raft *raft)
 {
     bool out = !raft_is_voter(raft, raft->settings.self) && raft_placed_now(raft)->index <= raft->hard.commit;
-    if (raft->role != RAFT_LEADER || !out || MUTANT(38)) return;
+    if (raft->role != RAFT_LEADER || !out) return;
     const struct peer *heir = furthest(raft);
     if (heir) ask_to_stand(raft, heir->id);
     raft_become_follower(raft, raft->hard.term, 0);
@@ -78,6 +78,5 @@ void raft_receive_timeout_now(struct raft *raft, const struct raft_message *mess
     bool current = message->term == raft->hard.term && raft->leader == message->from &&
                    raft->role == RAFT_FOLLOWER && message->index == entries_last(&raft->log) &&
                    message->log_term == entries_last_term(&raft->log);
-    if (MUTANT(37)) current = raft->role != RAFT_LEADER;
     if (current && raft_may_stand(raft)) raft_stand(raft, true);
 }

@@ -1,9 +1,3 @@
-# The patches do not exist yet while the product still contains the bugs as conditions.
-file(GLOB patches CONFIGURE_DEPENDS */*.patch)
-if(NOT patches)
-  return()
-endif()
-
 if(COORDD_SANITIZE) # The plain build runs these tests.
   return()
 endif()

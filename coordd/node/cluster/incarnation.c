@@ -42,7 +42,6 @@
  * messages at all, and exits if the rejection persists. */
 #include "coordd/node/cluster/incarnation.h"
 
-#include "base/mutant.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 #include "coordd/node/cluster/peer_info.h"
@@ -213,7 +212,7 @@ static void process_report(struct node *node, uint64_t from, const struct wire_i
 {
     struct incarnation_state *state = &node->cluster.incarnation;
     size_t slot = slot_of(node, from);
-    if (!incarnations_contain(&state->incarnations, report->known) && !MUTANT(160))
+    if (!incarnations_contain(&state->incarnations, report->known))
         exit_rolled_back(node, from, report->known);
     struct incarnation_report stored = {.vouches = true, .known = report->known};
     for (size_t i = 0; i < report->voters.count && i < RAFT_VOTERS_MAX; i++)

@@ -7,7 +7,6 @@
  * level to the lowest level among their reports. */
 #include "coordd/node/cluster/levels.h"
 
-#include "base/mutant.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/primitive/cluster.h"
@@ -111,7 +110,7 @@ static bool all_support(const struct node *node, uint64_t level)
     const struct raft_config *config = raft_config_in_force(node->raft);
     bool all = true;
     for (size_t i = 0; i < config->member_count; i++) all &= supports(node, config->members[i].node, level);
-    return all || MUTANT(151);
+    return all;
 }
 
 /* A removed member receives the log for a while longer, and may support a lower level than the remaining

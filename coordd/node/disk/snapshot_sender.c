@@ -1,7 +1,6 @@
 /* See snapshot_sender.h. */
 #include "coordd/node/disk/snapshot_sender.h"
 
-#include "base/mutant.h"
 #include "coordd/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/snapshot_transfer.h"
@@ -18,7 +17,6 @@ enum {
  * it serves, because it may need the lagging member to commit the first entry of its term. */
 static uint64_t sending_term(const struct node *node)
 {
-    if (MUTANT(73)) return node->leader.term;
     return node->status.role == RAFT_LEADER ? node->status.term : 0;
 }
 

@@ -1,8 +1,6 @@
 /* See snapshot_transfer.h. */
 #include "coordd/node/disk/snapshot_transfer.h"
 
-#include "base/mutant.h"
-
 void transfer_tick(struct transfer *transfer, uint64_t now_ms)
 {
     if (transfer->sent > transfer->next && now_ms >= transfer->progress_ms + TRANSFER_RETRY_MS)
@@ -17,7 +15,7 @@ bool transfer_may_send(const struct transfer *transfer, uint64_t count)
 
 void transfer_acknowledged(struct transfer *transfer, uint64_t next, uint64_t now_ms)
 {
-    uint64_t since_ms = MUTANT(77) ? transfer->progress_ms : transfer->acked_ms;
+    uint64_t since_ms = transfer->acked_ms;
     if (next > transfer->next) {
         transfer->next = next;
         if (transfer->sent < next) transfer->sent = next;

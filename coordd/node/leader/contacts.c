@@ -1,6 +1,5 @@
 #include "coordd/node/leader/contacts.h"
 
-#include "base/mutant.h"
 #include "coord/primitive/lease/lease_clock.h"
 #include "coordd/clock.h"
 #include "coordd/node/context.h"
@@ -165,8 +164,8 @@ static void advance_round(struct contacts *contacts, uint64_t term, uint64_t rou
     if (term == contacts->term && round <= contacts->round) return;
     if (contacts->complete && term > contacts->term) {
         contacts->previous = true;
-        contacts->complete = MUTANT(184);
-    } else if (!MUTANT(184)) {
+        contacts->complete = false;
+    } else {
         discard(contacts);
     }
     if (term != contacts->term) contacts->next_ms = 0;
@@ -233,7 +232,7 @@ static void merge_voter_copy(struct node *node, uint64_t from, const struct wire
         if (contacts->election.voters[i] == from) return;
     if (contacts->election.count == RAFT_VOTERS_MAX) return;
     contacts->election.voters[contacts->election.count++] = from;
-    for (size_t i = 0; i < copy->items.count && !MUTANT(185); i++) {
+    for (size_t i = 0; i < copy->items.count; i++) {
         if (contacts->complete)
             record_unless_ended(node, items[i].lease, time_before(node, items[i].age_ms));
         else if (items[i].lease)
@@ -278,7 +277,7 @@ static void record_from_clock(void *contacts, uint64_t lease, int64_t at_ms)
 bool contacts_start_leading(struct node *node)
 {
     struct contacts *contacts = &node->leader.contacts;
-    bool known = has_quorum(node) && !MUTANT(186);
+    bool known = has_quorum(node);
     int64_t leaderless_ms = (int64_t)(node->now_ms - contacts->election.heard_ms);
     uint64_t covered = contacts->complete ? UINT64_MAX : contacts->election.applied;
     for (size_t i = 0; known && i < contacts->times.capacity; i++) {

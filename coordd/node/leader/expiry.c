@@ -1,7 +1,6 @@
 /* See expiry.h. */
 #include "coordd/node/leader/expiry.h"
 
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/kv/kv.h"
 #include "coord/primitive/lease/lease_clock.h"
@@ -119,7 +118,7 @@ void expiry_propose_silences(struct node *node)
 {
     struct lease_silent_item *items = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *items);
     uint64_t *leases = arena_alloc(&node->turn, EXPIRE_BATCH * sizeof *leases);
-    if (level_of(node->rows) < operation_lease_silent->level || MUTANT(182)) return;
+    if (level_of(node->rows) < operation_lease_silent->level) return;
     uint64_t heard_ms = node->status.heard_ms < node->now_ms ? node->status.heard_ms : node->now_ms;
     size_t count = lease_clock_silent(node->leases, heard_ms, items, EXPIRE_BATCH);
     if (count)
@@ -142,7 +141,6 @@ void expiry_barrier_passed(struct node *node, uint64_t number)
 void expiry_round_confirmed(struct node *node, uint64_t round)
 {
     struct expiry *expiry = &node->leader.expiry;
-    if (MUTANT(61) && expiry->stage == EXPIRY_CONFIRMING) expiry->stage = EXPIRY_READY;
     if (expiry->stage == EXPIRY_CONFIRMING && round >= expiry->round) expiry->stage = EXPIRY_READY;
 }
 

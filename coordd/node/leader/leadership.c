@@ -2,7 +2,6 @@
  * (steps 1 and 6 of lib/coord/primitive/lease/README.md). */
 #include "coordd/node/leader/leadership.h"
 
-#include "base/mutant.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/journal.h"
 #include "coord/primitive/lease/lease_clock.h"
@@ -125,7 +124,6 @@ static void record_election(struct node *node)
 /* Records a new leader or the loss of one. Read requests that went to the previous leader are sent again. */
 static void record_leader_change(struct node *node)
 {
-    if (MUTANT(63)) proposals_term_applied(node, UINT64_MAX);
     node->leader.seen_leader = node->status.leader;
     node->leader.seen_term = node->status.term;
     if (node->status.leader) node->leader.exited_leader = 0;

@@ -9,7 +9,6 @@
  *    whose generation is unchanged. */
 #include "coordd/node/leader/lease_handoff.h"
 
-#include "base/mutant.h"
 #include "coord/primitive/lease/lease_clock.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/deferred_work.h"
@@ -67,8 +66,7 @@ void lease_handoff_start_leading(struct node *node)
     struct lease_handoff *handoff = &node->leader.lease_handoff;
     const struct raft_entry *previous = raft_entry_at(node->raft, node->status.ready_index - 1);
     const struct lease_silent_item *items = (const void *)handoff->deadlines.data;
-    bool valid =
-        MUTANT(181) || (previous && previous->index == handoff->last && previous->term == handoff->last_term);
+    bool valid = previous && previous->index == handoff->last && previous->term == handoff->last_term;
     for (size_t i = 0; valid && i < handoff->deadlines.size / sizeof *items; i++)
         lease_clock_shorten(node->leases, items[i].lease, items[i].generation, items[i].left_ms);
     buffer_free(&handoff->deadlines);
@@ -80,8 +78,8 @@ void lease_handoff_start_leading(struct node *node)
  * expiry of the lease is already in the log (step 2a). */
 bool lease_handoff_delays_renewal(struct node *node, uint64_t lease, uint64_t arrived_ms)
 {
-    if (node->apply.index <= node->leader.lease_handoff.sent_at_index && !MUTANT(183)) return true;
-    bool needs_checkpoint = !MUTANT(180) && lease_clock_hear(node->leases, lease, arrived_ms);
+    if (node->apply.index <= node->leader.lease_handoff.sent_at_index) return true;
+    bool needs_checkpoint = lease_clock_hear(node->leases, lease, arrived_ms);
     if (needs_checkpoint && lease_clock_any_heard(node->leases)) node_run_again(node);
     return needs_checkpoint || lease_clock_state(node->leases, lease) == LEASE_EXPIRING;
 }

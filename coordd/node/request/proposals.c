@@ -17,7 +17,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/mutant.h"
 #include "coord/access.h"
 #include "coord/coord.h"
 #include "coord/level.h"
@@ -146,13 +145,12 @@ static void fail_proposal(struct node *node, struct proposal *proposal, enum out
                           const char *detail)
 {
     uint64_t number = proposal->number;
-    if (!proposal->call && !MUTANT(128)) {
+    if (!proposal->call) {
         queue_again(node, proposal, &node->request.proposals.queued);
         return;
     }
-    bool call = proposal->call != NULL;
     drop(node, proposal);
-    if (call) CHECK(pending_end(node->pending, number, outcome, detail));
+    CHECK(pending_end(node->pending, number, outcome, detail));
 }
 
 /* --- sending --- */
@@ -390,7 +388,7 @@ void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
     struct proposal *proposal = number ? map_get(&node->request.proposals.by_number, number) : NULL;
     if (!proposal || proposal->session != origin) return;
     node->request.proposals.activity_ms = node->now_ms;
-    if (proposal->position && !MUTANT(145)) fail_rejected_before(node, proposal);
+    if (proposal->position) fail_rejected_before(node, proposal);
     drop(node, proposal);
 }
 
@@ -406,7 +404,7 @@ void proposals_term_applied(struct node *node, uint64_t term)
 
 void proposals_refuse(struct node *node, enum outcome outcome, const char *detail, bool all)
 {
-    struct proposal *head = MUTANT(72) ? &node->request.proposals.sent : &node->request.proposals.queued;
+    struct proposal *head = &node->request.proposals.queued;
     for (struct proposal *at = head->next, *next; at != head; at = next) {
         next = at->next;
         if (at->call && (all || node->now_ms >= at->call->arrived_ms + node_hold_ms(node)))
@@ -469,8 +467,8 @@ static bool session_is_alive(struct node *node, uint64_t opened_at)
 static bool is_duplicate_request(struct node *node, const struct follower_stream *stream, uint64_t nonce)
 {
     if (level_of(node->rows) < SESSION_ORDER_LEVEL)
-        return stream->nonce == nonce && session_is_alive(node, stream->opens_at) && !MUTANT(76);
-    return !session_follows(nonce, lease_session_of(node->rows, stream->node)) && !MUTANT(144);
+        return stream->nonce == nonce && session_is_alive(node, stream->opens_at);
+    return !session_follows(nonce, lease_session_of(node->rows, stream->node));
 }
 
 /* A process repeats its session request if the entry that opens the session is slow to reach it. The
@@ -481,7 +479,7 @@ void proposals_session(struct node *node, uint64_t from, const struct wire_sessi
     struct follower_stream *stream = node->leader.term ? stream_of(node, from) : NULL;
     if (!stream || is_duplicate_request(node, stream, session->nonce)) return;
     /* An entry that opens a session is in flight. */
-    if (stream->opens_at > node->apply.index && !MUTANT(76)) return;
+    if (stream->opens_at > node->apply.index) return;
     struct lease_session_args args = {from, session->nonce, SESSION_TTL_MS};
     stream->nonce = session->nonce;
     stream->opens_at = node_propose(node, operation_lease_session, &args, 0, 0);
@@ -508,14 +506,13 @@ void proposals_receive(struct node *node, uint64_t from, const struct wire_propo
 {
     if (!node->leader.term || propose->term != node->leader.term) return;
     struct follower_stream *stream = stream_of(node, from);
-    bool current = MUTANT(70) || lease_session_of(node->rows, from) == propose->session;
+    bool current = lease_session_of(node->rows, from) == propose->session;
     if (!stream || !current || propose->session < stream->session) return;
     if (propose->session > stream->session) {
         stream->session = propose->session;
         stream->next = 1;
     }
     uint64_t last = propose->first + propose->proposals.count;
-    if (MUTANT(65)) stream->next = propose->first;
     if (propose->first > stream->next || propose->proposals.count == 0) {
         expect(node, stream);
         return;
@@ -551,6 +548,6 @@ void proposals_refused(struct node *node, const struct wire_refuse *refuse)
 {
     struct proposal *proposal = map_get(&node->request.proposals.by_number, refuse->number);
     if (!proposal || proposal->session != refuse->session || refuse->outcome != OUTCOME_STORAGE_FULL) return;
-    if (proposal->term != refuse->term && !MUTANT(74)) return;
+    if (proposal->term != refuse->term) return;
     fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, SPACE_LEADER_DETAIL);
 }

@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/mutant.h"
 #include "coord/access.h"
 #include "coord/coord.h"
 #include "coord/level.h"
@@ -44,7 +43,7 @@ void read_index_open(struct node *node, uint64_t last_number)
 static void reset_request(struct read_index *read_index, struct read_request *request)
 {
     map_remove(&read_index->by_number, request->number);
-    if (!MUTANT(143)) request->number = ++read_index->last_number;
+    request->number = ++read_index->last_number;
     request->round = request->sent_ms = 0;
     request->confirmed = false;
     request->answer = NULL;
@@ -183,7 +182,7 @@ static void send_to_leader(struct node *node, struct read_request *request)
                                    {request->leases, request->count},
                                    {request->notes, request->notes ? request->count : 0}};
     map_put(&node->request.read_index.by_number, request->number, request);
-    if (!request->sent_ms || MUTANT(67)) request->first_sent_ms = node->now_ms;
+    if (!request->sent_ms) request->first_sent_ms = node->now_ms;
     request->sent_ms = node->now_ms;
     if (is_for_leader(request))
         forward(node, request);
@@ -469,13 +468,12 @@ static bool is_ready(struct node *node, const struct read_request *request)
 {
     bool reads = request->kind == READ_CALL && request->call->operation->kind == OPERATION_QUERY;
     if (reads && node_is_crowded(node)) return false; /* The response could be another large one. */
-    if (MUTANT(60) && node->leader.term) return true;
     /* The leader's response need not wait for the local state, unless access control or `since` depends on
      * it. This node's own events will show whether anything changes later. */
     if (request->answer && !node->request.authorization.on && !request->call->since_given) return true;
     if (node->leader.term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
     if (node->leader.term) return request->round && request->round <= raft_round_confirmed(node->raft);
-    return request->confirmed && (MUTANT(64) || node->apply.index >= request->index);
+    return request->confirmed && node->apply.index >= request->index;
 }
 
 static void take_unresolved(struct node *node)

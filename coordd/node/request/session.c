@@ -14,7 +14,6 @@
  *    twice or at the next leader therefore ends no session that was opened since (proposals_session). */
 #include "coordd/node/request/session.h"
 
-#include "base/mutant.h"
 #include "coordd/clock.h"
 #include "coordd/node/context.h"
 #include "coordd/watch/watch.h"
@@ -47,7 +46,7 @@ bool session_begin_request(struct node *node)
         return false;
     bool first = !node->request.session.nonce || !session_follows(node->request.session.nonce, last);
     if (first) node->request.session.nonce = nonce_after(last);
-    if (first || MUTANT(142)) node->request.session.until_ms = node->now_ms + SESSION_TTL_MS;
+    if (first) node->request.session.until_ms = node->now_ms + SESSION_TTL_MS;
     node->request.session.requested_ms = node->now_ms;
     return true;
 }
@@ -91,7 +90,7 @@ void session_renewed(struct node *node, uint64_t session, uint64_t until_ms)
 void session_publish(struct node *node)
 {
     uint64_t until_ms = node->request.session.id ? node->request.session.until_ms - NODE_NOTIFY_MS : 0;
-    uint64_t held_until_ms = MUTANT(146) ? UINT64_MAX : until_ms ? until_ms + NOTIFY_MS : 0;
+    uint64_t held_until_ms = until_ms ? until_ms + NOTIFY_MS : 0;
     /* The save may have taken long, so now_ms would be too early. */
     bool is_valid = node->saved_ms < until_ms;
     /* The session may have been opened long ago, so it is renewed immediately. */

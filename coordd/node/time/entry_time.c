@@ -13,7 +13,6 @@
  * slewed: the entry time runs up to one eighth faster or slower until the difference is gone. */
 #include "coordd/node/time/entry_time.h"
 
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/wall_time.h"
 #include "coordd/log.h"
@@ -103,7 +102,6 @@ void entry_time_follow(struct node *node, uint64_t stamp_ms)
     uint64_t time_ms = correct_ms < max_ms ? correct_ms : max_ms;
     set_paced_time(node, time_ms > stamp_ms ? time_ms : stamp_ms);
     node->time.entries.paced_by_wall = false;
-    if (MUTANT(127)) node->time.entries.paced_at_ms = 0;
 }
 
 void entry_time_propose_wall_time(struct node *node)

@@ -1,6 +1,5 @@
 #include "coord/primitive/auth_delegation.h"
 
-#include "base/mutant.h"
 #include "coord/level.h"
 
 static bool is_limited(const struct apply *apply)
@@ -30,7 +29,7 @@ static bool may_grant_rule(struct apply *apply, const struct access_rule *rule)
 bool auth_may_grant_rules(struct apply *apply, struct list rules)
 {
     const struct access_rule *items = rules.items;
-    if (!is_limited(apply) || MUTANT(222)) return true;
+    if (!is_limited(apply)) return true;
     for (size_t i = 0; i < rules.count; i++)
         if (!may_grant_rule(apply, &items[i])) return false;
     return true;

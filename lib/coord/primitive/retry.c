@@ -17,7 +17,6 @@
 #include "coord/primitive/txn.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
@@ -159,7 +158,6 @@ void retry_answered(struct apply *apply)
         struct retry_row row;
         struct slice value;
         bool later = answer->to_index == apply->index || answer->offered;
-        later |= MUTANT(126) && answer->outcome == OUTCOME_SESSION_OVER;
         if (later || !rows_get(apply->rows, key_slice(&wait), &value)) continue;
         uint64_t code;
         CHECK(take_varint(&value, &code));
@@ -323,7 +321,7 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
                             .by = wait_by(apply, apply->index)};
     struct operation_result result;
     bool replayed;
-    row.scoped = row.by.size && rule_holds(apply, RULE_RETRY_KEYS_SCOPED) && !MUTANT(223);
+    row.scoped = row.by.size && rule_holds(apply, RULE_RETRY_KEYS_SCOPED);
     if (row.scoped) row.created = apply->identity->created;
     if (asked_before(apply, earlier_name(apply, args->retry_key, &row), &row)) return;
     struct retry_scope scope = scope_of(apply, &row);

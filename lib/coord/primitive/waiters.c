@@ -1,6 +1,5 @@
 #include "coord/primitive/waiters.h"
 
-#include "base/mutant.h"
 #include "coord/access_later.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
@@ -8,7 +7,7 @@
 
 static uint64_t session_of(const struct apply *apply, struct waiter waiter)
 {
-    bool attended = rule_holds(apply, RULE_WAITS_ATTENDED) && !MUTANT(120);
+    bool attended = rule_holds(apply, RULE_WAITS_ATTENDED);
     return waiter.lease && !attended ? 0 : waiter.session;
 }
 
@@ -43,7 +42,7 @@ enum outcome waiter_ended(struct apply *apply, struct waiter waiter)
     if (waiter.lease && !lease_get(apply, waiter.lease, &row)) return OUTCOME_LEASE_OVER;
     if (!waiter_has_session(apply, waiter)) return OUTCOME_SESSION_OVER;
     if (!rule_holds(apply, RULE_WAITS_ATTENDED)) return (enum outcome)0;
-    if (!waiter.request) return MUTANT(121) || MUTANT(129) ? (enum outcome)0 : OUTCOME_NOTHING;
+    if (!waiter.request) return OUTCOME_NOTHING;
     enum outcome refusal = access_wait_refusal(apply, waiter.request);
     if (refusal) return refusal;
     if (!access_is_known(apply, wait_by(apply, waiter.request))) return OUTCOME_UNAUTHENTICATED;
@@ -52,8 +51,7 @@ enum outcome waiter_ended(struct apply *apply, struct waiter waiter)
 
 bool waiter_stays(struct apply *apply, struct waiter waiter, enum end_reason reason)
 {
-    return reason == END_CLIENT_GONE && waiter.lease &&
-           (!rule_holds(apply, RULE_WAITS_ATTENDED) || MUTANT(121));
+    return reason == END_CLIENT_GONE && waiter.lease && !rule_holds(apply, RULE_WAITS_ATTENDED);
 }
 
 bool waiters_next(struct apply *apply, struct slice queue, struct slice *place, const struct record *record,

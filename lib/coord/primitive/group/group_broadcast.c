@@ -7,7 +7,6 @@
  * time. 2. one that is open has its timer. 3. the group's row counts the broadcasts and the targets of all.
  */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_broadcast.h"
 
@@ -368,15 +367,13 @@ static void acknowledge(struct group *group, struct broadcast *broadcast, struct
                         const struct ack_args *args)
 {
     struct key key = ack_key(group->name, args->number, args->member);
-    if (!ack->at_ms || MUTANT(112)) {
+    if (!ack->at_ms) {
         *ack = (struct broadcast_ack){group->apply->time_ms, args->response};
         row_put(group->apply, key_slice(&key), &ack_record, ack);
         broadcast->acked++;
         bool satisfied = broadcast->acked >= broadcast->wanted;
         if (broadcast->state == BROADCAST_OPEN && (satisfied || is_exhausted(group, broadcast))) {
-            if (!MUTANT(113))
-                timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE,
-                            timer_what(group, broadcast->number));
+            timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE, timer_what(group, broadcast->number));
             end(group, broadcast, satisfied ? BROADCAST_SATISFIED : unsatisfied(broadcast));
         } else {
             put(group, broadcast);

@@ -9,7 +9,6 @@
  * A group is guarded also for the sake of all (group_totals.c); that ends in the same way, but its rounds
  * come after one another: a tenth of all that are up every ten seconds. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -96,7 +95,7 @@ static bool is_guarded(struct group *group, const struct member *member)
     }
     row->guarded_ms = group->apply->time_ms;
     row->guard_cause = all ? GUARD_ALL : GUARD_GROUP;
-    if (!MUTANT(106)) group_set_timer(group, GROUP_WORK_GUARD, row->guarded_ms + group->config.guard_max_ms);
+    group_set_timer(group, GROUP_WORK_GUARD, row->guarded_ms + group->config.guard_max_ms);
     group_emit(group, NULL, GROUP_GUARDED);
     return true;
 }
@@ -211,7 +210,7 @@ void group_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, en
     member.lease = 0;
     if (reason != END_EXPIRED) {
         member_enter(group, &member, MEMBER_LEFT, MEMBER_REMOVED);
-    } else if (is_guarded(group, &member) && !MUTANT(109)) {
+    } else if (is_guarded(group, &member)) {
         member_enter(group, &member, MEMBER_SUSPECT, MEMBER_EXPIRED);
     } else {
         member_enter(group, &member, MEMBER_FAILED, MEMBER_EXPIRED);

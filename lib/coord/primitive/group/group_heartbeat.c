@@ -1,7 +1,6 @@
 /* Heartbeats: renewals of the leases of members, alone or thousands at once, with what the members say of
  * themselves for the leader's memory (coord/primitive/group/heartbeats.h). Nothing of them is logged. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/group/group.h"
 
@@ -198,7 +197,7 @@ static enum outcome look(struct apply *apply, const struct heartbeat_args *args,
     if (!names_member(args) || !member_brief(apply, args->group, args->id, member))
         return OUTCOME_MEMBER_UNKNOWN;
     if (!member->lease) return OUTCOME_MEMBER_GONE;
-    if (member->token != args->token && !MUTANT(108)) return OUTCOME_MEMBER_FENCED;
+    if (member->token != args->token) return OUTCOME_MEMBER_FENCED;
     return lease_belongs(apply, member->lease) ? OUTCOME_OK : OUTCOME_FORBIDDEN;
 }
 
@@ -209,7 +208,7 @@ void group_beats_renew(struct apply *apply, const void *arguments)
     struct member member;
     for (size_t i = 0; i < args->members.count; i++) {
         enum outcome outcome = look(apply, &heartbeats[i], &member);
-        if (outcome == OUTCOME_OK && !MUTANT(107))
+        if (outcome == OUTCOME_OK)
             renew(apply, &heartbeats[i], member.lease);
         else
             apply_renews(apply, 0); /* never renewed: counted as gone below */
@@ -244,7 +243,7 @@ void group_beats_renewed(struct apply *apply, const void *arguments, const struc
         const struct member member = {
             .id = heartbeats[i].id, .token = heartbeats[i].token, .ttl_ms = renewals[i].ttl_ms};
         enum outcome outcome = renewals[i].outcome;
-        if (outcome == OUTCOME_OK && !renewals[i].renewed && !MUTANT(107)) outcome = OUTCOME_MEMBER_GONE;
+        if (outcome == OUTCOME_OK && !renewals[i].renewed) outcome = OUTCOME_MEMBER_GONE;
         if (outcome == OUTCOME_OK) {
             if (!group.apply || !slice_equal(group.name, heartbeats[i].group))
                 group_load(&group, apply, heartbeats[i].group);

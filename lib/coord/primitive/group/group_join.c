@@ -1,6 +1,5 @@
 /* Members come and go: join, update, leave, drain; an operator fails one. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
@@ -66,7 +65,7 @@ bool group_member_is(struct group *group, struct slice id, uint64_t token, struc
         group_refuse(group, &(struct member){.id = id}, OUTCOME_MEMBER_UNKNOWN, slice_of(NULL, 0));
     else if (!member->lease)
         group_refuse(group, member, OUTCOME_MEMBER_GONE, slice_of(NULL, 0));
-    else if (member->token != token && !MUTANT(108))
+    else if (member->token != token)
         group_refuse(group, member, OUTCOME_MEMBER_FENCED, slice_of(NULL, 0));
     else
         return true;

@@ -16,7 +16,6 @@
  * 1. A token belongs to one leader. It increases with each change, including a change to no leader.
  * 2. The former leader is a member whose lease has not ended. While there is one, no member leads. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -34,8 +33,7 @@ static bool may_lead(struct group *group, const struct member *member)
 /* A suspect member keeps leading, because its lease has not expired and it may still be working. */
 static bool stays_leader(const struct member *member)
 {
-    return (member->lease || MUTANT(110)) && (!MUTANT(111) || member->state == MEMBER_ALIVE) &&
-           !member->draining;
+    return member->lease && !member->draining;
 }
 
 /* --- the former leader --- */
@@ -61,7 +59,7 @@ static void retire(struct group *group, struct slice leader)
     struct apply *apply = group->apply;
     struct group_row *row = &group->row;
     struct member member;
-    if (!rule_holds(apply, RULE_GROUP_LEADERS) || MUTANT(136)) return;
+    if (!rule_holds(apply, RULE_GROUP_LEADERS)) return;
     if (!member_get(group, leader, &member) || !member.lease || member.token > row->leader_token) return;
     row->former = member.id;
     row->former_token = row->leader_token;

@@ -10,7 +10,6 @@
  * A shard that its owner lost by a failure is free, and waits `rebalance` for it to come back: it is given
  * to others then, or at once when the member keeps failing. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_shard.h"
 
@@ -251,9 +250,7 @@ static void ask_back(struct group *group, struct sharing *sharing, struct shard 
     share->has++;
     sharing->changes++;
     moves->count -= counts(group, sharing, shard);
-    if (MUTANT(100))
-        shard_give(group, shard, share->id);
-    else if (asked && slice_equal(share->id, shard->owner))
+    if (asked && slice_equal(share->id, shard->owner))
         shard_return_to(group, shard);
     else
         shard_revoke(group, shard, share->id);

@@ -14,7 +14,6 @@
  * are free and those that are revoking. 3. a shard's token is the index of the entry that gave it to its
  * owner, or gave it back, and rises with each. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_shard.h"
 
@@ -131,7 +130,7 @@ void shard_give(struct group *group, struct shard *shard, struct slice owner)
     shard->owner = owner;
     shard->next = shard->last = slice_of(NULL, 0);
     shard->state = SHARD_OWNED;
-    if (!MUTANT(105) || !shard->token) shard->token = group->apply->index;
+    shard->token = group->apply->index;
     put(group, shard, &before);
 }
 
@@ -148,7 +147,7 @@ void shard_return_to(struct group *group, struct shard *shard)
     struct shard before = *shard;
     shard->next = slice_of(NULL, 0);
     shard->state = SHARD_OWNED;
-    if (rule_holds(group->apply, RULE_SHARD_RETURNS) && !MUTANT(135)) shard->token = group->apply->index;
+    if (rule_holds(group->apply, RULE_SHARD_RETURNS)) shard->token = group->apply->index;
     put(group, shard, &before);
 }
 
@@ -422,7 +421,7 @@ void group_shard_ack(struct apply *apply, const void *arguments)
         group_refuse(&group, NULL, OUTCOME_SHARD_NOT_FOUND, slice_of(NULL, 0));
     } else {
         CHECK(shard_get(&group, args->number, &shard));
-        if (shard.state != SHARD_REVOKING || (shard.token != args->token && !MUTANT(101))) {
+        if (shard.state != SHARD_REVOKING || shard.token != args->token) {
             refuse_ack(&group, &shard);
             return;
         }

@@ -1,6 +1,5 @@
 /* A member enters a state: counts, lease, history, timer, events, and what follows for the group. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -104,7 +103,7 @@ void member_begin(struct group *group, struct member *member, enum member_reason
     struct apply *apply = group->apply;
     bool failed = member->state == MEMBER_FAILED;
     member_remember(group, member, MEMBER_ALIVE, reason);
-    if (member_is_up(member->state) && !MUTANT(104)) {
+    if (member_is_up(member->state)) {
         if (rule_holds(apply, RULE_SHARDS_INHERITED))
             group_shards_pass_on(group, member);
         else
@@ -156,9 +155,7 @@ void member_enter(struct group *group, struct member *member, enum member_state 
         let_lease_go(group, member, state == MEMBER_LEFT ? END_RELEASED : END_EXPIRED);
     }
     arrive(group, member, state, event_of(state));
-    if (MUTANT(102) ? state != MEMBER_ALIVE
-                    : !member_is_up(state) && !(MUTANT(103) && state == MEMBER_FAILED))
-        group_shards_let_go(group, member);
+    if (!member_is_up(state)) group_shards_let_go(group, member);
     follow(group);
 }
 

@@ -11,7 +11,6 @@
 #include "base/heap.h"
 #include "base/map.h"
 #include "base/memory.h"
-#include "base/mutant.h"
 
 enum {
     STORM = 500, /* leases due within a second of the clock, from which on they are spread */
@@ -166,7 +165,7 @@ void lease_clock_start_leading(struct lease_clock *clock, struct rows *rows, str
     clock->leading = true;
     clock->backlog_ms = 0;
     for (uint64_t last = 0; lease_next(rows, arena, last, &row); last = row.id) {
-        start(clock, row.id, row.ttl_ms, row.generation, MUTANT(62) ? now_ms - row.ttl_ms / 2 : now_ms);
+        start(clock, row.id, row.ttl_ms, row.generation, now_ms);
         struct timed_lease *timed = map_get(&clock->leases, row.id);
         timed->first = true;
         if (row.left_ms) go_on_silent(clock, timed, row.left_ms, now_ms);
@@ -207,7 +206,7 @@ bool lease_clock_renew(struct lease_clock *clock, uint64_t lease, uint64_t arriv
 {
     struct timed_lease *timed = lease ? map_get(&clock->leases, lease) : NULL;
     if (!timed || timed->expiring) return false;
-    CHECK(!timed->noted || MUTANT(180));
+    CHECK(!timed->noted);
     timed->first = false;
     contact(clock, timed, arrived_ms);
     allow_promise(timed, arrived_ms);

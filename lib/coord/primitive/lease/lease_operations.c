@@ -2,7 +2,6 @@
 #include "coord/primitive/lease/lease.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access.h"
 #include "coord/budget.h"
 #include "coord/store/key.h"
@@ -338,7 +337,7 @@ static void find_grant(struct apply *apply, uint8_t code, struct slice what, voi
 static bool must_expire(struct apply *apply, uint64_t session)
 {
     bool found = false;
-    if (rule_holds(apply, RULE_HOLDS_EXPIRE) && !MUTANT(147))
+    if (rule_holds(apply, RULE_HOLDS_EXPIRE))
         lease_each_attachment(apply, session, SIZE_MAX, find_grant, &found);
     return found;
 }

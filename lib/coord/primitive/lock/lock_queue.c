@@ -2,7 +2,6 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/offer.h"
@@ -339,10 +338,6 @@ void lock_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum
     CHECK(waiter.answer_index == index);
     waiter.answer_index = 0;
     bool stays = waiter_stays(apply, lock_waiter(&waiter), reason);
-    if (MUTANT(129) && reason == END_TIMEOUT && waiter.lease) {
-        apply_answer_to(apply, index, OUTCOME_LOCK_HELD, NULL, NULL);
-        stays = true;
-    }
     if (stays) {
         lock_put_waiter(&lock, &waiter);
         return;

@@ -13,7 +13,6 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access.h"
 #include "coord/level.h"
 #include "coord/offer.h"
@@ -57,7 +56,7 @@ static struct grant_delivery deliveries_of(const struct holder_row *holder)
 void lock_replace(struct lock *lock, const struct lock_request *request, const struct holder_row *old,
                   struct holder_row *holder)
 {
-    if (!rule_holds(lock->apply, RULE_LOCK_COUNTS) || MUTANT(124)) {
+    if (!rule_holds(lock->apply, RULE_LOCK_COUNTS)) {
         lock_delete_hold(lock, old);
         return;
     }
@@ -86,7 +85,7 @@ bool lock_record_delivery(struct lock *lock, struct holder_row *holder, bool aga
     /* If the grant is still provisional, its original request is never notified. This request replaces it. */
     bool provisional = holder->request && offer_is_open(apply, holder->request);
     holder->delivery = deliveries_of(holder);
-    if (provisional && !MUTANT(125)) grant_delivery_revert(apply, &holder->delivery, holder->token);
+    if (provisional) grant_delivery_revert(apply, &holder->delivery, holder->token);
     grant_delivery_add(apply, &holder->delivery, again ? DELIVERY_REENTERED : DELIVERY_ACQUIRED);
     holder->count = provisional ? grant_delivery_count(&holder->delivery) : holder->count + again;
     lock_note_holder(lock, holder);

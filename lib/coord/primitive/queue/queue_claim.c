@@ -1,7 +1,6 @@
 /* Claims: queue.claim, queue.next, queue.unclaim. Who gets what is decided in queue_dispatch.c. */
 #include "coord/primitive/queue/queue_claim.h"
 
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 
@@ -358,7 +357,7 @@ void queue_unclaim(struct apply *apply, const void *arguments)
     key_number(&from, args->token);
     const size_t head = from.size;
     while (args->token && queue_next_id(apply, &from, head, &id)) {
-        if (!task_get(apply, id, &task) || task.lease != args->lease || MUTANT(132)) continue;
+        if (!task_get(apply, id, &task) || task.lease != args->lease) continue;
         /* Another claim on this lease may have got tasks in the same entry, and been told of them. */
         if (args->request && task.request && task.request != args->request) continue;
         if (rule_holds(apply, RULE_CLAIMS_ATTENDED))

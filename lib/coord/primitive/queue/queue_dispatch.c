@@ -4,7 +4,6 @@
  * Those that wait are looked at in order of arrival, SHARED_AMONG at a time; the next ones come up when all
  * of these are full. An entry does a bounded piece of it; the rest is deferred. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
 
@@ -315,7 +314,7 @@ static bool may_hand_out(const struct queue *queue, uint64_t *at_ms)
 {
     const struct queue_config *config = &queue->config;
     *at_ms = 0;
-    if ((queue->row.paused && !MUTANT(87)) || queue->row.renews) return false;
+    if (queue->row.paused || queue->row.renews) return false;
     if (config->concurrency && queue->row.counts[TASK_CLAIMED] >= config->concurrency) return false;
     return rate_allows(config->rate, config, queue->row.rate_us, queue->apply->time_ms, at_ms);
 }

@@ -1,7 +1,6 @@
 /* The end of claims: what becomes of a task whose attempt is over, and what is attached to the lease of a
  * claim. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
@@ -10,7 +9,7 @@ bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task 
 {
     *refused = OUTCOME_TASK_NOT_FOUND;
     if (!task_get(queue->apply, task_id_of(id), task) || !slice_equal(task->queue, queue->name)) return false;
-    bool its = task->token == token || MUTANT(80);
+    bool its = task->token == token;
     *refused = its && task->state == TASK_DONE ? OUTCOME_OK : OUTCOME_CLAIM_LOST;
     if (its && task->state == TASK_CLAIMED && !lease_belongs(queue->apply, task->lease)) {
         *refused = OUTCOME_FORBIDDEN;
@@ -73,7 +72,7 @@ static void end_attempt(struct queue *queue, struct task *task, enum attempt_end
         queue->row.failed++;
         queue_now(queue)->failed++;
     } else if (end == ATTEMPT_LOST || end == ATTEMPT_TIMEOUT) {
-        task->losses += !MUTANT(92);
+        task->losses++;
         queue->row.lost++;
         queue_now(queue)->lost++;
     } else if (end == ATTEMPT_RELEASED) {
@@ -159,7 +158,7 @@ static void go_on_after(struct queue *queue, struct task *task, uint64_t delay_m
     if (rate_ms > delay_ms) delay_ms = rate_ms;
     task->not_before_ms = queue->apply->time_ms + delay_ms;
     task->by_wall_time = false;
-    task_enter(queue, task, delay_ms && !MUTANT(94) ? TASK_SCHEDULED : TASK_READY);
+    task_enter(queue, task, delay_ms ? TASK_SCHEDULED : TASK_READY);
 }
 
 static uint64_t attempts_max(const struct queue *queue, const struct task *task)
@@ -187,7 +186,7 @@ static bool all_losses_used(const struct queue *queue, const struct task *task)
 bool task_is_suspect(const struct queue *queue, const struct task *task)
 {
     uint64_t losses = losses_max(queue, task);
-    if (attempts_max(queue, task) == 1 || losses == 1 || MUTANT(96))
+    if (attempts_max(queue, task) == 1 || losses == 1)
         return false; /* it is not to be tried again, whoever is to blame */
     return task->losses + 1 >= losses && rule_holds(queue->apply, RULE_LOSSES_PROVED);
 }
@@ -203,8 +202,7 @@ static void count_task(struct apply *apply, uint8_t primitive, struct slice what
 static bool is_lost_with_others(const struct queue *queue, const struct task *task)
 {
     uint64_t others = 0;
-    if (attempts_max(queue, task) == 1 || !rule_holds(queue->apply, RULE_LOSSES_PROVED) || MUTANT(96))
-        return false;
+    if (attempts_max(queue, task) == 1 || !rule_holds(queue->apply, RULE_LOSSES_PROVED)) return false;
     if (queue->apply->queue.lost_lease == task->lease) return true; /* others before it */
     lease_each_attachment(queue->apply, task->lease, QUEUE_LEASE_TASKS_MAX, count_task, &others);
     return others;
@@ -393,7 +391,6 @@ void queue_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, en
     }
     CHECK(task_get(apply, id, &task) && task.state == TASK_CLAIMED && task.lease == lease);
     queue_load(&queue, apply, task.queue);
-    if (MUTANT(81)) return;
     bool on_purpose = reason != END_EXPIRED && rule_holds(apply, RULE_REVOKED_CLAIMS_FREED);
     if (on_purpose && !is_unheard(apply, &task))
         task_leave(&queue, &task);

@@ -10,7 +10,6 @@
  * is set.
  * 2. a lane without tasks, deferred look and timer has no row. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
@@ -259,7 +258,6 @@ static bool first_waiting(struct lane_hand *lane, uint64_t *id)
     struct key from = waiting_key(lane->queue->name, lane->kind, lane->name);
     const size_t head = from.size;
     bool found = lane->row.waiting && queue_next_id(lane->queue->apply, &from, head, id);
-    if (MUTANT(93) && found) queue_next_id(lane->queue->apply, &from, head, id);
     return found;
 }
 
@@ -356,7 +354,7 @@ static void give_back(struct queue *queue, enum lane_kind kind, struct slice nam
 {
     struct lane_hand lane = take(queue, kind, name);
     CHECK(lane.row.held);
-    lane.row.held -= !(MUTANT(82) && kind == LANE_GROUP) && !(MUTANT(84) && kind == LANE_KEY);
+    lane.row.held--;
     advance(&lane);
 }
 

@@ -1,6 +1,5 @@
 /* A task enters and leaves a state. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
@@ -48,7 +47,7 @@ uint64_t task_backoff_ms(const struct queue *queue, const struct task *task)
 
 void task_free_key(struct task *task, struct apply *apply)
 {
-    if (!task->owns_key || MUTANT(85)) return;
+    if (!task->owns_key) return;
     struct key key = queue_key_of(KEY_TASK_KEY, task->queue);
     key_bytes(&key, task->key);
     CHECK(rows_delete(apply->rows, key_slice(&key)));
@@ -66,7 +65,7 @@ bool task_key_owner(struct queue *queue, struct slice name, struct task *owner)
 
 bool task_gives_key_up(const struct apply *apply, const struct task *owner)
 {
-    return task_is_stopping(owner) && rule_holds(apply, RULE_CANCELLED_TASKS) && !MUTANT(131);
+    return task_is_stopping(owner) && rule_holds(apply, RULE_CANCELLED_TASKS);
 }
 
 void task_take_key(struct queue *queue, struct task *task)
@@ -85,7 +84,7 @@ void task_take_key(struct queue *queue, struct task *task)
 /* A failing head of an ordered group goes on blocking it. */
 bool queue_blocks_group(const struct queue *queue)
 {
-    return queue->config.group_concurrency == 1 && queue->config.group_on_fail == GROUP_BLOCK && !MUTANT(83);
+    return queue->config.group_concurrency == 1 && queue->config.group_on_fail == GROUP_BLOCK;
 }
 
 static void depart(struct queue *queue, struct task *task)

@@ -4,7 +4,6 @@
  * What is set: a letter of enum queue_work and its rest. A task's timer is its timer_ms; a queue's sweep
  * forgets what has been over for long enough, and the minutes behind the last 16. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/primitive/queue/queue.h"
 
 /* Between two looks at a task that others still need: longer the longer that goes on. */
@@ -28,7 +27,7 @@ static void sooner(uint64_t *timer_ms, uint64_t at_ms)
 
 static uint64_t times_out_ms(const struct task *task)
 {
-    return task->timeout_ms ? (MUTANT(90) ? task->enqueued_ms : task->claimed_ms) + task->timeout_ms : 0;
+    return task->timeout_ms ? task->claimed_ms + task->timeout_ms : 0;
 }
 
 static bool may_expire(const struct task *task)
@@ -141,7 +140,7 @@ static bool oldest(struct queue *queue, enum task_state state, uint64_t *id, uin
     CHECK(task_get(queue->apply, *id, &task));
     uint64_t kept_ms = retained_ms(queue, state);
     if (task_is_needed(&task) && kept_ms < needed_ms(&task)) kept_ms = needed_ms(&task);
-    *until_ms = (MUTANT(91) ? task.enqueued_ms : task.since_ms) + kept_ms;
+    *until_ms = task.since_ms + kept_ms;
     return true;
 }
 

@@ -1,6 +1,5 @@
 /* Claims that wait: their rows, and how their waits end without tasks. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
@@ -127,7 +126,6 @@ void queue_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enu
     struct queue_waiter waiter;
     load_waiter(apply, tag, &queue, &waiter);
     CHECK(waiter.answer_index == index);
-    if (MUTANT(89) && reason == END_CLIENT_GONE) return;
     enum outcome refusal = refusal_of(apply, &waiter);
     queue_waiter_dequeue(&queue, &waiter);
     if (reason == END_TIMEOUT && refusal)

@@ -22,7 +22,6 @@
  * timers. */
 #include "coord/primitive/schedule/schedule.h"
 
-#include "base/mutant.h"
 #include "coord/level.h"
 
 enum { BATCH_MAX = 64, FAR_MS = 3 * 3600 * 1000 };
@@ -66,7 +65,7 @@ void schedule_follow_clock(struct schedule *schedule)
 {
     struct schedule_row *row = &schedule->row;
     int64_t by_ms = (int64_t)(wall_time_ahead_ms(schedule->apply->rows) - row->ahead_ms);
-    if (!by_ms || MUTANT(190)) return;
+    if (!by_ms) return;
     schedule->changed = true;
     uint64_t next_ms = schedule_next(schedule, wall_time_ms(schedule->apply) - (uint64_t)by_ms);
     if (row->config->paused && !next_ms) {

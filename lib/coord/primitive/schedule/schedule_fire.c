@@ -1,6 +1,5 @@
 /* What happens when a nominal time has come, and when one was missed. */
 #include "base/check.h"
-#include "base/mutant.h"
 #include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
@@ -17,7 +16,7 @@ static struct slice origin_of(const struct schedule *schedule)
 static bool is_its_own(struct schedule *schedule, uint64_t id)
 {
     struct task_body body;
-    if (!rule_holds(schedule->apply, RULE_SCHEDULE_OWN_TASKS) || MUTANT(130)) return true;
+    if (!rule_holds(schedule->apply, RULE_SCHEDULE_OWN_TASKS)) return true;
     task_body(schedule->apply, id, &body);
     return slice_equal(body.origin, origin_of(schedule));
 }
@@ -276,7 +275,7 @@ void schedule_timer(struct apply *apply, uint64_t at_ms, struct slice tag)
         if (now_ms - at_ms > grace) nominal_ms = skip_missed(&schedule, nominal_ms, grace);
         if (nominal_ms && schedule_timer_ms(&schedule, nominal_ms) <= now_ms) {
             fire(&schedule, nominal_ms);
-            nominal_ms = schedule_after(&schedule, MUTANT(95) ? now_ms : nominal_ms);
+            nominal_ms = schedule_after(&schedule, nominal_ms);
         }
     }
     schedule_set_next(&schedule, nominal_ms, from_ms);
