@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo, available_timezones
 
 import pytest
 
-from tests.support.node import until
+from tests.support.node import read_response, until
 from test_document import Api, resolve
 from test_document import document  # noqa: F401 (a fixture)
 from test_statuses import problem
@@ -37,10 +37,18 @@ def is_time(schema):
 
 
 def give(client, method, path, where, name, value):
-    """With nothing else; what is required is missing, but this is read first."""
+    """Sends only that argument, which the node parses before it looks for missing ones.
+
+    A hold request succeeds if the previous holder's lease has expired. Its stream never ends, so it is closed unread."""
     if where == "query":
-        return client.request(method, f"{path}?{name}={quote(str(value))}")
-    return client.request(method, path, {name: value})
+        client.send(method, f"{path}?{name}={quote(str(value))}")
+    else:
+        client.send(method, path, {name: value})
+    response = client.connection.getresponse()
+    if response.status == 200 and path.endswith("/hold"):
+        client.close()
+        return response.status, response.headers, None
+    return read_response(response)
 
 
 def is_refused(answer, name):
@@ -52,6 +60,7 @@ def test_every_duration_takes_all_forms(own_node, document):  # noqa: F811
     found = list(places(api, is_duration))
     assert len({operation for operation, *_ in found}) > 15
     with node.client() as client:
+        assert give(client, "POST", "/v1/locks/free/hold", "query", "wait", "0m0s")[0] == 200
         for operation, method, path, where, name in found:
             for value in ("0m0s", "PT0S", "0 s", "0:00:00") if name == "wait" else ("0m1s", "PT1S", "1 s", "0:00:01"):
                 answer = give(client, method, path, where, name, value)[2]
