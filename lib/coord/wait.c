@@ -12,7 +12,7 @@
  * piece.
  *
  * A timer is work for an entry stamped with its time or later: row KEY_TIMER, or KEY_WALL_TIMER for a time of
- * day (daytime.h). When the time of the first has come, the leader proposes entries with the command `due`;
+ * day (wall_time.h). When the time of the first has come, the leader proposes entries with the command `due`;
  * each does at most TIMERS_MAX of them.
  *
  * Operation codes: 20 pulse, 21 wait.cancel, 22 state.digest, 23 due, 24 wait.take, 25 clock.set. */

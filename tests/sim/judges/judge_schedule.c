@@ -15,7 +15,7 @@ static struct model_schedule {
     uint64_t expected_ms; /* the one after it; 0: that is not known */
     uint64_t step_ms;
     bool counted_no_further; /* it may be a later one: so many were skipped that they were not counted */
-    uint64_t ahead_ms;       /* the clock by which these are (daytime.h) */
+    uint64_t ahead_ms;       /* the clock by which these are (wall_time.h) */
     bool even;               /* it fires every so often from its making: no clock that is set changes that */
 } * schedules;
 
