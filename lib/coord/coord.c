@@ -79,10 +79,8 @@ void coord_query(struct apply *apply, const struct operation *operation, const v
 
 void coord_force_new_cluster(struct apply *apply, uint64_t gap)
 {
-    enum { TASKS = 16 }; /* of one entry, on average */
-    struct key key = key_of(KEY_TASK_ID);
-    uint64_t last = rows_number(apply->rows, key_slice(&key)), next = apply->index * TASKS;
-    rows_set_number(apply->rows, key_slice(&key), next > last ? next : last + gap * TASKS);
+    for (size_t p = 0; primitives[p]; p++)
+        if (primitives[p]->new_cluster) primitives[p]->new_cluster(apply, gap);
     events_reset(apply, apply->index - gap);
     lease_reset_all(apply);
     journal_add(apply, &(struct journal_entry){

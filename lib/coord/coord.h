@@ -55,8 +55,7 @@ uint64_t coord_timer_ms(struct rows *rows);
 /* Prepares the rows of an old cluster for a new one, after a restore or a recovery. The new cluster starts
  * at apply->index, which is `gap` after the last entry that the rows reflect. Numbers that the old cluster
  * may have issued in the gap are thus never reused, and clients that saw them must read the current state
- * again. Task IDs are the only client-visible numbers that do not come from an index, so they are advanced
- * separately, past the IDs that so many entries could have used. */
+ * again. */
 void coord_force_new_cluster(struct apply *apply, uint64_t gap);
 
 /* Checks every invariant of every primitive, and aborts on the first violation. */

@@ -40,6 +40,10 @@ enum operation_flag {
      * whereas a query that waits for a change returns 304. */
     OPERATION_CONDITION = 64,
     OPERATION_STARTS_WORK = 128, /* It dispatches tasks, whose results will enlarge the state. */
+    /* As an on_expire action, it may share an entry with the expiries of other leases. Its cost must follow
+     * from its size, and its result must not depend on the rest of the entry. That excludes bulk operations,
+     * and grants, which an entry makes only once per object. */
+    OPERATION_BATCHABLE = 256,
 };
 
 /* The permission that a client needs (access.h) on the objects that the operation's `on` names. */
@@ -223,6 +227,9 @@ struct primitive {
     void (*timer)(struct apply *apply, uint64_t at_ms, struct slice tag);
     /* Called when the wall clock is set, and when level 3 separates it from entry time. May be NULL. */
     void (*clock_set)(struct apply *apply);
+    /* Called by coord_force_new_cluster, so that the primitive can advance counters that clients see and that
+     * do not come from an entry's index. May be NULL. */
+    void (*new_cluster)(struct apply *apply, uint64_t gap);
     /* The conditions of GET /v1/wait, terminated by one without a type. May be NULL. */
     const struct condition_kind *conditions;
     /* Aborts if the primitive's rows violate an invariant. */

@@ -88,8 +88,8 @@ SIMPLE_FUNCTIONS
 
 static const struct operation operations[] = {
     SIMPLE_COMMAND(260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record,
-                   .flags = OPERATION_GROWS, .args = &add_record, .apply = add, .plain = "value",
-                   .about = "Adds to a counter, unless it would leave the bounds."),
+                   .flags = OPERATION_GROWS | OPERATION_BATCHABLE, .args = &add_record, .apply = add,
+                   .plain = "value", .about = "Adds to a counter, unless it would leave the bounds."),
     SIMPLE_COMMAND(261, "counter.set", MAY_USE, "PUT", "/counters/{name}", "", counter_record,
                    .flags = OPERATION_GROWS, .args = &set_record, .apply = set, .plain = "value",
                    .about = "Sets a counter."),

@@ -111,17 +111,12 @@ void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, st
     lease_attach(apply, lease, lease_primitive.code, slice_of(NULL, 0));
 }
 
-/* Whether the operation can share an entry with other expiries. Its cost must follow from its size, and
- * its result must not depend on the rest of the entry. That excludes grants, which an entry makes only
- * once per object, bulk operations, and operations that name another lease, which may end in the same
- * entry. */
+/* Whether the action can share an entry with other expiries. An action that names a lease cannot, because
+ * that lease may end in the same entry. */
 static bool is_simple(const struct operation_item *item)
 {
-    static const char *const simple[] = {"kv.put", "queue.enqueue", "counter.add"};
-    if (record_number(item->operation->args, item->args, "lease")) return false;
-    for (size_t i = 0; i < sizeof simple / sizeof *simple; i++)
-        if (!strcmp(item->operation->name, simple[i])) return true;
-    return false;
+    return (item->operation->flags & OPERATION_BATCHABLE) &&
+           !record_number(item->operation->args, item->args, "lease");
 }
 
 bool lease_ends_key(struct map *keys, struct slice key)

@@ -274,6 +274,8 @@ void task_body(struct apply *apply, uint64_t id, struct task_body *body);
 /* Returns the result in the arena, or an empty slice if there is none. */
 struct slice task_result(struct apply *apply, uint64_t id);
 uint64_t task_new_id(struct apply *apply);
+/* In a new cluster, skips the IDs that the old one could have issued in the `gap` entries that were lost. */
+void task_skip_ids(struct apply *apply, uint64_t gap);
 void task_delete(struct apply *apply, uint64_t id);      /* Deletes the task's own rows. */
 struct slice task_tag(struct apply *apply, uint64_t id); /* Returns 8 bytes in the arena. */
 struct slice task_id_text(struct apply *apply, uint64_t id);

@@ -310,6 +310,14 @@ uint64_t task_new_id(struct apply *apply)
     return id;
 }
 
+void task_skip_ids(struct apply *apply, uint64_t gap)
+{
+    enum { TASKS_PER_ENTRY = 16 }; /* An upper bound on the average. */
+    struct key key = key_of(KEY_TASK_ID);
+    uint64_t last = rows_number(apply->rows, key_slice(&key)), next = apply->index * TASKS_PER_ENTRY;
+    rows_set_number(apply->rows, key_slice(&key), next > last ? next : last + gap * TASKS_PER_ENTRY);
+}
+
 bool task_get(struct apply *apply, uint64_t id, struct task *task)
 {
     struct key key = numbered(KEY_TASK, id);
