@@ -130,6 +130,10 @@ bool call_prepare(struct exchange *exchange, struct call *call, const struct req
         problem->outcome = OUTCOME_SHUTTING_DOWN;
         return false;
     }
+    if (!call->page && !call->operation->may && !call->operation->path) { /* Only nodes propose it. */
+        problem->outcome = OUTCOME_ROUTE_NOT_FOUND;
+        return false;
+    }
     /* The access check for a page is exempt from the limits, so that an overloaded node can be monitored. */
     if (!call->page && !prepare_operation(exchange, call, info, problem)) return false;
     exchange->operation = call->operation;

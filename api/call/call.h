@@ -8,8 +8,9 @@
  * 1. exchange_open, and call_new for the call.
  * 2. call_identify determines the caller.
  * 3. exchange_admit applies the client's quotas. Skip it if call_is_vital.
- * 4. The protocol sets call->operation, call->args and the options of the call.
- * 5. call_prepare applies the node's limits.
+ * 4. The protocol sets call->operation (operation_by_name), call->args and the options of the call. It calls
+ *    argument_done last, which applies the defaults and checks the required arguments.
+ * 5. call_prepare rejects internal operations and applies the node's limits.
  * 6. call_submit passes the call, and its ownership, to the node.
  * 7. Exactly one of the callbacks send_response, send_error and stream_begin runs, unless step 8 comes first.
  * 8. exchange_close, when the response has been written or the client has gone.
@@ -145,7 +146,8 @@ bool call_prepare(struct exchange *exchange, struct call *call, const struct req
                   struct problem *problem);
 
 /* Queues the call for the node and starts its deadline. A stream needs call->form. The request's outcome and
- * duration are counted in that row of the metrics. */
+ * duration are counted in that row of the metrics, which is the number of the operation's HTTP route or
+ * metrics_row_of_none. */
 void call_submit(struct exchange *exchange, struct call *call, size_t metrics_row);
 
 /* Moves the deadline of a submitted call to `at_ms` (CLOCK_BOOTTIME) if that is earlier. */

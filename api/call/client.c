@@ -18,6 +18,7 @@ void client_connection_open(struct client_connection *connection, struct dispatc
 {
     *connection =
         (struct client_connection){.dispatcher = dispatcher, .protocol = protocol, .address = address};
+    dispatcher->connection_count++;
 }
 
 static void release_owner(struct client_connection *connection)
@@ -30,6 +31,7 @@ void client_connection_close(struct client_connection *connection)
 {
     while (!LIST_EMPTY(&connection->exchanges)) exchange_close(LIST_FIRST(&connection->exchanges));
     release_owner(connection);
+    connection->dispatcher->connection_count--;
 }
 
 bool client_connection_count_error(struct client_connection *connection, bool unauthenticated)

@@ -47,7 +47,8 @@ struct dispatcher {
     struct api_loop inbox;
     struct dispatcher_shared *shared;
     struct metrics *metrics;
-    bool draining; /* The node is shutting down, and new calls are rejected. */
+    bool draining;           /* The node is shutting down, and new calls are rejected. */
+    size_t connection_count; /* of all protocols on this thread */
 
     uint64_t now_ns;   /* 0 until the clock is read in this pass */
     bool view_checked; /* The view was refreshed in this pass. */
@@ -93,7 +94,8 @@ bool dispatcher_begin_pass(struct dispatcher *dispatcher);
  *
  * Before the leader expires a lease, it asks every API thread for a barrier, so that a renewal that is
  * already in a socket buffer arrives first. `passes_to_read_all` is the number of passes in which the event
- * loop is sure to read every request that has reached the machine by now. */
+ * loop is sure to read every request that has reached the machine by now, on all `connection_count`
+ * connections. */
 void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_all);
 
 /* While this is true, a protocol must accept its whole listen backlog in each pass. */

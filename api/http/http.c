@@ -95,7 +95,7 @@ static void set_alarm(struct loop *loop)
  * that is accepted in one pass is read in the next. */
 static size_t passes_to_read_all(const struct loop *loop)
 {
-    return 2 + loop->connection_count / EVENTS_PER_PASS;
+    return 2 + loop->dispatcher.connection_count / EVENTS_PER_PASS;
 }
 
 static void pass(struct loop *loop, int32_t wait_ms)

@@ -8,10 +8,10 @@
 #include "tests/unit/cmocka_all.h"
 
 static const struct operation *const take = &thing_operations[0], *const get = &thing_operations[1];
-static const struct operation watch = {.kind = OPERATION_STREAM, .args = &thing_record};
+static const struct operation watch = {.kind = OPERATION_STREAM, .may = MAY_READ, .args = &thing_record};
 static const struct operation hold = {
-    .kind = OPERATION_STREAM, .flags = OPERATION_WAITS, .args = &thing_record};
-static const struct operation renew = {.kind = OPERATION_RENEWAL, .args = &thing_record};
+    .kind = OPERATION_STREAM, .may = MAY_USE, .flags = OPERATION_WAITS, .args = &thing_record};
+static const struct operation renew = {.kind = OPERATION_RENEWAL, .may = MAY_USE, .args = &thing_record};
 
 enum { FREE_BYTES = 1024 * 1024 };
 
@@ -420,6 +420,25 @@ static void shutdown_ends_everything_and_rejects_new_calls(void **state)
     node_send(stream, (struct slice){0}, true);
 }
 
+static void an_internal_operation_never_reaches_the_node(void **state)
+{
+    (void)state;
+    start(0, operation_by_name(SLICE("lease.expire")), 0);
+    assert_int_equal(world.rpcs[0].outcome, OUTCOME_ROUTE_NOT_FOUND);
+    assert_int_equal(pass(), 0);
+}
+
+static void the_dispatcher_counts_the_connections_of_every_protocol(void **state)
+{
+    (void)state;
+    const struct protocol other = protocol;
+    struct client_connection connection;
+    client_connection_open(&connection, &world.dispatcher, &other, 8);
+    assert_int_equal(world.dispatcher.connection_count, 2);
+    client_connection_close(&connection);
+    assert_int_equal(world.dispatcher.connection_count, 1);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -433,6 +452,8 @@ int main(void)
         CASE(a_barrier_is_answered_after_the_requests_that_had_arrived),
         CASE(the_waiting_quota_counts_calls_until_they_end),
         CASE(the_connection_quota_spares_renewals),
+        CASE(an_internal_operation_never_reaches_the_node),
+        CASE(the_dispatcher_counts_the_connections_of_every_protocol),
         CASE(only_two_backups_run_at_a_time),
         CASE(each_stream_has_one_write_in_flight_and_returns_credit),
         CASE(hold_streams_end_as_lost_if_the_node_hangs),
