@@ -366,7 +366,7 @@ static bool admits_parts(struct apply *apply, const struct operation *operation,
 /* A read-only identity has nothing to attach to a lease, so it does not create one. */
 static bool admits_own(struct apply *apply, const struct operation *operation)
 {
-    bool stores = operation == operation_lease_create && rule_holds(apply, RULE_RIGHTS_NARROWED);
+    bool stores = operation == operation_lease_create && rule_holds(apply, RULE_LEASE_NEEDS_WRITE_RIGHT);
     bool may = stores ? identity_may_write(apply->identity) : apply->identity->rules.count > 0;
     if (!may) refuse(apply, MAY_USE, SLICE("/leases/"), false);
     return may;
@@ -408,7 +408,7 @@ static bool admits_without_objects(struct apply *apply, const struct operation *
 {
     if (operation->may != MAY_PARTS || apply->identity->rules.count) return true;
     bool command = operation->kind == OPERATION_COMMAND;
-    if (command && !rule_holds(apply, RULE_RIGHTS_NARROWED)) return true;
+    if (command && !rule_holds(apply, RULE_TXN_NEEDS_RULE)) return true;
     refuse(apply, command ? MAY_USE : MAY_READ, SLICE("/"), false);
     return false;
 }
@@ -475,7 +475,7 @@ bool access_shows(const struct apply *apply, struct slice name)
 bool access_skips_hidden(const struct apply *apply)
 {
     return apply->restricted && apply->listed.size &&
-           (!apply->in_txn || rule_holds(apply, RULE_RIGHTS_NARROWED));
+           (!apply->in_txn || rule_holds(apply, RULE_TXN_LISTS_FILTERED));
 }
 
 /* Each rule covers at most two ranges of names: one begins at its stem, and one at the stem and a slash. */

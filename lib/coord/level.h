@@ -112,7 +112,11 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(JWT_NAMES_RESERVED, 5, "the name of a new access token cannot start with jwt:")                        \
     X(RIGHTS_RECHECKED, 5, "waits, offers, on_expire, schedules, dead letters, members recheck rights")      \
     X(ON_EXPIRE_SHOWN, 5, "a lease that a transaction reads lists its on_expire commands")                   \
-    X(RIGHTS_NARROWED, 5, "transactions, leases, prev, guards and lists keep strictly to the policy")        \
+    X(LEASE_NEEDS_WRITE_RIGHT, 5, "an identity that may only read cannot create a lease")                    \
+    X(TXN_NEEDS_RULE, 5, "an identity without any rule cannot run even an empty transaction")                \
+    X(TXN_LISTS_FILTERED, 5, "a list in a transaction skips what the caller may not read")                   \
+    X(PREV_NEEDS_READ, 5, "a write returns the previous value only to a caller that may read it")            \
+    X(GUARD_NEEDS_PREFIX, 5, "changing a guard needs the right on its whole prefix")                         \
     X(OWN_LEASE_READABLE, 5, "an identity that may renew a lease may also read it")                          \
     X(POLICY_PATHS, 5, "a policy path may have * only at its end, and may be /metrics")                      \
     X(ON_EXPIRE_HAS_COMMAND, 5, "on_expire of a restricted caller must contain a command")                   \

@@ -71,7 +71,7 @@ static bool sensible(struct apply *apply, const struct put_args *args)
 /* Returning the previous value is a read. */
 static bool may_return_prev(struct apply *apply, struct slice key)
 {
-    if (!apply->restricted || !rule_holds(apply, RULE_RIGHTS_NARROWED)) return true;
+    if (!apply->restricted || !rule_holds(apply, RULE_PREV_NEEDS_READ)) return true;
     return access_allows(apply, MAY_READ, access_path(apply->arena, "/kv/", key));
 }
 

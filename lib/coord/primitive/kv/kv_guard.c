@@ -157,7 +157,7 @@ static void answer(struct apply *apply, enum outcome outcome, struct slice prefi
 /* The guard "app" also applies to the key "apple", so the right must cover the whole prefix. */
 static bool may_change(struct apply *apply, struct slice prefix)
 {
-    if (!apply->restricted || !rule_holds(apply, RULE_RIGHTS_NARROWED)) return true;
+    if (!apply->restricted || !rule_holds(apply, RULE_GUARD_NEEDS_PREFIX)) return true;
     return access_allows_prefix(apply, MAY_MANAGE, access_path(apply->arena, "/guards/", prefix));
 }
 
