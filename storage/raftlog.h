@@ -120,7 +120,7 @@ uint64_t raftlog_trim(struct raftlog *log, uint64_t index);
  * less than one segment of space. At most once per second of now_ms, it checks the disk and tries to
  * create both. */
 bool raftlog_full(struct raftlog *log, uint64_t now_ms);
-/* Reports how many bytes the state can write without growing its file. They count as free space for the
+/* Informs the log of how many unused bytes the state's file contains. They count as free space for the
  * state and can substitute for the ballast. */
 void raftlog_state_free(struct raftlog *log, uint64_t bytes);
 /* Returns the free disk space in bytes as of the last check. */

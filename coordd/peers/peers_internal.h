@@ -51,7 +51,8 @@ struct target {
     size_t secret; /* which secret to try; it advances when the other side rejects one */
     uint64_t dial_at_ms, backoff_ms, changed_ms;
     char error[128];
-    bool twin, foreign; /* see struct peer_link_state */
+    bool twin;    /* The peer is connected to another process that has this node's ID. */
+    bool foreign; /* The peer belongs to another cluster. */
     /* The process ID in the node's latest greeting, over any link. This field and `reached` are zero if
      * the node was never connected or has exited since. */
     uint64_t process;

@@ -103,7 +103,7 @@ void expiry_tick(struct node *node)
         expiry->number++;
         expiry->awaited = mailbox_barrier_count(node->settings.mailbox);
         if (expiry->awaited) mailbox_ask_barrier(node->settings.mailbox, expiry->number);
-        return; /* Frames that the peers have sent by now are read in the next turn at the latest. */
+        return; /* Wait for the next turn, which reads the frames that have already arrived from peers. */
     }
     if (expiry->stage == EXPIRY_DRAINING && expiry->awaited == 0) {
         expiry->stage = EXPIRY_CONFIRMING;

@@ -5,7 +5,7 @@
  * 1. Every leader keeps the session at least until `until_ms`. The TTL counts from the first request for
  *    the session, and later from the first sending of a renewal that was confirmed.
  * 2. Streams that hold a grant are notified of the session's end before that time, by the node or else by
- *    the API threads (api/http/http_stream.c). They are also notified before the node requests another
+ *    the API threads (api/call/stream_queue.c). They are also notified before the node requests another
  *    session, because opening one ends the previous one. A frozen or dead process cannot notify its
  *    clients, so keepalive events carry the deadline in advance (coordd/watch/watch_hold.c), and a session
  *    that still holds a grant lives until it expires even after its successor was opened (open_session in

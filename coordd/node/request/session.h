@@ -37,7 +37,7 @@ void session_end(struct node *node);
 void session_publish(struct node *node);
 /* Whether the node has been requesting a session for longer than a request may wait. */
 bool session_is_late(const struct node *node);
-/* Whether the nonce requests the successor of this session. */
+/* Whether a node created `nonce` to request the session that replaces `session`. */
 bool session_follows(uint64_t nonce, uint64_t session);
 
 #endif

@@ -156,7 +156,7 @@ struct slice lock_owner(struct apply *apply, struct slice given, uint64_t lease)
 /* Checks that the request's mode suits the lock's current use. Otherwise responds with an error and
  * returns false. */
 bool lock_mode_agrees(struct lock *lock, const struct lock_request *request);
-/* Returns the `until_ms` of a request that arrives in the current entry. */
+/* Returns the entry time at which a wait that begins now expires, or 0 if there is no wait or at level 1. */
 uint64_t lock_wait_until(const struct apply *apply, uint64_t wait_ms);
 uint64_t lock_position(struct lock *lock, const struct lock_request *waiter);
 

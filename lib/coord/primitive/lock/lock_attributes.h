@@ -22,11 +22,9 @@
  * and stores it in both rows. Every table ends with this list, so number its lines from 40 upward. For
  * example:
  *
- *     X(40, TEXT, struct slice, purpose, "purpose", .level = 6, .max = 255, .about = "Why it is held.")
+ *     X(40, TEXT, struct slice, purpose, "purpose", .level = 5, .max = 255, .about = "Why it is held.")
  *
- * To show the attribute in responses, add it to the tables in lock_view.c. An upgrade takes the attributes of
- * the new request (lock_replace), and a transfer to a lease that does not wait keeps only the delay
- * (lock_operator.c). */
+ * README.md has the remaining steps. */
 #define LOCK_ADDED_ATTRIBUTES(X)
 
 #define LOCK_ATTRIBUTES(X) LOCK_ORIGINAL_ATTRIBUTES(X) LOCK_ADDED_ATTRIBUTES(X)

@@ -532,7 +532,7 @@ enum queue_work {
     WORK_RATE = 'r',       /* Timer (queue): the queue's rate allows another task. */
     WORK_LANE = 'l',       /* Timer or deferred work (queue 0 kind name). */
     WORK_LANES = 'L',      /* Deferred (queue 0 [kind name]): checks all lanes after this one. */
-    WORK_HAND_OUT = 'h',   /* Deferred (queue): dispatches tasks. */
+    WORK_HAND_OUT = 'h',   /* Deferred work that dispatches the tasks of a queue (queue). */
     WORK_RENEW = 'n',      /* Deferred: see queue_renew.c. */
     WORK_DEPENDANTS = 'd', /* Deferred (parent, 1 byte of state, last child processed). */
     WORK_PARENTS = 'p'     /* Deferred (child, position of the next parent). */
