@@ -113,6 +113,7 @@ def test_what_is_to_be_watched_is_there(tmp_path):
     with Node(tmp_path) as node:
         metrics = node.request("GET", "/metrics")[2]
     sources = "".join(path.read_text() for path in (Path(TOP) / "coordd").rglob("*.c"))
+    sources = re.sub(r'"\s*\n\s*"', "", sources)  # The formatter splits long messages into several literals.
     for name in set(re.findall(r"coordd_\w+", table)):
         if "certificate_expiry" in name:
             continue  # only where there are certificates: process/test_tls.py
