@@ -109,7 +109,7 @@ nodes_with_sanitizers() {
 }
 
 # The campaign runs these slow tests under ASan.
-slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
+slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
 
 compute() {
     run compute build -L full -L compute -E '^cluster\.released\.' -FA released

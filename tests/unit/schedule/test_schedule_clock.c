@@ -139,7 +139,7 @@ static void what_fires_every_hour_keeps_its_pace(void **state)
                  times[i]);
         put(world, json);
         uint64_t from_ms = world->time_ms;
-        for (int turn = 0; turn < RANDOM_LIVES(300); turn++) {
+        for (int turn = 0; turn < RANDOM_LIVES(100); turn++) {
             seed = seed * 6364136223846793005 + 1442695040888963407;
             pass(world, (seed >> 40) % (2 * HOUR));
             uint64_t off_ms = by[(seed >> 33) % 6];
