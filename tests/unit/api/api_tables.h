@@ -263,6 +263,7 @@ static const struct operation thing_operations[] = {
      .array = "thing.give_many"},
     {.code = 12,
      .name = "thing.give_many",
+     .may = MAY_USE,
      .kind = OPERATION_COMMAND,
      .flags = OPERATION_TXN,
      .args = &give_many_record,
