@@ -134,7 +134,13 @@ struct operation {
     /* For a raw query: the content type of the value, which is then returned whatever the client accepts.
      * NULL means arbitrary bytes, returned as application/octet-stream or as JSON. */
     const char *type;
-    const char *about;
+    /* The remaining fields are for the reference and the OpenAPI document. `about` is a one-sentence summary.
+     * `description` adds what a caller must know beyond the summary and the arguments, and may be NULL. */
+    const char *about, *description;
+    /* The codes (outcome.h) with which this operation's own logic can respond, successes first, separated by
+     * spaces: "ok lock_held deadlock". It omits those that the layers around any operation produce, such as
+     * errors of parsing, permissions, fences, idempotency keys, long polls, capacity and the cluster. */
+    const char *outcomes;
 };
 
 enum end_reason {
