@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.api.guide_examples import EXAMPLE, run_page
 from tests.support.cluster import free_ports
 from tests.support.node import binary
 
@@ -125,7 +126,20 @@ PAGES = {
 TIMING = {"breakers", "groups"}
 
 
-@pytest.mark.parametrize("page", [pytest.param(page, marks=[pytest.mark.timing] if page in TIMING else []) for page in PAGES])
+FENCED = {page.stem: page.read_text() for page in sorted(GUIDE.glob("*.md"))}
+FENCED = {page: text for page, text in FENCED.items() if any(match["form"] for match in EXAMPLE.finditer(text))}
+
+
+@pytest.mark.parametrize("page", [
+    pytest.param(page, marks=[pytest.mark.timing] if "<!-- timing -->" in text else []) for page, text in FENCED.items()])
+def test_the_examples_print_what_the_page_shows(tmp_path, page):
+    wrong = [str(example) for example in run_page(FENCED[page], tmp_path) if not example.is_right()]
+    assert not wrong, "".join(wrong)
+
+
+@pytest.mark.parametrize("page", [
+    pytest.param(page, marks=[pytest.mark.timing] if page in TIMING else []) for page in PAGES
+    if page not in FENCED and (GUIDE / f"{page}.md").exists()])
 def test_every_line_runs(own_node, tmp_path, page):
     least, printed, left = PAGES[page]
     text = re.sub(r"(?ms)^```\w*$.*?^```$", "", (GUIDE / f"{page}.md").read_text())
