@@ -220,6 +220,7 @@ struct primitive {
     /* The prefix that selects this primitive in Coord-Fence, such as "election/". Exactly one primitive with
      * `token_is_current` has no prefix, and receives the whole name if no other one accepts the token. */
     const char *fence_prefix;
+    const char *fence_parent; /* The path of those objects without the name, such as "/elections/". */
     /* The kinds of events that the primitive emits (event.h). Their codes are permanent. */
     const struct event_kind *events;
     size_t event_count;

@@ -30,6 +30,7 @@ recent_responses = collections.deque(maxlen=12)
 def free_ports(count):
     """Below the range from which the kernel gives ports to diallers, from a block that this process keeps for itself."""
     global _guard
+    assert 0 < count < BLOCK, "the search for ports would never end"
     while True:
         if _guard is None:
             base = 10000 + BLOCK * random.randrange(600)

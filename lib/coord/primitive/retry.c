@@ -268,9 +268,30 @@ static struct slice earlier_name(struct apply *apply, struct slice key, const st
     return retry_scope_name(apply->arena, &scope, key);
 }
 
-/* Returns whether the token is current. If a primitive with a fence prefix accepts it, *unprefixed becomes
- * the name without that prefix; otherwise it becomes empty. */
-static bool find_fence(struct apply *apply, struct slice name, uint64_t token, struct slice *unprefixed)
+struct fence_lookup {
+    const struct identity *identity; /* Objects on which it has no right are skipped. May be NULL. */
+    bool inspected;                  /* At least one object was not skipped. */
+    struct slice skipped;            /* The path of the first object that was skipped. */
+    struct slice unprefixed; /* If a primitive with a fence prefix accepts the token, the name without it. */
+};
+
+static bool accepts_token(struct apply *apply, const struct primitive *primitive, struct slice name,
+                          uint64_t token, struct fence_lookup *lookup)
+{
+    if (lookup->identity) {
+        struct slice path = access_path(apply->arena, primitive->fence_parent, name);
+        if (!identity_may(lookup->identity, MAY_READ, path, false) &&
+            !identity_may(lookup->identity, MAY_USE, path, false) &&
+            !identity_may(lookup->identity, MAY_MANAGE, path, false)) {
+            if (!lookup->skipped.size) lookup->skipped = path;
+            return false;
+        }
+    }
+    lookup->inspected = true;
+    return primitive->token_is_current(apply, name, token);
+}
+
+static bool find_fence(struct apply *apply, struct slice name, uint64_t token, struct fence_lookup *lookup)
 {
     const struct primitive *fallback = NULL;
     for (const struct primitive *const *each = primitives; *each; each++) {
@@ -282,30 +303,31 @@ static bool find_fence(struct apply *apply, struct slice name, uint64_t token, s
         }
         struct slice prefix = slice_text(primitive->fence_prefix);
         if (!slice_starts_with(name, prefix) || !rule_holds(apply, RULE_FENCED_BY_TERMS)) continue;
-        *unprefixed = slice_skip(name, prefix.size);
-        if (primitive->token_is_current(apply, *unprefixed, token)) return true;
+        lookup->unprefixed = slice_skip(name, prefix.size);
+        if (accepts_token(apply, primitive, lookup->unprefixed, token, lookup)) return true;
     }
-    *unprefixed = (struct slice){0};
+    lookup->unprefixed = (struct slice){0};
     CHECK(fallback);
-    return fallback->token_is_current(apply, name, token);
+    return accepts_token(apply, fallback, name, token, lookup);
 }
 
 bool fence_is_current(struct apply *apply, struct slice name, uint64_t token)
 {
-    struct slice unprefixed;
-    return find_fence(apply, name, token, &unprefixed);
+    return find_fence(apply, name, token, &(struct fence_lookup){0});
 }
 
 static bool fence_holds(struct apply *apply, const struct guarded_args *args)
 {
-    struct slice unprefixed;
     if (!args->fence_lock.size) return true;
-    if (find_fence(apply, args->fence_lock, args->fence_token, &unprefixed)) {
+    struct fence_lookup lookup = {0};
+    if (apply->restricted && rule_holds(apply, RULE_FENCE_NEEDS_RIGHT)) lookup.identity = apply->identity;
+    if (find_fence(apply, args->fence_lock, args->fence_token, &lookup)) {
         apply->fence.lock = args->fence_lock;
-        apply->fence.election = unprefixed;
+        apply->fence.election = lookup.unprefixed;
         apply->fence.token = args->fence_token;
         return true;
     }
+    if (!lookup.inspected && !access_allows(apply, MAY_READ, lookup.skipped)) return false;
     apply_answer_detail(apply, OUTCOME_FENCED, NULL, NULL,
                         arena_printf(apply->arena,
                                      "token %llu is not current on the lock %.*s; nothing was changed",

@@ -521,6 +521,7 @@ const struct primitive election_primitive = {
     .is_grant = is_grant,
     .token_is_current = election_is_current,
     .fence_prefix = "election/",
+    .fence_parent = "/elections/",
     .events = election_events,
     .event_count = ELECTION_EVENTS,
     .deferred = election_deferred,

@@ -302,6 +302,7 @@ const struct primitive lock_primitive = {
     .yield = lock_asked,
     .is_grant = is_grant,
     .token_is_current = lock_is_current,
+    .fence_parent = "/locks/",
     .events = lock_events,
     .event_count = LOCK_EVENTS,
     .conditions = conditions,
