@@ -55,12 +55,24 @@ static void create_secret(struct call *call)
     memcpy((char *)call->args + field->offset, &digest, sizeof digest);
 }
 
-/* A replayed response belongs to an earlier request, which had a different secret. */
+/* A replayed response belongs to an earlier request, which had a different secret. Clients rely on a replayed
+ * creation being a success, so it only gets a warning. */
 static void reveal_secret(struct call *call)
 {
     const struct field *field = secret_field(call->operation->result);
-    if (field && problem_facts(call->outcome)->status < 300 && !call->replayed)
+    struct slice advice = SLICE("an earlier request with this Idempotency-Key succeeded, but coordd does not "
+                                "store its secret; rotate the token with a new key to get one");
+    if (!field || problem_facts(call->outcome)->status >= 300) return;
+    if (!call->replayed) {
         memcpy((char *)call->result + field->offset, &call->secret, sizeof call->secret);
+    } else if (call->outcome == OUTCOME_CREATED) {
+        call->warning = advice;
+    } else {
+        call->outcome = OUTCOME_SECRET_NOT_REPLAYED;
+        call->detail = advice;
+        call->shape = NULL;
+        call->result = NULL;
+    }
 }
 
 /* --- to the node --- */

@@ -126,6 +126,7 @@
     X(QUORUM_AT_RISK, 132, 409, "quorum_at_risk", false, "too few voters that answer would be left")         \
     X(TRANSFER_FAILED, 133, 503, "transfer_failed", true, "leadership was not taken over in time")           \
     X(CHANGE_REFUSED, 134, 422, "change_refused", false, "the cluster cannot be changed like that")          \
+    X(SECRET_NOT_REPLAYED, 138, 409, "secret_not_replayed", false, "the secret cannot be shown again")       \
     X(ISSUER_CHANGED, 149, 503, "issuer_changed", true, "an issuer has just changed; nothing was done")      \
     X(TOO_MANY_REQUESTS, 135, 429, "too_many_requests", true, "this client asks for too much")
 

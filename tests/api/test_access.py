@@ -54,6 +54,15 @@ def test_a_retry_makes_no_second_token(guarded):
     headers = bearer(ADMIN) | {"Idempotency-Key": "once"}
     first, again = (guarded.request("POST", "/v1/auth/tokens?name=a", headers=headers) for _ in range(2))
     assert first[2]["token"] and again[2]["token"] is None and again[1]["Idempotency-Replayed"] == "true"
+    assert "rotate the token" in again[2]["warning"]
+
+
+def test_a_retried_rotation_fails_because_it_cannot_return_the_secret(guarded):
+    make_token(guarded, "app", ("/kv/", "read"))
+    headers = bearer(ADMIN) | {"Idempotency-Key": "once"}
+    first, again = (guarded.request("POST", "/v1/auth/tokens/app/rotate", headers=headers) for _ in range(2))
+    assert (first[0], again[0], again[2]["code"]) == (200, 409, "secret_not_replayed")
+    assert ask(guarded, first[2]["token"], "GET", "/v1/auth/me")[2]["identity"] == "app"
 
 
 def test_a_fence_needs_a_right_on_its_lock_or_election(guarded):
