@@ -49,7 +49,7 @@ build() {
     local targets=(all) options=(-DCOORDD_TESTS=ON -DCOORDD_WERROR=ON) optimization=-O1
     case $1 in
     build-asan) options+=("-DCOORDD_SANITIZE=address,undefined") ;;
-    build-tsan) options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim) ;;
+    build-tsan) options+=(-DCOORDD_SANITIZE=thread) targets=(coordd fake_node disk_shim) optimization=-O0 ;; # Its tests mostly wait.
     build-fuzz)
         options+=(-DCMAKE_C_COMPILER=clang -DCOORDD_FUZZ=ON "-DCOORDD_SANITIZE=address,undefined")
         targets=(fuzz)
@@ -109,7 +109,7 @@ nodes_with_sanitizers() {
 }
 
 # The campaign runs these slow tests under ASan.
-slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
+slow_with_asan='^(crash|sim\.(next_seeds|same_seed_same_life)|unit\.test_(budget|lock_random|election_random|queue_view|lock_many|lock_told|group|group_guard_all|group_leader|queue_losses|schedule_clock))$'
 
 compute() {
     run compute build -L full -L compute -E '^cluster\.released\.' -FA released

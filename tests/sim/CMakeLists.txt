@@ -24,6 +24,6 @@ target_link_libraries(sim PRIVATE lib)
 # which takes about 500 seeds. A run of 1,000 seeds or more must also have seen every mark.
 add_tier_test(sim.first_seeds quick compute CORES 2 $<TARGET_FILE:sim> 1 8 1 2)
 add_tier_test(sim.next_seeds quick compute CORES 2 $<TARGET_FILE:sim> 9 22 1 2)
-add_tier_test(sim.seeds full compute CORES 2 $<TARGET_FILE:sim> 31 120 1 2)
-add_tier_test(sim.more_seeds campaign compute CORES 2 $<TARGET_FILE:sim> -c 151 5000 1 2)
+add_tier_test(sim.seeds full compute CORES 2 $<TARGET_FILE:sim> 31 50 1 2)
+add_tier_test(sim.more_seeds campaign compute CORES 2 $<TARGET_FILE:sim> -c 81 5000 1 2)
 add_tier_test(sim.same_seed_same_life quick compute ${CMAKE_COMMAND} -DSIM=$<TARGET_FILE:sim> -P ${CMAKE_CURRENT_SOURCE_DIR}/same.cmake)
