@@ -50,6 +50,7 @@ GOOD = {
 BODY = "    x();\n"
 BROKEN = [
     (rules.known_places, "attic/x.c", "int x;\n", "attic/x.c"),
+    (rules.known_places, "api/clients/x.c", "int x;\n", "api/clients/x.c"),
     (rules.known_places, "notes.txt", "x\n", "notes.txt"),
     (rules.known_places, "lib/base/x.o", "x\n", "lib/base/x.o"),
     (rules.permitted_includes, "lib/base/y.c", "#include <time.h>\n", "lib/base/y.c:1"),
