@@ -1,0 +1,90 @@
+"""Endpoints and credentials, from arguments or from the variables of the command line."""
+
+import os
+import ssl
+from collections.abc import Sequence
+from urllib.parse import urlsplit
+
+from ._time import Duration, seconds
+
+FilePath = str | os.PathLike[str]
+
+
+class Endpoint:
+    def __init__(self, url: str) -> None:
+        self.url = url
+        self.socket_path = url.removeprefix("unix:") if url.startswith("unix:") else ""
+        parts = urlsplit("http://localhost" if self.socket_path else url if "://" in url else "http://" + url)
+        if parts.username is not None:
+            raise ValueError("an endpoint must not contain credentials; use token or token_file")
+        if parts.scheme not in ("http", "https") or not parts.hostname or parts.query or parts.fragment:
+            raise ValueError(f"invalid endpoint {url!r}; use http://HOST:PORT, https://HOST:PORT or unix:/PATH")
+        self.tls = parts.scheme == "https"
+        self.host, self.port = parts.hostname, parts.port or (443 if self.tls else 80)
+        self.authority, self.prefix = parts.netloc, parts.path.rstrip("/")
+        self.last_response = 0.0  # When this node last responded to any request.
+
+
+def _setting(argument: FilePath | None, variable: str) -> str | None:
+    return os.fspath(argument) if argument is not None else os.environ.get(variable) or None
+
+
+def _clean_token(text: str, source: str) -> str:
+    token = text.lstrip("\ufeff").strip()
+    if not (token.isascii() and token.isprintable()):
+        raise ValueError(f"{source} must be a single line of printable ASCII characters")
+    return token
+
+
+class Config:
+    def __init__(self, urls: str | Sequence[str] | None, token: str | None, token_file: FilePath | None, ca: FilePath | None,
+                 cert: FilePath | None, key: FilePath | None, timeout: Duration) -> None:
+        if urls is None:
+            urls = os.environ.get("COORDD_ENDPOINTS") or "http://127.0.0.1:7400"
+        self.endpoints = [Endpoint(url.strip()) for url in (urls.split(",") if isinstance(urls, str) else urls) if url.strip()]
+        if not self.endpoints:
+            raise ValueError("the list of endpoints is empty")
+        self.timeout = seconds(timeout)
+        if not self.timeout:
+            raise ValueError("timeout must be greater than 0")
+        self._token_file = None if token is not None and token_file is None else _setting(token_file, "COORDD_TOKEN_FILE")
+        if token is None:
+            token = os.environ.get("COORDD_ACCESS_TOKEN") or os.environ.get("COORDD_TOKEN") or ""
+        self._token = self._read_token(self._token_file) if self._token_file else _clean_token(token, "the access token")
+        self._tls_files = _setting(ca, "COORDD_CA"), _setting(cert, "COORDD_CERT"), _setting(key, "COORDD_KEY")
+        self._tls: tuple[list[int], ssl.SSLContext] | None = None
+        if self._tls_files[2] and not self._tls_files[1]:
+            raise ValueError("key needs cert, the client certificate that belongs to it")
+        if any(endpoint.tls for endpoint in self.endpoints):
+            self.tls_context()
+
+    @staticmethod
+    def _read_token(path: str) -> str:
+        with open(path, "rb") as file:
+            token = _clean_token(file.read().decode(errors="replace"), f"the token file {path}")
+        if not token:
+            raise ValueError(f"the token file {path} is empty")
+        return token
+
+    def token(self) -> str:
+        if self._token_file:
+            try:
+                self._token = self._read_token(self._token_file)
+            except (OSError, ValueError):
+                pass  # The file is being replaced, so the previous token is the best that there is.
+        return self._token
+
+    def tls_context(self) -> ssl.SSLContext:
+        """Reloads the files when they have changed. If the new files are unusable, the previous ones stay in effect."""
+        ca, cert, key = self._tls_files
+        try:
+            versions = [os.stat(path).st_mtime_ns for path in self._tls_files if path]
+            if self._tls is None or self._tls[0] != versions:
+                context = ssl.create_default_context(cafile=ca)
+                if cert:
+                    context.load_cert_chain(cert, key, password="")
+                self._tls = versions, context
+        except OSError as error:
+            if self._tls is None:
+                raise ValueError(f"cannot load the TLS files {', '.join(filter(None, self._tls_files))}: {error}") from error
+        return self._tls[1]

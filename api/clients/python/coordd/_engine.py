@@ -1,0 +1,156 @@
+"""Background work on an event loop: renewals, stop signals, cleanup and memberships.
+
+The asyncio client runs it on the caller's loop. The blocking client runs it on a loop in one background thread.
+"""
+
+import asyncio
+import math
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
+from typing import Any
+
+from . import _flows as flows
+from ._flows import log
+from ._grants import BaseMember, Tenure
+from ._retry import KEY_RETENTION, Flow, Nodes
+from ._streams import Streams
+from ._time import now
+from ._wire import Json
+from .errors import Error, Refused
+
+CONCURRENT_RENEWALS = CONCURRENT_CLEANUPS = 16
+TICK_LIMIT = 1.0  # The loop's clock stops during a suspend. Regular ticks also spare most new grants a wakeup of the loop.
+CLOSE_LIMIT = 5.0
+
+
+class Engine:
+    """`keep`, `drop` and `later` may be called from any thread, and everything else only on the loop."""
+
+    def __init__(self, nodes: Nodes, loop: asyncio.AbstractEventLoop) -> None:
+        self.nodes, self.loop = nodes, loop
+        self.streams = Streams(nodes.config)
+        self.tenures: set[Tenure] = set()
+        self._renewals: set[asyncio.Task[Any]] = set()
+        self._cleanups: set[asyncio.Task[Any]] = set()
+        self._cleanup_slots = asyncio.Semaphore(CONCURRENT_CLEANUPS)
+        self._timer: asyncio.TimerHandle | None = None
+        self._next_tick = math.inf
+        self.closed = False
+
+    def keep(self, tenure: Tenure) -> None:
+        self.tenures.add(tenure)
+        if self.closed:
+            tenure.lose("the client was closed")
+        elif min(tenure.renew_at, tenure.limit) < self._next_tick:
+            self.loop.call_soon_threadsafe(self._tick)
+
+    def drop(self, tenure: Tenure) -> None:
+        self.tenures.discard(tenure)
+
+    def later(self, flow: Flow[Any]) -> None:
+        """Runs a cleanup flow that the cancellation of its caller cannot interrupt."""
+        with suppress(RuntimeError):  # The loop is closed, so the grant is left to expire.
+            self.loop.call_soon_threadsafe(lambda: self._spawn(self._cleanups, self._clean_up(flow)))
+
+    async def _clean_up(self, flow: Flow[Any]) -> None:
+        async with self._cleanup_slots:
+            await self.streams.run(flow)
+
+    def _spawn(self, tasks: set[asyncio.Task[Any]], coroutine: Coroutine[Any, Any, Any]) -> None:
+        task = self.loop.create_task(coroutine)
+        tasks.add(task)
+        task.add_done_callback(tasks.discard)
+
+    def _tick(self) -> None:
+        """Fires the stop signals and starts the renewals that are due. It never waits for a request."""
+        self._next_tick = math.inf  # From here on, a grant that another thread adds schedules a tick of its own.
+        if self._timer:
+            self._timer.cancel()
+        if self.closed:
+            return
+        tenures = [tenure for tenure in self.tenures.copy() if tenure.valid()]
+        time = now()
+        for group in flows.due_renewals(tenures, time)[:CONCURRENT_RENEWALS - len(self._renewals)]:
+            for tenure in group:
+                tenure.renewing = True
+            self._spawn(self._renewals, self._renew(group))
+        times = [min(each.stop_at, each.limit, each.renew_at if each.renew_at > time else math.inf) for each in tenures]
+        self._next_tick = min([time + TICK_LIMIT, *times])
+        self._timer = self.loop.call_later(self._next_tick - now(), self._tick)
+
+    async def _renew(self, group: list[Tenure]) -> None:
+        try:
+            await self.streams.run(flows.renew(self.nodes, group))
+        except Exception as error:  # For example, a member's load cannot be encoded as JSON.
+            log.exception("a renewal failed unexpectedly")
+            for tenure in group:
+                tenure.last_error, tenure.renew_at = repr(error), now() + tenure.ttl / 20
+        for tenure in group:
+            tenure.renewing = False
+        self._renewals -= {asyncio.current_task()}
+        self._tick()
+
+    async def acquire(self, acquisition: flows.Acquisition, patience: float | None = None) -> Tenure:
+        try:
+            return await self.streams.run(acquisition.acquire(patience))
+        except BaseException:
+            if acquisition.needs_undo:
+                self.later(acquisition.undo())
+            raise
+
+    async def stay_member(self, member: BaseMember[Any], sample: Callable[[], Awaitable[Json]], rejoin: bool) -> None:
+        """Supplies the heartbeats with fresh values, and joins again after a loss. It returns when `member.lost` is set."""
+        while True:
+            tenure, ended = member.current._tenure, asyncio.Event()
+            tenure.listen(lambda: self.loop.call_soon_threadsafe(ended.set))
+            sampler = self.loop.create_task(self._sample(tenure, sample))
+            try:
+                await ended.wait()
+            finally:
+                sampler.cancel()
+            self.drop(tenure)
+            successor = await self._rejoin(tenure) if rejoin and tenure.code != "member_fenced" and not self.closed else None
+            if successor is None:
+                member.lost.set()
+                return
+            member._adopt(successor)
+            self.keep(successor)
+
+    async def _sample(self, tenure: Tenure, sample: Callable[[], Awaitable[Json]]) -> None:
+        while True:
+            try:
+                tenure.heartbeat = await sample()
+            except Exception:
+                log.exception("the load or health function of member %r failed", tenure.name)
+            await asyncio.sleep(tenure.data["heartbeat_in_ms"] / 2000)
+
+    async def _rejoin(self, previous: Tenure) -> Tenure | None:
+        log.warning("%s; joining again", previous.error())
+        # With a takeover, two processes that use the same ID would keep displacing each other.
+        arguments = previous.arguments | {"on_conflict": "reject"}
+        while not self.closed:
+            try:
+                return (await self.streams.run(flows.rejoin(self.nodes, previous))
+                        or await self.acquire(flows.join(self.nodes, arguments), KEY_RETENTION))
+            except Error as error:
+                if isinstance(error, Refused) and error.code in ("member_fenced", "member_alive"):
+                    previous.reason = str(error)
+                    break
+                log.warning("member %r could not join again and keeps trying: %s", previous.name, error)
+                await asyncio.sleep(1)
+        return None
+
+    async def close(self) -> None:
+        self.closed = True
+        self._tick()
+        for tenure in self.tenures.copy():
+            tenure.lose("the client was closed")  # The work may still be running, so its scope does the release.
+        await asyncio.sleep(0)  # This starts the cleanups that `later` has scheduled.
+        if self._cleanups:
+            await asyncio.wait(self._cleanups, timeout=CLOSE_LIMIT)
+        unfinished = self._cleanups | self._renewals
+        for task in unfinished:
+            task.cancel()
+        await asyncio.gather(*unfinished, return_exceptions=True)
+        self.streams.close()
+        await asyncio.sleep(0)  # Transports close their sockets in a callback.

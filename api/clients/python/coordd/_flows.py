@@ -1,0 +1,252 @@
+"""The sequences of requests that acquire, renew, change and release grants. This module does no I/O."""
+
+import logging
+import math
+import os
+import random
+import socket
+from collections.abc import Mapping, Sequence
+from typing import Any, Literal
+
+from ._grants import BaseGrant, Fence, Tenure
+from ._retry import RESPONSE_LIMIT, Flow, Nodes, Reply
+from ._time import Duration, now, seconds
+from ._wire import Json, Request
+from .errors import Error, Held, Refused
+
+log = logging.getLogger("coordd")
+Mode = Literal["exclusive", "shared", "semaphore"]
+OnConflict = Literal["takeover", "reject"]
+WAIT_MAX = 600.0  # The longest wait that a node accepts in one request.
+CLEANUP_LIMIT = 15.0  # A node that has died keeps its waiting requests for 10 s.
+ENDED = (404, 409, 410)
+
+
+def process_name() -> str:
+    return f"{socket.gethostname()}:{os.getpid()}"
+
+
+def call(nodes: Nodes, operation: str, arguments: Mapping[str, Any], timeout: Duration | None = None, key: str | None = None,
+         fence: Fence = None) -> Flow[Any]:
+    grant = fence if isinstance(fence, BaseGrant) else None
+    if grant:
+        grant.check()
+    request = Request(operation, arguments, key=key, fence=fence.fence if isinstance(fence, BaseGrant) else fence)
+    try:
+        return (yield from nodes.send(request, None if timeout is None else seconds(timeout))).value
+    except Refused as error:
+        if grant and error.code == "fenced":
+            grant._tenure.lose(str(error), error.code)
+            raise grant._tenure.error() from error
+        raise
+
+
+def confirm(nodes: Nodes, tenure: Tenure) -> Flow[bool]:
+    """Renews a grant that may be as old as the wait for it. Returns False if it has already ended."""
+    try:
+        while now() >= tenure.renew_at:
+            reply = yield from nodes.send(tenure.renewals()[0], limit=min(max(tenure.ttl / 6, 0.1), RESPONSE_LIMIT))
+            tenure.count_from(reply.sent, reply.value)
+            if now() < tenure.stop_at:
+                break
+    except Refused as error:
+        if error.status not in ENDED:
+            raise
+        return False
+    return True
+
+
+def renewal_limit(tenures: Sequence[Tenure]) -> float:
+    return min(min(tenure.ttl for tenure in tenures) / 6, RESPONSE_LIMIT)
+
+
+def renew(nodes: Nodes, tenures: Sequence[Tenure]) -> Flow[None]:
+    """Makes one attempt to renew a single grant, or a batch of grants that own their leases."""
+    first, limit = tenures[0], renewal_limit(tenures)
+    try:
+        if len(tenures) == 1:
+            replies = []
+            for request in first.renewals():
+                replies.append((yield from nodes.send(request, 0, limit)))
+            for reply in replies:
+                first.renewed(replies[0].sent, reply.value)
+            return
+        reply = yield from nodes.send(Request("lease.renew_many", {"ids": [tenure.lease for tenure in tenures]}), 0, limit)
+    except Error as error:
+        for tenure in tenures:
+            if len(tenures) == 1 and isinstance(error, Refused) and error.status in ENDED:
+                tenure.lose(str(error), error.code)
+            tenure.last_error = str(error) if isinstance(error, Refused) else str(error).partition(": ")[2]
+        pause = random.uniform(0.1, 0.3) * limit
+        for tenure in tenures:
+            tenure.renew_at = now() + pause
+        return
+    renewed = {each["lease"]: each for each in reply.value["renewed"]}
+    for tenure in tenures:
+        if tenure.lease in renewed:
+            tenure.renewed(reply.sent, renewed[tenure.lease])
+        else:
+            tenure.lose("its lease has ended", "lease_over")
+
+
+def due_renewals(tenures: Sequence[Tenure], time: float) -> list[list[Tenure]]:
+    """Groups the renewals to start now, the most urgent first. A batch includes grants that are halfway to their renewal."""
+    idle = [tenure for tenure in tenures if not tenure.renewing]
+    groups = [[tenure] for tenure in idle if not tenure.owns_lease and tenure.renew_at <= time]
+    if any(tenure.owns_lease and tenure.renew_at <= time for tenure in idle):
+        batch = [tenure for tenure in idle if tenure.owns_lease and (tenure.renewed_at + tenure.renew_at) / 2 <= time]
+        groups += [batch[start:start + 2000] for start in range(0, len(batch), 2000)]
+
+    def deadline(group: list[Tenure]) -> float:
+        return min(tenure.stop_at for tenure in group)
+
+    return sorted(groups, key=deadline)
+
+
+def release(nodes: Nodes, tenure: Tenure) -> Flow[str | None]:
+    """Never fails. Returns a reason if the response proves that the grant had ended before the release."""
+    if now() > tenure.expires_at + tenure.ttl:
+        return None
+    request = tenure.release()
+    patience = min(max(tenure.expires_at - now(), 0), nodes.config.timeout)
+    try:
+        reply = yield from nodes.send(request, patience, min(max(tenure.ttl / 6, 0.5), RESPONSE_LIMIT))
+        if tenure.kind == "locks" and len(reply.value["names"]) < len(tenure.names) and not request.doubtful_waits:
+            return "one of the locks was no longer held"
+    except Error as error:
+        if isinstance(error, Refused) and error.status in ENDED:
+            return None if request.doubtful_waits else str(error)
+        log.warning("could not release %s %r, which expires by itself: %s", tenure.kind, tenure.name, error)
+    return None
+
+
+class Acquisition:
+    """Acquires a lock, a set of locks, a leadership term or a membership, and can undo an attempt that was interrupted."""
+
+    OPERATIONS = {"lock": "lock.acquire", "locks": "lock.acquire_many", "election": "election.campaign", "member": "group.join"}
+
+    def __init__(self, nodes: Nodes, kind: str, name: str, arguments: Json, wait: Duration | None) -> None:
+        self.nodes, self.kind, self.name, self.arguments = nodes, kind, name, arguments
+        self.wait = math.inf if wait is None else seconds(wait)
+        self.request: Request | None = None
+        self.tenure: Tenure | None = None
+
+    def _tenure(self, reply: Reply) -> Tenure:
+        return Tenure(self.kind, self.name, self.arguments, reply.value, reply.sent)
+
+    def acquire(self, patience: float | None = None) -> Flow[Tenure]:
+        start = now()
+        end = start + self.wait
+        while True:
+            wait = min(max(end - start, 0), WAIT_MAX)
+            self.tenure = None
+            self.request = Request(self.OPERATIONS[self.kind], self.arguments | {"wait": wait or None})
+            try:
+                tenure = self.tenure = self._tenure((yield from self.nodes.send(self.request, patience)))
+            except (Held, Refused) as error:
+                doubtful, self.request = self.request.doubtful_waits, None
+                # `lease_over` means that an attempt whose response was lost had been granted, and that the grant has ended.
+                if not (end - start > WAIT_MAX if isinstance(error, Held) else error.code == "lease_over" and doubtful):
+                    raise
+            else:
+                if (yield from confirm(self.nodes, tenure)):
+                    return tenure
+            start = now()
+
+    @property
+    def needs_undo(self) -> bool:
+        return bool(self.tenure or self.request and self.request.doubtful_waits)
+
+    def undo(self) -> Flow[None]:
+        if self.tenure is None and self.request and (reply := (yield from recover(self.nodes, self.request))):
+            self.tenure = self._tenure(reply)
+        if self.tenure:
+            yield from release(self.nodes, self.tenure)
+
+
+def recover(nodes: Nodes, request: Request) -> Flow[Reply | None]:
+    """Repeats an interrupted request with its key and without waiting, to learn what it was granted."""
+    request.wait = 0
+    try:
+        return (yield from nodes.send(request, CLEANUP_LIMIT))
+    except (Held, Refused):
+        return None
+    except Error as error:
+        log.warning("could not undo an interrupted %s; anything that it was granted expires: %s", request.operation, error)
+        return None
+
+
+def lock(nodes: Nodes, name: str | Sequence[str], wait: Duration | None, **arguments: Any) -> Acquisition:
+    if arguments["owner"] is None:
+        if arguments["on_conflict"] == "takeover":
+            raise ValueError('on_conflict="takeover" needs an owner that stays the same when the program restarts')
+        arguments["owner"] = process_name()
+    if isinstance(name, str):
+        return Acquisition(nodes, "lock", name, arguments | {"name": name}, wait)
+    return Acquisition(nodes, "locks", ", ".join(name), arguments | {"names": list(name)}, wait)
+
+
+def campaign(nodes: Nodes, name: str, wait: Duration | None, **arguments: Any) -> Acquisition:
+    if arguments["candidate"] is None:
+        if arguments["on_conflict"] == "takeover":
+            raise ValueError('on_conflict="takeover" needs a candidate name that stays the same when the program restarts')
+        arguments["candidate"] = process_name()
+    return Acquisition(nodes, "election", name, arguments | {"name": name}, wait)
+
+
+def join(nodes: Nodes, arguments: Json) -> Acquisition:
+    return Acquisition(nodes, "member", f"{arguments['group']}/{arguments['id']}", arguments, 0)
+
+
+def rejoin(nodes: Nodes, previous: Tenure) -> Flow[Tenure | None]:
+    """Returns the next membership, or None if `previous` has ended and the member must join again."""
+    if previous.code in ("member_gone", "member_unknown", "group_not_found"):
+        return None
+    try:
+        reply = yield from nodes.send(previous.renewals()[0], limit=renewal_limit([previous]))
+    except Refused as error:
+        if error.status in (404, 410):
+            return None
+        raise
+    return Tenure("member", previous.name, previous.arguments, previous.data | reply.value, reply.sent)
+
+
+def use(nodes: Nodes, tenure: Tenure, operation: str, arguments: Json) -> Flow[Any]:
+    """Calls an operation that needs the grant, and raises Lost if the node reports that the grant has ended."""
+    tenure.check()
+    try:
+        return (yield from call(nodes, operation, arguments))
+    except Refused as error:
+        if error.code not in ("lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost"):
+            raise
+        tenure.lose(str(error), error.code)
+        raise tenure.error() from error
+
+
+def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, wait: Duration | None) -> Flow[None]:
+    if tenure.kind != "lock":
+        raise ValueError("only a single lock can be upgraded or downgraded")
+    arguments = {name: tenure.arguments[name] for name in ("name", "owner", "priority", "delay", "meta", "limit")}
+    arguments |= {"lease": tenure.lease, "mode": "semaphore" if permits else mode, "permits": permits}
+    end = math.inf if wait is None else now() + seconds(wait)
+    # On a lease that outlived the lock, this request would acquire the lock again instead of changing it.
+    yield from renew(nodes, [tenure])
+    while True:
+        left = max(end - now(), 0)
+        try:
+            tenure.data = yield from use(nodes, tenure, "lock.acquire", arguments | {"wait": min(left, WAIT_MAX)})
+            break
+        except Held:
+            if left <= WAIT_MAX:
+                raise
+    tenure.token = tenure.data["token"]
+    tenure.check()
+
+
+def proclaim(nodes: Nodes, tenure: Tenure, value: Any) -> Flow[Any]:
+    return use(nodes, tenure, "election.proclaim", {"name": tenure.name, "token": tenure.token, "value": value})
+
+
+def progress(nodes: Nodes, tenure: Tenure, value: Any) -> Flow[Any]:
+    arguments = {"queue": tenure.arguments["queue"], "id": tenure.data["id"], "token": tenure.token, "progress": value}
+    return use(nodes, tenure, "queue.progress", arguments)

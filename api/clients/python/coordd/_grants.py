@@ -1,0 +1,251 @@
+"""The state of a grant, the times at which it is renewed and given up, and its public face. This module does no I/O."""
+
+import math
+import os
+import threading
+from collections.abc import Callable
+from typing import Any, Generic, Protocol, TypeVar
+from urllib.parse import quote
+
+from ._time import now
+from ._wire import Json, Request
+from .errors import Lost
+
+RENEW_AT, STOP_AT = 1 / 3, 3 / 4  # Fractions of the TTL.
+
+
+class Tenure:
+    """One lock, leadership term, task claim or membership. `kind` is "lock", "locks", "election", "task" or "member"."""
+
+    _guard = threading.Lock()
+    _process = os.getpid()
+
+    def __init__(self, kind: str, name: str, arguments: Json, data: Json, sent: float) -> None:
+        self.kind, self.name = kind, name
+        self.arguments = arguments  # Of the request that acquired it.
+        self.data = data  # The response that granted it.
+        self.token: int = data["token"]
+        self.lease: str = data["lease"]
+        self.names: list[str] = [each["name"] for each in data["locks"]] if kind == "locks" else [name]
+        # Renewing the lease proves that the grant exists only if nothing else keeps that lease alive.
+        self.owns_lease = kind in ("lock", "election")
+        self.heartbeat: Json = {}  # What a member reports with its next heartbeat.
+        self.process = Tenure._process
+        self.ttl = 0.0
+        self.limit, self.limit_reason = math.inf, ""  # An end that no renewal postpones.
+        self.reason: str | None = None  # Why the grant was lost.
+        self.code = ""  # The error code with which a node reported the loss.
+        self.last_error = ""
+        self.renewing = self.asked_to_yield = False
+        self.on_lost: list[Callable[[], object]] = []
+        self.on_yield: Callable[[], object] = lambda: None
+        self.count_from(sent, data)
+
+    @classmethod
+    def after_fork(cls) -> None:
+        cls._guard, cls._process = threading.Lock(), os.getpid()
+
+    @property
+    def inherited(self) -> bool:
+        return self.process != Tenure._process
+
+    def count_from(self, sent: float, response: Json) -> None:
+        lifetime: float = response["expires_in_ms"] / 1000
+        self.ttl = max(self.ttl, lifetime)
+        self.renewed_at, self.expires_at, self.stop_at = sent, sent + lifetime, sent + lifetime * STOP_AT
+        self.renew_at = sent + min(lifetime * RENEW_AT, response.get("heartbeat_in_ms", math.inf) / 1000)
+        if (left := response.get("max_hold_left_ms")) is not None:
+            self.limit = sent + 0.99 * left / 1000 - self.ttl * (1 - STOP_AT)  # Clocks may differ by 1%.
+            self.limit_reason = "its max_hold is about to end"
+
+    def renewed(self, sent: float, response: Json) -> None:
+        if self.valid():
+            self.count_from(sent, response)
+            self.last_error = ""
+        if self.kind == "member":
+            self.data = self.data | response
+        if response.get("yield") or response.get("cancel_requested") or response.get("draining"):
+            self.ask_to_yield()
+
+    def ask_to_yield(self) -> None:
+        self.asked_to_yield = True
+        self.on_yield()
+
+    def valid(self) -> bool:
+        """Reads the clock, because the timer has not fired yet if the process was paused."""
+        if self.reason is None:
+            time = now()
+            if self.inherited:
+                self.lose("it belongs to the parent process")
+            elif time >= self.limit:
+                self.lose(self.limit_reason)
+            elif time >= self.stop_at:
+                cause = self.last_error or "no node responded"
+                if not self.renewing and not self.last_error or time - self.stop_at > self.ttl / 10:
+                    cause = f"the process was paused or its event loop was blocked for at least {time - self.stop_at:.2f} s"
+                self.lose(f"not renewed for {time - self.renewed_at:.2f} s of a {self.ttl:g} s TTL: {cause}")
+        return self.reason is None
+
+    def check(self) -> None:
+        if not self.valid():
+            raise self.error()
+
+    def error(self) -> Lost:
+        return Lost(f"{self.kind} {self.name!r}", self.reason or "")
+
+    def lose(self, reason: str, code: str = "") -> None:
+        with Tenure._guard:
+            if self.reason is not None:
+                return
+            self.reason, self.code = reason, code
+            listeners, self.on_lost = self.on_lost, []
+        for listener in listeners:
+            listener()
+
+    def listen(self, listener: Callable[[], object]) -> None:
+        with Tenure._guard:
+            if self.reason is None:
+                self.on_lost.append(listener)
+                return
+        listener()
+
+    def fence(self, name: str) -> str:
+        if self.kind in ("task", "member"):
+            raise ValueError(f"coordd accepts fences of locks and elections, but not of a {self.kind}; use its token instead")
+        if name not in self.names:
+            raise ValueError(f"this grant does not include {name!r}")
+        return f"{'election/' if self.kind == 'election' else ''}{quote(name, safe='')}:{self.token}"
+
+    def _request(self, operation: str, name: str, **more: Any) -> Request:
+        if self.kind in ("task", "member"):
+            parent = "queue" if self.kind == "task" else "group"
+            more |= {parent: self.arguments[parent], "id": self.data["id"]}
+        else:
+            more["name"] = name
+        return Request(operation, more | {"token": self.token}, repeatable=True)
+
+    def renewals(self) -> list[Request]:
+        """Each lock of a set can be broken separately, so each one is renewed."""
+        operation = {"election": "election.renew", "task": "queue.extend", "member": "group.heartbeat"}
+        return [self._request(operation.get(self.kind, "lock.renew"), name, **self.heartbeat) for name in self.names]
+
+    def release(self) -> Request:
+        if self.kind == "locks":
+            return Request("lock.release_many", {"lease": self.lease, "token": self.token}, repeatable=True)
+        operation = {"lock": "lock.release", "election": "election.resign", "task": "queue.release", "member": "group.leave"}
+        return self._request(operation[self.kind], self.name)
+
+
+class Signal(Protocol):
+    def set(self) -> None: ...
+    def is_set(self) -> bool: ...
+
+
+S = TypeVar("S", bound=Signal)
+
+
+class BaseGrant(Generic[S]):
+    """What locks, leadership terms, tasks and memberships have in common."""
+
+    def __init__(self, tenure: Tenure, signal: Callable[[], S]) -> None:
+        self._tenure = tenure
+        self.lost = signal()
+        """Set when the work must stop. It is never cleared."""
+        self.yield_requested = signal()
+        """Set when the holder is asked to finish early. The grant is still valid."""
+        tenure.on_yield = self.yield_requested.set
+        if tenure.asked_to_yield:
+            self.yield_requested.set()
+        tenure.listen(self.lost.set)
+
+    def check(self) -> None:
+        """Raises Lost unless the grant is still valid. It reads the clock and sends no request."""
+        self._tenure.check()
+
+    @property
+    def name(self) -> str:
+        return self._tenure.name
+
+    @property
+    def token(self) -> int:
+        """The fencing token, which is larger than that of every earlier grant."""
+        return self._tenure.token
+
+    @property
+    def fence(self) -> str:
+        """The value of the Coord-Fence header. Only locks and leadership terms have one."""
+        return self._tenure.fence(self._tenure.names[0])
+
+    @property
+    def lease(self) -> str:
+        """The ID of the lease. Keys that are attached to it are deleted when the lease ends."""
+        self._tenure.owns_lease = False
+        return self._tenure.lease
+
+    @property
+    def data(self) -> Json:
+        """The node's response. For a membership, it includes the fields of the latest heartbeat response."""
+        return self._tenure.data
+
+    def __repr__(self) -> str:
+        return f"<coordd {self._tenure.kind} {self.name!r}, token {self.token}>"
+
+
+class BaseLock(BaseGrant[S]):
+    @property
+    def names(self) -> list[str]:
+        """The locks that were granted."""
+        return list(self._tenure.names)
+
+    def fence_for(self, name: str) -> str:
+        """The fence of one lock of a set. `fence` is that of the first lock."""
+        return self._tenure.fence(name)
+
+
+class BaseTask(BaseGrant[S]):
+    @property
+    def id(self) -> str:
+        return str(self.data["id"])
+
+    @property
+    def payload(self) -> Any:
+        return self.data["payload"]
+
+    @property
+    def attempt(self) -> int:
+        return int(self.data["attempt"])
+
+
+class BaseMember(Generic[S]):
+    """A place in a group. It outlasts a single membership, because the library joins again after one has expired."""
+
+    def __init__(self, tenure: Tenure, signal: Callable[[], S]) -> None:
+        self._signal = signal
+        self.lost = signal()
+        """Set when another process has taken the place. With rejoin=False, it is set when the membership may end."""
+        self.yield_requested = signal()
+        """Set when an operator drains the member."""
+        self._adopt(tenure)
+
+    def _adopt(self, tenure: Tenure) -> None:
+        grant = self.current = BaseGrant(tenure, self._signal)
+        """The grant of the current membership. Its `lost` is set before that membership can expire."""
+
+        def drained() -> None:
+            grant.yield_requested.set()
+            self.yield_requested.set()
+
+        tenure.on_yield = drained
+        if tenure.asked_to_yield:
+            drained()
+
+    def check(self) -> None:
+        """Raises Lost while this process is not certain to be a member."""
+        self.current.check()
+
+    @property
+    def token(self) -> int:
+        return self.current.token
+
+
+Fence = BaseGrant[Any] | str | None

@@ -1,0 +1,184 @@
+"""Decides which node gets a request, what its response means, and when to give up. This module does no I/O.
+
+A flow is a generator that yields steps. A driver (_sockets.py or _streams.py) performs each step and sends back its outcome.
+"""
+
+import json
+import random
+import ssl
+from collections.abc import Generator
+from dataclasses import dataclass
+from typing import Any, TypeVar
+
+from ._config import Config, Endpoint
+from ._time import now
+from ._wire import Json, Request, Response
+from .errors import Held, Refused, Unavailable, Unknown
+
+RESPONSE_LIMIT = 6.0  # A node responds with 504 after 5 s.
+KEY_RETENTION = 590.0  # Nodes keep idempotency keys for 10 minutes.
+PROBE_INTERVAL = 3.0
+IDLE_LIMIT = 60.0  # By default, a node closes a connection after 75 idle seconds.
+IDLE_CONNECTIONS = 16
+# These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
+OBJECT_STATES = {"queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"}
+
+
+@dataclass(slots=True)
+class Exchange:
+    endpoint: Endpoint
+    data: bytes
+    wait: float  # How long the node may keep the request waiting. The driver probes the node meanwhile.
+    limit: float  # How long the node may take to accept a connection, to respond to a probe, and to respond after the wait.
+
+
+@dataclass(slots=True)
+class Failure:
+    error: OSError
+    sent: bool
+
+    @property
+    def tls_rejected(self) -> bool:
+        """With TLS 1.3, the rejection of a client certificate arrives only after the request has been written."""
+        reason = getattr(self.error, "reason", None) or ""
+        return isinstance(self.error, ssl.SSLCertVerificationError) or "ALERT" in reason and (
+            "CERTIFICATE" in reason or "UNKNOWN_CA" in reason)
+
+
+@dataclass(slots=True)
+class Reply:
+    value: Any
+    sent: float  # When the attempt that succeeded was sent.
+
+
+T = TypeVar("T")
+Flow = Generator[Exchange | float, Any, T]  # A float is a pause in seconds.
+
+
+def problem_of(response: Response) -> Json:
+    try:
+        return dict(json.loads(response.body))
+    except (ValueError, TypeError):
+        return {"status": response.status, "detail": response.body[:200].decode(errors="replace")}
+
+
+def is_transient(response: Response, problem: Json) -> bool:
+    return problem.get("code") not in OBJECT_STATES and (bool(problem.get("retryable")) or response.status in (500, 503, 504))
+
+
+def retry_after(response: Response) -> float:
+    value = response.headers.get("retry-after", "")
+    return float(value) if value.isascii() and value.isdigit() else 0.0
+
+
+@dataclass(slots=True)
+class Setback:
+    """An attempt that should be repeated."""
+
+    cause: str
+    doubtful: bool  # The attempt may have been executed.
+    pause: float = 0.0
+    stay: bool = False  # The node is healthy, so the next attempt goes there, too.
+
+
+def interpret(request: Request, outcome: Response | Failure) -> Any:
+    """Returns the result or a Setback, or raises Held or Refused."""
+    if isinstance(outcome, Failure):
+        return Setback(str(outcome.error) or "timed out", outcome.sent and not outcome.tls_rejected)
+    if not outcome.from_node:
+        excerpt = outcome.body[:120].decode(errors="replace")
+        return Setback(f"status {outcome.status} without a Coord-Node header: {excerpt!r}", True, retry_after(outcome))
+    if outcome.status < 300 or outcome.status == 304:
+        if request.returns_text and outcome.status != 304:
+            return outcome.body.decode()
+        try:
+            return json.loads(outcome.body) if outcome.body else None
+        except ValueError:
+            return Setback("the response is not valid JSON", True)
+    problem = problem_of(outcome)
+    code = problem.get("code", "")
+    if is_transient(outcome, problem):
+        return Setback(str(Refused(problem)), outcome.status in (500, 504) or code == "duplicate_in_flight",
+                       retry_after(outcome), stay=outcome.status == 429)
+    raise (Held if outcome.status == 423 and code.endswith("_held") else Refused)(problem)
+
+
+class Nodes:
+    """The endpoints of a client. All requests go to one node until that node fails."""
+
+    def __init__(self, config: Config) -> None:
+        self.config = config
+        self.current = config.endpoints[0]
+
+    def leave(self, endpoint: Endpoint) -> None:
+        if endpoint is self.current:
+            endpoints = self.config.endpoints
+            self.current = endpoints[(endpoints.index(endpoint) + 1) % len(endpoints)]
+
+    def backoff(self, failures: int) -> float:
+        """The pause is short until every node has been tried, and then grows to at most one second."""
+        return random.uniform(0.5, 1) * min(0.01 * 4.0 ** min(failures // len(self.config.endpoints), 4), 1.0)
+
+    def _attempt(self, request: Request, endpoint: Endpoint, wait: float, limit: float) -> Flow[tuple[Any, Response | Failure]]:
+        # A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt has used
+        # the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
+        earlier = [each for each in request.doubtful_waits if each != wait] if request.can_shorten_wait else []
+        asked = wait
+        while True:
+            known = asked in request.doubtful_waits
+            if not known:
+                request.doubtful_waits.append(asked)  # It stays in the list if the caller is cancelled during the exchange.
+            outcome = yield Exchange(endpoint, request.encode(endpoint, self.config.token(), asked), wait, limit)
+            result = None
+            try:
+                result = interpret(request, outcome)
+                return result, outcome
+            except Refused as error:
+                if error.code != "idempotency_key_reused" or not earlier:
+                    raise
+            finally:
+                if not known and not (isinstance(result, Setback) and result.doubtful):
+                    request.doubtful_waits.remove(asked)
+            asked = earlier.pop()
+
+    def send(self, request: Request, patience: float | None = None, limit: float | None = None) -> Flow[Reply]:
+        """Repeats the request until a node decides it, or until the nodes have failed for `patience` seconds."""
+        patience = self.config.timeout if patience is None else patience
+        limit = limit or min(RESPONSE_LIMIT, (patience or self.config.timeout) / 3)
+        sent = now()
+        wait, wait_end, give_up, key_end = request.wait, sent + request.wait, sent + patience, float("inf")
+        causes: dict[str, str] = {}
+        rejected: set[Endpoint] = set()
+        failures = 0
+        while True:
+            endpoint = self.current
+            try:
+                result, outcome = yield from self._attempt(request, endpoint, wait, limit)
+            except Refused as error:
+                # These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
+                if error.status in (401, 403) and request.doubtful_waits and request.method != "GET":
+                    message = f"{request.operation} may have been executed; its retry failed: {error}"
+                    raise Unknown(message, request.key) from error
+                raise
+            if not isinstance(result, Setback):
+                return Reply(result, sent)
+            failures += 1
+            causes[endpoint.url] = result.cause
+            if isinstance(outcome, Failure) and outcome.tls_rejected:
+                rejected.add(endpoint)
+            if not result.stay:
+                self.leave(endpoint)
+            if result.doubtful and request.key:
+                key_end = min(key_end, sent + max(KEY_RETENTION, wait + limit))
+            if now() - sent > limit + PROBE_INTERVAL and sent < wait_end and request.can_shorten_wait:
+                give_up = now() + patience  # The request was waiting normally until now.
+            pause = max(result.pause, self.backoff(failures))
+            if now() + pause >= min(give_up, key_end) or len(rejected) == len(self.config.endpoints):
+                details = "; ".join(f"{url}: {cause}" for url, cause in causes.items())
+                if request.doubtful_waits and request.method != "GET":
+                    raise Unknown(f"{request.operation} may have been executed: {details}", request.key)
+                raise Unavailable(f"no node could serve {request.operation}: {details}")
+            yield pause
+            sent = now()
+            if request.can_shorten_wait:
+                wait = max(0.0, wait_end - sent)

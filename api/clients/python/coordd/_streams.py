@@ -1,0 +1,128 @@
+"""Runs flows and watches on asyncio streams."""
+
+import asyncio
+from collections.abc import AsyncGenerator
+
+from ._config import Config, Endpoint
+from ._flows import log
+from ._retry import (IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, RESPONSE_LIMIT, Exchange, Failure, Flow, Nodes, Setback, T,
+                     interpret)
+from ._time import now
+from ._watch import SILENCE_LIMIT, Batch, Position
+from ._wire import Response, probe
+from .errors import Refused
+
+Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
+
+
+class Streams:
+    """A pool of connections for one event loop. Each connection carries one request at a time."""
+
+    def __init__(self, config: Config) -> None:
+        self._config = config
+        self._idle: dict[Endpoint, list[tuple[Connection, float]]] = {endpoint: [] for endpoint in config.endpoints}
+
+    async def run(self, flow: Flow[T]) -> T:
+        outcome: Response | Failure | None = None
+        try:
+            while True:
+                step = flow.send(outcome)
+                if isinstance(step, Exchange):
+                    outcome = await self._exchange(step)
+                else:
+                    await asyncio.sleep(step)
+                    outcome = None
+        except StopIteration as end:
+            result: T = end.value
+            return result
+
+    def close(self) -> None:
+        for endpoint in self._idle:
+            while connection := self._reuse(endpoint):
+                connection[1].transport.abort()
+
+    def _reuse(self, endpoint: Endpoint) -> Connection | None:
+        while self._idle[endpoint]:
+            (reader, writer), since = self._idle[endpoint].pop()
+            if now() - since < IDLE_LIMIT and not reader.at_eof() and not writer.is_closing():
+                return reader, writer
+            writer.transport.abort()
+        return None
+
+    async def _connect(self, endpoint: Endpoint, limit: float) -> Connection:
+        async with asyncio.timeout(limit):
+            if endpoint.socket_path:
+                return await asyncio.open_unix_connection(endpoint.socket_path)
+            context = self._config.tls_context() if endpoint.tls else None
+            return await asyncio.open_connection(endpoint.host, endpoint.port, ssl=context)
+
+    async def _exchange(self, step: Exchange) -> Response | Failure:
+        try:
+            reader, writer = self._reuse(step.endpoint) or await self._connect(step.endpoint, step.limit)
+        except OSError as error:
+            return Failure(error, sent=False)
+        response, keep = Response(), False
+        try:
+            deadline = now() + step.wait + step.limit
+            writer.write(step.data)
+            while not response.complete:
+                if (left := deadline - now()) <= 0:
+                    raise TimeoutError
+                try:
+                    async with asyncio.timeout(min(left, PROBE_INTERVAL)):
+                        response.feed(await reader.read(65536))
+                except TimeoutError:
+                    if deadline - now() > step.limit and not await self._responds(step):
+                        raise
+            step.endpoint.last_response = now()
+            keep = response.reusable and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
+            return response
+        except OSError as error:
+            return Failure(error, sent=True)
+        finally:
+            if keep:
+                self._idle[step.endpoint].append(((reader, writer), now()))
+            else:
+                writer.transport.abort()
+
+    async def _responds(self, step: Exchange) -> bool:
+        return now() - step.endpoint.last_response < PROBE_INTERVAL or isinstance(
+            await self._exchange(Exchange(step.endpoint, probe(step.endpoint), 0, step.limit)), Response)
+
+    async def watch(self, nodes: Nodes, position: Position) -> AsyncGenerator[Batch, None]:
+        """Reconnects until the caller stops reading or a node rejects the request."""
+        failures = 0
+        while True:
+            endpoint, request, response, writer = nodes.current, position.request(), Response(), None
+            data = request.encode(endpoint, self._config.token(), 0)
+            setback = Setback("the stream ended", False)
+            try:
+                reader, writer = await self._connect(endpoint, RESPONSE_LIMIT)
+                writer.write(data)
+                while not (response.complete or position.stream_ended):
+                    async with asyncio.timeout(SILENCE_LIMIT if response.status else RESPONSE_LIMIT):
+                        response.feed(await reader.read(65536))
+                    if response.status == 200 and response.from_node:
+                        *lines, response.body = response.body.split(b"\n")
+                        for line in lines:
+                            failures = 0
+                            if line.strip() and not position.stream_ended and (batch := position.feed(line)):
+                                yield batch
+                if response.status != 200 or not response.from_node:
+                    setback = interpret(request, response) or setback
+            except Refused as error:
+                if error.code != "revision_gone":
+                    raise
+                position.history_gone()
+                setback.stay = True
+            except (OSError, ValueError) as error:
+                setback.cause = str(error) or "timed out"
+            finally:
+                if writer:
+                    writer.transport.abort()
+            if not setback.stay:
+                nodes.leave(endpoint)
+            failures += 1
+            if failures == 3 * len(self._config.endpoints):
+                log.warning("a watch cannot reach any node and keeps trying: %s: %s", endpoint.url, setback.cause)
+            await asyncio.sleep(max(setback.pause, nodes.backoff(failures)))

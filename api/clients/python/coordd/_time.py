@@ -1,0 +1,29 @@
+"""The clock and durations."""
+
+import math
+import sys
+import time
+from datetime import timedelta
+
+Duration = float | timedelta
+
+if sys.platform == "linux":
+    def now() -> float:
+        """Unlike time.monotonic(), this clock keeps running while the machine is suspended."""
+        return time.clock_gettime(time.CLOCK_BOOTTIME)
+else:
+    now = time.monotonic
+
+
+def seconds(duration: Duration) -> float:
+    if isinstance(duration, timedelta):
+        duration = duration.total_seconds()
+    if isinstance(duration, bool) or not isinstance(duration, (int, float)):
+        raise TypeError(f"a duration must be a number of seconds or a timedelta, not {duration!r}")
+    if not 0 <= duration < math.inf:
+        raise ValueError(f"a duration must be finite and not negative, but it is {duration!r}")
+    return duration
+
+
+def milliseconds(duration: Duration) -> int:
+    return math.ceil(round(seconds(duration) * 1000, 3))

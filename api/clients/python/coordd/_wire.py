@@ -1,0 +1,186 @@
+"""Turns operations into HTTP/1.1 requests, and bytes into responses. This module does no I/O."""
+
+import base64
+import json
+import os
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Any
+from urllib.parse import quote
+
+from ._config import Endpoint
+from ._operations import OPERATIONS
+from ._time import milliseconds, seconds
+
+Json = dict[str, Any]
+HEAD_MAX = 65536
+to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False).encode
+
+
+def from_bytes_field(value: Any) -> bytes:
+    return base64.b64decode(value["base64"]) if isinstance(value, dict) else str(value).encode()
+
+
+def text_of(value: Any) -> str:
+    """Decodes a key or path. Bytes that are not UTF-8 become surrogates, as in os.fsdecode(), and can be sent back."""
+    return value if isinstance(value, str) else from_bytes_field(value).decode(errors="surrogateescape")
+
+
+def _raw(value: str | bytes) -> bytes:
+    if not isinstance(value, (str, bytes)):
+        raise TypeError(f"a key or value must be str or bytes, not {type(value).__name__}")
+    return value.encode(errors="surrogateescape") if isinstance(value, str) else value
+
+
+def _convert(value: Any, how: Any) -> Any:
+    """Applies the conversions that the operation table lists for an argument."""
+    if how is None:
+        return value
+    if isinstance(value, (list, tuple)):
+        return [_convert(item, how) for item in value]
+    if how == "duration":
+        return value if isinstance(value, str) else f"{milliseconds(value)}ms"
+    if how == "time":
+        return value.isoformat() if isinstance(value, datetime) else value
+    if how == "bytes":
+        return value if isinstance(value, str) and value.isascii() else {"base64": base64.b64encode(_raw(value)).decode()}
+    if how == "operation":
+        how = OPERATIONS[value["op"]][6] if value.get("op") in OPERATIONS else {}
+    return {name: _convert(item, how.get(name)) for name, item in value.items() if item is not None}
+
+
+def _escape(value: Any) -> str:
+    if isinstance(value, (list, tuple)):
+        return ",".join(map(_escape, value))
+    return quote(_raw(value if isinstance(value, (str, bytes)) else to_json(value)), safe="")
+
+
+def _header(name: str, value: str) -> str:
+    if not (value and value.isascii() and value.isprintable()):
+        raise ValueError(f"{name} must consist of printable ASCII characters, but it is {value!r}")
+    return f"{name}: {value}\r\n"
+
+
+class Request:
+    """One operation with its arguments. All attempts to send it use the same idempotency key."""
+
+    def __init__(self, operation: str, arguments: Mapping[str, Any], *, key: str | None = None, fence: str | None = None,
+                 repeatable: bool = False) -> None:
+        """A `repeatable` write, such as a release, is harmless to execute twice and gets no key."""
+        row = ("GET", "/v1/watch", False, "", False, 0, dict[str, Any]()) if operation == "watch" else OPERATIONS.get(operation)
+        if not row or not row[0]:
+            raise ValueError(f"{operation!r} is not an operation that can be called")
+        self.method, self._path, keyed, self._raw_body, self.returns_text, default_wait_ms, self._conversions = row
+        if not keyed and (key is not None or fence is not None):
+            raise ValueError(f"{operation} accepts neither an idempotency key nor a fence")
+        self.operation = operation
+        self.arguments = {name: value for name, value in arguments.items() if value is not None}
+        self.key = os.urandom(16).hex() if key is None and keyed and not repeatable else key
+        self.wait = seconds((self.arguments.get("claim") or self.arguments).get("wait", default_wait_ms / 1000))
+        # A caller who repeats the request with its own key must find the same arguments under that key.
+        self.can_shorten_wait = key is None and "wait" in self.arguments
+        self.doubtful_waits: list[float] = []  # The `wait` of each attempt that may have been executed.
+        accept = "application/x-ndjson" if operation == "watch" else "text/plain" if self.returns_text else "application/json"
+        self._headers = f"Accept: {accept}\r\n"
+        if self.key is not None:
+            self._headers += _header("Idempotency-Key", self.key)
+        if fence is not None:
+            self._headers += _header("Coord-Fence", fence)
+
+    def encode(self, endpoint: Endpoint, token: str, wait: float) -> bytes:
+        arguments: Json = dict(self.arguments)
+        if self.can_shorten_wait:
+            arguments["wait"] = wait
+        target, *parts = self._path.split("{")
+        for part in parts:
+            name, _, rest = part.partition("}")
+            if arguments.get(name, "") in ("", b""):
+                raise ValueError(f"{self.operation} needs the argument {name!r}")
+            target += _escape(arguments.pop(name)) + rest
+        headers = self._headers + (f"Authorization: Bearer {token}\r\n" if token else "")
+        if self._raw_body:
+            body, content_type = _raw(arguments.pop(self._raw_body, b"")), "application/octet-stream"
+        else:
+            # Proxies may drop the body of a GET or DELETE, so it is used only for lists that a query cannot express.
+            in_query = self.method in ("GET", "DELETE")
+            fields = {name: arguments.pop(name) for name, value in list(arguments.items()) if not in_query
+                      or isinstance(value, (list, tuple)) and any("," in item or item != item.strip() for item in value)}
+            body, content_type = to_json(_convert(fields, self._conversions)).encode() if fields else b"", "application/json"
+        for position, (name, value) in enumerate(arguments.items()):
+            how = self._conversions.get(name)
+            target += f"{'&' if position else '?'}{_escape(name)}={_escape(value if how == 'bytes' else _convert(value, how))}"
+        if body or self.method != "GET":
+            headers += f"Content-Type: {content_type}\r\nContent-Length: {len(body)}\r\n"
+        return f"{self.method} {endpoint.prefix}{target} HTTP/1.1\r\nHost: {endpoint.authority}\r\n{headers}\r\n".encode() + body
+
+
+def probe(endpoint: Endpoint) -> bytes:
+    """A request that shows whether a node is still running while another request waits there."""
+    return f"GET {endpoint.prefix}/livez HTTP/1.1\r\nHost: {endpoint.authority}\r\n\r\n".encode()
+
+
+class Response:
+    """An incremental parser. `feed` raises ConnectionError if the bytes are not a complete HTTP response."""
+
+    def __init__(self) -> None:
+        self.status = 0
+        self.headers: dict[str, str] = {}
+        self.body = bytearray()
+        self.complete = self.reusable = False
+        self._pending = bytearray()
+        self._length: int | None = None
+        self._chunked = False
+
+    def feed(self, data: bytes) -> None:
+        """Empty `data` means that the connection has closed."""
+        if not data:
+            if not self.status or self._chunked or self._length is not None:
+                raise ConnectionError("the connection closed before the response was complete")
+            self.complete = True
+            return
+        self._pending += data
+        try:
+            while self.status < 200:
+                if not self._read_head():
+                    return
+            if self._chunked:
+                self._read_chunks()
+            else:
+                self.body += self._pending
+                self._pending.clear()
+                self.complete = self._length is not None and len(self.body) >= self._length
+        except (ValueError, IndexError):
+            raise ConnectionError("the response is not valid HTTP/1.1") from None
+
+    def _read_head(self) -> bool:
+        end = self._pending.find(b"\r\n\r\n")
+        if not b"HTTP/1.".startswith(self._pending[:7]) or end < 0 and len(self._pending) > HEAD_MAX:
+            raise ValueError
+        if end < 0:
+            return False
+        first, *lines = self._pending[:end].decode("latin-1").lower().split("\r\n")
+        del self._pending[:end + 4]
+        self.status = int(first.split()[1])
+        self.headers = {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
+        self._chunked = "chunked" in self.headers.get("transfer-encoding", "")
+        length = "0" if self.status in (204, 304) else self.headers.get("content-length")
+        self._length = None if length is None else int(length)
+        self.reusable = (first.startswith("http/1.1") and "close" not in self.headers.get("connection", "")
+                         and (self._chunked or length is not None))
+        return True
+
+    def _read_chunks(self) -> None:
+        while (line_end := self._pending.find(b"\r\n")) >= 0:
+            size = int(self._pending[:line_end].partition(b";")[0], 16)
+            if size <= 0:
+                self.complete = self._pending.endswith(b"\r\n\r\n")
+                return
+            end = line_end + 2 + size
+            if len(self._pending) < end + 2:
+                return
+            self.body += self._pending[line_end + 2:end]
+            del self._pending[:end + 2]
+
+    @property
+    def from_node(self) -> bool:
+        return "coord-node" in self.headers

@@ -1,0 +1,278 @@
+"""The asyncio client. When a grant is lost, it cancels the task that holds the grant, as asyncio.timeout() does."""
+
+import asyncio
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import aclosing, asynccontextmanager, contextmanager
+from typing import TYPE_CHECKING, Any
+
+from . import _flows as flows
+from . import _keys as keys
+from ._calls import AsyncCalls
+from ._config import Config, FilePath
+from ._engine import Engine
+from ._flows import Mode, OnConflict, log
+from ._grants import BaseGrant, BaseLock, BaseMember, BaseTask, Fence, Tenure
+from ._retry import Flow, Nodes, T
+from ._time import Duration
+from ._watch import Batch, Position
+from ._wire import Json
+from ._worker import Worker
+from .errors import Lost, Unavailable, Unknown
+
+if TYPE_CHECKING:
+    from . import types
+
+__all__ = ["Client", "Grant", "Lock", "Member", "Task", "Term"]
+Grant = BaseGrant[asyncio.Event]
+Member = BaseMember[asyncio.Event]
+
+
+class _Bound(BaseGrant[asyncio.Event]):
+    def __init__(self, client: "Client", tenure: Tenure) -> None:
+        super().__init__(tenure, asyncio.Event)
+        self._client = client
+
+
+class Lock(_Bound, BaseLock[asyncio.Event]):
+    async def upgrade(self, *, permits: int | None = None, wait: Duration | None = None) -> None:
+        """Makes a shared lock exclusive, or raises the permits of a semaphore. The token changes."""
+        await self._client._run(flows.change_mode(self._client._nodes, self._tenure, "exclusive", permits, wait))
+
+    async def downgrade(self, *, permits: int | None = None) -> None:
+        """Makes an exclusive lock shared, or lowers the permits of a semaphore."""
+        await self._client._run(flows.change_mode(self._client._nodes, self._tenure, "shared", permits, 0))
+
+
+class Term(_Bound):
+    async def proclaim(self, value: Any) -> None:
+        """Replaces the value that observers of the election see."""
+        await self._client._run(flows.proclaim(self._client._nodes, self._tenure, value))
+
+
+class Task(_Bound, BaseTask[asyncio.Event]):
+    async def progress(self, value: Any) -> None:
+        """Stores a checkpoint, which the next attempt finds in data["progress"]."""
+        await self._client._run(flows.progress(self._client._nodes, self._tenure, value))
+
+
+@contextmanager
+def _cancellable(error: Callable[[], Lost]) -> Iterator[Callable[[], object]]:
+    """Yields a function that cancels the current task. At the exit, that cancellation, and no other, becomes `error`."""
+    task = asyncio.current_task()
+    assert task is not None
+    active, cancelled, earlier = True, False, task.cancelling()
+
+    def cancel() -> None:
+        nonlocal cancelled
+        if active and not cancelled and task:
+            cancelled = task.cancel()
+
+    def schedule() -> None:
+        # In a callback, the task is certain to be suspended inside the scope, so the cancellation cannot arrive after it.
+        if active and task:
+            task.get_loop().call_soon_threadsafe(cancel)
+
+    try:
+        yield schedule
+    except asyncio.CancelledError:
+        if cancelled and task.cancelling() <= earlier + 1:
+            raise error() from None
+        raise
+    finally:
+        active = False
+        if cancelled:
+            task.uncancel()
+
+
+class Client(AsyncCalls):
+    """A client for one event loop. Arguments that are left out come from the COORDD_* variables."""
+
+    def __init__(self, urls: str | Sequence[str] | None = None, *, token: str | None = None, token_file: FilePath | None = None,
+                 ca: FilePath | None = None, cert: FilePath | None = None, key: FilePath | None = None,
+                 timeout: Duration = 30) -> None:
+        self._nodes = Nodes(Config(urls, token, token_file, ca, cert, key, timeout))
+        self._started: Engine | None = None
+
+    async def __aenter__(self) -> "Client":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Signals the grants that are still held, waits briefly for pending cleanup, and closes all connections."""
+        engine, self._started = self._started, None
+        if engine:
+            await engine.close()
+
+    @property
+    def _engine(self) -> Engine:
+        loop = asyncio.get_running_loop()
+        if self._started is None:
+            self._started = Engine(self._nodes, loop)
+        elif self._started.loop is not loop:
+            raise RuntimeError("this client belongs to a different event loop; create one client for each loop")
+        return self._started
+
+    def _run(self, flow: Flow[T]) -> Awaitable[T]:
+        return self._engine.streams.run(flow)
+
+    async def _call(self, operation: str, arguments: Mapping[str, Any], timeout: Duration | None = None, key: str | None = None,
+                    fence: Fence = None) -> Any:
+        return await self._run(flows.call(self._nodes, operation, arguments, timeout, key, fence))
+
+    async def _release(self, engine: Engine, tenure: Tenure) -> Lost | None:
+        """Ends a scope. Returns the error to raise if the grant ended before the work did."""
+        engine.drop(tenure)
+        if not tenure.valid():
+            if not tenure.inherited:
+                engine.later(flows.release(self._nodes, tenure))
+            return tenure.error()
+        tenure.lose("it was released")
+        try:
+            reason = await engine.streams.run(flows.release(self._nodes, tenure))
+        except BaseException:
+            engine.later(flows.release(self._nodes, tenure))
+            raise
+        return Lost(tenure.error().name, reason) if reason else None
+
+    @asynccontextmanager
+    async def _holding(self, acquisition: flows.Acquisition) -> AsyncIterator[Tenure]:
+        engine = self._engine
+        tenure = await engine.acquire(acquisition)
+        try:
+            with _cancellable(tenure.error) as cancel:
+                tenure.listen(cancel)
+                engine.keep(tenure)
+                tenure.check()
+                yield tenure
+        finally:
+            lost = await self._release(engine, tenure)
+        if lost:
+            raise lost
+
+    @asynccontextmanager
+    async def lock(self, name: str | Sequence[str], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
+                   limit: int | None = None, permits: int | None = None, any: bool | None = None, owner: str | None = None,
+                   priority: int | None = None, delay: Duration | None = None, max_hold: Duration | None = None,
+                   meta: Any = None, on_conflict: OnConflict | None = None) -> AsyncIterator[Lock]:
+        """Holds a lock, or all locks of a list, for the block. Raises Held if `wait` ends first; None waits forever."""
+        async with self._holding(flows.lock(
+                self._nodes, name, wait, ttl=ttl, mode=mode, limit=limit, permits=permits, any=any, owner=owner,
+                priority=priority, delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict)) as tenure:
+            yield Lock(self, tenure)
+
+    @asynccontextmanager
+    async def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
+                       wait: Duration | None = None, priority: int | None = None, preempt: bool | None = None,
+                       max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> AsyncIterator[Term]:
+        """Leads for one term, which is the `async with` block."""
+        async with self._holding(flows.campaign(
+                self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
+                max_hold=max_hold, on_conflict=on_conflict)) as tenure:
+            yield Term(self, tenure)
+
+    async def lead(self, name: str, run: Callable[[Term], Awaitable[object]], *, value: Any = None, candidate: str | None = None,
+                   ttl: Duration = 15, priority: int | None = None, preempt: bool | None = None,
+                   max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> None:
+        """Awaits `run` in each term, until this task is cancelled or `run` returns without having been asked to."""
+        while True:
+            term = None
+            try:
+                async with self.campaign(name, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
+                                         max_hold=max_hold, on_conflict=on_conflict) as term:
+                    on_conflict = None
+                    try:
+                        await run(term)
+                    except Exception:
+                        if term._tenure.valid():
+                            raise
+                        log.debug("the leader function of %r failed after its term had ended", name, exc_info=True)
+                if not term.yield_requested.is_set():
+                    return
+            except (Lost, Unavailable, Unknown) as error:
+                if term and not (isinstance(error, Lost) and error.name == term._tenure.error().name):
+                    raise
+                if self._started is None:
+                    return
+                log.warning("campaigning for %r again: %s", name, error)
+                await asyncio.sleep(0 if term else 1)
+
+    async def enqueue(self, queue: str, payload: Any = None, *, idempotency_key: str | None = None, fence: Fence = None,
+                      **options: Any) -> str:
+        """Adds a task and returns its ID. `options` are the other arguments of queue.enqueue, such as delay or priority."""
+        task = await self._call("queue.enqueue", options | {"queue": queue, "payload": payload}, None, idempotency_key, fence)
+        return str(task["id"])
+
+    async def work(self, queue: str, handler: Callable[[Task], Awaitable[Any]], *, concurrency: int = 1,
+                   stop: asyncio.Event | None = None, grace: Duration = 20, ttl: Duration | None = None,
+                   worker: str | None = None) -> None:
+        """Runs `handler` for each task until `stop` is set. Its result completes the task, and an exception fails it."""
+        async def handle(tenure: Tenure) -> Any:
+            with _cancellable(tenure.error) as cancel:
+                tenure.listen(cancel)
+                return await handler(Task(self, tenure))
+
+        await Worker(self._engine, queue, handle, concurrency, worker, ttl, grace).run((stop or asyncio.Event()).wait)
+
+    @asynccontextmanager
+    async def member(self, group: str, id: str, *, address: str | None = None, zone: str | None = None,
+                     version: str | None = None, tags: Sequence[str] | None = None, meta: Any = None, weight: int | None = None,
+                     ttl: Duration | None = None, on_conflict: OnConflict | None = None, load: Callable[[], float] | None = None,
+                     health: Callable[[], str] | None = None, rejoin: bool = True) -> AsyncIterator[Member]:
+        """Is a member of the group for the block. `load` and `health` are called on the event loop, and must not block."""
+        async def sample() -> Json:
+            return {"load": load() if load else None, "health": health() if health else None}
+
+        engine = self._engine
+        tenure = await engine.acquire(flows.join(self._nodes, dict(
+            group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
+            on_conflict=on_conflict)))
+        member = BaseMember(tenure, asyncio.Event)
+        upkeep = asyncio.create_task(engine.stay_member(member, sample, rejoin))
+        try:
+            with _cancellable(lambda: member.current._tenure.error()) as cancel:
+                upkeep.add_done_callback(lambda _: cancel())
+                engine.keep(tenure)
+                yield member
+        finally:
+            upkeep.cancel()
+            ended = member.lost.is_set()
+            member.lost.set()
+            lost = await self._release(engine, member.current._tenure)
+        if lost and (ended or not rejoin):
+            raise lost
+
+    async def watch(self, *, prefix: str | None = None, path: str | None = None, types: Sequence[str] | None = None,
+                    initial: bool = False, since: int | None = None) -> AsyncGenerator[Batch, None]:
+        """Yields one revision at a time, without gaps or repeats."""
+        async with aclosing(self._engine.streams.watch(self._nodes, Position(prefix, path, types, initial, since))) as batches:
+            async for batch in batches:
+                yield batch
+
+    async def get(self, key: str | bytes) -> keys.Entry | None:
+        """Returns None if the key does not exist."""
+        return await self._run(keys.get(self._nodes, key))
+
+    async def entries(self, prefix: str | bytes = "", *, reverse: bool = False) -> list[keys.Entry]:
+        """Returns all keys with the prefix, in order."""
+        return await self._run(keys.entries(self._nodes, prefix, reverse))
+
+    async def put(self, key: str | bytes, value: str | bytes, *, ttl: Duration | None = None, lease: str | None = None,
+                  if_match: int | None = None, if_none_match: bool | None = None, fence: Fence = None,
+                  idempotency_key: str | None = None) -> int:
+        """Sets a key and returns its new revision."""
+        arguments = dict(key=key, value=value, ttl=ttl, lease=lease, if_match=if_match, if_none_match=if_none_match)
+        return int((await self._call("kv.put", arguments, None, idempotency_key, fence))["revision"])
+
+    async def delete(self, key: str | bytes, *, if_match: int | None = None, fence: Fence = None,
+                     idempotency_key: str | None = None) -> bool:
+        """Returns whether the key existed."""
+        return await self._run(keys.delete(self._nodes, key, if_match, idempotency_key, fence))
+
+    async def txn(self, *, if_: Sequence[Mapping[str, Any]] = (), then: Sequence[Mapping[str, Any]] = (),
+                  else_: Sequence[Mapping[str, Any]] = (), fence: Fence = None,
+                  idempotency_key: str | None = None) -> "types.Txn":
+        """Atomically runs `then` if all conditions hold, and `else_` otherwise."""
+        result: types.Txn = await self._call("txn", {"if": if_, "then": then, "else": else_}, None, idempotency_key, fence)
+        return result
