@@ -1,0 +1,22 @@
+"""Registers the blocking and the asyncio form of the Python library."""
+
+import sys
+from pathlib import Path
+
+from tests.support.node import TOP
+
+LIBRARY = TOP / "api" / "clients" / "python"
+README = LIBRARY / "README.md"
+FENCE = "python"
+TOOLS = []
+PYTHON = ["env", f"PYTHONPATH={LIBRARY}", sys.executable, "-B"]
+
+
+def drivers(_directory):
+    return {f"python-{form}": [*PYTHON, str(Path(__file__).with_name(f"python_{form}.py"))] for form in ("blocking", "asyncio")}
+
+
+def examples(directory, sources):
+    for number, source in enumerate(sources):
+        (directory / f"example{number}.py").write_text(source)
+    return [[*PYTHON, "-W", "error", str(directory / f"example{number}.py")] for number in range(len(sources))]

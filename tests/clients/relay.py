@@ -1,0 +1,105 @@
+"""An HTTP relay in front of a node that records requests and injects faults."""
+
+import contextlib
+import json
+import socket
+import threading
+import time
+from dataclasses import dataclass
+
+PASS, LOSE, HANG = "pass", "lose the response", "accept the request and do nothing"
+WITHHOLD = "execute the request and keep the response back"
+
+
+@dataclass
+class Request:
+    method: str
+    target: str
+    headers: dict
+    body: bytes
+    at: float
+    executed: bool = False
+
+
+def response(status, code, retryable=False, headers="Coord-Node: relay\r\n"):
+    body = json.dumps({"status": status, "code": code, "title": code, "detail": code, "retryable": retryable})
+    return (f"HTTP/1.1 {status} Error\r\nContent-Type: application/problem+json\r\nContent-Length: {len(body)}\r\n"
+            f"{headers}\r\n{body}").encode()
+
+
+def stream(*events):
+    """A watch that sends these events and then stays open and silent."""
+    lines = "".join(json.dumps(event) + "\n" for event in events)
+    return ("HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nContent-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n"
+            f"{len(lines):x}\r\n{lines}\r\n").encode()
+
+
+def first(action, word=""):
+    """A rule that applies the action to the first request whose target contains the word."""
+    actions = [action]
+    return lambda request: actions.pop() if actions and word in request.target else PASS
+
+
+def shut(*sockets):
+    for each in sockets:
+        with contextlib.suppress(OSError):
+            each.shutdown(socket.SHUT_RDWR)
+
+
+class Relay:
+    """`rule(request)` returns one of the actions above, or the bytes of a response. It may block to delay the request."""
+
+    def __init__(self, port, rule=lambda _: PASS):
+        self.port, self.rule, self.requests, self.connections = port, rule, [], []
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def matching(self, word):
+        return [request for request in self.requests if word in request.target]
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                self.connections.append(self.listener.accept()[0])
+                threading.Thread(target=self.serve, args=(self.connections[-1],), daemon=True).start()
+
+    def serve(self, client):
+        latest = {}
+        with contextlib.suppress(OSError), client, client.makefile("rb") as reader, socket.socket() as node:
+            node.connect(("127.0.0.1", self.port))
+            threading.Thread(target=self.respond, args=(node, client, latest), daemon=True).start()
+            try:
+                while head := b"".join(iter(lambda: reader.readline() or b"\r\n", b"\r\n")):
+                    start, *lines = head.decode().splitlines()
+                    headers = {name.lower(): value.strip() for name, _, value in (line.partition(":") for line in lines)}
+                    request = Request(*start.split()[:2], headers, reader.read(int(headers.get("content-length", 0))),
+                                      time.monotonic())
+                    self.requests.append(request)
+                    latest.update(request=request, action=(action := self.rule(request)))
+                    if isinstance(action, bytes):
+                        client.sendall(action)
+                    elif action != HANG:
+                        node.sendall(head + b"\r\n" + request.body)
+            finally:
+                shut(node)
+
+    def respond(self, node, client, latest):
+        with contextlib.suppress(OSError):
+            while (data := node.recv(65536)) and latest:
+                latest["request"].executed = True
+                if latest["action"] == LOSE:
+                    break
+                if latest["action"] == PASS:
+                    client.sendall(data)
+        shut(client)
+
+    def disconnect(self):
+        shut(*self.connections)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        shut(self.listener, *self.connections)
+        self.listener.close()

@@ -1,0 +1,219 @@
+"""The cases that every client library must pass and that depend on real time. All drivers go through each fault together."""
+
+import signal
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.clients.driver import together
+from tests.clients.drivers.register_python import LIBRARY
+from tests.clients.relay import PASS, WITHHOLD
+from tests.support.node import until
+
+pytestmark = pytest.mark.timing
+TTL = 2
+
+
+def eventually(condition, what):
+    return until(condition, what, limit_s=20, pause_s=0.05)
+
+
+def member_of(t):
+    return t.api("GET", "groups/{}/members/m")
+
+
+def broken_lock(t):
+    held = t.c.hold(name=t.name, ttl=TTL)
+    t.api("POST", "locks/{}/yield")
+    held.next("yield")
+    held.tell("check").result()
+    t.api("POST", "locks/{}/break")
+    broken = time.monotonic()
+    assert held.next("lost")["at"] - broken < TTL * 0.6
+    held.error("lost")
+
+
+def broken_lock_of_a_set(t):
+    held = t.c.hold(names=[t.name + "a", t.name + "b"], ttl=TTL)
+    t.api("POST", "locks/{}b/break")
+    held.next("lost")
+    held.error("lost")
+
+
+def wait_for_lock(t, relay, seconds):
+    """Starts a lock command that is granted only after it has waited for that long."""
+    token = t.api("POST", "locks/{}/acquire?ttl=1m")["token"]
+    lock = t.client([relay.url]).send("lock", name=t.name, ttl=TTL, wait=60)
+    eventually(lambda: relay.requests, "the request has been sent")
+    time.sleep(seconds)
+    t.api("POST", f"locks/{{}}/release?token={token}")
+    return lock
+
+
+def grant_after_a_long_wait(t):
+    relay = t.relay()
+    held = wait_for_lock(t, relay, TTL * 0.8)
+    assert held.next("granted")["at"] > relay.matching("renew")[0].at
+    held.tell("check").result()
+    held.finish().result()
+
+
+def cancelled_before_the_first_renewal(t):
+    relay = t.relay(lambda request: WITHHOLD if "renew" in request.target else PASS)
+    lock = wait_for_lock(t, relay, TTL * 0.4)
+    eventually(lambda: relay.matching("renew"), "the grant is being confirmed")
+    lock.cancel()
+    eventually(lambda: relay.matching("/release") and not t.holders(), "the lock is released")
+    renewals = len(relay.matching("renew"))
+    time.sleep(TTL * 0.4)
+    assert len(relay.matching("renew")) == renewals
+
+
+def max_hold(t):
+    if '"max_hold"' not in (LIBRARY / "coordd" / "types.py").read_text():
+        return  # The API does not have the argument.
+    relay = t.relay()
+    held = t.client([relay.url]).hold(name=t.name, ttl=TTL, max_hold=2.5)
+    assert TTL * 0.8 < held.next("lost")["at"] - relay.requests[0].at < 2.5
+    held.error("lost")
+
+
+def leader_campaigns_again(t):
+    lead = t.c.hold("lead", name=t.name, ttl=TTL)
+    t.api("POST", "elections/{}/break")
+    lead.next("lost")
+    assert lead.next("granted")["token"] > lead.token
+    lead.finish().result()
+
+
+def member_joins_again_until_it_is_replaced(t):
+    member = t.c.hold("member", group=t.name, member="m", address="10.0.0.1:80", ttl=TTL, load=7)
+    eventually(lambda: member_of(t)["load"] == 7, "the load is reported")
+    t.api("POST", "groups/{}/members/m/fail")
+    eventually(lambda: member_of(t)["state"] != "failed", "it has joined again")
+    assert member_of(t)["address"] == "10.0.0.1:80" and not member.seen("lost")
+    t.api("PUT", "groups/{}/members/m?address=10.0.0.2:80&ttl=1m")
+    member.next("lost")
+    member.error("lost")
+    assert member_of(t)["address"] == "10.0.0.2:80" and member_of(t)["state"] != "left"
+
+
+def member_is_drained_and_leaves(t):
+    member = t.c.hold("member", group=t.name, member="m", ttl=TTL)
+    t.api("POST", "groups/{}/members/m/drain")
+    member.next("yield")
+    member.finish().result()
+    assert member_of(t)["state"] == "left"
+
+
+def task_is_cancelled(t):
+    id = t.c.do("enqueue", queue=t.name, payload={"do": "hold"})
+    worker = t.c.send("work", queue=t.name, ttl=TTL)
+    worker.next("task")
+    t.api("DELETE", f"queues/{{}}/tasks/{id}")
+    worker.next("yield")
+    t.api("DELETE", f"queues/{{}}/tasks/{id}?grace=0")
+    worker.next("lost")
+    worker.tell("stop")
+    worker.result()
+
+
+def test_signals(everyone):
+    everyone(broken_lock, broken_lock_of_a_set, grant_after_a_long_wait, cancelled_before_the_first_renewal, max_hold,
+             leader_campaigns_again, member_joins_again_until_it_is_replaced, member_is_drained_and_leaves, task_is_cancelled)
+
+
+def test_the_signal_precedes_the_ttl_when_all_nodes_freeze(cluster, everyone):
+    start = time.monotonic()
+
+    @everyone
+    def holders(t):
+        t.c.do("enqueue", queue=t.name, payload={"do": "hold"})
+        worker = t.c.send("work", queue=t.name, ttl=TTL, grace=0)
+        worker.next("task")
+        return t.c.hold(name=t.name, ttl=TTL), t.c.hold("lead", name=t.name, ttl=TTL), worker
+
+    for name in cluster.nodes:
+        cluster.pause(name)
+    frozen = time.monotonic()
+    try:
+        for commands in holders:
+            for command in commands:
+                assert start + TTL / 2 < command.next("lost")["at"] < frozen + TTL * 0.9
+    finally:
+        for name in cluster.nodes:
+            cluster.resume(name)
+    for lock, lead, worker in holders:
+        lock.error("lost")
+        lock.tell("check").error("lost")
+        lead.cancel()
+        worker.tell("stop")
+        worker.result()
+
+
+def test_check_fails_immediately_after_a_pause(everyone, tmp_path):
+    @everyone
+    def _(t):
+        held = t.c.hold(name=t.name, ttl=1)
+        spin = held.tell("spin", file=tmp_path / t.name)
+        spin.next("spinning")
+        t.driver.process.send_signal(signal.SIGSTOP)
+        try:
+            successor = t.api("POST", "locks/{}/acquire?wait=20s&ttl=1m")["token"]
+            (tmp_path / t.name).touch()
+        finally:
+            t.driver.process.send_signal(signal.SIGCONT)
+        spin.error("lost")
+        held.error("lost")
+        assert [holder["token"] for holder in t.holders()] == [successor]
+
+
+def test_nothing_is_lost_when_the_leader_is_killed(cluster, cases):
+    ttl, order = 3, cluster.roles()
+
+    def start(t):
+        c = t.client([f"http://127.0.0.1:{cluster.ports[name]}" for name in order])
+        id = c.do("enqueue", queue=t.name, payload={"do": "hold"})
+        worker = c.send("work", queue=t.name, ttl=ttl)
+        watch = c.send("watch", path=f"/kv/{t.name}", since=c.do("put", key=t.name, value="before"))
+        worker.next("task")
+        return c, id, worker, watch, [c.hold(name=t.name, ttl=ttl), c.hold("lead", name=t.name, ttl=ttl),
+                                      c.hold("member", group=t.name, member="m", ttl=ttl)]
+
+    def verify(t, c, id, worker, watch, grants):
+        assert c.do("put", key=t.name, value="after", fence=grants[0].id) == watch.next("batch")["revision"]
+        time.sleep(max(killed + ttl * 0.8 - time.monotonic(), 0))
+        for command in grants:
+            command.tell("check").result()
+            command.finish().result()
+        worker.tell("stop").result()
+        worker.finish().result()
+        assert not any(command.seen("lost") for command in [worker, *grants])
+        assert (t.task(id)["state"], t.task(id)["attempts"]) == ("done", 1)
+        watch.cancel()
+
+    started = together(*(lambda t=t: (t, *start(t)) for t in cases()))
+    cluster.kill9(order[0])
+    killed = time.monotonic()
+    together(*(lambda each=each: verify(*each) for each in started))
+    cluster.restart(order[0])
+
+
+def test_1000_locks_survive_a_node_that_hangs(cluster, everyone):
+    """This test comes last. It leaves its locks to expire, because releasing them would take as long as acquiring them."""
+    ttl, order = 3, cluster.roles()[::-1]
+
+    @everyone
+    def holders(t):
+        process = Path(f"/proc/{t.driver.process.pid}")
+        before = [len(list((process / each).iterdir())) for each in ("task", "fd")]
+        c = t.driver.client([f"http://127.0.0.1:{cluster.ports[name]}" for name in order])
+        held = c.hold("lock_many", prefix=t.name + "-", count=1000, ttl=ttl)
+        assert all(len(list((process / each).iterdir())) < count + 50 for each, count in zip(("task", "fd"), before))
+        return t, held
+
+    cluster.pause(order[0])
+    time.sleep(ttl * 0.8)
+    for t, held in holders:
+        assert not held.seen("lost", "error") and t.holders("-0") and t.holders("-999"), held

@@ -1,0 +1,24 @@
+"""The generated files of the client libraries match the OpenAPI specification of this build."""
+
+import subprocess
+import sys
+
+from tests.support.node import TOP, binary
+
+
+def check(*options):
+    command = [sys.executable, "-B", str(TOP / "api/clients/generator/generate.py"), binary(), "--check", *options]
+    return subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
+
+
+def test_the_generated_files_are_current():
+    done = check()
+    assert done.returncode == 0, f"{done.stdout}{done.stderr}\nRun: api/clients/generator/generate.py build/coordd"
+
+
+def test_a_stale_file_is_reported_and_left_alone(tmp_path):
+    stale = tmp_path / "python/coordd/types.py"
+    stale.parent.mkdir(parents=True)
+    stale.write_text("old\n")
+    done = check("--output", str(tmp_path))
+    assert done.returncode == 1 and "python/coordd/types.py is stale" in done.stdout and stale.read_text() == "old\n"

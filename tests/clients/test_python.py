@@ -1,0 +1,168 @@
+"""What the conformance suite cannot express, because only the Python library has it."""
+
+import asyncio
+import importlib
+import os
+import signal
+import sys
+import threading
+from datetime import timedelta
+
+import pytest
+
+from tests.clients.drivers.register_python import LIBRARY
+from tests.clients.relay import PASS, WITHHOLD, Relay, first
+from tests.support.node import Node, until
+
+sys.path.insert(0, str(LIBRARY))
+coordd = importlib.import_module("coordd")
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("node")) as running:
+        running.url = f"http://127.0.0.1:{running.port}"
+        yield running
+
+
+@pytest.fixture
+def c(node):
+    with coordd.Client(node.url) as client:
+        yield client
+
+
+def holders(node, name):
+    return node.request("GET", f"/v1/locks/{name}")[2]["holders"]
+
+
+def test_a_forked_child_neither_holds_nor_releases_the_lock(node, c):
+    status = 1
+    try:
+        with c.lock("fork", ttl=600) as held:
+            if child := os.fork():
+                assert os.waitpid(child, 0)[1] == 0
+                assert holders(node, "fork") and c.get("from-child").text == "x"
+            elif held.lost.is_set():
+                with c.lock("child", ttl=600) as own:
+                    c.put("from-child", "x", fence=own)
+                status = 2
+    except coordd.Lost:
+        assert child == 0
+        status -= 2
+    finally:
+        if child == 0:
+            c.close()
+            os._exit(status)
+
+
+def test_an_interrupted_acquire_is_undone(node):
+    def interrupt():
+        until(lambda: relay.requests and relay.requests[0].executed, "the lock is granted")
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+
+    previous = signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    with Relay(node.port, first(WITHHOLD)) as relay, coordd.Client(relay.url) as c:
+        threading.Thread(target=interrupt).start()
+        with pytest.raises(KeyboardInterrupt), c.lock("interrupted", ttl=600):
+            pass
+        until(lambda: not holders(node, "interrupted"), "the lock is released")
+    signal.signal(signal.SIGUSR1, previous)
+
+
+def test_an_error_of_the_work_takes_precedence_over_lost(c):
+    told = threading.Event()
+    with pytest.raises(KeyError), c.lock("own-error", ttl=600, on_lost=lambda _: told.set()) as held:
+        c.call("lock.break", {"name": "own-error"})
+        with pytest.raises(coordd.Lost):
+            c.put("own-error", "x", fence=held)
+        assert told.wait(120)
+        raise KeyError
+
+
+@pytest.mark.parametrize("also_cancelled", [False, True])
+def test_asyncio_turns_only_its_own_cancellation_into_lost(node, also_cancelled):
+    async def work(c):
+        async with c.lock("outer", ttl=600) as outer, c.lock("inner", ttl=600) as inner:
+            for held in (outer, inner):
+                held._tenure.lose("a test")
+            if also_cancelled:
+                asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+            await asyncio.sleep(120)
+
+    async def main():
+        async with coordd.aio.Client(node.url) as c:
+            task = asyncio.create_task(work(c))
+            with pytest.raises(asyncio.CancelledError if also_cancelled else coordd.Lost):
+                await task
+            assert task.cancelling() == also_cancelled
+
+    asyncio.run(main())
+
+
+def test_a_grant_that_arrives_after_close_is_lost(node, c):
+    async def wait(client):
+        async with client.lock("closed", ttl=600):
+            pass
+
+    async def main():
+        with c.lock("closed", ttl=600):
+            async with coordd.aio.Client(node.url) as client:
+                waiter = asyncio.create_task(wait(client))
+                while not c.call("lock.get", {"name": "closed"})["waiters"]:
+                    await asyncio.sleep(0.01)
+        with pytest.raises(coordd.Lost, match="closed$"):
+            await waiter
+
+    asyncio.run(main())
+
+
+def test_durations_and_bytes_are_converted_at_every_level(c):
+    key = b"bytes/\xff\x00"
+    result = c.txn(then=[{"op": "txn", "then": [{"op": "kv.put", "key": key, "value": b"\xfe", "ttl": timedelta(hours=1)}]}])
+    assert result["succeeded"] and 3_000_000 < c.call("kv.get", {"key": key})["expires_in_ms"] <= 3_600_000
+    [entry] = c.entries("bytes/")
+    assert entry.value == b"\xfe" and c.get(entry.key) == entry
+    assert c.call("queue.next", {"queue": "empty", "claim": {"wait": 0.01}})["tasks"] == []
+    assert c.call("kv.get", {"key": key, "since": entry.revision, "wait": 0.01}) is None
+    c.put("comma", "a, b")
+    assert c.call("wait", {"until": ["key:comma:=a, b"]})
+
+
+def test_entries_reads_all_pages_at_one_revision(node, c):
+    keys = [f"pages/{number:04}" for number in range(1100)]
+    for start in range(0, len(keys), 100):
+        c.txn(then=[{"op": "kv.put", "key": key, "value": ""} for key in keys[start:start + 100]])
+
+    def delete_between_pages(request):
+        if "cursor=" in request.target:
+            c.delete(keys[-1])
+        return PASS
+
+    with Relay(node.port, delete_between_pages) as relay, coordd.Client(relay.url) as reader:
+        assert [entry.key for entry in reader.entries("pages/")] == keys
+
+
+@pytest.mark.parametrize("mistake", [
+    lambda c: c.call("lock.acquier", {}), lambda c: c.call("kv.compare", {}), lambda c: c.get(""), lambda c: c.put("k", 5),
+    lambda c: c.put("k", "v", ttl=-1), lambda c: c.put("k", "v", idempotency_key="a\r\nX: y"), lambda c: c.enqueue("q", {1, 2}),
+    lambda c: c.call("kv.get", {"key": "k"}, fence="a:1"), lambda c: c.lock("a", on_conflict="takeover").__enter__(),
+    lambda c: c.work("q", print, concurrency=0), lambda c: coordd.Client([]), lambda c: coordd.Client("http://u:p@127.0.0.1:1")])
+def test_invalid_arguments_are_rejected_before_any_request(node, mistake):
+    with Relay(node.port) as relay, coordd.Client(relay.url) as c:
+        with pytest.raises((ValueError, TypeError)):
+            mistake(c)
+        assert not relay.requests
+
+
+@pytest.mark.parametrize("data", [
+    b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello",
+    b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2;x=y\r\nhe\r\n3\r\nllo\r\n0\r\nTrailer: x\r\n\r\n"])
+def test_a_response_may_arrive_byte_by_byte(data):
+    response, truncated = coordd._wire.Response(), coordd._wire.Response()
+    for byte in data:
+        assert not response.complete
+        response.feed(bytes([byte]))
+    assert (response.complete, response.reusable, response.status, response.body) == (True, True, 200, b"hello")
+    truncated.feed(data[:-1])
+    with pytest.raises(ConnectionError):
+        truncated.feed(b"")
