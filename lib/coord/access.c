@@ -497,6 +497,29 @@ bool access_next_shown(struct apply *apply, struct slice name, struct slice *nex
     return best.size > 0;
 }
 
+bool access_previous_shown(struct apply *apply, struct slice name, struct slice *bound)
+{
+    const struct access_rule *rules = apply->identity->rules.items;
+    struct key best = {.size = 0};
+    for (size_t i = 0; i < apply->identity->rules.count; i++) {
+        struct slice stem = stem_of(rules[i].path);
+        if (!access_rule_grants(&rules[i], MAY_READ) || !slice_starts_with(stem, apply->listed)) continue;
+        struct key end = {.size = 0};
+        key_bytes(&end, slice_skip(stem, apply->listed.size));
+        if (slice_compare(key_slice(&end), name) >= 0) continue;
+        if (is_prefix_rule(rules[i].path)) {
+            while (end.size && end.bytes[end.size - 1] == 0xff) end.size--;
+            if (end.size) end.bytes[end.size - 1]++;
+        } else { /* The names below the stem, or the stem alone if `name` comes before those. */
+            key_byte(&end, '/' + 1);
+            if (slice_compare(key_slice(&end), name) > 0) end.bytes[end.size - 1] = 0;
+        }
+        if (slice_compare(key_slice(&end), key_slice(&best)) > 0) best = end;
+    }
+    *bound = arena_copy(apply->arena, key_slice(&best));
+    return best.size > 0;
+}
+
 /* --- validating rules --- */
 
 /* Whether a rule with this path can match an object of any operation. */

@@ -133,6 +133,9 @@ bool access_shows(const struct apply *apply, struct slice name);
 bool access_skips_hidden(const struct apply *apply);
 /* Finds the first name after the hidden `name` that the list could show. Returns false if there is none. */
 bool access_next_shown(struct apply *apply, struct slice name, struct slice *next);
+/* The same for a list in descending order: every name before the hidden `name` that the list could show is
+ * less than `bound`. Returns false if there is no such name. */
+bool access_previous_shown(struct apply *apply, struct slice name, struct slice *bound);
 
 /* Returns why the rule is invalid, or an empty string if it is valid. */
 struct slice access_rule_error(struct apply *apply, const struct access_rule *rule);

@@ -115,12 +115,19 @@ struct kv_scan {
     struct key next; /* the row key at which the scan continues, just after the last key found */
     struct slice to; /* the exclusive upper bound */
     bool endless;    /* The scan has no upper bound, and `to` is unused. */
+    bool reverse;    /* The scan descends. `next` is then exclusive, and `to` is the inclusive lower bound. */
     uint64_t at;
 };
 /* Starts a scan of the keys that start with `prefix` and are in the range [from, to). An empty argument
  * imposes no restriction. */
 struct kv_scan kv_scan(struct arena *arena, struct slice prefix, struct slice from, struct slice to,
                        uint64_t at);
+/* Makes a scan that has not started yet run from its last key to its first. */
+void kv_scan_reverse(struct arena *arena, struct kv_scan *scan);
+/* Advances a scan past `key`, unless it is past that key already. */
+void kv_scan_skip_key(struct kv_scan *scan, struct slice key);
+/* Advances a scan past all keys that start with `prefix`, without inspecting them. */
+void kv_scan_skip_prefix(struct kv_scan *scan, struct slice prefix);
 /* Finds the next existing key, and its version without the value. `key` is valid until the next call. The
  * function inspects at most `*looks` rows and subtracts them from `*looks`. If it returns false and
  * `*looks` is 0, there may be more keys. */
@@ -129,7 +136,7 @@ bool kv_scan_next(struct apply *apply, struct kv_scan *scan, uint64_t *looks, st
 /* Returns the last key that the scan inspected. */
 static inline struct slice kv_scan_last(const struct kv_scan *scan)
 {
-    return slice_of(scan->next.bytes + 1, scan->next.size - 2);
+    return slice_of(scan->next.bytes + 1, scan->next.size - (scan->reverse ? 1 : 2));
 }
 
 /* --- kv_event.c --- */

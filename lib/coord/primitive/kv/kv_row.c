@@ -360,13 +360,50 @@ struct kv_scan kv_scan(struct arena *arena, struct slice prefix, struct slice fr
     return scan;
 }
 
+/* Appends bytes until the row key is above every key that starts with its current bytes. */
+static void pad_to_end(struct key *row)
+{
+    while (row->size <= 1 + KV_KEY_MAX) key_byte(row, 0xff);
+}
+
+void kv_scan_reverse(struct arena *arena, struct kv_scan *scan)
+{
+    struct slice first = arena_copy(arena, slice_skip(key_slice(&scan->next), 1));
+    scan->next = key_with(KEY_KEY, scan->to);
+    if (scan->endless) pad_to_end(&scan->next);
+    scan->to = first;
+    scan->reverse = true;
+}
+
+static void advance_to(struct kv_scan *scan, const struct key *row)
+{
+    int order = slice_compare(slice_skip(key_slice(row), 1), slice_skip(key_slice(&scan->next), 1));
+    if (scan->reverse ? order < 0 : order > 0) scan->next = *row;
+}
+
+void kv_scan_skip_key(struct kv_scan *scan, struct slice key)
+{
+    struct key row = key_with(KEY_KEY, key);
+    if (!scan->reverse) key_byte(&row, 0);
+    advance_to(scan, &row);
+}
+
+void kv_scan_skip_prefix(struct kv_scan *scan, struct slice prefix)
+{
+    struct key row = key_with(KEY_KEY, prefix);
+    if (!scan->reverse) pad_to_end(&row);
+    advance_to(scan, &row);
+}
+
 /* The next row of the kind that is of the scan; the slices are until the next put or delete. */
 static bool next_row(struct apply *apply, struct kv_scan *scan, enum key_kind kind, struct slice *key,
                      struct slice *row)
 {
     scan->next.bytes[0] = (uint8_t)kind;
-    if (!rows_seek(apply->rows, key_slice(&scan->next), key, row)) return false;
+    if (!(scan->reverse ? rows_seek_back : rows_seek)(apply->rows, key_slice(&scan->next), key, row))
+        return false;
     *key = slice_skip(*key, 1);
+    if (scan->reverse) return slice_compare(*key, scan->to) >= 0;
     return scan->endless || slice_compare(*key, scan->to) < 0;
 }
 
@@ -376,7 +413,7 @@ static bool next_newest(struct apply *apply, struct kv_scan *scan, struct kv_ver
     struct slice key, row, other, other_row;
     bool there = next_row(apply, scan, KEY_KEY, &key, &row);
     bool gone = scan->at != KV_NEWEST && next_row(apply, scan, KEY_KEY_DELETED, &other, &other_row);
-    if (gone && (!there || slice_compare(other, key) < 0)) {
+    if (gone && (!there || (slice_compare(other, key) < 0) != scan->reverse)) {
         key = other;
         row = other_row;
     } else if (!there) {
@@ -384,7 +421,7 @@ static bool next_newest(struct apply *apply, struct kv_scan *scan, struct kv_ver
     }
     scan->next.size = 1;
     key_bytes(&scan->next, key);
-    key_byte(&scan->next, 0);
+    if (!scan->reverse) key_byte(&scan->next, 0);
     decode(row, newest);
     return true;
 }

@@ -6,6 +6,8 @@
 
 enum { LIST_DEFAULT = 100, LIST_MAX = 1000, LIST_BYTES = 2 * 1024 * 1024 /* of values in a page */ };
 
+enum { SEPARATOR_MAX = 16 };
+
 /* Rows looked at for one answer, be they keys that are there or not. */
 #ifndef KV_LIST_LOOKS
 #define KV_LIST_LOOKS 20000
@@ -133,9 +135,9 @@ void kv_get(struct apply *apply, const void *arguments)
 /* --- many --- */
 
 struct list_args {
-    struct slice prefix, from, to, cursor;
+    struct slice prefix, from, to, cursor, separator;
     uint64_t limit, at;
-    bool keys_only, count_only;
+    bool keys_only, count_only, reverse;
 };
 static const struct field list_args_fields[] = {
     FIELD(1, BYTES, list_args, prefix, "prefix", .max = KV_KEY_MAX, .about = "of the key"),
@@ -149,11 +151,26 @@ static const struct field list_args_fields[] = {
     FIELD(7, BOOL, list_args, keys_only, "keys_only", .about = "true: without values"),
     FIELD(8, BOOL, list_args, count_only, "count_only",
           .about = "true: only how many there are, up to 50,000 at a time"),
+    FIELD(9, BYTES, list_args, separator, "separator", .max = SEPARATOR_MAX, .level = 5,
+          .about = "List one level of a key tree. Keys that contain this string after `prefix` are grouped, "
+                   "and each group is returned once in `prefixes`."),
+    FIELD(10, BOOL, list_args, reverse, "reverse", .level = 5,
+          .about = "List in descending order, starting with the last key."),
 };
 const struct record kv_list_args_record = RECORD("kv_list", list_args, list_args_fields);
 
+struct listed_prefix {
+    struct slice prefix;
+};
+static const struct field prefix_fields[] = {
+    FIELD(1, BYTES, listed_prefix, prefix, "prefix",
+          .about = "The common start of a group of keys, up to and including the separator. Pass it as "
+                   "`prefix` to list the next level."),
+};
+static const struct record prefix_record = RECORD("kv_prefix", listed_prefix, prefix_fields);
+
 struct list_result {
-    struct list keys;
+    struct list keys, prefixes;
     struct slice cursor;
     uint64_t count, revision;
     bool more;
@@ -166,25 +183,10 @@ static const struct field list_fields[] = {
     FIELD(4, BYTES, list_result, cursor, "cursor", .flags = FIELD_NULL,
           .about = "for the next page; null at the end"),
     FIELD(5, UINT, list_result, revision, "revision", .about = "of the state that was read"),
+    FIELD(6, LIST, list_result, prefixes, "prefixes", .record = &prefix_record, .level = 5,
+          .about = "The groups of keys that `separator` formed, in the same order as `keys`."),
 };
 const struct record kv_list_record = RECORD("kv_entries", list_result, list_fields);
-
-/* Goes on behind the cursor, which lies within the range when it is one of ours. */
-static struct kv_scan scan_of(struct apply *apply, const struct list_args *args, uint64_t at)
-{
-    struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, at);
-    struct key behind = key_of(KEY_KEY);
-    key_bytes(&behind, args->cursor);
-    key_byte(&behind, 0);
-    if (args->cursor.size && slice_compare(key_slice(&behind), key_slice(&scan.next)) > 0) scan.next = behind;
-    return scan;
-}
-
-static void end_page(struct list_result *result, struct apply *apply, const struct kv_scan *scan)
-{
-    result->more = true;
-    result->cursor = arena_copy(apply->arena, kv_scan_last(scan));
-}
 
 /* Inspects one row at a time and seeks past hidden keys, deleted ones included. Those do not count as looks,
  * so a page always ends at a key that the caller may read. */
@@ -199,7 +201,8 @@ static bool next_readable(struct apply *apply, struct kv_scan *scan, uint64_t *l
         if (access_shows(apply, kv_scan_last(scan))) {
             --*looks;
             if (found) return true;
-        } else if (access_next_shown(apply, kv_scan_last(scan), &next)) {
+        } else if ((scan->reverse ? access_previous_shown : access_next_shown)(apply, kv_scan_last(scan),
+                                                                               &next)) {
             scan->next = key_with(KEY_KEY, next);
         } else {
             return false;
@@ -218,35 +221,104 @@ static bool next_shown(struct apply *apply, struct kv_scan *scan, uint64_t *look
     return true;
 }
 
-static void count(struct apply *apply, struct kv_scan *scan, struct list_result *result)
+/* Iterates over the items of a list. An item is a key, or the prefix of a group of keys. A group costs one
+ * inspected key, because the scan seeks past the rest of it.
+ *
+ * A cursor is the last item returned or the last key inspected. If it is the prefix of a group, the next
+ * page starts after that group. */
+struct listing {
+    const struct list_args *args;
+    struct kv_scan scan;
+    uint64_t looks;   /* the number of rows that may still be inspected */
+    struct key group; /* the last item if it is a prefix; otherwise empty */
+};
+
+/* Returns the prefix of the key's group, or an empty slice if the key is listed on its own. */
+static struct slice group_of(const struct list_args *args, struct slice key)
 {
-    struct kv_version version;
-    struct slice key;
-    uint64_t looks = KV_COUNT_LOOKS;
-    while (next_shown(apply, scan, &looks, &key, &version)) result->count++;
-    if (!looks) end_page(result, apply, scan);
+    struct slice separator = args->separator;
+    if (!separator.size || !slice_starts_with(key, args->prefix)) return (struct slice){0};
+    for (size_t at = args->prefix.size; at + separator.size <= key.size; at++)
+        if (slice_starts_with(slice_skip(key, at), separator)) return slice_of(key.data, at + separator.size);
+    return (struct slice){0};
 }
 
-static void collect(struct apply *apply, struct kv_scan *scan, uint64_t limit, bool values,
-                    struct list_result *result)
+static bool names_group(const struct list_args *args, struct slice key)
 {
+    return group_of(args, key).size == key.size;
+}
+
+static struct listing listing_of(struct apply *apply, const struct list_args *args, uint64_t at)
+{
+    struct listing listing = {.args = args,
+                              .scan = kv_scan(apply->arena, args->prefix, args->from, args->to, at),
+                              .looks = args->count_only ? KV_COUNT_LOOKS : KV_LIST_LOOKS};
+    if (args->reverse) kv_scan_reverse(apply->arena, &listing.scan);
+    if (args->cursor.size && names_group(args, args->cursor))
+        kv_scan_skip_prefix(&listing.scan, args->cursor);
+    else if (args->cursor.size)
+        kv_scan_skip_key(&listing.scan, args->cursor);
+    return listing;
+}
+
+/* A page must not end at a key such as "a/" that did not exist at the requested revision, because that cursor
+ * would skip the whole group. In that case, this function inspects one more key of the group. */
+static bool look_into_group(struct apply *apply, struct listing *listing, struct slice *key,
+                            struct kv_version *version)
+{
+    if (listing->looks || listing->scan.reverse) return false;
+    struct slice last = kv_scan_last(&listing->scan);
+    if (!names_group(listing->args, last)) return false;
+    struct kv_scan further = listing->scan;
+    uint64_t one = 1;
+    bool found = next_shown(apply, &further, &one, key, version);
+    if (one || !slice_starts_with(kv_scan_last(&further), last)) return false;
+    listing->scan = further;
+    *key = kv_scan_last(&listing->scan);
+    return found;
+}
+
+/* `name` is valid until the next call. `version` applies only if the item is a key. */
+static bool next_item(struct apply *apply, struct listing *listing, struct slice *name,
+                      struct kv_version *version)
+{
+    if (!listing->looks) return false;
+    if (listing->group.size) kv_scan_skip_prefix(&listing->scan, key_slice(&listing->group));
+    listing->group.size = 0;
+    if (!next_shown(apply, &listing->scan, &listing->looks, name, version) &&
+        !look_into_group(apply, listing, name, version))
+        return false;
+    struct slice group = group_of(listing->args, *name);
+    if (!group.size) return true;
+    key_bytes(&listing->group, group);
+    *name = group;
+    return true;
+}
+
+static void collect(struct apply *apply, struct listing *listing, struct list_result *result)
+{
+    const struct list_args *args = listing->args;
+    uint64_t limit = args->limit ? args->limit : LIST_DEFAULT, bytes = 0;
     struct entry *entries = arena_alloc(apply->arena, limit * sizeof *entries);
-    struct kv_scan before = *scan;
+    struct listed_prefix *prefixes =
+        args->separator.size ? arena_alloc(apply->arena, limit * sizeof *prefixes) : NULL;
     struct kv_version version;
-    struct slice key;
-    uint64_t looks = KV_LIST_LOOKS, bytes = 0;
+    struct slice name, last = {0};
     result->keys.items = entries;
-    while (next_shown(apply, scan, &looks, &key, &version)) {
+    result->prefixes.items = prefixes;
+    for (; next_item(apply, listing, &name, &version); result->count++) {
         if (result->count == limit || bytes >= LIST_BYTES) {
-            end_page(result, apply, &before);
-            break;
+            result->cursor = last;
+            return;
         }
-        entries[result->count++] = entry_of(apply, key, &version, values);
-        if (values) bytes += version.size;
-        before = *scan;
+        if (prefixes && listing->group.size) {
+            last = prefixes[result->prefixes.count++].prefix = arena_copy(apply->arena, name);
+            continue;
+        }
+        entries[result->keys.count] = entry_of(apply, name, &version, !args->keys_only);
+        last = entries[result->keys.count++].key;
+        if (!args->keys_only) bytes += version.size;
     }
-    result->keys.count = result->count;
-    if (!looks && !result->more) end_page(result, apply, scan);
 }
 
 void kv_list(struct apply *apply, const void *arguments)
@@ -255,11 +327,17 @@ void kv_list(struct apply *apply, const void *arguments)
     uint64_t at = args->at;
     if (!kv_readable(apply, &at)) return;
     struct list_result *result = arena_alloc(apply->arena, sizeof *result);
-    struct kv_scan scan = scan_of(apply, args, at);
+    struct listing listing = listing_of(apply, args, at);
+    struct kv_version version;
+    struct slice name;
     result->revision = at == KV_NEWEST ? apply->index : at;
     if (args->count_only)
-        count(apply, &scan, result);
+        while (next_item(apply, &listing, &name, &version)) result->count++;
     else
-        collect(apply, &scan, args->limit ? args->limit : LIST_DEFAULT, !args->keys_only, result);
+        collect(apply, &listing, result);
+    if (!listing.looks && !result->cursor.size)
+        result->cursor = arena_copy(apply->arena, listing.group.size ? key_slice(&listing.group)
+                                                                     : kv_scan_last(&listing.scan));
+    result->more = result->cursor.size > 0;
     apply_answer(apply, OUTCOME_OK, &kv_list_record, result);
 }
