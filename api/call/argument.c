@@ -76,11 +76,10 @@ static void add_warning(struct argument *argument, const char *name, struct slic
                             warning->size ? "; " : "", SLICE_ARGS(path), SLICE_ARGS(text));
 }
 
-void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms)
+void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms, uint64_t max_ms)
 {
-    enum { MEANT_MS = 10000 };
     unsigned long long number = bare_ms;
-    if (number && number < MEANT_MS)
+    if (duration_suggests_seconds(bare_ms, max_ms))
         add_warning(argument, name,
                     arena_printf(argument->setting.arena, "%llu was read as %llu ms; write %llus for seconds",
                                  number, number, number));
@@ -100,7 +99,7 @@ bool argument_text(struct argument *argument, const struct field *field, struct 
 {
     struct arena *arena = argument->setting.arena;
     if (field->type == FIELD_DURATION)
-        argument_warn(argument, field->name, duration_bare_ms(number_plain(text, arena)));
+        argument_warn(argument, field->name, duration_bare_ms(number_plain(text, arena)), field->max);
     if (field->type == FIELD_TIME)
         warn_of_1970(argument, field->name, duration_bare_ms(number_plain(text, arena)));
     return setting_text(&argument->setting, field, text) || argument_refuse_complaint(argument, field);
@@ -152,8 +151,19 @@ bool argument_named(struct argument *argument, struct slice name, struct slice t
     return field && argument_text(argument, field, text);
 }
 
+static void warn_of_omissions(struct argument *argument)
+{
+    const struct record *record = argument->setting.record;
+    for (size_t i = 0; i < record->field_count; i++)
+        if ((record->fields[i].flags & FIELD_EXPECTED) && !(argument->setting.given >> i & 1))
+            add_warning(
+                argument, record->fields[i].name,
+                SLICE("missing or null, so it was read as empty; send an empty string if you mean that"));
+}
+
 bool argument_done(struct argument *argument)
 {
+    warn_of_omissions(argument);
     for (struct argument *nested = argument->nested; nested; nested = nested->next_nested)
         if (!argument_done(nested)) return false;
     if (setting_done(&argument->setting)) return true;

@@ -31,9 +31,9 @@ bool argument_refuse_complaint(struct argument *argument, const struct field *fi
  * sets the problem and returns NULL. */
 const struct field *argument_field(struct argument *argument, struct slice name);
 bool argument_text(struct argument *argument, const struct field *field, struct slice text);
-/* Adds a warning to the response if a duration without a unit is so small that the client may have meant
- * seconds. */
-void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms);
+/* Adds a warning to the response if the client probably meant a duration without a unit as seconds. `max_ms`
+ * is the maximum of the field, or 0 if it has none. */
+void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms, uint64_t max_ms);
 /* Like argument_text, but finds the field by its name, which may be dotted, as in "claim.max". */
 bool argument_named(struct argument *argument, struct slice name, struct slice text);
 /* Applies the defaults and checks the required fields, including those of records that argument_named has

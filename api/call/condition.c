@@ -107,6 +107,10 @@ bool conditions_apply(const struct conditions *conditions, const struct operatio
         return refuse(
             argument, "headers",
             "may hold If-Match, If-None-Match, Idempotency-Key, Coord-Fence and Authorization once");
+    if (conditions->partial && !query)
+        return refuse(argument, "Content-Range",
+                      "is not supported, because a write replaces the whole value; send the complete body "
+                      "without this header");
     if (conditions->if_match.data && !apply_match(argument, conditions->if_match)) return false;
     if (conditions->if_none_match.data && !query && !apply_none_match(argument, conditions->if_none_match))
         return false;

@@ -11,6 +11,7 @@ struct conditions {
     struct slice if_match, if_none_match;
     struct slice retry_key; /* Idempotency-Key */
     struct slice fence;     /* Coord-Fence */
+    bool partial;           /* The request has a Content-Range header. */
     bool repeated;          /* One of these headers, or Authorization, was sent twice. */
 };
 

@@ -63,6 +63,8 @@ static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct
         join(pool, &head->accept, slice_of_iovec(header->value));
     else if (name == &H2O_TOKEN_CONNECTION->buf)
         read_connection(slice_of_iovec(header->value), head);
+    else if (name == &H2O_TOKEN_CONTENT_RANGE->buf)
+        head->conditions.partial = true;
     else if (name->len >= sizeof "if-match" - 1 && read_condition(header, head))
         return;
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("last-event-id")))

@@ -132,8 +132,9 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
     call->since_given = options.since_given;
     call->since = options.since;
     call->wait_ms = options.wait_ms;
+    if (!argument_done(&argument)) return false;
     call->warning = problem->warning;
-    return argument_done(&argument);
+    return true;
 }
 
 /* --- operations --- */

@@ -112,6 +112,18 @@ static void add_retry(struct header_writer *writer, uint64_t after_s)
     add_text(writer, HEADER_RETRY_AFTER, text, (size_t)size);
 }
 
+/* RFC 6750, section 3: the challenge has an error code only if the request had a bearer token. */
+static void add_challenge(struct header_writer *writer)
+{
+    const h2o_headers_t *headers = &writer->req->headers;
+    ssize_t at = h2o_find_header(headers, H2O_TOKEN_AUTHORIZATION, -1);
+    struct slice sent = at < 0 ? (struct slice){0} : slice_of_iovec(headers->entries[at].value);
+    if (text_is(slice_take_until(&sent, ' '), "bearer"))
+        add_text(writer, HEADER_AUTHENTICATE, H2O_STRLIT("Bearer realm=\"coordd\", error=\"invalid_token\""));
+    else
+        add_text(writer, HEADER_AUTHENTICATE, H2O_STRLIT("Bearer realm=\"coordd\""));
+}
+
 static void add_facts(struct header_writer *writer, const struct reply *reply)
 {
     if (reply->id.size) add_text(writer, HEADER_ID, (const char *)reply->id.data, reply->id.size);
@@ -130,7 +142,7 @@ static void add_facts(struct header_writer *writer, const struct reply *reply)
     if (reply->retry_s) add_retry(writer, reply->retry_s);
     if (reply->warning.size)
         add_text(writer, HEADER_WARNING, (const char *)reply->warning.data, reply->warning.size);
-    if (reply->status == 401) add_text(writer, HEADER_AUTHENTICATE, H2O_STRLIT("Bearer"));
+    if (reply->status == 401) add_challenge(writer);
     if (reply->request.size)
         add_text(writer, HEADER_REQUEST_ID, (const char *)reply->request.data, reply->request.size);
     if (reply->live) add_text(writer, HEADER_BUFFERING, H2O_STRLIT("no")); /* nginx would wait for more */

@@ -115,6 +115,8 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(LEASE_NEEDS_WRITE_RIGHT, 5, "an identity that may only read cannot create a lease")                    \
     X(TXN_NEEDS_RULE, 5, "an identity without any rule cannot run even an empty transaction")                \
     X(TXN_LISTS_FILTERED, 5, "a list in a transaction skips what the caller may not read")                   \
+    X(FAILED_TXN_NOT_SUCCEEDED, 5, "a transaction that was rolled back reports succeeded as false")          \
+    X(CORE_DETAILS_REWORDED, 5, "errors of keys, transactions, waits and access use current wording")        \
     X(PREV_NEEDS_READ, 5, "a write returns the previous value only to a caller that may read it")            \
     X(GUARD_NEEDS_PREFIX, 5, "changing a guard needs the right on its whole prefix")                         \
     X(OWN_LEASE_READABLE, 5, "an identity that may renew a lease may also read it")                          \

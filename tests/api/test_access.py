@@ -37,9 +37,10 @@ def make_token(node, name, *rules):
 def test_who_asks_decides(guarded):
     token = make_token(guarded, "ci", ("/locks/ci-*", "read use"))
     status, headers, problem = ask(guarded, None, "POST", "/v1/locks/ci-1/acquire")
-    assert (status, problem["code"], headers["WWW-Authenticate"]) == (401, "unauthenticated", "Bearer")
-    assert ask(guarded, "wrong", "GET", "/v1/auth/me")[0] == 401
-    assert ask(guarded, None, "GET", "/v1/auth/me", Authorization="Basic YTpi")[0] == 401
+    assert (status, problem["code"], headers["WWW-Authenticate"]) == (401, "unauthenticated", 'Bearer realm="coordd"')
+    for credential, error in (("Bearer wrong", ', error="invalid_token"'), ("Basic YTpi", "")):
+        status, headers, _ = ask(guarded, None, "GET", "/v1/auth/me", Authorization=credential)
+        assert (status, headers["WWW-Authenticate"]) == (401, 'Bearer realm="coordd"' + error)
     assert ask(guarded, token, "POST", "/v1/locks/ci-1/acquire?ttl=1h")[0] == 201
     status, _, problem = ask(guarded, token, "POST", "/v1/locks/deploy/acquire")
     assert (status, problem["code"], problem["path"], problem["needs"]) == (403, "forbidden", "/locks/deploy", "use")

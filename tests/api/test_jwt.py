@@ -68,7 +68,7 @@ def test_only_the_issuers_signature_is_accepted(guarded, tmp_path, algorithm):
     ("GET", "/v1/watch?prefix=/kv/"), ("POST", "/v1/locks/a/hold"), ("GET", "/v1/cluster"), ("GET", "/v1/snapshot")])
 def test_every_kind_of_request_names_the_cause(guarded, issuer, method, path):
     status, headers, problem = guarded.request(method, path, headers=bearer(issuer.sign(aud="vault")))
-    assert (status, problem["code"], headers["WWW-Authenticate"]) == (401, "unauthenticated", "Bearer")
+    assert (status, problem["code"]) == (401, "unauthenticated") and 'error="invalid_token"' in headers["WWW-Authenticate"]
     assert "audience (aud)" in problem["detail"]
 
 

@@ -90,6 +90,11 @@ enum field_flag {
      * nonzero. The check is skipped if the request has a CHOICE with this flag, which then selects the
      * field that applies. */
     FIELD_AGREES = 256,
+    /* The field is optional, but omitting it is probably a mistake, so the response gets a warning. */
+    FIELD_EXPECTED = 16384,
+    /* BYTES in a result, with FIELD_NULL: the output is null exactly if the record's last field, a hidden
+     * BOOL, is true. An empty value is output as "". */
+    FIELD_OMISSIBLE = 32768,
     FIELD_EITHER = 1024, /* NAME: exactly one of the fields with this flag must be set */
     FIELD_SIGNED = 512   /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
 };

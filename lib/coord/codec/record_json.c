@@ -97,10 +97,17 @@ static void json_bytes(const struct field *field, struct slice bytes, struct jso
         json_text(json, zone_shown(bytes));
     else if (field->type == FIELD_BYTES && !utf8_valid(bytes))
         json_base64(bytes, json);
-    else if (bytes.size == 0 && (field->type == FIELD_JSON || (field->flags & FIELD_NULL)))
+    else if (bytes.size == 0 && !(field->flags & FIELD_OMISSIBLE) &&
+             (field->type == FIELD_JSON || (field->flags & FIELD_NULL)))
         json_write_null(json);
     else
         json_text(json, bytes);
+}
+
+static bool is_absent(const struct record *record, const struct field *field, const void *data)
+{
+    if (field->flags & FIELD_OMISSIBLE) return bool_at(&record->fields[record->field_count - 1], data);
+    return field->type == FIELD_RECORD && !pointer_at(field, data);
 }
 
 void record_json_members(const struct record *record, const void *data, struct json *json)
@@ -113,7 +120,7 @@ void record_json_members(const struct record *record, const void *data, struct j
             json_number(field, number_at(field, data), json);
         else if (field->type == FIELD_BOOL)
             json_bool(json, bool_at(field, data));
-        else if (field->type == FIELD_RECORD && !pointer_at(field, data))
+        else if (is_absent(record, field, data))
             json_write_null(json);
         else if (field->type == FIELD_RECORD)
             record_json(field->record, pointer_at(field, data), json);

@@ -234,6 +234,21 @@ uint64_t duration_bare_ms(struct slice text)
     return take_digits(&text, 16, &ms) && !text.size ? ms : 0;
 }
 
+bool duration_suggests_seconds(uint64_t bare_ms, uint64_t max_ms)
+{
+    enum {
+        HOUR_S = 3600,
+        DAY_S = 86400,
+        TEN_SECONDS_MS = 10000,
+        FIVE_MINUTES_MS = 300000,
+        HOUR_MS = 3600000
+    };
+    if (bare_ms < TEN_SECONDS_MS) return bare_ms > 0;
+    if (max_ms && max_ms < HOUR_MS) return false;
+    if (bare_ms % DAY_S == 0) return bare_ms % FIVE_MINUTES_MS != 0;
+    return bare_ms % HOUR_S == 0 && bare_ms % TEN_SECONDS_MS != 0;
+}
+
 bool duration_from_text(struct slice text, uint64_t *ms)
 {
     struct slice rest = text = text_trim(text);

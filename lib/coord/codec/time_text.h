@@ -14,6 +14,10 @@ bool duration_from_text(struct slice text, uint64_t *ms);
 /* Returns the value of a duration without a unit, or 0 for any other text. Callers use it to detect a
  * number that may have been meant as seconds. */
 uint64_t duration_bare_ms(struct slice text);
+/* Returns whether such a number was probably meant as seconds. That is so for any number below 10000. In a
+ * field that allows an hour or more, it is also so for a number such as 86400, which is round in seconds but
+ * not in milliseconds. `max_ms` is the maximum of the field, or 0 if it has none. */
+bool duration_suggests_seconds(uint64_t bare_ms, uint64_t max_ms);
 
 /* Parses ISO 8601 with Z or an offset ("2026-12-24T08:00:00+01:00", "20261224T070000Z"), or a Unix time
  * (see time_from_number). A space may replace the T. It may also replace the plus, which URL query

@@ -45,11 +45,16 @@ struct txn_refusal {
     bool succeeded;
     uint64_t position;
     struct list refused; /* the one struct operation_result */
+    uint64_t branch;
 };
+enum branch { BRANCH_IF = 1, BRANCH_THEN, BRANCH_ELSE };
+static const char *const branch_choices[] = {"if", "then", "else", NULL};
 static const struct field refused_fields[] = {
     FIELD(1, BOOL, txn_refusal, succeeded, "succeeded", .about = "the conditions held: then was tried"),
     FIELD(2, UINT, txn_refusal, position, "position", .about = "of the refused operation, from 0"),
     FIELD(3, RESULTS, txn_refusal, refused, "refused", .among = primitives, .about = "the refused operation"),
+    FIELD(4, CHOICE, txn_refusal, branch, "branch", .choices = branch_choices, .level = 5,
+          .about = "The list that contains the failed operation."),
 };
 static const struct record refused_record = RECORD("txn_refused", txn_refusal, refused_fields);
 
@@ -227,13 +232,14 @@ static struct list branch_of(const struct txn_args *args, bool held)
     return held ? args->then : args->otherwise;
 }
 
-static const struct txn_refusal *refusal_of(struct apply *apply, bool succeeded, size_t position,
+static const struct txn_refusal *refusal_of(struct apply *apply, enum branch branch, size_t position,
                                             const struct operation_result *result)
 {
     struct txn_refusal *refusal = arena_alloc(apply->arena, sizeof *refusal);
     struct operation_result *refused = arena_alloc(apply->arena, sizeof *refused);
     *refused = *result;
-    *refusal = (struct txn_refusal){succeeded, position, {refused, 1}};
+    bool succeeded = branch == BRANCH_THEN && !rule_holds(apply, RULE_FAILED_TXN_NOT_SUCCEEDED);
+    *refusal = (struct txn_refusal){succeeded, position, {refused, 1}, branch};
     return refusal;
 }
 
@@ -266,7 +272,7 @@ static const struct txn_refusal *decide(struct apply *apply, const struct txn_ar
         held = status < 400 && (status != STATUS_UNCHANGED || !rule_holds(apply, RULE_WAITS_IN_VAIN));
         if (status != STATUS_SENSELESS) continue;
         CHECK(txn_run(apply, &conditions[i], &result, &replayed)); /* once more, for its answer */
-        return refusal_of(apply, false, i, &result);
+        return refusal_of(apply, BRANCH_IF, i, &result);
     }
     decisions->held[decisions->count++] = held;
     struct list branch = branch_of(args, held);
@@ -326,7 +332,8 @@ static const struct txn_refusal *run(struct apply *apply, const struct txn_args 
         if (decisions->bytes > TXN_ANSWER_MAX) return &too_large; /* the rest is not gathered first */
         if (budget_is_exceeded(apply)) return &too_much;
         bool command = items[i].operation->kind == OPERATION_COMMAND;
-        if (command && !is_success(&results[i])) return refusal_of(apply, held, i, &results[i]);
+        if (command && !is_success(&results[i]))
+            return refusal_of(apply, held ? BRANCH_THEN : BRANCH_ELSE, i, &results[i]);
     }
     return NULL;
 }

@@ -17,7 +17,7 @@ struct put_args {
 static const struct field put_fields[] = {
     FIELD(1, BYTES, put_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
           .about = "any bytes"),
-    FIELD(2, BYTES, put_args, value, "value", .max = KV_VALUE_MAX,
+    FIELD(2, BYTES, put_args, value, "value", .flags = FIELD_EXPECTED, .max = KV_VALUE_MAX,
           .about = "any bytes, at most 1 MiB: the body of a PUT"),
     FIELD(3, DURATION, put_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_KEYS_TTL_MAX_MS,
           .max_first = LEASE_TTL_MAX_MS, .max_level = 3,

@@ -89,19 +89,28 @@ const struct record kv_get_args_record = RECORD("kv_get", get_args, get_args_fie
 struct entry {
     struct slice key, value;
     uint64_t size, revision, create_revision, version, lease, expires_in_ms;
+    bool value_omitted;
 };
-static const struct field entry_fields[] = {
-    FIELD(1, BYTES, entry, key, "key", .about = "any bytes"),
-    FIELD(2, BYTES, entry, value, "value", .about = "any bytes; \"\" where only keys were asked for"),
-    FIELD(3, UINT, entry, size, "size", .about = "of the value, in bytes"),
-    FIELD(4, UINT, entry, revision, "revision", .about = "of its last put"),
-    FIELD(5, UINT, entry, create_revision, "create_revision", .about = "that made the key"),
-    FIELD(6, UINT, entry, version, "version", .about = "1 when the key was made, one more for each put"),
-    FIELD(7, LEASE, entry, lease, "lease", .about = "that it is attached to"),
-    FIELD(8, REMAINING, entry, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,
-          .about = "of its lease, without a renewal"),
-};
+#define ENTRY_FIELDS(...)                                                                                    \
+    FIELD(1, BYTES, entry, key, "key", .about = "The key."),                                                 \
+        FIELD(2, BYTES, entry, value, "value", __VA_ARGS__),                                                 \
+        FIELD(3, UINT, entry, size, "size", .about = "Size of the value in bytes."),                         \
+        FIELD(4, UINT, entry, revision, "revision", .about = "Revision of the key's last put."),             \
+        FIELD(5, UINT, entry, create_revision, "create_revision",                                            \
+              .about = "Revision that created the key."),                                                    \
+        FIELD(6, UINT, entry, version, "version", .about = "Number of puts since the key was created."),     \
+        FIELD(7, LEASE, entry, lease, "lease", .about = "Lease that the key is attached to, or null."),      \
+        FIELD(8, REMAINING, entry, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,                      \
+              .about = "Time until the key's lease expires unless it is renewed, or null.")
+static const struct field entry_fields[] = {ENTRY_FIELDS(.about = "The value of the key.")};
 const struct record kv_entry_record = RECORD("kv_entry", entry, entry_fields);
+
+static const struct field listed_fields[] = {
+    ENTRY_FIELDS(.flags = FIELD_NULL | FIELD_OMISSIBLE,
+                 .about = "The value of the key, or null with `keys_only`."),
+    FIELD(9, BOOL, entry, value_omitted, "value_omitted", .flags = FIELD_HIDDEN, .level = 5),
+};
+static const struct record listed_record = RECORD("kv_listed_entry", entry, listed_fields);
 
 static struct entry entry_of(struct apply *apply, struct slice key, const struct kv_version *version,
                              bool with_value)
@@ -112,7 +121,8 @@ static struct entry entry_of(struct apply *apply, struct slice key, const struct
                           .create_revision = version->create_revision,
                           .version = version->version,
                           .lease = version->lease,
-                          .expires_in_ms = version->lease};
+                          .expires_in_ms = version->lease,
+                          .value_omitted = !with_value};
     if (with_value) entry.value = kv_value(apply, key, version->revision);
     return entry;
 }
@@ -176,7 +186,7 @@ struct list_result {
     bool more;
 };
 static const struct field list_fields[] = {
-    FIELD(1, LIST, list_result, keys, "keys", .record = &kv_entry_record,
+    FIELD(1, LIST, list_result, keys, "keys", .record = &listed_record,
           .about = "in the order of their bytes"),
     FIELD(2, UINT, list_result, count, "count", .about = "how many keys this page covers"),
     FIELD(3, BOOL, list_result, more, "more", .about = "true: there are more, or may be"),
