@@ -52,16 +52,32 @@ bool argument_refuse_complaint(struct argument *argument, const struct field *fi
     return false;
 }
 
+static void refuse_unknown(struct argument *argument, struct slice name)
+{
+    const struct record *record = argument->setting.record;
+    struct buffer known = {0};
+    for (size_t i = 0; i < record->field_count; i++)
+        if (!(record->fields[i].flags & FIELD_HIDDEN))
+            buffer_printf(&known, "%s%s", known.size ? ", " : "", record->fields[i].name);
+    struct slice what =
+        known.size ? arena_printf(argument->setting.arena, "is unknown here; the valid parameters are %.*s",
+                                  SLICE_ARGS(buffer_slice(&known)))
+                   : SLICE("is unknown here; this operation has no parameters");
+    buffer_free(&known);
+    argument_refuse(argument, name, (const char *)what.data);
+}
+
 const struct field *argument_field(struct argument *argument, struct slice name)
 {
     const struct field *field = record_field(argument->setting.record, name);
     if (!field) {
-        argument_refuse(argument, name, "is unknown here");
+        refuse_unknown(argument, name);
         return NULL;
     }
     size_t position = (size_t)(field - argument->setting.record->fields);
     if (argument->setting.given >> position & 1) {
-        argument_refuse(argument, name, "is given twice");
+        argument_refuse(argument, name,
+                        "is given twice; set it only once in the path, query string and body");
         return NULL;
     }
     return field;
@@ -89,10 +105,11 @@ void argument_warn(struct argument *argument, const char *name, uint64_t bare_ms
 static void warn_of_1970(struct argument *argument, const char *name, uint64_t number)
 {
     if (number && number < 1000000000)
-        add_warning(argument, name,
-                    arena_printf(argument->setting.arena,
-                                 "%llu was read as a time in 1970; write one such as 2026-12-24T08:00:00Z",
-                                 (unsigned long long)number));
+        add_warning(
+            argument, name,
+            arena_printf(argument->setting.arena,
+                         "%llu was read as a time in 1970; write a timestamp such as 2026-12-24T08:00:00Z",
+                         (unsigned long long)number));
 }
 
 bool argument_text(struct argument *argument, const struct field *field, struct slice text)

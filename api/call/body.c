@@ -47,21 +47,21 @@ static bool refuse_type(struct argument *argument, const struct field *field)
         [FIELD_UINT] = FIELD_UINT_WANTED,
         [FIELD_DURATION] = FIELD_DURATION_WANTED,
         [FIELD_TIME] = FIELD_TIME_WANTED,
-        [FIELD_LEASE] = "must be a string: a lease's id, such as \"L32c00\"",
-        [FIELD_REMAINING] = "cannot be given",
+        [FIELD_LEASE] = "must be a lease ID as a string, such as \"L32c00\"",
+        [FIELD_REMAINING] = "is read-only",
         [FIELD_CHOICE] = "must be a string",
         [FIELD_BOOL] = FIELD_BOOL_WANTED,
         [FIELD_TEXT] = "must be a string",
         [FIELD_NAME] = "must be a string",
-        [FIELD_CRON] = "must be a string: a cron pattern",
-        [FIELD_ZONE] = "must be a string: a time zone",
+        [FIELD_CRON] = "must be a cron expression as a string",
+        [FIELD_ZONE] = "must be a time zone as a string",
         [FIELD_JSON] = "must be a JSON value",
         [FIELD_BYTES] = "must be a string, or {\"base64\":\"...\"}",
         [FIELD_TEXTS] = "must be an array of strings",
-        [FIELD_LEASES] = "must be an array of leases' ids",
+        [FIELD_LEASES] = "must be an array of lease IDs",
         [FIELD_LIST] = "must be an array of objects",
         [FIELD_OPERATIONS] = "must be an array of operations: [{\"op\":\"lock.release\",...}]",
-        [FIELD_RESULTS] = "cannot be given",
+        [FIELD_RESULTS] = "is read-only",
         [FIELD_RECORD] = "must be an object",
     };
     bool is_signed = field->flags & FIELD_SIGNED;
@@ -121,9 +121,10 @@ static bool set_operation(struct argument *argument, const struct field *field, 
                                .item = number,
                                .problem = argument->problem};
     if (!name.size || name.data[0] != STRING)
-        return argument_refuse(&unnamed, SLICE("op"), "must be an operation's name");
+        return argument_refuse(&unnamed, SLICE("op"), "must be the name of an operation, such as \"kv.put\"");
     if (argument->depth == OPERATIONS_DEPTH_MAX)
-        return argument_refuse(argument, slice_text(field->name), "is within 8 operations already");
+        return argument_refuse(argument, slice_text(field->name),
+                               "is nested too deeply; operations can be nested at most 8 levels deep");
     const struct operation *operation;
     void *data = setting_operation(&argument->setting, field, json_unquote(name, arena), &operation);
     if (!data) {
@@ -388,14 +389,14 @@ static const char *other_form(struct slice body)
         struct slice begin;
         const char *what;
     } forms[] = {
-        {{(const uint8_t *)"\xff\xfe", 2}, "is UTF-16: save or send it as UTF-8"},
-        {{(const uint8_t *)"\xfe\xff", 2}, "is UTF-16: save or send it as UTF-8"},
-        {{(const uint8_t *)"{\0", 2}, "is UTF-16: save or send it as UTF-8"},
-        {{(const uint8_t *)"\0{", 2}, "is UTF-16: save or send it as UTF-8"},
-        {{(const uint8_t *)"\x1f\x8b", 2}, "is compressed: send it as it is"},
-        {{(const uint8_t *)"--", 2}, "is multipart/form-data: send JSON, or parameters in the URL"},
-        {{(const uint8_t *)"%7", 2}, "is percent-encoded: send the JSON as it is"},
-        {{(const uint8_t *)"<", 1}, "is XML or HTML: send JSON, or parameters in the URL"},
+        {{(const uint8_t *)"\xff\xfe", 2}, "is UTF-16 (encode it as UTF-8)"},
+        {{(const uint8_t *)"\xfe\xff", 2}, "is UTF-16 (encode it as UTF-8)"},
+        {{(const uint8_t *)"{\0", 2}, "is UTF-16 (encode it as UTF-8)"},
+        {{(const uint8_t *)"\0{", 2}, "is UTF-16 (encode it as UTF-8)"},
+        {{(const uint8_t *)"\x1f\x8b", 2}, "is compressed (send it uncompressed)"},
+        {{(const uint8_t *)"--", 2}, "is multipart/form-data (send JSON, or put the parameters in the URL)"},
+        {{(const uint8_t *)"%7", 2}, "is percent-encoded (send the JSON without encoding it)"},
+        {{(const uint8_t *)"<", 1}, "is XML or HTML (send JSON, or put the parameters in the URL)"},
     };
     for (size_t i = 0; i < sizeof forms / sizeof *forms; i++)
         if (slice_starts_with(body, forms[i].begin)) return forms[i].what;

@@ -7,6 +7,7 @@
 #include "api/call/argument.h"
 
 enum { BODY_MAX = 1536 * 1024, OPERATIONS_DEPTH_MAX = 8 /* levels of nested operations */ };
+#define BODY_TOO_LARGE_DETAIL "the body exceeds 1.5 MiB; send less data in one request"
 
 /* Adds the fields in `body`, which has at most BODY_MAX bytes, to those from the path and the query. A
  * null counts as absent, and an empty body has no fields. On failure it returns false and sets the problem

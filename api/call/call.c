@@ -97,13 +97,16 @@ static bool is_within_limits(const struct dispatcher *dispatcher, const struct c
 {
     if (call->operation->kind == OPERATION_STREAM && dispatcher->stream_count >= dispatcher->streams_max) {
         problem->limit = dispatcher->streams_max;
-        problem->detail = SLICE("too many streams are open on this node");
+        problem->detail =
+            SLICE("too many streams are open on this node; use another node, or raise --streams-max");
     } else if (dispatcher->call_count >= dispatcher->calls_max) {
         problem->limit = CALLS_MAX;
-        problem->detail = SLICE("too many requests are under way");
+        problem->detail =
+            SLICE("too many requests are in progress on this node; retry later or use another node");
     } else if (call->wait_ms && dispatcher->waiting_count >= dispatcher->waiting_max) {
         problem->limit = CALLS_WAITING_MAX;
-        problem->detail = SLICE("too many requests wait on this node");
+        problem->detail =
+            SLICE("too many requests are waiting on this node; retry later or use another node");
     } else {
         return true;
     }
@@ -215,7 +218,7 @@ void call_time_out(struct exchange *exchange)
 {
     bool read = exchange->operation->kind == OPERATION_QUERY || exchange->operation->kind == OPERATION_STREAM;
     call_fail(exchange, &(struct problem){.outcome = read ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
-                                          .detail = SLICE("the node did not answer in time")});
+                                          .detail = SLICE("the node did not respond in time")});
 }
 
 void call_abandon(struct exchange *exchange)
@@ -251,8 +254,9 @@ static void withhold(struct exchange *exchange, struct call *call)
 {
     struct dispatcher *dispatcher = dispatcher_of(exchange);
     bool query = call->operation->kind == OPERATION_QUERY;
-    struct problem problem = {.outcome = query ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
-                              .detail = SLICE("too many bytes of large answers are under way")};
+    struct problem problem = {
+        .outcome = query ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
+        .detail = SLICE("this node is sending too many large responses and has no memory left for this one")};
     metric_add(&dispatcher->metrics->refused[REFUSED_BYTES], 1);
     count_request(exchange, problem.outcome);
     exchange->connection->protocol->send_error(exchange, &problem);
@@ -266,7 +270,7 @@ static void convert_response(struct call *call)
     bool condition = (call->operation->flags & OPERATION_CONDITION) || call_waits_settled(call);
     if (call->outcome == OUTCOME_UNCHANGED && condition) {
         call->outcome = OUTCOME_PRECONDITION_FAILED;
-        call->detail = SLICE("the wait is over, and the condition does not hold");
+        call->detail = SLICE("the wait timed out before the condition was met");
     }
     if (call->shape) wall_time_show(call->shape, (void *)call->result, call->ahead_ms);
     call->ahead_ms = 0; /* The times must not be converted twice if the call returns to the node. */

@@ -50,12 +50,16 @@ static void reject(struct dispatcher *dispatcher, const struct quota_answer *ans
         const char *detail;
     } limits[] = {
         [QUOTA_OK] = {REFUSED_NOT, ""},
-        [QUOTA_CONNECTIONS] = {REFUSED_CLIENT_CONNECTIONS, "you have too many connections to this node"},
-        [QUOTA_WAITING] = {REFUSED_CLIENT_WAITING, "too many of your requests to this node wait"},
+        [QUOTA_CONNECTIONS] = {REFUSED_CLIENT_CONNECTIONS,
+                               "this client has too many connections to this node; close some or reuse them"},
+        [QUOTA_WAITING] =
+            {REFUSED_CLIENT_WAITING,
+             "this client has too many waiting requests and streams on this node; retry when one has ended"},
         [QUOTA_REQUESTS] = {REFUSED_CLIENT_REQUESTS,
-                            "you send this node more requests a second than you may"},
-        [QUOTA_BYTES] = {REFUSED_CLIENT_BYTES,
-                         "you exchange more bytes a second with this node than you may"},
+                            "this client has exceeded its limit of requests per second on this node; retry "
+                            "after the time in Retry-After"},
+        [QUOTA_BYTES] = {REFUSED_CLIENT_BYTES, "this client has exceeded its limit of bytes per second on "
+                                               "this node; retry after the time in Retry-After"},
     };
     metric_add(&dispatcher->metrics->refused[limits[answer->over].refusal], 1);
     problem->outcome = OUTCOME_TOO_MANY_REQUESTS;
@@ -136,7 +140,7 @@ bool exchange_take_backup_slot(struct exchange *exchange, struct problem *proble
     atomic_fetch_sub(&shared->backups, 1);
     problem->outcome = OUTCOME_OVERLOADED;
     problem->limit = BACKUPS_MAX;
-    problem->detail = SLICE("other backups are being taken from this node");
+    problem->detail = SLICE("other backups are in progress on this node; retry later or use another node");
     return false;
 }
 

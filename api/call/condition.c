@@ -27,12 +27,12 @@ static bool apply_match(struct argument *argument, struct slice value)
     const struct field *any = record_field(argument->setting.record, SLICE("if_exists"));
     const struct field *field = record_field(argument->setting.record, SLICE("if_match"));
     uint64_t revision;
-    if (!field) return refuse(argument, "If-Match", "cannot be a condition here");
+    if (!field) return refuse(argument, "If-Match", "is not supported by this operation");
     if (any && slice_is(value, "*")) {
         return argument_field(argument, SLICE("if_exists")) && setting_bool(&argument->setting, any, true);
     }
     if (!revision_of(value, &revision))
-        return refuse(argument, "If-Match", "must be one entity tag as ETag gave it, such as \"913\"");
+        return refuse(argument, "If-Match", "must be a single ETag value with its quotes, such as \"913\"");
     if (!argument_field(argument, SLICE("if_match"))) return false;
     return setting_uint(&argument->setting, field, revision) || argument_refuse_complaint(argument, field);
 }
@@ -41,7 +41,8 @@ static bool apply_none_match(struct argument *argument, struct slice value)
 {
     const struct field *field = record_field(argument->setting.record, SLICE("if_none_match"));
     if (!field || !slice_is(value, "*"))
-        return refuse(argument, "If-None-Match", field ? "must be *" : "cannot be a condition here");
+        return refuse(argument, "If-None-Match",
+                      field ? "must be * on a write" : "is not supported by this operation");
     return argument_field(argument, SLICE("if_none_match")) && setting_bool(&argument->setting, field, true);
 }
 
@@ -80,7 +81,7 @@ static bool read_fence(struct argument *argument, struct slice value, struct gua
                 setting_text(&setting, &fence_fields[0], name) &&
                 setting_text(&setting, &fence_fields[1], slice_skip(value, colon));
     return done || refuse(argument, "Coord-Fence",
-                          "must be LOCK:TOKEN or election/NAME:TOKEN, the name percent-encoded once");
+                          "must be LOCK:TOKEN or election/NAME:TOKEN, with the name percent-encoded once");
 }
 
 static bool guard(const struct conditions *conditions, const struct operation *operation,
@@ -90,7 +91,7 @@ static bool guard(const struct conditions *conditions, const struct operation *o
     struct guarded_args *guard = arena_alloc(arena, sizeof *guard);
     struct operation_item *item = arena_alloc(arena, sizeof *item);
     if (operation->kind != OPERATION_COMMAND)
-        return !conditions->fence.data || refuse(argument, "Coord-Fence", "goes with writes only");
+        return !conditions->fence.data || refuse(argument, "Coord-Fence", "is supported only on writes");
     if (conditions->retry_key.data && !read_key(argument, conditions->retry_key, guard)) return false;
     if (conditions->fence.data && !read_fence(argument, conditions->fence, guard)) return false;
     *item = (struct operation_item){operation, call->args};
@@ -104,9 +105,9 @@ bool conditions_apply(const struct conditions *conditions, const struct operatio
 {
     bool query = operation->kind == OPERATION_QUERY || operation->kind == OPERATION_STREAM;
     if (conditions->repeated)
-        return refuse(
-            argument, "headers",
-            "may hold If-Match, If-None-Match, Idempotency-Key, Coord-Fence and Authorization once");
+        return refuse(argument, "headers",
+                      "must not repeat If-Match, If-None-Match, Idempotency-Key, Coord-Fence or "
+                      "Authorization; send each only once");
     if (conditions->partial && !query)
         return refuse(argument, "Content-Range",
                       "is not supported, because a write replaces the whole value; send the complete body "

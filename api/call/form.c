@@ -22,7 +22,9 @@ bool form_decode(struct argument *argument, struct slice *name, struct slice *va
     struct arena *arena = argument->setting.arena;
     return (percent_decode(*name, PERCENT_FORM, arena, name) &&
             percent_decode(*value, PERCENT_FORM, arena, value)) ||
-           argument_refuse(argument, *name, "has a % that is not followed by two hexadecimal digits");
+           argument_refuse(
+               argument, *name,
+               "has a % that is not followed by two hexadecimal digits; write %25 for a percent sign");
 }
 
 bool form_parse(struct slice raw, struct argument *argument)

@@ -238,8 +238,10 @@ void streams_discard_batches(struct dispatcher *dispatcher)
 static void report_lost(struct stream *stream)
 {
     struct buffer text = {0};
-    stream_control("lost", dispatcher_view(stream->dispatcher)->applied, false,
-                   SLICE("this node hangs: what was held may be another's by now"), stream->form, &text);
+    stream_control(
+        "lost", dispatcher_view(stream->dispatcher)->applied, false,
+        SLICE("this node is unresponsive; stop working, because another client may hold the grant by now"),
+        stream->form, &text);
     struct chunk *chunk = chunk_new(buffer_slice(&text));
     buffer_free(&text);
     push(stream, chunk);

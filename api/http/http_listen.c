@@ -179,8 +179,8 @@ static bool listen_on_file(struct api *api, const char *path, unsigned mode, cha
     struct stat file;
     if (*path != '/' || strlen(path) >= PATH_BYTES) {
         snprintf(error, error_size,
-                 *path == '/' ? "listen address unix:%s: the path of a socket has at most %d bytes"
-                              : "listen address unix:%s: write the path in full, from /",
+                 *path == '/' ? "listen address unix:%s: the path of a socket must have at most %d bytes"
+                              : "listen address unix:%s: the path must be absolute, starting with /",
                  path, PATH_BYTES - 1);
         return false;
     }
@@ -190,8 +190,8 @@ static bool listen_on_file(struct api *api, const char *path, unsigned mode, cha
         bool used = errno == EADDRINUSE;
         bool other = used && lstat(path, &file) == 0 && !S_ISSOCK(file.st_mode);
         snprintf(error, error_size, "cannot listen on unix:%s: %s", path,
-                 other  ? "there is a file of that name, which is no socket"
-                 : used ? "another process listens there, or may"
+                 other  ? "the path exists and is not a socket"
+                 : used ? "another process may be listening on this socket"
                         : strerror(errno));
         return false;
     }
@@ -225,7 +225,7 @@ static bool listen_on(struct api *api, const struct api_settings *settings, cons
                       size_t error_size)
 {
     if (api->loops[0].listener_count == HTTP_LISTENERS_MAX) {
-        snprintf(error, error_size, "%s is one listen address too many: %d are the most", listen,
+        snprintf(error, error_size, "cannot listen on %s: at most %d listen addresses are allowed", listen,
                  HTTP_LISTENERS_MAX);
         return false;
     }

@@ -43,7 +43,9 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
     size_t row = metrics_row_of_pages(loop->metrics);
     if (!slice_is(method, "GET") && !slice_is(method, "HEAD")) {
         refuse(loop, req, row,
-               &(struct problem){.outcome = OUTCOME_METHOD_NOT_ALLOWED, .allow = "GET, HEAD"});
+               &(struct problem){.outcome = OUTCOME_METHOD_NOT_ALLOWED,
+                                 .detail = SLICE("this method is not allowed on this path; use GET or HEAD"),
+                                 .allow = "GET, HEAD"});
         return;
     }
     enum outcome outcome = OUTCOME_OK;
@@ -94,6 +96,9 @@ static bool raw_value(struct argument *argument, struct slice body)
     if (body.size > value->max) {
         argument->problem->outcome = OUTCOME_BODY_TOO_LARGE;
         argument->problem->limit = value->max;
+        argument->problem->detail =
+            arena_printf(argument->setting.arena, "the value has %zu bytes, but at most %llu are allowed",
+                         body.size, (unsigned long long)value->max);
         return false;
     }
     if (!argument_field(argument, SLICE("value"))) return false;
@@ -146,9 +151,17 @@ static bool choose_form(struct request *request, struct slice accept, const stru
     if (request->form != REPLY_NOT_ACCEPTABLE) return true;
     problem->outcome = OUTCOME_NOT_ACCEPTABLE;
     problem->detail = operation->kind == OPERATION_STREAM
-                          ? SLICE("this operation answers with text/event-stream or application/x-ndjson")
-                          : SLICE("this operation answers with application/json");
+                          ? SLICE("this operation returns text/event-stream or application/x-ndjson; change "
+                                  "the Accept header")
+                          : SLICE("this operation returns application/json; change the Accept header");
     return false;
+}
+
+static struct slice no_route_detail(const struct route_match *match, struct arena *arena)
+{
+    if (match->allow)
+        return arena_printf(arena, "this method is not allowed on this path; use %s", match->allow);
+    return SLICE("no operation has this path; GET /v1/openapi.json lists all paths");
 }
 
 static void serve_operation(struct request *request, const struct request_head *head, struct slice path,
@@ -182,7 +195,7 @@ static void serve_operation(struct request *request, const struct request_head *
             return;
         }
     } else if (admitted) {
-        if (match.detail) problem.detail = slice_text(match.detail);
+        problem.detail = match.detail ? slice_text(match.detail) : no_route_detail(&match, &call->arena);
         problem.allow = match.allow;
     }
     refuse(loop, req, found ? match.route->number : metrics_row_of_none(loop->metrics), &problem);
@@ -217,13 +230,16 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         req->http1_is_persistent = 0;
         refuse(loop, req, none,
                &(struct problem){.outcome = OUTCOME_BAD_REQUEST,
-                                 .detail = SLICE("this address speaks TLS: ask it with https://")});
+                                 .detail = SLICE("this address requires TLS; use https:// in the URL")});
     } else if (!origin_check_admits(loop->api->origin_check, &head, page && page->open, &problem)) {
         /* After a malformed request it is unclear where the next one begins. */
         if (problem.outcome == OUTCOME_BAD_REQUEST) req->http1_is_persistent = 0;
         refuse(loop, req, none, &problem);
     } else if (req->entity.len > BODY_MAX) {
-        refuse(loop, req, none, &(struct problem){.outcome = OUTCOME_BODY_TOO_LARGE, .limit = BODY_MAX});
+        refuse(loop, req, none,
+               &(struct problem){.outcome = OUTCOME_BODY_TOO_LARGE,
+                                 .detail = SLICE(BODY_TOO_LARGE_DETAIL),
+                                 .limit = BODY_MAX});
     } else if (page && !page->vital && !connection_has_room(connection)) {
         refuse_over_limit(loop, req, connection->over_limit);
     } else if (page && !page->vital && !admit(request, NULL, &problem)) {

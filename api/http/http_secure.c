@@ -187,7 +187,8 @@ static void note_failure(struct secure *secure)
     loop->failed_ms = loop_now_ms(loop);
     metric_add(&loop->metrics->handshakes_failed, 1);
     pthread_mutex_lock(&loop->api->tls_mutex);
-    snprintf(loop->api->tls_failure, sizeof loop->api->tls_failure, "%s", reason ? reason : "broken off");
+    snprintf(loop->api->tls_failure, sizeof loop->api->tls_failure, "%s",
+             reason ? reason : "the client aborted the handshake");
     pthread_mutex_unlock(&loop->api->tls_mutex);
 }
 

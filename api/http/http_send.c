@@ -1,5 +1,7 @@
 #include "api/http/http.h"
 
+#include "coord/codec/time_text.h"
+
 #include <netinet/tcp.h>
 
 /* --- headers --- */
@@ -298,15 +300,17 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
                                "line must end with CRLF");
     } else if (req->res.status == 413 && loop->config.max_request_entity_size < HTTP_ENTITY_MAX) {
         problem.outcome = OUTCOME_OVERLOADED;
-        problem.detail = SLICE("too many bytes of large requests are under way");
+        problem.detail =
+            SLICE("this node is receiving too many large requests; retry later or use another node");
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
     } else if (req->res.status == 413) {
         problem.outcome = OUTCOME_BODY_TOO_LARGE;
+        problem.detail = SLICE(BODY_TOO_LARGE_DETAIL);
         problem.limit = BODY_MAX;
     } else if (req->res.status == 417) {
-        problem.detail = SLICE("the only known expectation is 100-continue");
+        problem.detail = SLICE("the Expect header supports only 100-continue");
     } else {
-        problem.detail = SLICE("the length of the body, or its coding in chunks, is broken");
+        problem.detail = SLICE("the Content-Length header or the chunked encoding of the body is invalid");
     }
     loop->scratch.size = 0;
     struct reply reply = reply_to_problem(&problem, &loop->scratch);

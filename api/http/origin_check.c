@@ -133,9 +133,8 @@ static bool check_host(const struct origin_check *gate, const struct request_hea
         return true;
     } else {
         problem->outcome = OUTCOME_BAD_HOST;
-        problem->detail = SLICE(
-            "the Host header names neither this node nor a name that it was told to answer to: start it "
-            "with --hosts NAME (without the port), or ask it by its address");
+        problem->detail = SLICE("this node does not accept the name in the Host header; start the node with "
+                                "--hosts NAME (without the port), or connect by IP address");
     }
     return false;
 }
@@ -156,19 +155,22 @@ static bool check_site(const struct request_head *head, struct problem *problem)
 {
     bool foreign =
         slice_is(head->site, "cross-site") || (head->origin.size && !same_origin(head->origin, head->host));
-    if (foreign) problem->outcome = OUTCOME_CROSS_SITE;
-    return !foreign;
+    if (!foreign) return true;
+    problem->outcome = OUTCOME_CROSS_SITE;
+    problem->detail = SLICE("the request comes from a web page of another origin; serve the page and coordd "
+                            "from the same origin");
+    return false;
 }
 
 /* NULL, or what others on the way may have read differently. */
 static const char *unclear_head(const struct request_head *head)
 {
-    if (head->nameless) return "a header has no name (a folded line?)";
+    if (head->nameless) return "a header has no name; folded header lines are not supported";
     if (head->hosts > 1) return "the request has more than one Host header";
     if (head->lengths + head->codings > 1)
-        return "the request says more than once how long its body is (Content-Length, Transfer-Encoding)";
+        return "the request has more than one Content-Length or Transfer-Encoding header; send only one";
     if (head->codings && head->version < HEAD_VERSION_1_1)
-        return "a body in chunks (Transfer-Encoding) needs HTTP/1.1; HTTP/1.0 has Content-Length";
+        return "Transfer-Encoding requires HTTP/1.1; use Content-Length with HTTP/1.0";
     return NULL;
 }
 
@@ -184,6 +186,7 @@ bool origin_check_admits(const struct origin_check *gate, const struct request_h
     }
     if (head->header_bytes > HEAD_BYTES_MAX) {
         problem->outcome = OUTCOME_HEADERS_TOO_LARGE;
+        problem->detail = SLICE("the URL and headers exceed 16 KiB; move long parameters into the body");
         problem->limit = HEAD_BYTES_MAX;
         return false;
     }

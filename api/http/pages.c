@@ -61,9 +61,9 @@ static struct reply write_ready(const struct pages *pages, const struct node_vie
     if (view->phase == NODE_STARTING)
         return unhealthy("the node is starting", *outcome = OUTCOME_STARTING, body);
     if (turn_age_ms(view, now_ms) >= TURN_FRESH_MS)
-        return unhealthy("the node's thread does not turn", *outcome = OUTCOME_OVERLOADED, body);
+        return unhealthy("the node's main thread is unresponsive", *outcome = OUTCOME_OVERLOADED, body);
     if (view->storage_full && !view->ready)
-        return unhealthy("the disk has no room", *outcome = OUTCOME_OVERLOADED, body);
+        return unhealthy("the disk is full", *outcome = OUTCOME_OVERLOADED, body);
     if (!view->ready)
         return unhealthy("the node cannot serve linearizable requests", *outcome = OUTCOME_NO_LEADER, body);
     return healthy(pages, view, now_ms, body);
@@ -73,7 +73,7 @@ static struct reply write_live(const struct pages *pages, const struct node_view
                                enum outcome *outcome, struct buffer *body)
 {
     if (turn_age_ms(view, now_ms) >= TURN_FRESH_MS)
-        return unhealthy("the node's thread does not turn", *outcome = OUTCOME_OVERLOADED, body);
+        return unhealthy("the node's main thread is unresponsive", *outcome = OUTCOME_OVERLOADED, body);
     return healthy(pages, view, now_ms, body);
 }
 

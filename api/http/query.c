@@ -7,7 +7,7 @@
 static bool set_consistency(struct argument *argument, struct slice value, bool *given,
                             struct query_options *options)
 {
-    if (*given) return argument_refuse(argument, SLICE("consistency"), "is given twice");
+    if (*given) return argument_refuse(argument, SLICE("consistency"), "is given twice; set it only once");
     *given = true;
     options->stale = text_is(value, "stale");
     return options->stale || text_is(value, "linearizable") ||
@@ -17,7 +17,7 @@ static bool set_consistency(struct argument *argument, struct slice value, bool 
 static bool set_revision(struct argument *argument, const char *name, struct slice value, bool *given,
                          uint64_t *revision)
 {
-    if (*given) return argument_refuse(argument, slice_text(name), "is given twice");
+    if (*given) return argument_refuse(argument, slice_text(name), "is given twice; set it only once");
     *given = true;
     return number_from_text(value, revision) ||
            argument_refuse(argument, slice_text(name), "must be an integer below 2^53");
@@ -25,7 +25,8 @@ static bool set_revision(struct argument *argument, const char *name, struct sli
 
 static bool set_wait(struct argument *argument, struct slice value, struct query_options *options)
 {
-    if (options->wait_given) return argument_refuse(argument, SLICE("wait"), "is given twice");
+    if (options->wait_given)
+        return argument_refuse(argument, SLICE("wait"), "is given twice; set it only once");
     options->wait_given = true;
     value = number_plain(value, argument->setting.arena);
     if (!duration_from_text(value, &options->wait_ms) || options->wait_ms > QUERY_WAIT_MAX_MS)
@@ -90,17 +91,20 @@ bool query_seen(struct slice if_none_match, struct slice last_event_id, const st
     const struct field *initial =
         options->since_given ? record_field(operation->args, SLICE("initial")) : NULL;
     if (initial && (argument->setting.given >> (initial - operation->args->fields) & 1))
-        return argument_refuse(argument, SLICE("since"), "and initial exclude each other");
+        return argument_refuse(argument, SLICE("since"),
+                               "and initial cannot be combined; set only one of them");
     if (operation->kind == OPERATION_STREAM && query_takes_since(operation) && last_event_id.size) {
         /* a client that goes on repeats its first request, with the since of then */
         if (!number_from_text(last_event_id, &options->since))
-            return argument_refuse(argument, SLICE("Last-Event-ID"), "must be the id of an event");
+            return argument_refuse(argument, SLICE("Last-Event-ID"),
+                                   "must be the ID of an event, which is a revision number");
         options->since_given = true;
         return true;
     }
     bool tagged = operation->kind == OPERATION_QUERY && query_takes_since(operation) && if_none_match.size;
     if (tagged && options->since_given)
-        return argument_refuse(argument, SLICE("since"), "and If-None-Match exclude each other");
+        return argument_refuse(argument, SLICE("since"),
+                               "and If-None-Match cannot be combined; set only one of them");
     if (tagged && tag_of(if_none_match, &revision)) {
         options->since_given = true;
         options->since = revision;
@@ -111,6 +115,8 @@ bool query_seen(struct slice if_none_match, struct slice last_event_id, const st
         options->wait_ms = 0;
     }
     if (options->wait_given && !options->since_given && !tagged && !operation->settled)
-        return argument_refuse(argument, SLICE("wait"), "goes with since or If-None-Match: wait for what?");
+        return argument_refuse(
+            argument, SLICE("wait"),
+            "requires since or If-None-Match, which gives the revision after which to wait for a change");
     return true;
 }

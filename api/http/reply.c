@@ -209,10 +209,10 @@ static struct slice detail_of(const struct call *call)
     for (size_t i = 0; i < call->shape->field_count; i++)
         if (names_who_asks(call, &call->shape->fields[i]))
             return takes_over
-                       ? SLICE("somebody of the same name keeps it: nobody takes over what has a delay, "
-                               "too few permits, or was granted to another token of access")
-                       : SLICE("somebody of the same name has it: if that is you before a crash, ask "
-                               "with on_conflict=takeover");
+                       ? SLICE("the holder has the same name, but a takeover is not possible if the grant "
+                               "has a delay, has too few permits, or belongs to another identity")
+                       : SLICE("the holder has the same name; if it is a crashed instance of this client, "
+                               "retry with on_conflict=takeover");
     return call->detail;
 }
 

@@ -243,9 +243,9 @@ const struct route *routes_at(const struct routes *routes, size_t number)
 
 static const char *bad_segment(struct slice segment)
 {
-    if (!segment.size) return "the path has an empty segment";
+    if (!segment.size) return "the path has an empty segment; remove the double slash";
     if (slice_is(segment, ".") || slice_is(segment, ".."))
-        return "the path has a segment . or .. which would name another path";
+        return "the path has a segment . or .., which is not allowed because clients and proxies rewrite it";
     uint8_t bits = 0;
     for (size_t i = 0; i < segment.size; i++) {
         if (segment.data[i] < 0x20 || segment.data[i] == 0x7f) return "the path has a control character";
@@ -270,7 +270,8 @@ static const char *split(struct slice raw, struct arena *arena, struct path *pat
         }
         struct slice text;
         if (!percent_decode(segment, PERCENT_PATH, arena, &text))
-            return "the path has a % that is not followed by two hexadecimal digits";
+            return "the path has a % that is not followed by two hexadecimal digits; write %25 for a percent "
+                   "sign";
         const char *bad = bad_segment(text);
         if (bad) return bad;
         if (path->count < ROUTE_DEPTH_MAX) path->segments[path->count] = text;
@@ -365,7 +366,8 @@ static bool find_tail(const struct routes *routes, struct slice method, struct s
     if (!tail) return false;
     if (!percent_decode(slice_skip(raw, before), PERCENT_PATH, arena, &match->parts[0])) {
         match->outcome = OUTCOME_BAD_PATH;
-        match->detail = "the path has a % that is not followed by two hexadecimal digits";
+        match->detail =
+            "the path has a % that is not followed by two hexadecimal digits; write %25 for a percent sign";
         return true;
     }
     match->route = route_of(&tail->node, method);

@@ -103,11 +103,10 @@ struct chunk *watch_control(const char *type, uint64_t revision, bool resumable,
 
 void watcher_reset(struct watches *watches, struct watcher *watcher, uint64_t floor)
 {
-    struct chunk *chunk =
-        watch_control("reset", floor, false,
-                      "the history that was still to be sent is trimmed: read the present state "
-                      "anew (initial=true) and watch on from there",
-                      watcher->form);
+    struct chunk *chunk = watch_control("reset", floor, false,
+                                        "events that this watch had not received were trimmed from the "
+                                        "history; start a new watch with initial=true",
+                                        watcher->form);
     watches->resets++;
     watcher_end(watches, watcher, chunk);
     chunk_release(chunk);
@@ -186,8 +185,8 @@ struct watcher *watcher_new(struct watches *watches, struct call *call, const st
 static void send_reset(struct watches *watches, struct watcher *watcher)
 {
     struct chunk *chunk = watch_control("reset", watches->view.applied, false,
-                                        "what happened since the last event that you have is not known any "
-                                        "more: begin anew with the present state; this stream goes on",
+                                        "the events after your last event are no longer available; discard "
+                                        "your copy of the state and load it again; this stream continues",
                                         watcher->form);
     send_chunk(watches, watcher, chunk, false);
     chunk_release(chunk);
@@ -231,8 +230,8 @@ void watches_open_anew(struct watches *watches, struct call *call)
 static bool is_untold_lease(struct watches *watches, struct call *call, const struct watch_scope *scope)
 {
     static const char detail[] =
-        "events tell of leases that clients made: watch what this one was granted for, or "
-        "let GET /v1/leases/ID?since=REVISION&wait=10m wait for its end";
+        "this lease was created implicitly and has no events; watch the object that it was created for, or "
+        "wait for its end with GET /v1/leases/ID?since=REVISION&wait=10m";
     const struct watches_view *view = &watches->view;
     struct slice parent = SLICE("/leases/");
     struct lease_row row;
@@ -267,8 +266,8 @@ void watches_open(struct watches *watches, struct call *call)
         watches_open_anew(watches, call);
     } else if (gone) {
         refuse(watches, call, OUTCOME_REVISION_GONE, &(struct watch_refused){floor, applied},
-               SLICE("the history since that revision is trimmed: read the present state anew "
-                     "(initial=true)"));
+               SLICE("the events after this revision were trimmed from the history; start a new watch with "
+                     "initial=true"));
     } else {
         CHECK(request.scope_count == 1 && request.scopes[0].path.size <= EVENT_PATH_MAX);
         add(watches, call, &request, false);
@@ -360,8 +359,7 @@ void watches_turn(struct watches *watches)
     uint64_t now_ms = watches->view.now_ms;
     if (watches->watchers.count && is_alone(watches))
         end_all(watches,
-                "this node knows of no leader: watch on at another one, since the last revision that "
-                "you have");
+                "this node knows of no leader; resume on another node, with since set to your last revision");
     if (!watches->watchers.count || now_ms < watches->slot_ms) return;
     give_signs(watches);
     watches->slot_ms = watches->slot_ms + SLOT_MS > now_ms ? watches->slot_ms + SLOT_MS : now_ms + SLOT_MS;
@@ -400,7 +398,7 @@ void watches_stop(struct watches *watches)
     watches->stopped = true;
     polls_stop(watches);
     end_all(watches,
-            "the node is shutting down: watch on at another one, since the last revision that you have");
+            "the node is shutting down; resume on another node, with since set to your last revision");
 }
 
 struct watches_counts watches_counts(const struct watches *watches)

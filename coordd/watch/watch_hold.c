@@ -119,11 +119,10 @@ static bool lose_all(struct watches *watches)
     bool any = !link_is_empty(&watches->holders);
     while (!link_is_empty(&watches->holders)) {
         struct watcher *watcher = first_of(&watches->holders);
-        struct chunk *chunk =
-            watch_control("lost", watches->view.applied, false,
-                          "this node was cut off from the others for too long: what was held "
-                          "may be another's by now",
-                          watcher->form);
+        struct chunk *chunk = watch_control("lost", watches->view.applied, false,
+                                            "this node was partitioned from the cluster for too long; stop "
+                                            "working, because another client may hold the grant by now",
+                                            watcher->form);
         watcher_end(watches, watcher, chunk);
         chunk_release(chunk);
     }

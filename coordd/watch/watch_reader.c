@@ -120,11 +120,12 @@ static void end_streams_if(struct watches *watches, bool (*ends)(const struct wa
             struct watcher *watcher = CONTAINER_OF(link, struct watcher, of_slot);
             next = link->next;
             if (!ends(watcher)) continue;
-            struct chunk *chunk = watch_control(
-                "end", watches->view.applied, false,
-                has_lost_jwt(watcher) ? watcher->topic->reader->identity->refusal
-                                      : "you may not read this any more: the token or a policy was changed",
-                watcher->form);
+            struct chunk *chunk =
+                watch_control("end", watches->view.applied, false,
+                              has_lost_jwt(watcher) ? watcher->topic->reader->identity->refusal
+                                                    : "the caller may no longer read these objects, because "
+                                                      "its access token or a policy has changed",
+                              watcher->form);
             watcher_end(watches, watcher, chunk);
             chunk_release(chunk);
         }

@@ -31,34 +31,33 @@ static const char *diagnose(const struct reader *reader)
     static const struct {
         const char *begin, *what;
     } causes[] = {
-        {"'", "has single quotes: JSON has double ones"},
-        {"```", "has the fence of a code block around it"},
-        {"\xe2\x80", "has typographic quotes: JSON has straight ones"},
-        {"\xc2\xa0", "has a no-break space between its parts"},
-        {"True", "has True: JSON writes it in lower case"},
-        {"False", "has False: JSON writes it in lower case"},
-        {"None", "has None: JSON writes null"},
-        {"undefined", "has undefined: JSON writes null"},
-        {"NaN", "has NaN, which JSON does not know"},
-        {"Infinity", "has Infinity, which JSON does not know"},
-        {"-Infinity", "has -Infinity, which JSON does not know"},
-        {"//", "has a comment, which JSON does not know"},
-        {"/*", "has a comment, which JSON does not know"},
-        {"#", "has a comment, which JSON does not know"},
-        {"}", "has a } where a name or a value is missing, maybe after a comma too many"},
-        {"]", "has a ] where a value is missing, maybe after a comma too many"},
+        {"'", "has single quotes, but JSON requires double quotes"},
+        {"```", "has the backticks of a Markdown code block around it"},
+        {"\xe2\x80", "has typographic quotes, but JSON requires straight double quotes"},
+        {"\xc2\xa0", "has a no-break space outside a string"},
+        {"True", "has True, but JSON requires true in lower case"},
+        {"False", "has False, but JSON requires false in lower case"},
+        {"None", "has None, but JSON requires null"},
+        {"undefined", "has undefined, but JSON requires null"},
+        {"NaN", "has NaN, which JSON does not allow"},
+        {"Infinity", "has Infinity, which JSON does not allow"},
+        {"-Infinity", "has -Infinity, which JSON does not allow"},
+        {"//", "has a comment, which JSON does not allow"},
+        {"/*", "has a comment, which JSON does not allow"},
+        {"#", "has a comment, which JSON does not allow"},
+        {"}", "has a trailing comma or a missing value before }"},
+        {"]", "has a trailing comma or a missing value before ]"},
         {"+", "has a number that begins with +"},
-        {".", "has a number that begins with a point"},
-        {"\\", "has a backslash outside of a string, maybe from a shell"},
+        {".", "has a number that begins with a decimal point"},
+        {"\\", "has a backslash outside a string (check your shell quoting)"},
     };
     struct slice rest = slice_of(reader->at, (size_t)(reader->end - reader->at));
-    if (!rest.size) return "ends too early";
+    if (!rest.size) return "ends before the JSON is complete";
     for (size_t i = 0; i < sizeof causes / sizeof *causes; i++)
         if (slice_starts_with(rest, slice_text(causes[i].begin))) return causes[i].what;
     uint8_t letter = rest.data[0] | 0x20;
-    return letter >= 'a' && letter <= 'z'
-               ? "has text without double quotes, which a shell may have taken away"
-               : "is no JSON";
+    return letter >= 'a' && letter <= 'z' ? "has text without double quotes (check your shell quoting)"
+                                          : "is not valid JSON";
 }
 
 /* --- validation --- */
@@ -89,12 +88,13 @@ static bool check_number(struct reader *reader)
     take(reader, '-');
     bool zero = take(reader, '0');
     if (zero && reader->at < reader->end && *reader->at >= '0' && *reader->at <= '9')
-        return fail(reader, "has a number that begins with 0");
+        return fail(reader, "has a number with a leading zero");
     if (!zero && !take_digits(reader)) return fail(reader, "has a number without digits");
-    if (take(reader, '.') && !take_digits(reader)) return fail(reader, "has a number that ends with a point");
+    if (take(reader, '.') && !take_digits(reader))
+        return fail(reader, "has a number that ends with a decimal point");
     if (!take(reader, 'e') && !take(reader, 'E')) return true;
     if (!take(reader, '+')) take(reader, '-');
-    return take_digits(reader) || fail(reader, "has a number without digits behind its e");
+    return take_digits(reader) || fail(reader, "has a number without digits in its exponent");
 }
 
 /* Parses four hexadecimal digits as a UTF-16 code unit. Returns -1 if they are missing or invalid. */
@@ -123,10 +123,10 @@ static bool check_escape(struct reader *reader)
         return true;
     }
     int32_t unit = at < end && *at == 'u' ? parse_code_unit(at + 1, end) : -1;
-    if (unit < 0) return fail(reader, "has a backslash that escapes nothing: write two for one");
+    if (unit < 0) return fail(reader, "has an invalid escape sequence (write \\\\ for a backslash)");
     bool pair = is_surrogate(unit, 0xd800) && end - at >= 7 && at[5] == '\\' && at[6] == 'u' &&
                 is_surrogate(parse_code_unit(at + 7, end), 0xdc00);
-    if (!pair && unit >= 0xd800 && unit < 0xe000) return fail(reader, "has half a surrogate pair");
+    if (!pair && unit >= 0xd800 && unit < 0xe000) return fail(reader, "has an unpaired UTF-16 surrogate");
     reader->at += pair ? 11 : 5;
     return true;
 }
@@ -138,12 +138,11 @@ static bool check_string(struct reader *reader)
     while (reader->at < reader->end && *reader->at != '"') {
         bits |= *reader->at;
         if (*reader->at < 0x20)
-            return fail(
-                reader,
-                "has a line break, a tab or another control character in a string: escape it, as \\n");
+            return fail(reader, "has an unescaped control character in a string (write \\n for a line break "
+                                "and \\t for a tab)");
         if (*reader->at++ == '\\' && !check_escape(reader)) return false;
     }
-    if (reader->at == reader->end) return fail(reader, "ends within a string");
+    if (reader->at == reader->end) return fail(reader, "ends inside a string");
     struct slice text = slice_of(begin, (size_t)(reader->at - begin));
     size_t valid = bits < 0x80 ? text.size : utf8_size(text);
     if (valid < text.size) {
@@ -182,7 +181,7 @@ static bool check_unique_names(struct reader *reader, size_t before)
     for (size_t i = 1; i < count; i++) {
         if (!slice_equal(names[i - 1].text, names[i].text)) continue;
         reader->at = names[i].at;
-        return fail(reader, "has a name twice in one object");
+        return fail(reader, "has a duplicate field name in an object");
     }
     reader->names.size = before;
     return true;
@@ -199,8 +198,8 @@ static bool check_member(struct reader *reader)
     buffer_add(&reader->names, &name, sizeof name);
     skip_space(reader);
     if (!take(reader, ':'))
-        return fail(reader,
-                    reader->at == reader->end ? "ends too early" : "has a name without a colon behind it");
+        return fail(reader, reader->at == reader->end ? "ends before the JSON is complete"
+                                                      : "has a field name without a colon after it");
     return check_value(reader);
 }
 
@@ -219,8 +218,8 @@ static bool check_container(struct reader *reader, char end)
         skip_space(reader);
         more = take(reader, ',');
         if (!more && !take(reader, end))
-            return fail(reader, reader->at == reader->end ? "ends too early"
-                                                          : "has two values without a comma between");
+            return fail(reader, reader->at == reader->end ? "ends before the JSON is complete"
+                                                          : "has two values without a comma between them");
     }
     reader->depth--;
     return end == ']' || check_unique_names(reader, before);
@@ -241,7 +240,7 @@ static bool check_literal(struct reader *reader)
 static bool check_value(struct reader *reader)
 {
     skip_space(reader);
-    if (reader->at == reader->end) return fail(reader, "ends too early");
+    if (reader->at == reader->end) return fail(reader, "ends before the JSON is complete");
     uint8_t byte = *reader->at;
     if (byte == '{') return check_container(reader, '}');
     if (byte == '[') return check_container(reader, ']');
@@ -256,7 +255,7 @@ bool json_check(struct slice text, struct arena *arena, struct json_fault *fault
     struct reader reader = {.at = text.data, .end = text.data + text.size, .arena = arena};
     bool ok = check_value(&reader);
     if (ok) skip_space(&reader);
-    if (ok && reader.at < reader.end) ok = fail(&reader, "has more behind its value");
+    if (ok && reader.at < reader.end) ok = fail(&reader, "has extra text after the JSON value");
     if (!ok) *fault = (struct json_fault){(size_t)(reader.at - text.data), reader.what};
     buffer_free(&reader.names);
     return ok;

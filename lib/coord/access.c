@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "coord/access_admins.h"
+#include "coord/legacy/old_detail.h"
 #include "coord/wall_time.h"
 #include "coord/level.h"
 #include "coord/primitive/issuer/issuer.h"
@@ -18,10 +19,12 @@ const struct record caller_record = RECORD("caller", caller, caller_fields);
 
 static const struct field rule_fields[] = {
     FIELD(1, BYTES, access_rule, path, "path", .flags = FIELD_REQUIRED, .min = 1, .max = ACCESS_PATH_MAX,
-          .about = "an object and what lies beneath it; with * at the end all whose paths begin so"),
+          .about = "Path of an object, which also covers the paths below it. With `*` at the end, the rule "
+                   "covers every path that has this prefix."),
     FIELD(2, TEXTS, access_rule, may, "may", .flags = FIELD_REQUIRED, .min = 1, .max = 4,
-          .about = "read: look; use: take, and change what is one's own; manage: break, purge, configure; "
-                   "operate: the cluster"),
+          .about = "The permissions to grant: `read` to inspect objects, `use` to acquire and write them, "
+                   "`manage` to break, purge and configure them, and `operate` to administer the cluster. No "
+                   "permission includes another."),
 };
 const struct record access_rule_record = RECORD("access_rule", access_rule, rule_fields);
 
@@ -305,10 +308,11 @@ struct access_refusal {
     struct slice identity, path, needs;
 };
 static const struct field refusal_fields[] = {
-    FIELD(1, TEXT, access_refusal, identity, "identity", .about = "who asked"),
-    FIELD(2, BYTES, access_refusal, path, "path", .about = "what it was about"),
+    FIELD(1, TEXT, access_refusal, identity, "identity", .about = "Identity of the caller."),
+    FIELD(2, BYTES, access_refusal, path, "path",
+          .about = "Path of the object for which permission was denied."),
     FIELD(3, TEXT, access_refusal, needs, "needs",
-          .about = "what a policy must allow: read, use, manage, operate"),
+          .about = "The missing permission: `read`, `use`, `manage` or `operate`."),
 };
 static const struct record refusal_record = RECORD("access_refused", access_refusal, refusal_fields);
 
@@ -321,10 +325,13 @@ static void refuse(struct apply *apply, enum may may, struct slice path, bool pr
         return;
     }
     if (identity->unknown || anonymous) {
-        apply_answer_detail(apply, OUTCOME_UNAUTHENTICATED, NULL, NULL,
-                            identity->unknown
-                                ? SLICE("the token is unknown, has expired, or was revoked")
-                                : SLICE("no credential was given, such as Authorization: Bearer TOKEN"));
+        apply_answer_detail(
+            apply, OUTCOME_UNAUTHENTICATED, NULL, NULL,
+            identity->unknown
+                ? SLICE("the token is unknown, has expired, or was revoked")
+                : detail_or_old(apply,
+                                "the request has no credential; send the header Authorization: Bearer TOKEN",
+                                "no credential was given, such as Authorization: Bearer TOKEN"));
         return;
     }
     struct access_refusal *refusal = arena_alloc(apply->arena, sizeof *refusal);
@@ -450,7 +457,10 @@ bool access_is_own(struct apply *apply, struct slice by, uint64_t taken)
 {
     bool own = access_owns(apply, by, taken);
     if (!own)
-        apply_answer_detail(apply, OUTCOME_FORBIDDEN, NULL, NULL, SLICE("it belongs to another identity"));
+        apply_answer_detail(
+            apply, OUTCOME_FORBIDDEN, NULL, NULL,
+            detail_or_old(apply, "the object belongs to another identity; use the credential that created it",
+                          "it belongs to another identity"));
     return own;
 }
 
@@ -544,14 +554,13 @@ struct slice access_rule_error(struct apply *apply, const struct access_rule *ru
         return SLICE("* is allowed only at the end of a rule's path, as in /queues/mail-*; "
                      "write one rule for each prefix");
     if (!matches_any_object(rule->path) && !(narrowed && covers(rule->path, SLICE("/metrics"), false)))
-        return SLICE(
-            "a rule's path is of no object: there are /locks/NAME, /kv/KEY, /queues/NAME, /cluster and "
-            "others; * stands for all of them");
+        return SLICE("a rule's path matches no object; use a path such as /locks/NAME, /kv/KEY, /queues/NAME "
+                     "or /cluster, or * for all objects");
     for (size_t i = 0; i < rule->may.count; i++) {
         bool known = false;
         for (size_t v = 0; v < sizeof verbs / sizeof *verbs; v++) known |= slice_is(may[i], verbs[v]);
         if (!known)
-            return arena_printf(apply->arena, "may holds read, use, manage or operate, and no %.*s",
+            return arena_printf(apply->arena, "may must contain only read, use, manage or operate, not %.*s",
                                 SLICE_ARGS(may[i]));
     }
     return (struct slice){0};

@@ -3,9 +3,9 @@
 #include "coord/primitive/lease/lease.h"
 
 static const struct field report_fields[] = {
-    FIELD(1, UINT, node_admins, node, "node", .about = "The id of the node."),
+    FIELD(1, UINT, node_admins, node, "node", .about = "The ID of the node."),
     FIELD(2, BYTES, node_admins, ids, "ids", .max = ADMIN_IDS_SIZE,
-          .about = "The ids of the admin tokens that the node accepts, concatenated."),
+          .about = "The IDs of the admin tokens that the node accepts, concatenated."),
 };
 const struct record node_admins_record = RECORD("node_admins", node_admins, report_fields);
 

@@ -106,7 +106,8 @@ static void decode(struct apply *apply, struct slice key, struct slice value, co
                    void *data)
 {
     if (!record_decode(record, data, arena_copy(apply->arena, value), apply->arena))
-        fatal("the state is damaged: a row of kind '%c' is no %s; restore this node from the others",
+        fatal("the state is damaged: a record of kind '%c' cannot be decoded as %s; restore this node from "
+              "the others",
               key.data[0], record->name);
 }
 

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/event.h"
+#include "coord/legacy/old_detail.h"
 #include "coord/store/key.h"
 #include "coord/primitive/journal.h"
 #include "coord/primitive/lease/lease.h"
@@ -83,11 +84,14 @@ void coord_force_new_cluster(struct apply *apply, uint64_t gap)
         if (primitives[p]->new_cluster) primitives[p]->new_cluster(apply, gap);
     events_reset(apply, apply->index - gap);
     lease_reset_all(apply);
-    journal_add(apply, &(struct journal_entry){
-                           .kind = JOURNAL_BACKUP,
-                           .path = SLICE("/cluster"),
-                           .reason = SLICE("begun_anew"),
-                           .detail = SLICE("a new cluster began with a backup, or with what a member had")});
+    journal_add(apply,
+                &(struct journal_entry){
+                    .kind = JOURNAL_BACKUP,
+                    .path = SLICE("/cluster"),
+                    .reason = SLICE("begun_anew"),
+                    .detail = detail_or_old(
+                        apply, "a new cluster was created from a backup or from the data of a surviving node",
+                        "a new cluster began with a backup, or with what a member had")});
 }
 
 void coord_check(struct rows *rows, struct arena *arena)

@@ -31,7 +31,8 @@ static struct key event_key(uint64_t index, uint64_t part)
 
 static void damaged(void)
 {
-    fatal("the state is damaged: a row of the history cannot be read; restore this node from the others");
+    fatal("the state is damaged: a record of the event history cannot be decoded; restore this node from the "
+          "others");
 }
 
 static void read_row(struct slice key, struct slice value, struct row *row)

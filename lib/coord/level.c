@@ -70,7 +70,7 @@ uint64_t level_tables(uint64_t level)
 
 static const struct field raise_fields[] = {
     FIELD(1, UINT, level_raise_args, level, "level", .flags = FIELD_REQUIRED, .min = LEVEL_OLDEST,
-          .about = "that every member can do"),
+          .about = "The cluster feature level that all nodes support."),
 };
 const struct record level_raise_record = RECORD("level_raise", level_raise_args, raise_fields);
 
@@ -78,17 +78,19 @@ void level_raise(struct apply *apply, const void *arguments)
 {
     const struct level_raise_args *args = arguments;
     if (args->level > LEVEL_NEWEST)
-        fatal("the cluster is at level %llu, this version knows %d: install the version that the others run",
+        fatal("the cluster is at level %llu, but this version supports only level %d; install the version "
+              "that the other nodes run",
               (unsigned long long)args->level, LEVEL_NEWEST);
     apply_answer(apply, OUTCOME_OK, NULL, NULL);
     if (args->level <= apply->level) return;
     level_begin(apply->rows, args->level);
+    const char *verb = holds_at(args->level, RULE_CORE_DETAILS_REWORDED) ? "support" : "can do";
     journal_add(apply,
                 &(struct journal_entry){.kind = JOURNAL_LEVEL,
                                         .path = SLICE("/cluster"),
                                         .reason = SLICE("raised"),
-                                        .detail = arena_printf(apply->arena, "all members can do level %llu",
-                                                               (unsigned long long)args->level)});
+                                        .detail = arena_printf(apply->arena, "all members %s level %llu",
+                                                               verb, (unsigned long long)args->level)});
     bool begins = !rule_holds(apply, RULE_WALL_TIME) && holds_at(args->level, RULE_WALL_TIME);
     for (size_t p = 0; begins && primitives[p]; p++)
         if (primitives[p]->clock_set) primitives[p]->clock_set(apply);
@@ -97,15 +99,19 @@ void level_raise(struct apply *apply, const void *arguments)
 /* --- the details of the cluster_level error --- */
 
 static const struct field holder_fields[] = {
-    FIELD(1, TEXT, level_holder, name, "name"),
-    FIELD(2, TEXT, level_holder, version, "version", .flags = FIELD_NULL),
-    FIELD(3, UINT, level_holder, level, "level", .flags = FIELD_NULL),
+    FIELD(1, TEXT, level_holder, name, "name", .about = "Name of the node."),
+    FIELD(2, TEXT, level_holder, version, "version", .flags = FIELD_NULL,
+          .about = "Version of coordd that the node runs, or null if it is unknown."),
+    FIELD(3, UINT, level_holder, level, "level", .flags = FIELD_NULL,
+          .about = "Highest level that the node supports, or null if it is unknown."),
 };
 static const struct record holder_record = RECORD("level_holder", level_holder, holder_fields);
 
 static const struct field refusal_fields[] = {
-    FIELD(1, UINT, level_refusal, needs_level, "needs_level"),
-    FIELD(2, UINT, level_refusal, cluster_level, "cluster_level"),
-    FIELD(3, LIST, level_refusal, held_back_by, "held_back_by", .record = &holder_record),
+    FIELD(1, UINT, level_refusal, needs_level, "needs_level",
+          .about = "Cluster feature level that the request needs."),
+    FIELD(2, UINT, level_refusal, cluster_level, "cluster_level", .about = "Current cluster feature level."),
+    FIELD(3, LIST, level_refusal, held_back_by, "held_back_by", .record = &holder_record,
+          .about = "The nodes that do not support the required level yet."),
 };
 const struct record level_refusal_record = RECORD("level_refusal", level_refusal, refusal_fields);

@@ -278,15 +278,15 @@ static void apply_take(struct apply *apply, const void *arguments)
 static const struct record deferred_record = {"pulse", sizeof(struct deferred_args), NULL, 0};
 static const struct field timer_fields[] = {
     FIELD(1, BOOL, timer_args, storage_full, "storage_full", .level = 4,
-          .about = "the leader's disk is full"),
+          .about = "True if the leader's disk is full."),
 };
 static const struct record timer_record = RECORD("due", timer_args, timer_fields);
 
 static const struct field cancel_fields[] = {
     FIELD(1, UINT, wait_cancel_args, index, "index", .flags = FIELD_REQUIRED,
-          .about = "entry whose request waits"),
+          .about = "Log index of the waiting request."),
     FIELD(2, CHOICE, wait_cancel_args, reason, "reason", .flags = FIELD_REQUIRED,
-          .choices = end_reason_choices, .about = "why it ends"),
+          .choices = end_reason_choices, .about = "The reason why the wait ends."),
     FIELD(3, BOOL, wait_cancel_args, node_stops, "node_stops", .level = 5,
           .about = "The wait ends because the node that has the client's connection shuts down."),
 };
@@ -294,14 +294,14 @@ static const struct record cancel_record = RECORD("wait_cancel", wait_cancel_arg
 
 static const struct field take_fields[] = {
     FIELD(1, UINT, wait_take_args, index, "index", .flags = FIELD_REQUIRED,
-          .about = "entry whose request was offered something"),
+          .about = "Log index of the request that received a provisional grant."),
 };
 static const struct record take_record = RECORD("wait_take", wait_take_args, take_fields);
 
 static const struct field digest_fields[] = {
     FIELD(1, UINT, digest_args, index, "index", .flags = FIELD_REQUIRED,
-          .about = "the entry after which the digest was taken"),
-    FIELD(2, UINT, digest_args, digest, "digest", .about = "of the rows"),
+          .about = "Log index after which the digest was computed."),
+    FIELD(2, UINT, digest_args, digest, "digest", .about = "Digest of the leader's state."),
 };
 static const struct record digest_record = RECORD("state_digest", digest_args, digest_fields);
 
@@ -321,39 +321,41 @@ static const struct operation operations[] = {
                   .kind = OPERATION_COMMAND,
                   .args = &deferred_record,
                   .apply = apply_deferred,
-                  .about = "Does the oldest piece of deferred work."},
+                  .about = "Runs the oldest item of deferred work."},
     [OP_WAIT_CANCEL] = {.code = 21,
                         .name = "wait.cancel",
                         .kind = OPERATION_COMMAND,
                         .args = &cancel_record,
                         .apply = apply_cancel,
-                        .about = "Ends a wait whose deadline passed or whose client went away."},
-    [OP_STATE_DIGEST] = {.code = 22,
-                         .name = "state.digest",
-                         .kind = OPERATION_COMMAND,
-                         .args = &digest_record,
-                         .apply = apply_digest,
-                         .about = "The leader's digest of the state; a replica whose own differs stops."},
+                        .about = "Ends a wait whose deadline has passed or whose client has disconnected."},
+    [OP_STATE_DIGEST] =
+        {.code = 22,
+         .name = "state.digest",
+         .kind = OPERATION_COMMAND,
+         .args = &digest_record,
+         .apply = apply_digest,
+         .about =
+             "Publishes the digest of the leader's state, so that a replica with a different digest stops."},
     [OP_DUE] = {.code = 23,
                 .name = "due",
                 .kind = OPERATION_COMMAND,
                 .args = &timer_record,
                 .apply = apply_timers,
-                .about = "Does the work of timers whose time has come."},
+                .about = "Runs the timers that are due."},
     [OP_WAIT_TAKE] = {.code = 24,
                       .name = "wait.take",
                       .kind = OPERATION_COMMAND,
                       .level = 2,
                       .args = &take_record,
                       .apply = apply_take,
-                      .about = "Takes what was offered to a client that still waits."},
+                      .about = "Confirms a provisional grant for a client that is still waiting."},
     [OP_CLOCK_SET] = {.code = 25,
                       .name = "clock.set",
                       .kind = OPERATION_COMMAND,
                       .level = 3,
                       .args = &clock_set_record,
                       .apply = clock_set,
-                      .about = "Sets the time of day; the time of entries goes on evenly."},
+                      .about = "Sets the wall clock without affecting the monotonic time of log entries."},
 };
 const struct operation *const operation_deferred = &operations[OP_PULSE];
 const struct operation *const operation_wait_cancel = &operations[OP_WAIT_CANCEL];

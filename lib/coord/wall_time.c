@@ -54,7 +54,7 @@ void wall_time_show(const struct record *record, void *data, uint64_t ahead_ms)
 
 static const struct field set_fields[] = {
     FIELD(1, TIME, clock_set_args, wall_time_ms, "time", .flags = FIELD_REQUIRED | FIELD_WALL_TIME,
-          .about = "what the right clock says"),
+          .about = "The correct wall-clock time."),
 };
 const struct record clock_set_record = RECORD("clock_set", clock_set_args, set_fields);
 

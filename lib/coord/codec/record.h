@@ -66,7 +66,7 @@ extern const char *const false_or_true[];
 #define FIELD_SIGNED_MIN (-FIELD_SIGNED_MAX)
 #define FIELD_BOOL_WANTED "must be true or false"
 #define FIELD_DURATION_WANTED                                                                                \
-    "must be a duration such as 30s, 1500ms, 1m30s, 2h, 7d, PT30S, or an integer of milliseconds"
+    "must be a duration such as 30s, 1500ms, 1m30s, 2h, 7d, PT30S, or a whole number of milliseconds"
 #define FIELD_TIME_WANTED                                                                                    \
     "must be a time with Z or an offset, such as 2026-12-24T08:00:00Z or 2026-12-24T08:00:00+01:00, or a "   \
     "Unix time"

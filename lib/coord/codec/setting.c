@@ -36,7 +36,8 @@ static uint64_t bit(const struct setting *setting, const struct field *field)
 
 static bool once(struct setting *setting, const struct field *field)
 {
-    if (setting->given & bit(setting, field)) return complain(setting, field, "is given twice");
+    if (setting->given & bit(setting, field))
+        return complain(setting, field, "is given twice; set it only once");
     setting->given |= bit(setting, field);
     return true;
 }
@@ -140,10 +141,10 @@ static bool put_zone(struct setting *setting, const struct field *field, struct 
     if (!check_text(setting, field, text)) return false;
     enum zone_known known = zone_from_text(text, setting->arena, &stored);
     if (known == ZONE_IRREGULAR)
-        return complain(setting, field,
-                        "names a place whose clock follows no yearly rule: install tzdata on this node's "
-                        "machine, or give "
-                        "the rule that shall hold, such as <+01>-1");
+        return complain(
+            setting, field,
+            "is a time zone with irregular clock changes, which the built-in table cannot represent; install "
+            "tzdata on this node's machine, or use a POSIX rule such as <+01>-1");
     if (known == ZONE_UNKNOWN)
         return complain(
             setting, field,
@@ -237,7 +238,7 @@ static bool put_text_as_json(struct setting *setting, const struct field *field,
 static bool put_lease(struct setting *setting, const struct field *field, struct slice text)
 {
     uint64_t lease = lease_from_text(text);
-    if (!lease) return complain(setting, field, "must be a lease's id, such as L32c00");
+    if (!lease) return complain(setting, field, "must be a lease ID, such as L32c00");
     return put_number(setting, field, lease);
 }
 
@@ -309,7 +310,7 @@ bool setting_text(struct setting *setting, const struct field *field, struct sli
     case FIELD_RECORD:
         break;
     }
-    return complain(setting, field, "cannot be given as text");
+    return complain(setting, field, "cannot be set in a query string or form; send it in a JSON body");
 }
 
 /* Lists double their room in the arena; what they outgrow lies there until the request ends. */
@@ -346,7 +347,7 @@ bool setting_item(struct setting *setting, const struct field *field, struct sli
     if (field->type != FIELD_LEASES) return complain(setting, field, "is not a list");
     uint64_t lease = lease_from_text(text);
     if (!lease && !(field->flags & FIELD_EACH))
-        return complain(setting, field, "must hold leases' ids, such as L32c00");
+        return complain(setting, field, "must contain only lease IDs, such as L32c00");
     uint64_t *item = grown(setting, field, sizeof *item);
     if (item) *item = lease;
     return item;
@@ -362,8 +363,9 @@ void *setting_operation(struct setting *setting, const struct field *field, stru
         setting->complaint = arena_printf(setting->arena, "%s: there is no operation \"%.*s\"", field->name,
                                           (int)(name.size < 64 ? name.size : 64), (const char *)name.data);
     } else if (!operation_in_txn(*operation)) {
-        setting->complaint = arena_printf(setting->arena, "%s: %s cannot stand in a transaction", field->name,
-                                          (*operation)->name);
+        setting->complaint = arena_printf(
+            setting->arena, "%s: %s is not allowed in a transaction; send it as a separate request",
+            field->name, (*operation)->name);
     } else {
         struct operation_item *item = grown(setting, field, sizeof *item);
         if (!item) return NULL;
@@ -389,7 +391,8 @@ void *setting_record(struct setting *setting, const struct field *field)
 bool setting_null(struct setting *setting, const struct field *field)
 {
     if (!record_changes(setting->record)) return true;
-    if (field->flags & FIELD_REQUIRED) return complain(setting, field, "has no default");
+    if (field->flags & FIELD_REQUIRED)
+        return complain(setting, field, "cannot be null, because it has no default");
     if (field->initial) memcpy(place_of(setting, field), &field->initial, sizeof field->initial);
     return once(setting, field);
 }
@@ -411,7 +414,7 @@ static bool is_zero(const char *place, size_t size)
 static bool contradict(struct setting *setting, const struct field *one, const struct field *other)
 {
     setting->complaint =
-        arena_printf(setting->arena, "%s contradicts %s: give one of them", one->name, other->name);
+        arena_printf(setting->arena, "%s contradicts %s; set only one of them", one->name, other->name);
     return false;
 }
 

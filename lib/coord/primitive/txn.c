@@ -12,6 +12,7 @@
 #include "coord/access.h"
 #include "coord/budget.h"
 #include "coord/event.h"
+#include "coord/legacy/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/journal.h"
 
@@ -20,11 +21,12 @@ struct txn_args {
 };
 static const struct field txn_fields[] = {
     FIELD(1, OPERATIONS, txn_args, conditions, "if", .max = TXN_OPERATIONS_MAX, .among = primitives,
-          .about = "queries; all must succeed (none: they do)"),
+          .about = "The conditions. Each one is a read operation, and holds if it succeeds. An empty list "
+                   "always holds."),
     FIELD(2, OPERATIONS, txn_args, then, "then", .max = TXN_OPERATIONS_MAX, .among = primitives,
-          .about = "done when they do"),
+          .about = "Operations to run if all conditions hold."),
     FIELD(3, OPERATIONS, txn_args, otherwise, "else", .max = TXN_OPERATIONS_MAX, .among = primitives,
-          .about = "done when they do not"),
+          .about = "Operations to run if any condition does not hold."),
 };
 static const struct record txn_record = RECORD("txn_args", txn_args, txn_fields);
 
@@ -34,10 +36,12 @@ struct txn_result {
     uint64_t revision;
 };
 static const struct field done_fields[] = {
-    FIELD(1, BOOL, txn_result, succeeded, "succeeded", .about = "the conditions held: then was done"),
+    FIELD(1, BOOL, txn_result, succeeded, "succeeded",
+          .about = "True if all conditions held and `then` ran; false if `else` ran."),
     FIELD(2, RESULTS, txn_result, results, "results", .among = primitives,
-          .about = "of the operations done, in order"),
-    FIELD(3, UINT, txn_result, revision, "revision", .about = "of the entry"),
+          .about = "The result of each operation that ran, in order."),
+    FIELD(3, UINT, txn_result, revision, "revision",
+          .about = "Revision at which the transaction was applied."),
 };
 static const struct record done_record = RECORD("txn", txn_result, done_fields);
 
@@ -50,9 +54,12 @@ struct txn_refusal {
 enum branch { BRANCH_IF = 1, BRANCH_THEN, BRANCH_ELSE };
 static const char *const branch_choices[] = {"if", "then", "else", NULL};
 static const struct field refused_fields[] = {
-    FIELD(1, BOOL, txn_refusal, succeeded, "succeeded", .about = "the conditions held: then was tried"),
-    FIELD(2, UINT, txn_refusal, position, "position", .about = "of the refused operation, from 0"),
-    FIELD(3, RESULTS, txn_refusal, refused, "refused", .among = primitives, .about = "the refused operation"),
+    FIELD(1, BOOL, txn_refusal, succeeded, "succeeded",
+          .about = "False, because the transaction was rolled back."),
+    FIELD(2, UINT, txn_refusal, position, "position",
+          .about = "Position of the failed operation in its list, counted from 0."),
+    FIELD(3, RESULTS, txn_refusal, refused, "refused", .among = primitives,
+          .about = "A list with one item: the error response of the failed operation."),
     FIELD(4, CHOICE, txn_refusal, branch, "branch", .choices = branch_choices, .level = 5,
           .about = "The list that contains the failed operation."),
 };
@@ -172,45 +179,61 @@ static bool is_txn(const struct operation_item *item)
     return item->operation == &txn_primitive.operations[OP_TXN];
 }
 
-static const char does_not_wait[] = "a transaction does not wait: leave wait out";
+static struct slice does_not_wait(const struct apply *apply)
+{
+    return detail_or_old(apply, "wait is not allowed in a transaction; remove it",
+                         "a transaction does not wait: leave wait out");
+}
 
-static const char *senseless(const struct txn_args *args, unsigned depth, size_t *count);
+static struct slice senseless(const struct apply *apply, const struct txn_args *args, unsigned depth,
+                              size_t *count);
 
 static bool would_wait(const struct operation_item *item)
 {
     return operation_wait_ms(item->operation, item->args) > 0;
 }
 
-static const char *senseless_branch(struct list branch, unsigned depth, size_t *count)
+static struct slice senseless_branch(const struct apply *apply, struct list branch, unsigned depth,
+                                     size_t *count)
 {
     const struct operation_item *items = branch.items;
-    const char *why = NULL;
-    for (size_t i = 0; i < branch.count && !why; i++) {
+    struct slice why = {0};
+    for (size_t i = 0; i < branch.count && !why.size; i++) {
         if (!operation_in_txn(items[i].operation))
-            why = "an operation cannot stand in a transaction";
+            why = detail_or_old(
+                apply, "one of the operations is not allowed in a transaction; send it as a separate request",
+                "an operation cannot stand in a transaction");
         else if (would_wait(&items[i]))
-            why = does_not_wait;
+            why = does_not_wait(apply);
         else if (is_txn(&items[i]))
-            why = senseless(items[i].args, depth + 1, count);
+            why = senseless(apply, items[i].args, depth + 1, count);
     }
     *count += branch.count;
     return why;
 }
 
-/* NULL, or a sentence. */
-static const char *senseless(const struct txn_args *args, unsigned depth, size_t *count)
+/* Empty, or a sentence. */
+static struct slice senseless(const struct apply *apply, const struct txn_args *args, unsigned depth,
+                              size_t *count)
 {
     const struct operation_item *conditions = args->conditions.items;
-    if (depth > TXN_DEPTH_MAX) return "transactions are nested more than 4 deep";
+    if (depth > TXN_DEPTH_MAX)
+        return detail_or_old(apply, "transactions can be nested at most 4 deep",
+                             "transactions are nested more than 4 deep");
     for (size_t i = 0; i < args->conditions.count; i++) {
         if (conditions[i].operation->kind != OPERATION_QUERY || !operation_in_txn(conditions[i].operation))
-            return "a condition must be a query, such as lock.check or kv.compare";
-        if (would_wait(&conditions[i])) return does_not_wait;
+            return detail_or_old(
+                apply, "each condition in if must be a read operation, such as lock.check or kv.compare",
+                "a condition must be a query, such as lock.check or kv.compare");
+        if (would_wait(&conditions[i])) return does_not_wait(apply);
     }
     *count += args->conditions.count;
-    const char *why = senseless_branch(args->then, depth, count);
-    if (!why) why = senseless_branch(args->otherwise, depth, count);
-    if (!why && *count > TXN_OPERATIONS_MAX) why = "a transaction has at most 128 conditions and operations";
+    struct slice why = senseless_branch(apply, args->then, depth, count);
+    if (!why.size) why = senseless_branch(apply, args->otherwise, depth, count);
+    if (!why.size && *count > TXN_OPERATIONS_MAX)
+        why = detail_or_old(apply,
+                            "a transaction can have at most 128 conditions and operations in total; split it",
+                            "a transaction has at most 128 conditions and operations");
     return why;
 }
 
@@ -288,11 +311,14 @@ static const struct txn_refusal *decide(struct apply *apply, const struct txn_ar
 static const struct txn_refusal *run(struct apply *apply, const struct txn_args *args,
                                      struct decisions *decisions, struct txn_result *result);
 
-static struct operation_result waits(const struct operation_item *item)
+static struct operation_result waits(const struct apply *apply, const struct operation_item *item)
 {
-    return (struct operation_result){.operation = item->operation,
-                                     .outcome = OUTCOME_SENSELESS,
-                                     .detail = SLICE("a transaction does not wait")};
+    return (struct operation_result){
+        .operation = item->operation,
+        .outcome = OUTCOME_SENSELESS,
+        .detail =
+            detail_or_old(apply, "this operation would have to wait, which is not allowed in a transaction",
+                          "a transaction does not wait")};
 }
 
 static size_t size_of(const struct apply *apply, const struct operation_result *result)
@@ -327,7 +353,7 @@ static const struct txn_refusal *run(struct apply *apply, const struct txn_args 
     for (size_t i = 0; i < branch.count; i++) {
         bool answered = is_txn(&items[i]) ? run_nested(apply, &items[i], decisions, &results[i])
                                           : txn_run(apply, &items[i], &results[i], &replayed);
-        if (!answered) results[i] = waits(&items[i]);
+        if (!answered) results[i] = waits(apply, &items[i]);
         if (!is_txn(&items[i])) decisions->bytes += size_of(apply, &results[i]);
         if (decisions->bytes > TXN_ANSWER_MAX) return &too_large; /* the rest is not gathered first */
         if (budget_is_exceeded(apply)) return &too_much;
@@ -360,12 +386,19 @@ static void take_back(struct apply *apply, const struct apply *before)
 static void refuse(struct apply *apply, const struct txn_refusal *refusal)
 {
     if (refusal == &too_large)
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("the results are larger than 1.5 MiB together: read less"));
+        apply_answer_detail(
+            apply, OUTCOME_SENSELESS, NULL, NULL,
+            detail_or_old(
+                apply,
+                "the results exceed 1.5 MiB in total, so nothing was changed; read less in one transaction",
+                "the results are larger than 1.5 MiB together: read less"));
     else if (refusal == &too_much)
         apply_answer_detail(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL,
-                            SLICE("the transaction looks at or changes too much, and nothing was changed: "
-                                  "split it, or count and list outside of it"));
+                            detail_or_old(apply,
+                                          "the transaction reads or changes too much data, so nothing was "
+                                          "changed; split it, or move lists and counts out of it",
+                                          "the transaction looks at or changes too much, and nothing was "
+                                          "changed: split it, or count and list outside of it"));
     else
         apply_answer(apply, OUTCOME_TXN_REFUSED, &refused_record, refusal);
 }
@@ -374,9 +407,9 @@ static void txn(struct apply *apply, const void *arguments)
 {
     const struct txn_args *args = arguments;
     size_t count = 0;
-    const char *why = senseless(args, 1, &count);
-    if (why) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
+    struct slice why = senseless(apply, args, 1, &count);
+    if (why.size) {
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
         return;
     }
     struct decisions decisions = {.count = 0};
@@ -405,9 +438,9 @@ bool txn_accepts(struct apply *apply, struct list together)
 {
     const struct txn_args args = {.then = together};
     size_t count = 0;
-    const char *why = senseless(&args, 1, &count);
-    if (why) apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
-    return !why && access_admits(apply, &txn_primitive.operations[OP_TXN], &args);
+    struct slice why = senseless(apply, &args, 1, &count);
+    if (why.size) apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
+    return !why.size && access_admits(apply, &txn_primitive.operations[OP_TXN], &args);
 }
 
 static struct slice refusal_text(struct apply *apply, const struct operation_result *result)
@@ -448,16 +481,20 @@ static const struct operation operations[] = {
                 .result = &done_record,
                 .refusal = &refused_record,
                 .apply = txn,
-                .about =
-                    "Does several operations of any primitives, all or nothing, if the conditions hold."},
-    [OP_GUARDED] =
-        {.code = 71,
-         .name = "guarded",
-         .kind = OPERATION_COMMAND,
-         .args = &guarded_record,
-         .apply = guarded_apply,
-         .about =
-             "Does an operation once for its Idempotency-Key, and only while its Coord-Fence is current."},
+                .about = "Runs several operations atomically, depending on conditions.",
+                .description =
+                    "If every condition in `if` holds, the operations in `then` run; otherwise those in "
+                    "`else` run. Both cases return 200, so check `succeeded`. If a write fails, all changes "
+                    "are rolled back and the response is 409 `txn_refused`. A transaction can have at most "
+                    "128 conditions and operations, and none of them can wait.",
+                .outcomes = "ok txn_refused budget_exceeded senseless"},
+    [OP_GUARDED] = {.code = 71,
+                    .name = "guarded",
+                    .kind = OPERATION_COMMAND,
+                    .args = &guarded_record,
+                    .apply = guarded_apply,
+                    .about = "Runs an operation at most once for each Idempotency-Key, and only while its "
+                             "Coord-Fence is current."},
 };
 const struct operation *const operation_guarded = &operations[OP_GUARDED];
 

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "coord/apply.h"
 #include "coord/event.h"
+#include "coord/legacy/old_detail.h"
 
 /* --- scopes --- */
 
@@ -70,20 +71,23 @@ struct watch_args {
 };
 static const struct field watch_fields[] = {
     FIELD(1, BYTES, watch_args, prefix, "prefix", .max = EVENT_PATH_MAX,
-          .about = "objects whose paths begin so: /locks/, /kv/app/; absent: all"),
+          .about = "Watch the objects whose path starts with this prefix, such as `/locks/` or `/kv/app/`. "
+                   "Without `prefix` or `path`, all objects are watched."),
     FIELD(2, BYTES, watch_args, path, "path", .max = EVENT_PATH_MAX,
-          .about = "this object alone: /locks/deploy"),
+          .about = "Watch only the object with this path, such as `/locks/deploy`."),
     FIELD(3, TEXTS, watch_args, types, "types", .max = WATCH_TYPES_MAX,
-          .about = "only events of these types: acquired,released"),
+          .about = "Send only events of these types, such as `acquired,released`."),
     FIELD(4, BOOL, watch_args, initial, "initial",
-          .about = "the present state first: an event of type present for each object, then a bookmark"),
+          .about =
+              "Start with the current state: one `present` event for each object, followed by a bookmark."),
 };
 static const struct record watch_args_record = RECORD("watch_args", watch_args, watch_fields);
 
 static const struct field refused_fields[] = {
     FIELD(1, UINT, watch_refused, oldest, "oldest",
-          .about = "the smallest revision from which events can still be had"),
-    FIELD(2, UINT, watch_refused, revision, "revision", .about = "the newest one of this node"),
+          .about = "Oldest revision from which a watch can still resume."),
+    FIELD(2, UINT, watch_refused, revision, "revision",
+          .about = "Latest revision that this node has applied."),
 };
 const struct record watch_refused_record = RECORD("watch_refused", watch_refused, refused_fields);
 
@@ -134,8 +138,9 @@ static struct slice wrong_path(const struct watch_scope *scope, struct arena *ar
             if (root.size) add_word(&roots, root);
         }
     }
-    struct slice why = arena_printf(arena, "no object has such a path: there are %.*s and a name behind it",
-                                    SLICE_ARGS(buffer_slice(&roots)));
+    struct slice why = arena_printf(
+        arena, "no object can have this path; a path is a name after one of these prefixes: %.*s",
+        SLICE_ARGS(buffer_slice(&roots)));
     buffer_free(&roots);
     return why;
 }
@@ -160,8 +165,9 @@ static struct slice wrong_type(struct list types, const struct watch_scope *scop
     for (size_t i = 0; i < types.count && !any; i++) any = is_told(type[i], scope, &here);
     struct slice why = {0};
     if (!any)
-        why = arena_printf(arena, "there is no event of type %.*s here, but: %.*s", SLICE_ARGS(*type),
-                           SLICE_ARGS(buffer_slice(&here)));
+        why = arena_printf(
+            arena, "types: the watched objects have no event of type %.*s; their event types are %.*s",
+            SLICE_ARGS(*type), SLICE_ARGS(buffer_slice(&here)));
     buffer_free(&here);
     return why;
 }
@@ -174,7 +180,7 @@ static void watch(struct arena *arena, const void *arguments, struct watch_reque
     request->types = args->types;
     request->initial = args->initial;
     if (args->path.size && args->prefix.size)
-        request->refusal = SLICE("path and prefix exclude each other");
+        request->refusal = SLICE("path and prefix cannot be combined; set only one of them");
     else
         request->refusal = wrong_path(&scope, arena);
     if (!request->refusal.size) request->refusal = wrong_type(args->types, &scope, arena);
@@ -190,10 +196,12 @@ struct wait_args {
 };
 static const struct field wait_fields[] = {
     FIELD(1, TEXTS, wait_args, until, "until", .flags = FIELD_REQUIRED, .min = 1, .max = WATCH_SCOPES_MAX,
-          .about = "conditions, such as lock:NAME:free, key:NAME:exists, revision:N; a refusal names all"),
-    FIELD(2, BOOL, wait_args, any, "any", .about = "one of them is enough; absent: all must hold at once"),
+          .about =
+              "The conditions to wait for, such as `lock:NAME:free`, `key:NAME:exists` or `revision:N`."),
+    FIELD(2, BOOL, wait_args, any, "any",
+          .about = "Return as soon as any condition holds. By default, all must hold at the same revision."),
     FIELD(3, DURATION, wait_args, wait_ms, "wait", .max = 10 * 60 * 1000, .initial = 60 * 1000,
-          .about = "how long; then the request is refused"),
+          .about = "Maximum time to wait. After it, the request fails with 412."),
 };
 static const struct record wait_args_record = RECORD("wait_args", wait_args, wait_fields);
 
@@ -202,8 +210,9 @@ struct wait_condition {
     bool holds;
 };
 static const struct field condition_fields[] = {
-    FIELD(1, TEXT, wait_condition, condition, "condition", .about = "as given"),
-    FIELD(2, BOOL, wait_condition, holds, "holds", .about = "at the revision"),
+    FIELD(1, TEXT, wait_condition, condition, "condition",
+          .about = "The condition, as it was written in the request."),
+    FIELD(2, BOOL, wait_condition, holds, "holds", .about = "True if the condition holds at `revision`."),
 };
 static const struct record condition_record = RECORD("wait_condition", wait_condition, condition_fields);
 
@@ -213,8 +222,9 @@ struct wait_result {
 };
 static const struct field result_fields[] = {
     FIELD(1, LIST, wait_result, until, "until", .record = &condition_record,
-          .about = "which of the conditions hold"),
-    FIELD(2, UINT, wait_result, revision, "revision", .about = "of the state in which they do"),
+          .about = "The state of each condition."),
+    FIELD(2, UINT, wait_result, revision, "revision",
+          .about = "Revision at which the conditions were evaluated."),
 };
 static const struct record wait_result_record = RECORD("wait_result", wait_result, result_fields);
 
@@ -331,7 +341,9 @@ static void refuse(struct apply *apply, struct slice text)
                                          [CONDITION_VALUE] = "VALUE"};
     const struct condition_kind *kind;
     struct buffer why = {0};
-    buffer_printf(&why, "%.*s is no condition: ", SLICE_ARGS(text));
+    buffer_add_slice(&why, text);
+    buffer_add_slice(&why,
+                     detail_or_old(apply, " is not a valid condition; until accepts ", " is no condition: "));
     for (size_t i = 0; (kind = kind_at(i, apply->level)); i++)
         buffer_printf(&why, "%s:NAME:%s%s, ", kind->type, kind->what, behind[kind->takes]);
     buffer_add_text(&why, "revision:N");
@@ -389,7 +401,11 @@ static const struct operation operations[] = {
      .args = &watch_args_record,
      .refusal = &watch_refused_record,
      .watch = watch,
-     .about = "A stream of what happens to objects, in the order of the log, without gaps."},
+     .about = "Streams changes to objects, in order and without gaps.",
+     .description =
+         "The response is a stream of Server-Sent Events, or NDJSON with `Accept: application/x-ndjson`. To "
+         "resume on any node, pass the last complete revision as `since`.",
+     .outcomes = "ok revision_gone lease_not_found lease_over senseless"},
     {.code = 125,
      .name = "wait",
      .may = MAY_PARTS,
@@ -401,7 +417,11 @@ static const struct operation operations[] = {
      .result = &wait_result_record,
      .apply = wait_until,
      .watch = wait_watch,
-     .about = "Waits until conditions on locks, elections, keys, queues and others hold."},
+     .about = "Waits until conditions on locks, elections, keys, queues or other objects hold.",
+     .description =
+         "If the conditions do not hold when `wait` ends, the response is 412 and `until` shows which ones "
+         "failed. A condition may stop holding right after the response, so this does not replace a lock.",
+     .outcomes = "ok precondition_failed senseless"},
 };
 
 const struct primitive watch_primitive = {

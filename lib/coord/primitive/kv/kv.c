@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/budget.h"
+#include "coord/legacy/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/object.h"
 
@@ -16,20 +17,24 @@ struct put_args {
 };
 static const struct field put_fields[] = {
     FIELD(1, BYTES, put_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
-          .about = "any bytes"),
+          .about = "The key, which can contain any bytes."),
     FIELD(2, BYTES, put_args, value, "value", .flags = FIELD_EXPECTED, .max = KV_VALUE_MAX,
-          .about = "any bytes, at most 1 MiB: the body of a PUT"),
+          .about = "The value, which can contain any bytes. Over HTTP, it is the request body."),
     FIELD(3, DURATION, put_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_KEYS_TTL_MAX_MS,
           .max_first = LEASE_TTL_MAX_MS, .max_level = 3,
-          .about = "of a lease of its own, which ends with the key or the next put; not with lease"),
-    FIELD(4, LEASE, put_args, lease, "lease", .about = "a lease that lives already, to attach the key to"),
+          .about = "Delete the key after this time. The next put replaces or removes the TTL. Cannot be "
+                   "combined with `lease`."),
+    FIELD(4, LEASE, put_args, lease, "lease",
+          .about = "An existing lease to attach the key to. The key is deleted when the lease ends."),
     FIELD(5, UINT, put_args, if_match, "if_match", .min = 1,
-          .about = "only while that is the key's revision (header If-Match)"),
+          .about =
+              "Write only if the key's revision equals this number. The `If-Match` header does the same."),
     FIELD(6, BOOL, put_args, if_none_match, "if_none_match",
-          .about = "only while there is no such key (header If-None-Match: *)"),
-    FIELD(7, BOOL, put_args, prev, "prev", .about = "give back what was there before"),
+          .about = "Write only if the key does not exist. The header `If-None-Match: *` does the same."),
+    FIELD(7, BOOL, put_args, prev, "prev",
+          .about = "Return the previous version of the key. This also requires read permission."),
     FIELD(8, BOOL, put_args, if_exists, "if_exists",
-          .about = "only while there is such a key (header If-Match: *)"),
+          .about = "Write only if the key exists. The header `If-Match: *` does the same."),
 };
 static const struct record put_record = RECORD("kv_put", put_args, put_fields);
 
@@ -40,31 +45,49 @@ struct put_result {
     const void *prev;
 };
 static const struct field put_result_fields[] = {
-    FIELD(1, BYTES, put_result, key, "key", .about = "as given"),
-    FIELD(2, UINT, put_result, revision, "revision", .about = "of this put"),
-    FIELD(3, UINT, put_result, create_revision, "create_revision", .about = "that made the key"),
-    FIELD(4, UINT, put_result, version, "version", .about = "1 when the key was made, one more for each put"),
-    FIELD(5, LEASE, put_result, lease, "lease", .about = "that it is attached to"),
+    FIELD(1, BYTES, put_result, key, "key", .about = "The key."),
+    FIELD(2, UINT, put_result, revision, "revision",
+          .about = "Revision of this put, which is now the key's revision."),
+    FIELD(3, UINT, put_result, create_revision, "create_revision", .about = "Revision that created the key."),
+    FIELD(4, UINT, put_result, version, "version", .about = "Number of puts since the key was created."),
+    FIELD(5, LEASE, put_result, lease, "lease", .about = "Lease that the key is attached to, or null."),
     FIELD(6, REMAINING, put_result, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,
-          .about = "with ttl: what is left of it"),
-    FIELD(7, BOOL, put_result, created, "created", .about = "true: it was not there before"),
+          .about = "Time until the key expires, or null if the request had no `ttl`."),
+    FIELD(7, BOOL, put_result, created, "created", .about = "True if the key did not exist before."),
     FIELD(8, RECORD, put_result, prev, "prev", .record = &kv_prev_record,
-          .about = "with prev: what was there before"),
+          .about = "The previous version, if the request set `prev` and the key existed."),
 };
 static const struct record put_result_record = RECORD("kv_put_result", put_result, put_result_fields);
 
-static bool refuse(struct apply *apply, const char *why)
+static bool refuse(struct apply *apply, struct slice why)
 {
-    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
+    apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
     return false;
+}
+
+static bool refuse_second_change(struct apply *apply)
+{
+    return refuse(
+        apply,
+        detail_or_old(
+            apply, "duplicate key: a transaction can change each key only once; combine the changes into one",
+            "duplicate key: a transaction changes a key once"));
 }
 
 static bool sensible(struct apply *apply, const struct put_args *args)
 {
     if (args->ttl_ms && args->lease)
-        return refuse(apply, "a key lives as long as its lease: give either lease or ttl");
+        return refuse(apply, detail_or_old(apply,
+                                           "lease and ttl cannot be combined, because a key expires with its "
+                                           "lease; set only one of them",
+                                           "a key lives as long as its lease: give either lease or ttl"));
     if ((args->if_match || args->if_exists) && args->if_none_match)
-        return refuse(apply, "if_match and if_exists need the key to be there, if_none_match that it is not");
+        return refuse(
+            apply,
+            detail_or_old(apply,
+                          "if_none_match requires a missing key, but if_match and if_exists require an "
+                          "existing one; set only one of them",
+                          "if_match and if_exists need the key to be there, if_none_match that it is not"));
     return true;
 }
 
@@ -137,7 +160,7 @@ static void put(struct apply *apply, const void *arguments)
         kv_guarded(apply, args->key))
         return;
     if (changed_already(apply, old) && !is_put_anew(apply, args->key, old)) {
-        refuse(apply, "duplicate key: a transaction changes a key once");
+        refuse_second_change(apply);
         return;
     }
     if (!holds(apply, args->key, args->if_match, args->if_exists, live) || !is_new(apply, args, live) ||
@@ -165,12 +188,14 @@ struct delete_args {
 };
 static const struct field delete_fields[] = {
     FIELD(1, BYTES, delete_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
-          .about = "any bytes"),
+          .about = "The key, which can contain any bytes."),
     FIELD(2, UINT, delete_args, if_match, "if_match", .min = 1,
-          .about = "only while that is the key's revision (header If-Match)"),
-    FIELD(3, BOOL, delete_args, prev, "prev", .about = "give back what was there before"),
+          .about =
+              "Delete only if the key's revision equals this number. The `If-Match` header does the same."),
+    FIELD(3, BOOL, delete_args, prev, "prev",
+          .about = "Return the previous version of the key. This also requires read permission."),
     FIELD(4, BOOL, delete_args, if_exists, "if_exists",
-          .about = "412 when there is no such key (header If-Match: *)"),
+          .about = "Fail with 412 if the key does not exist. The header `If-Match: *` does the same."),
 };
 static const struct record delete_record = RECORD("kv_delete", delete_args, delete_fields);
 
@@ -181,11 +206,12 @@ struct delete_result {
     const void *prev;
 };
 static const struct field delete_result_fields[] = {
-    FIELD(1, BYTES, delete_result, key, "key", .about = "as given"),
-    FIELD(2, BOOL, delete_result, deleted, "deleted", .about = "false: it was not there"),
-    FIELD(3, UINT, delete_result, revision, "revision", .about = "of this request"),
+    FIELD(1, BYTES, delete_result, key, "key", .about = "The key."),
+    FIELD(2, BOOL, delete_result, deleted, "deleted", .about = "False if the key did not exist."),
+    FIELD(3, UINT, delete_result, revision, "revision",
+          .about = "Revision at which the request was applied."),
     FIELD(4, RECORD, delete_result, prev, "prev", .record = &kv_prev_record,
-          .about = "with prev: what was there before"),
+          .about = "The previous version, if the request set `prev` and the key existed."),
 };
 static const struct record delete_result_record =
     RECORD("kv_delete_result", delete_result, delete_result_fields);
@@ -204,7 +230,7 @@ static void delete_one(struct apply *apply, const void *arguments)
     if (args->prev && !may_return_prev(apply, args->key)) return;
     if (kv_guarded(apply, args->key)) return;
     if (changed_already(apply, live)) {
-        refuse(apply, "duplicate key: a transaction changes a key once");
+        refuse_second_change(apply);
         return;
     }
     if (!holds(apply, args->key, args->if_match, args->if_exists, live)) return;
@@ -222,11 +248,15 @@ struct delete_prefix_args {
     uint64_t limit;
 };
 static const struct field delete_prefix_fields[] = {
-    FIELD(1, BYTES, delete_prefix_args, prefix, "prefix", .max = KV_KEY_MAX, .about = "of the keys"),
-    FIELD(2, BYTES, delete_prefix_args, from, "from", .max = KV_KEY_MAX + 1, .about = "the first key"),
-    FIELD(3, BYTES, delete_prefix_args, to, "to", .max = KV_KEY_MAX + 1, .about = "behind the last key"),
+    FIELD(1, BYTES, delete_prefix_args, prefix, "prefix", .max = KV_KEY_MAX,
+          .about = "Delete the keys that start with this prefix."),
+    FIELD(2, BYTES, delete_prefix_args, from, "from", .max = KV_KEY_MAX + 1,
+          .about = "Start of the key range (inclusive)."),
+    FIELD(3, BYTES, delete_prefix_args, to, "to", .max = KV_KEY_MAX + 1,
+          .about = "End of the key range (exclusive)."),
     FIELD(4, UINT, delete_prefix_args, limit, "limit", .min = 1, .max = KV_DELETE_MAX,
-          .about = "only the first so many; without it more than 10,000 are refused"),
+          .about = "Delete at most this many keys, in key order. Without it, the request fails if more than "
+                   "10,000 keys match."),
 };
 static const struct record delete_prefix_record =
     RECORD("kv_delete_prefix", delete_prefix_args, delete_prefix_fields);
@@ -236,10 +266,11 @@ struct delete_prefix_result {
     bool more;
 };
 static const struct field delete_prefix_result_fields[] = {
-    FIELD(1, UINT, delete_prefix_result, deleted, "deleted", .about = "how many keys"),
+    FIELD(1, UINT, delete_prefix_result, deleted, "deleted", .about = "Number of keys that were deleted."),
     FIELD(2, BOOL, delete_prefix_result, more, "more",
-          .about = "true: there are more, since a limit was given"),
-    FIELD(3, UINT, delete_prefix_result, revision, "revision", .about = "of this request"),
+          .about = "True if matching keys remain because of `limit`."),
+    FIELD(3, UINT, delete_prefix_result, revision, "revision",
+          .about = "Revision at which the request was applied."),
 };
 static const struct record delete_prefix_result_record =
     RECORD("kv_delete_prefix_result", delete_prefix_result, delete_prefix_result_fields);
@@ -257,8 +288,7 @@ static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
         result->more = result->deleted == limit;
         if (result->more) break;
         if (guards && kv_guarded(apply, key)) return false;
-        if (changed_already(apply, &version))
-            return refuse(apply, "duplicate key: a transaction changes a key once");
+        if (changed_already(apply, &version)) return refuse_second_change(apply);
         struct kv_found *one = arena_alloc(apply->arena, sizeof *one);
         *one = (struct kv_found){.key = arena_copy(apply->arena, key), .version = version};
         *found = one;
@@ -283,7 +313,8 @@ static void delete_prefix(struct apply *apply, const void *arguments)
     const struct delete_prefix_args *args = arguments;
     struct delete_prefix_result *result = arena_alloc(apply->arena, sizeof *result);
     if (!args->prefix.size && !args->from.size && !args->to.size) {
-        refuse(apply, "say which keys: a prefix, or from and to");
+        refuse(apply, detail_or_old(apply, "no keys are selected; set prefix, from or to",
+                                    "say which keys: a prefix, or from and to"));
         return;
     }
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
@@ -292,9 +323,16 @@ static void delete_prefix(struct apply *apply, const void *arguments)
     const struct kv_found *found = NULL;
     if (!survey(apply, &scan, limited ? args->limit : room, result, &found)) return;
     if (result->more && !limited) {
-        kv_refuse_limit(apply, KV_DELETE_MAX,
-                        before ? SLICE("a transaction deletes no more than one request may")
-                               : SLICE("give a limit, and repeat while there are more"));
+        kv_refuse_limit(
+            apply, KV_DELETE_MAX,
+            before ? detail_or_old(apply,
+                                   "a transaction can delete at most 10,000 keys in total; set limit, or "
+                                   "split the transaction",
+                                   "a transaction deletes no more than one request may")
+                   : detail_or_old(
+                         apply,
+                         "more than 10,000 keys match; set limit, and repeat the request while more is true",
+                         "give a limit, and repeat while there are more"));
         return;
     }
     budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
@@ -319,7 +357,11 @@ static const struct operation operations[] = {
      .result = &put_result_record,
      .refusal = &kv_refusal_record,
      .apply = put,
-     .about = "Sets a key to a value, on conditions if wanted."},
+     .about = "Creates a key or replaces its value.",
+     .description = "The request body is the value. Use `if_match` for compare-and-swap and `if_none_match` "
+                    "to create a key only if it is missing. A put without `ttl` or `lease` makes the key "
+                    "permanent, even if it had a TTL before.",
+     .outcomes = "ok created precondition_failed guarded lease_not_found lease_over lease_full senseless"},
     {.code = 101,
      .name = "kv.get",
      .may = MAY_READ,
@@ -333,7 +375,10 @@ static const struct operation operations[] = {
      .refusal = &kv_refusal_record,
      .apply = kv_get,
      .object = "/kv/{key}",
-     .about = "The value of a key, now or at a recent revision."},
+     .about = "Returns the value of a key, currently or at a recent revision.",
+     .description = "The response body is the raw value, and the metadata is in headers. Send `Accept: "
+                    "application/json` to get both as a JSON object.",
+     .outcomes = "ok key_not_found revision_gone revision_ahead"},
     {.code = 102,
      .name = "kv.list",
      .may = MAY_LIST,
@@ -346,7 +391,11 @@ static const struct operation operations[] = {
      .refusal = &kv_refusal_record,
      .apply = kv_list,
      .object = "/kv/{prefix}*",
-     .about = "Keys in the order of their bytes, now or at a recent revision."},
+     .about = "Lists or counts keys in byte order, currently or at a recent revision.",
+     .description =
+         "Set `separator` to list one level of a key tree. To read a consistent snapshot over several pages, "
+         "pass the `revision` of the first page as `at`. Keys that the caller may not read are omitted.",
+     .outcomes = "ok revision_gone revision_ahead"},
     {.code = 103,
      .name = "kv.delete",
      .may = MAY_USE,
@@ -358,7 +407,9 @@ static const struct operation operations[] = {
      .result = &delete_result_record,
      .refusal = &kv_refusal_record,
      .apply = delete_one,
-     .about = "Deletes a key."},
+     .about = "Deletes a key.",
+     .description = "Deleting a key that does not exist succeeds with `deleted` set to false.",
+     .outcomes = "ok precondition_failed guarded senseless"},
     {.code = 104,
      .name = "kv.delete_prefix",
      .may = MAY_MANAGE,
@@ -370,7 +421,10 @@ static const struct operation operations[] = {
      .result = &delete_prefix_result_record,
      .refusal = &kv_refusal_record,
      .apply = delete_prefix,
-     .about = "Deletes all keys of a prefix or a range at one revision."},
+     .about = "Atomically deletes all keys in a prefix or range.",
+     .description = "At least one of `prefix`, `from` and `to` is required. One request deletes at most "
+                    "10,000 keys; for more, set `limit` and repeat while `more` is true.",
+     .outcomes = "ok guarded too_many_keys senseless"},
     {.code = 105,
      .name = "kv.compare",
      .may = MAY_READ,
@@ -381,7 +435,11 @@ static const struct operation operations[] = {
      .result = &kv_compare_record,
      .refusal = &kv_refusal_record,
      .apply = kv_compare,
-     .about = "Compares a key, or all keys of a range: a condition of transactions."},
+     .about = "Compares a key, or every key in a range, as a condition of a transaction.",
+     .description = "Set exactly one of `revision`, `version`, `value`, `exists`, `create_revision` and "
+                    "`lease`. A missing key has revision 0, version 0 and no lease, and fails every "
+                    "comparison of its value. An empty range is compared like a missing key.",
+     .outcomes = "ok precondition_failed too_many_keys budget_exceeded senseless"},
     {.code = 106,
      .name = "guard.put",
      .may = MAY_MANAGE,
@@ -394,7 +452,11 @@ static const struct operation operations[] = {
      .result = &kv_guard_record,
      .shown = &kv_guard_record,
      .apply = kv_guard_put,
-     .about = "Binds a prefix of keys to a lock: writes need its current fence."},
+     .about = "Requires a fencing token for all writes below a key prefix.",
+     .description = "Set either `lock` or `election`. A put or delete below the prefix then fails with 428 "
+                    "unless its `Coord-Fence` header names that lock or election. If several guards cover a "
+                    "key, the one with the longest prefix applies.",
+     .outcomes = "ok created"},
     {.code = 107,
      .name = "guard.get",
      .may = MAY_READ,
@@ -406,7 +468,8 @@ static const struct operation operations[] = {
      .result = &kv_guard_record,
      .apply = kv_guard_get,
      .object = "/guards/{prefix}",
-     .about = "The lock that a prefix of keys is bound to."},
+     .about = "Returns the guard of a key prefix.",
+     .outcomes = "ok guard_not_found"},
     {.code = 108,
      .name = "guard.list",
      .may = MAY_LIST,
@@ -418,7 +481,8 @@ static const struct operation operations[] = {
      .result = &kv_guard_list_record,
      .apply = kv_guard_list,
      .object = "/guards/{prefix}*",
-     .about = "The guards, in the order of their prefixes."},
+     .about = "Lists the key-prefix guards, ordered by prefix.",
+     .outcomes = "ok"},
     {.code = 109,
      .name = "guard.delete",
      .may = MAY_MANAGE,
@@ -429,7 +493,9 @@ static const struct operation operations[] = {
      .args = &kv_guard_prefix_record,
      .result = &kv_unguarded_record,
      .apply = kv_guard_delete,
-     .about = "Takes a guard off a prefix of keys."},
+     .about = "Removes the guard from a key prefix.",
+     .description = "The keys themselves are not changed.",
+     .outcomes = "ok"},
 };
 
 static bool exists(struct apply *apply, const struct condition *condition)

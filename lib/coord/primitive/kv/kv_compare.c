@@ -5,6 +5,7 @@
 
 #include "coord/budget.h"
 #include "coord/event.h"
+#include "coord/legacy/old_detail.h"
 #include "coord/level.h"
 
 enum { KEYS_MAX = 10000 };
@@ -22,27 +23,35 @@ struct compare_args {
     bool exists;
 };
 static const struct field compare_fields[] = {
-    FIELD(1, BYTES, compare_args, key, "key", .min = 1, .max = KV_KEY_MAX, .about = "one key, or:"),
+    FIELD(1, BYTES, compare_args, key, "key", .min = 1, .max = KV_KEY_MAX,
+          .about = "The key to compare. Cannot be combined with `prefix`, `from` or `to`."),
     FIELD(2, BYTES, compare_args, prefix, "prefix", .min = 1, .max = KV_KEY_MAX,
-          .about = "every key that begins so"),
+          .about = "Compare every key that starts with this prefix."),
     FIELD(3, BYTES, compare_args, from, "from", .min = 1, .max = KV_KEY_MAX + 1,
-          .about = "every key from this one on"),
-    FIELD(4, BYTES, compare_args, to, "to", .min = 1, .max = KV_KEY_MAX + 1, .about = "before this one"),
+          .about = "Start of the range of keys to compare (inclusive)."),
+    FIELD(4, BYTES, compare_args, to, "to", .min = 1, .max = KV_KEY_MAX + 1,
+          .about = "End of the range of keys to compare (exclusive)."),
     FIELD(5, CHOICE, compare_args, target, "target", .flags = FIELD_AGREES, .choices = target_choices,
-          .about = "what is compared; needed only where it is compared with an empty value or no lease"),
+          .about =
+              "The property to compare. It is needed only to compare with an empty value or with no lease."),
     FIELD(6, CHOICE, compare_args, result, "result", .choices = result_choices, .initial = RESULT_EQUAL,
-          .about = "how the key's must be, beside the given one"),
+          .about = "The comparison operator. With `greater`, the key's property must be greater than the "
+                   "given value."),
     FIELD(7, UINT, compare_args, revision, "revision", .flags = FIELD_AGREES,
-          .about = "of its last put; 0: it is not there"),
+          .about = "Compare with the revision of the key's last put, which is 0 for a missing key."),
     FIELD(8, UINT, compare_args, version, "version", .flags = FIELD_AGREES,
-          .about = "how often it was put; 0: it is not there"),
+          .about =
+              "Compare with the number of puts since the key was created, which is 0 for a missing key."),
     FIELD(9, BYTES, compare_args, value, "value", .flags = FIELD_AGREES, .min = 1, .max = KV_VALUE_MAX,
-          .about = "an empty one: leave it out, and say target=value"),
-    FIELD(10, BOOL, compare_args, exists, "exists", .flags = FIELD_AGREES, .about = "is it there?"),
+          .about = "Compare with the key's value. To compare with an empty value, omit this and set `target` "
+                   "to `value`."),
+    FIELD(10, BOOL, compare_args, exists, "exists", .flags = FIELD_AGREES,
+          .about = "Whether the key must exist."),
     FIELD(11, UINT, compare_args, create_revision, "create_revision", .flags = FIELD_AGREES,
-          .about = "that made it; 0: it is not there"),
+          .about = "Compare with the revision that created the key, which is 0 for a missing key."),
     FIELD(12, LEASE, compare_args, lease, "lease", .flags = FIELD_AGREES,
-          .about = "that it is attached to; none: leave it out, and say target=lease"),
+          .about = "Compare with the key's lease. To require that there is none, omit this and set `target` "
+                   "to `lease`."),
 };
 const struct record kv_compare_args_record = RECORD("kv_compare", compare_args, compare_fields);
 
@@ -52,12 +61,13 @@ struct compared {
     bool exists;
 };
 static const struct field compared_fields[] = {
-    FIELD(1, BYTES, compared, key, "key", .flags = FIELD_NULL, .about = "null: of a range, all fit"),
-    FIELD(2, BOOL, compared, exists, "exists", .about = "is it, or any of the range, there?"),
-    FIELD(3, UINT, compared, revision, "revision", .about = "of its last put"),
-    FIELD(4, UINT, compared, create_revision, "create_revision", .about = "that made it"),
-    FIELD(5, UINT, compared, version, "version", .about = "how often it was put"),
-    FIELD(6, LEASE, compared, lease, "lease", .about = "that it is attached to"),
+    FIELD(1, BYTES, compared, key, "key", .flags = FIELD_NULL,
+          .about = "The key that was compared, or null for a range."),
+    FIELD(2, BOOL, compared, exists, "exists", .about = "True if the key, or any key in the range, exists."),
+    FIELD(3, UINT, compared, revision, "revision", .about = "Revision of the key's last put."),
+    FIELD(4, UINT, compared, create_revision, "create_revision", .about = "Revision that created the key."),
+    FIELD(5, UINT, compared, version, "version", .about = "Number of puts since the key was created."),
+    FIELD(6, LEASE, compared, lease, "lease", .about = "Lease that the key is attached to, or null."),
 };
 const struct record kv_compare_record = RECORD("kv_compared", compared, compared_fields);
 
@@ -80,14 +90,22 @@ static uint64_t target_of(const struct compare_args *args, unsigned *given)
     return target;
 }
 
-static const char *senseless(const struct compare_args *args, uint64_t target, unsigned given)
+static struct slice senseless(const struct apply *apply, const struct compare_args *args, uint64_t target,
+                              unsigned given)
 {
     bool range = args->prefix.size || args->from.size || args->to.size;
-    if (range == (args->key.size != 0)) return "give either a key, or a prefix, from and to";
-    if (given > 1) return "compare one of revision, version, value, exists, create_revision and lease";
+    if (range == (args->key.size != 0))
+        return detail_or_old(apply, "set either key, or a range with prefix, from and to, but not both",
+                             "give either a key, or a prefix, from and to");
+    if (given > 1)
+        return detail_or_old(apply,
+                             "set only one of revision, version, value, exists, create_revision and lease; "
+                             "use a separate condition for each",
+                             "compare one of revision, version, value, exists, create_revision and lease");
     if (target == TARGET_EXISTS && args->result > RESULT_NOT_EQUAL)
-        return "exists can only be equal or not_equal";
-    return NULL;
+        return detail_or_old(apply, "result must be equal or not_equal when exists is compared",
+                             "exists can only be equal or not_equal");
+    return (struct slice){0};
 }
 
 /* Who asks for `greater` or `less` has seen a revision, and asks what came after it. When a restore has lost
@@ -193,7 +211,9 @@ static void compare_range(struct apply *apply, const struct compare_args *args, 
     if (budget_is_exceeded(apply)) /* the values are large */
         apply_answer(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL);
     else if (!looks)
-        kv_refuse_limit(apply, KEYS_MAX, SLICE("compare fewer keys at once"));
+        kv_refuse_limit(apply, KEYS_MAX,
+                        detail_or_old(apply, "the range has more than 10,000 keys; compare a smaller range",
+                                      "compare fewer keys at once"));
     else if (found || fits(apply, args, target, key, &none))
         answer_fits(apply, (struct slice){0}, found, &none);
     else
@@ -205,11 +225,11 @@ void kv_compare(struct apply *apply, const void *arguments)
     struct compare_args copy = *(const struct compare_args *)arguments, *args = &copy;
     unsigned given;
     uint64_t target = target_of(args, &given);
-    const char *why = senseless(args, target, given);
+    struct slice why = senseless(apply, args, target, given);
     args->revision = not_lost(apply, args, args->revision);
     args->create_revision = not_lost(apply, args, args->create_revision);
-    if (why)
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
+    if (why.size)
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, why);
     else if (args->key.size)
         compare_key(apply, args, target);
     else

@@ -18,11 +18,12 @@ struct prev {
     uint64_t revision, create_revision, version, lease;
 };
 static const struct field prev_fields[] = {
-    FIELD(1, BYTES, prev, value, "value", .about = "as it was"),
-    FIELD(2, UINT, prev, revision, "revision", .about = "that made it"),
-    FIELD(3, UINT, prev, create_revision, "create_revision", .about = "that made the key"),
-    FIELD(4, UINT, prev, version, "version", .about = "1 when the key was made"),
-    FIELD(5, LEASE, prev, lease, "lease", .about = "that it was attached to"),
+    FIELD(1, BYTES, prev, value, "value", .about = "The previous value."),
+    FIELD(2, UINT, prev, revision, "revision", .about = "Revision that wrote the previous value."),
+    FIELD(3, UINT, prev, create_revision, "create_revision", .about = "Revision that created the key."),
+    FIELD(4, UINT, prev, version, "version",
+          .about = "Number of puts from the creation of the key up to this version."),
+    FIELD(5, LEASE, prev, lease, "lease", .about = "Lease that the key was attached to, or null."),
 };
 const struct record kv_prev_record = RECORD("kv_prev", prev, prev_fields);
 
@@ -42,13 +43,15 @@ struct told_put {
     const void *prev;
 };
 static const struct field put_fields[] = {
-    FIELD(1, BYTES, told_put, key, "key", .about = "that was put"),
-    FIELD(2, BYTES, told_put, value, "value", .about = "its value"),
-    FIELD(3, UINT, told_put, create_revision, "create_revision", .about = "that made the key"),
-    FIELD(4, UINT, told_put, version, "version", .about = "1 when the key was made"),
-    FIELD(5, LEASE, told_put, lease, "lease", .about = "that it is attached to"),
-    FIELD(6, BOOL, told_put, created, "created", .about = "true: it was not there before"),
-    FIELD(7, RECORD, told_put, prev, "prev", .record = &kv_prev_record, .about = "what was there before"),
+    FIELD(1, BYTES, told_put, key, "key", .about = "The key that was written."),
+    FIELD(2, BYTES, told_put, value, "value", .about = "The new value."),
+    FIELD(3, UINT, told_put, create_revision, "create_revision", .about = "Revision that created the key."),
+    FIELD(4, UINT, told_put, version, "version",
+          .about = "Number of puts from the creation of the key up to this version."),
+    FIELD(5, LEASE, told_put, lease, "lease", .about = "Lease that the key is attached to, or null."),
+    FIELD(6, BOOL, told_put, created, "created", .about = "True if the key did not exist before."),
+    FIELD(7, RECORD, told_put, prev, "prev", .record = &kv_prev_record,
+          .about = "The previous version of the key, or null if there was none."),
 };
 static const struct record put_record = RECORD("kv_put_event", told_put, put_fields);
 
@@ -58,10 +61,11 @@ struct told_deleted {
     const void *prev;
 };
 static const struct field deleted_fields[] = {
-    FIELD(1, BYTES, told_deleted, key, "key", .about = "that is gone"),
+    FIELD(1, BYTES, told_deleted, key, "key", .about = "The key that was deleted."),
     FIELD(2, CHOICE, told_deleted, reason, "reason", .choices = kv_end_choices,
-          .about = "deleted, or how its lease ended"),
-    FIELD(3, RECORD, told_deleted, prev, "prev", .record = &kv_prev_record, .about = "what was there before"),
+          .about = "Either `deleted` for an explicit delete, or the reason why the key's lease ended."),
+    FIELD(3, RECORD, told_deleted, prev, "prev", .record = &kv_prev_record,
+          .about = "The previous version of the key, or null if there was none."),
 };
 static const struct record deleted_record = RECORD("kv_deleted_event", told_deleted, deleted_fields);
 
@@ -69,9 +73,10 @@ struct told_guard {
     struct slice lock, election;
 };
 static const struct field guard_fields[] = {
-    FIELD(1, TEXT, told_guard, lock, "lock", .flags = FIELD_NULL, .about = "whose fence writes need"),
+    FIELD(1, TEXT, told_guard, lock, "lock", .flags = FIELD_NULL,
+          .about = "Lock whose fencing token writes need, or null."),
     FIELD(2, TEXT, told_guard, election, "election", .flags = FIELD_NULL, .level = 3,
-          .about = "whose leader's fence they need instead"),
+          .about = "Election whose fencing token writes need, or null."),
 };
 static const struct record guard_record = RECORD("kv_guard_event", told_guard, guard_fields);
 

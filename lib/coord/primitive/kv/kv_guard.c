@@ -83,7 +83,7 @@ struct prefix_args {
 };
 static const struct field prefix_fields[] = {
     FIELD(1, BYTES, prefix_args, prefix, "prefix", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
-          .about = "of keys"),
+          .about = "The guarded key prefix."),
 };
 const struct record kv_guard_prefix_record = RECORD("guard_prefix", prefix_args, prefix_fields);
 
@@ -92,11 +92,13 @@ struct put_args {
 };
 static const struct field put_fields[] = {
     FIELD(1, BYTES, put_args, prefix, "prefix", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
-          .about = "of keys"),
+          .about = "The guarded key prefix."),
     FIELD(2, NAME, put_args, lock, "lock", .flags = FIELD_EITHER, .max = 255,
-          .about = "whose current fence (header Coord-Fence) writes below the prefix need from now on"),
+          .about =
+              "Lock whose current fencing token every write below the prefix must send in `Coord-Fence`."),
     FIELD(3, NAME, put_args, election, "election", .flags = FIELD_EITHER, .max = 255, .level = 3,
-          .about = "whose leader's fence they need instead (election/NAME:TOKEN)"),
+          .about = "Election whose current fencing token every write must send, as `Coord-Fence: "
+                   "election/NAME:TOKEN`. Cannot be combined with `lock`."),
 };
 const struct record kv_guard_put_record = RECORD("guard_put", put_args, put_fields);
 
@@ -105,12 +107,13 @@ struct guard {
     uint64_t since_ms, revision;
 };
 static const struct field guard_fields[] = {
-    FIELD(1, BYTES, guard, prefix, "prefix", .about = "of keys"),
-    FIELD(2, NAME, guard, lock, "lock", .flags = FIELD_NULL, .about = "whose fence writes need"),
-    FIELD(3, TIME, guard, since_ms, "since", .about = "of this binding"),
-    FIELD(4, UINT, guard, revision, "revision", .about = "of this binding"),
+    FIELD(1, BYTES, guard, prefix, "prefix", .about = "The guarded key prefix."),
+    FIELD(2, NAME, guard, lock, "lock", .flags = FIELD_NULL,
+          .about = "Lock whose fencing token writes need, or null."),
+    FIELD(3, TIME, guard, since_ms, "since", .about = "Time at which the guard was last changed."),
+    FIELD(4, UINT, guard, revision, "revision", .about = "Revision at which the guard was last changed."),
     FIELD(5, NAME, guard, election, "election", .flags = FIELD_NULL, .level = 3,
-          .about = "whose leader's fence they need instead"),
+          .about = "Election whose fencing token writes need, or null."),
 };
 const struct record kv_guard_record = RECORD("guard", guard, guard_fields);
 
@@ -119,22 +122,24 @@ struct unguarded {
     bool deleted;
 };
 static const struct field unguarded_fields[] = {
-    FIELD(1, BYTES, unguarded, prefix, "prefix", .about = "of keys"),
-    FIELD(2, BOOL, unguarded, deleted, "deleted", .about = "false: there was no guard"),
+    FIELD(1, BYTES, unguarded, prefix, "prefix", .about = "The guarded key prefix."),
+    FIELD(2, BOOL, unguarded, deleted, "deleted", .about = "False if the prefix had no guard."),
 };
 const struct record kv_unguarded_record = RECORD("unguarded", unguarded, unguarded_fields);
 
 static const struct field list_args_fields[] = {
-    FIELD(1, BYTES, page_args, prefix, "prefix", .max = KV_KEY_MAX, .about = "of the guarded prefix"),
-    PAGE_LIMIT(2, "at most that many"),
-    FIELD(3, BYTES, page_args, cursor, "cursor", .max = KV_KEY_MAX, .about = "of the page before"),
+    FIELD(1, BYTES, page_args, prefix, "prefix", .max = KV_KEY_MAX,
+          .about = "List only the guards whose prefix starts with this string."),
+    PAGE_LIMIT(2, "Maximum number of guards in the page."),
+    FIELD(3, BYTES, page_args, cursor, "cursor", .max = KV_KEY_MAX,
+          .about = "The `cursor` of the previous page."),
 };
 const struct record kv_guard_list_args_record = RECORD("guard_list", page_args, list_args_fields);
 
 static const struct field list_fields[] = {
-    PAGE_ITEMS(1, "guards", kv_guard_record, "in the order of their prefixes"),
+    PAGE_ITEMS(1, "guards", kv_guard_record, "The guards, ordered by prefix."),
     FIELD(2, BYTES, page, cursor, "cursor", .flags = FIELD_NULL,
-          .about = "for the next page; null at the end"),
+          .about = "Pass this as `cursor` to get the next page. Null on the last page."),
     PAGE_REVISION(3),
 };
 const struct record kv_guard_list_record = RECORD("guards", page, list_fields);

@@ -49,7 +49,8 @@ static void decode(struct slice row, struct kv_version *version)
 {
     struct arena none = {0};
     if (!record_decode(&version_record, version, row, &none))
-        fatal("the state is damaged: a row is no version of a key; restore this node from the others");
+        fatal("the state is damaged: a stored version of a key cannot be decoded; restore this node from the "
+              "others");
 }
 
 static bool read(struct apply *apply, const struct key *at, struct kv_version *version)

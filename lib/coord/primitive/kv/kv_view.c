@@ -17,20 +17,26 @@ enum { SEPARATOR_MAX = 16 };
 /* --- refusals --- */
 
 static const struct field refusal_fields[] = {
-    FIELD(1, BYTES, kv_refusal, key, "key", .flags = FIELD_NULL, .about = "that it is about"),
+    FIELD(1, BYTES, kv_refusal, key, "key", .flags = FIELD_NULL, .about = "The key that caused the error."),
     FIELD(2, UINT, kv_refusal, revision, "revision", .flags = FIELD_NULL,
-          .about = "of the key now; null: it is not there"),
+          .about = "Current revision of the key, or null if the key does not exist."),
     FIELD(3, UINT, kv_refusal, create_revision, "create_revision", .flags = FIELD_NULL,
-          .about = "that made the key"),
-    FIELD(4, UINT, kv_refusal, version, "version", .flags = FIELD_NULL, .about = "of the key"),
-    FIELD(5, LEASE, kv_refusal, lease, "lease", .flags = FIELD_NULL, .about = "on which the key hangs"),
-    FIELD(6, BYTES, kv_refusal, guard, "guard", .flags = FIELD_NULL, .about = "the guarded prefix"),
-    FIELD(7, TEXT, kv_refusal, lock, "lock", .flags = FIELD_NULL, .about = "whose current fence is needed"),
-    FIELD(8, UINT, kv_refusal, limit, "limit", .flags = FIELD_NULL, .about = "that was exceeded"),
-    FIELD(9, UINT, kv_refusal, oldest, "oldest", .flags = FIELD_NULL, .about = "revision that can be read"),
-    FIELD(10, UINT, kv_refusal, newest, "newest", .flags = FIELD_NULL, .about = "revision that can be read"),
+          .about = "Revision that created the key."),
+    FIELD(4, UINT, kv_refusal, version, "version", .flags = FIELD_NULL,
+          .about = "Current version of the key."),
+    FIELD(5, LEASE, kv_refusal, lease, "lease", .flags = FIELD_NULL,
+          .about = "Lease that the key is attached to."),
+    FIELD(6, BYTES, kv_refusal, guard, "guard", .flags = FIELD_NULL,
+          .about = "Prefix of the guard that rejected the write."),
+    FIELD(7, TEXT, kv_refusal, lock, "lock", .flags = FIELD_NULL,
+          .about = "Lock whose fencing token the write needs."),
+    FIELD(8, UINT, kv_refusal, limit, "limit", .flags = FIELD_NULL, .about = "The limit that was exceeded."),
+    FIELD(9, UINT, kv_refusal, oldest, "oldest", .flags = FIELD_NULL,
+          .about = "Oldest revision that can be read."),
+    FIELD(10, UINT, kv_refusal, newest, "newest", .flags = FIELD_NULL,
+          .about = "Newest revision that can be read."),
     FIELD(11, TEXT, kv_refusal, election, "election", .flags = FIELD_NULL, .level = 3,
-          .about = "whose leader's fence is needed"),
+          .about = "Election whose fencing token the write needs."),
 };
 const struct record kv_refusal_record = RECORD("kv_refusal", kv_refusal, refusal_fields);
 
@@ -80,9 +86,10 @@ struct get_args {
 };
 static const struct field get_args_fields[] = {
     FIELD(1, BYTES, get_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
-          .about = "any bytes"),
+          .about = "The key, which can contain any bytes."),
     FIELD(2, UINT, get_args, at, "at", .min = 1,
-          .about = "the revision whose state is read, as far as the history goes back; now unless given"),
+          .about = "Read the state at this revision instead of the current state. The revision must still be "
+                   "in the event history."),
 };
 const struct record kv_get_args_record = RECORD("kv_get", get_args, get_args_fields);
 
@@ -150,17 +157,24 @@ struct list_args {
     bool keys_only, count_only, reverse;
 };
 static const struct field list_args_fields[] = {
-    FIELD(1, BYTES, list_args, prefix, "prefix", .max = KV_KEY_MAX, .about = "of the key"),
-    FIELD(2, BYTES, list_args, from, "from", .max = KV_KEY_MAX + 1, .about = "the first key"),
-    FIELD(3, BYTES, list_args, to, "to", .max = KV_KEY_MAX + 1, .about = "behind the last key"),
+    FIELD(1, BYTES, list_args, prefix, "prefix", .max = KV_KEY_MAX,
+          .about = "List only the keys that start with this prefix."),
+    FIELD(2, BYTES, list_args, from, "from", .max = KV_KEY_MAX + 1,
+          .about = "Start of the key range (inclusive), also with `reverse`."),
+    FIELD(3, BYTES, list_args, to, "to", .max = KV_KEY_MAX + 1,
+          .about = "End of the key range (exclusive), also with `reverse`."),
     FIELD(4, UINT, list_args, limit, "limit", .min = 1, .max = LIST_MAX,
-          .about = "at most that many (100 unless given); a page with large values may end sooner"),
-    FIELD(5, BYTES, list_args, cursor, "cursor", .max = KV_KEY_MAX, .about = "of the page before"),
+          .about = "Maximum number of keys and prefixes in the page (default: 100). A page also ends after 2 "
+                   "MiB of values."),
+    FIELD(5, BYTES, list_args, cursor, "cursor", .max = KV_KEY_MAX,
+          .about = "The `cursor` of the previous page."),
     FIELD(6, UINT, list_args, at, "at", .min = 1,
-          .about = "the revision whose state is read, as far as the history goes back; now unless given"),
-    FIELD(7, BOOL, list_args, keys_only, "keys_only", .about = "true: without values"),
+          .about = "Read the state at this revision instead of the current state. The revision must still be "
+                   "in the event history."),
+    FIELD(7, BOOL, list_args, keys_only, "keys_only", .about = "Omit the values."),
     FIELD(8, BOOL, list_args, count_only, "count_only",
-          .about = "true: only how many there are, up to 50,000 at a time"),
+          .about =
+              "Return only `count`. One request counts up to 50,000 items; continue with `cursor` for more."),
     FIELD(9, BYTES, list_args, separator, "separator", .max = SEPARATOR_MAX, .level = 5,
           .about = "List one level of a key tree. Keys that contain this string after `prefix` are grouped, "
                    "and each group is returned once in `prefixes`."),
@@ -187,12 +201,13 @@ struct list_result {
 };
 static const struct field list_fields[] = {
     FIELD(1, LIST, list_result, keys, "keys", .record = &listed_record,
-          .about = "in the order of their bytes"),
-    FIELD(2, UINT, list_result, count, "count", .about = "how many keys this page covers"),
-    FIELD(3, BOOL, list_result, more, "more", .about = "true: there are more, or may be"),
+          .about = "The keys in byte order, or in the opposite order with `reverse`."),
+    FIELD(2, UINT, list_result, count, "count",
+          .about = "Number of keys and prefixes in this page, or the number counted with `count_only`."),
+    FIELD(3, BOOL, list_result, more, "more", .about = "True if another page may follow."),
     FIELD(4, BYTES, list_result, cursor, "cursor", .flags = FIELD_NULL,
-          .about = "for the next page; null at the end"),
-    FIELD(5, UINT, list_result, revision, "revision", .about = "of the state that was read"),
+          .about = "Pass this as `cursor` to get the next page. Null on the last page."),
+    FIELD(5, UINT, list_result, revision, "revision", .about = "Revision of the state that was read."),
     FIELD(6, LIST, list_result, prefixes, "prefixes", .record = &prefix_record, .level = 5,
           .about = "The groups of keys that `separator` formed, in the same order as `keys`."),
 };

@@ -1,0 +1,15 @@
+/* Selects the wording of an error detail by cluster feature level. A response, including its detail, may be
+ * stored under an idempotency key or in the journal. It must then be identical on all replicas, and below
+ * level 5 some of them may run a release that has the old wording. */
+#ifndef COORDD_COORD_LEGACY_OLD_DETAIL_H
+#define COORDD_COORD_LEGACY_OLD_DETAIL_H
+
+#include "coord/level.h"
+
+/* Never change the second string, which released versions store. */
+static inline struct slice detail_or_old(const struct apply *apply, const char *current, const char *below_5)
+{
+    return slice_text(rule_holds(apply, RULE_CORE_DETAILS_REWORDED) ? current : below_5);
+}
+
+#endif
