@@ -117,9 +117,9 @@ static void add_retry(struct header_writer *writer, uint64_t after_s)
 /* RFC 6750, section 3: the challenge has an error code only if the request had a bearer token. */
 static void add_challenge(struct header_writer *writer)
 {
-    const h2o_headers_t *headers = &writer->req->headers;
-    ssize_t at = h2o_find_header(headers, H2O_TOKEN_AUTHORIZATION, -1);
-    struct slice sent = at < 0 ? (struct slice){0} : slice_of_iovec(headers->entries[at].value);
+    const h2o_headers_t *fields = &writer->req->headers;
+    ssize_t at = h2o_find_header(fields, H2O_TOKEN_AUTHORIZATION, -1);
+    struct slice sent = at < 0 ? (struct slice){0} : slice_of_iovec(fields->entries[at].value);
     if (text_is(slice_take_until(&sent, ' '), "bearer"))
         add_text(writer, HEADER_AUTHENTICATE, H2O_STRLIT("Bearer realm=\"coordd\", error=\"invalid_token\""));
     else

@@ -236,13 +236,7 @@ uint64_t duration_bare_ms(struct slice text)
 
 bool duration_suggests_seconds(uint64_t bare_ms, uint64_t max_ms)
 {
-    enum {
-        HOUR_S = 3600,
-        DAY_S = 86400,
-        TEN_SECONDS_MS = 10000,
-        FIVE_MINUTES_MS = 300000,
-        HOUR_MS = 3600000
-    };
+    enum { HOUR_S = 3600, DAY_S = 86400, TEN_SECONDS_MS = 10000, FIVE_MINUTES_MS = 300000 };
     if (bare_ms < TEN_SECONDS_MS) return bare_ms > 0;
     if (max_ms && max_ms < HOUR_MS) return false;
     if (bare_ms % DAY_S == 0) return bare_ms % FIVE_MINUTES_MS != 0;
