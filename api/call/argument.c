@@ -76,8 +76,7 @@ const struct field *argument_field(struct argument *argument, struct slice name)
     }
     size_t position = (size_t)(field - argument->setting.record->fields);
     if (argument->setting.given >> position & 1) {
-        argument_refuse(argument, name,
-                        "is given twice; set it only once in the path, query string and body");
+        argument_refuse(argument, name, "is given twice");
         return NULL;
     }
     return field;

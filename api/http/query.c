@@ -7,7 +7,7 @@
 static bool set_consistency(struct argument *argument, struct slice value, bool *given,
                             struct query_options *options)
 {
-    if (*given) return argument_refuse(argument, SLICE("consistency"), "is given twice; set it only once");
+    if (*given) return argument_refuse(argument, SLICE("consistency"), "is given twice");
     *given = true;
     options->stale = text_is(value, "stale");
     return options->stale || text_is(value, "linearizable") ||
@@ -17,7 +17,7 @@ static bool set_consistency(struct argument *argument, struct slice value, bool 
 static bool set_revision(struct argument *argument, const char *name, struct slice value, bool *given,
                          uint64_t *revision)
 {
-    if (*given) return argument_refuse(argument, slice_text(name), "is given twice; set it only once");
+    if (*given) return argument_refuse(argument, slice_text(name), "is given twice");
     *given = true;
     return number_from_text(value, revision) ||
            argument_refuse(argument, slice_text(name), "must be an integer below 2^53");
@@ -25,8 +25,7 @@ static bool set_revision(struct argument *argument, const char *name, struct sli
 
 static bool set_wait(struct argument *argument, struct slice value, struct query_options *options)
 {
-    if (options->wait_given)
-        return argument_refuse(argument, SLICE("wait"), "is given twice; set it only once");
+    if (options->wait_given) return argument_refuse(argument, SLICE("wait"), "is given twice");
     options->wait_given = true;
     value = number_plain(value, argument->setting.arena);
     if (!duration_from_text(value, &options->wait_ms) || options->wait_ms > QUERY_WAIT_MAX_MS)

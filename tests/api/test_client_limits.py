@@ -37,7 +37,7 @@ def test_requests_a_second_have_a_limit(own_node):
     node = own_node("--client-requests-per-second", "1", "--api-threads", "2")
     with Raw(node.port) as client, Raw(node.port) as other:
         grant = json.loads(client.request("POST", "/v1/locks/a/acquire?ttl=10m").reply().body)
-        assert problem_of(exhaust(client), 1, "requests a second") == 1
+        assert problem_of(exhaust(client), 1, "requests per second") == 1
         for path in ("/v1/locks/b", "/version", "/nothing"):
             exhaust(other, path)
         for _ in range(10):
@@ -54,7 +54,7 @@ def test_bytes_a_second_have_a_limit(own_node):
     node = own_node("--client-bytes-per-second", "10000")
     with Raw(node.port) as client:
         assert client.request("PUT", "/v1/kv/a", body=b"x" * 900_000).reply().status == 201
-        assert 50 <= problem_of(client.request("GET", "/v1/kv/a").reply(), 10_000, "bytes a second") <= 89
+        assert 50 <= problem_of(client.request("GET", "/v1/kv/a").reply(), 10_000, "bytes per second") <= 89
         assert client.request("GET", "/metrics").reply().status == 200
         assert refused_by(client, "client_bytes_per_second") == 1
 
@@ -70,7 +70,7 @@ def test_answers_count_as_well(own_node, tmp_path):
         node.signal(signal.SIGHUP)
         until(lambda: "SIGHUP: read again" in node.log_text() and "need_a_restart=none" in node.log_text(), "it is read")
         assert client.request("GET", "/v1/kv/a").reply().status == 200
-        assert 50 <= problem_of(client.request("GET", "/v1/kv/a").reply(), 10_000, "bytes a second") <= 89
+        assert 50 <= problem_of(client.request("GET", "/v1/kv/a").reply(), 10_000, "bytes per second") <= 89
 
 
 def test_so_many_connections_are_a_clients(own_node, tmp_path):

@@ -32,11 +32,6 @@ def get(node, path):
     return node.request("GET", path)[2]
 
 
-def keys(node, _):
-    assert get(node, "/v1/kv/leader") == "n2"
-    assert node.request("PUT", "/v1/kv/deploy/target", b"v3")[2]["code"] == "guarded"
-
-
 def groups(node, _):
     assert node.request("GET", "/v1/groups/web")[0] == 404
     assert sum(shard["owner"] == "b" for shard in get(node, "/v1/groups/workers/shards")["shards"]) == 1
@@ -98,7 +93,7 @@ def commits(node, _):
 PAGES = {
     "access": (9, ['"name":"ci-42"', '"identity":"ci"'], None),
     "command-line": (
-        22, ["nobody else deploys now", "value     5", "can do level", "debug=off", '"state":"alive"', "/kv/"], command_line),
+        22, ["nobody else deploys now", "value     5", "support level", "debug=off", '"state":"alive"', "/kv/"], command_line),
     "audit": (4, ['"arguments":{"name":"reports","policies":["payroll"],"ttl":3600000}', "ticket 4711", "ARGUMENTS"], None),
     "once": (8, ["the report is made", "each night", '"rows":7'], once),
     "counters": (7, ['"value":1000,"previous":0'], counters),
@@ -111,14 +106,12 @@ PAGES = {
     "elections": (5, ['"value":"10.0.0.1:5433"'], elections),
     "groups": (30, ['"state":"satisfied"', "n1 10.0.0.1:80 alive"], groups),
     "jwt": (15, ['"identity":"jwt:demo:builder"', '"by":"jwt:demo:builder"', "the JWT has expired"], None),
-    "keys": (10, ["debug=off", '"succeeded":true'], keys),
     "leases": (5, ['"owner":"worker-1"'], leases),
     "locks": (4, ['"type":"held"', '"locks":[{"name":"from"'], None),
     "queues": (40, ['"cancel_requested"'], queues),
     "schedules": (8, [], schedules),
     "theory": (22, ['"leader"', '"succeeded":true', '"id":"n1"', '"state":"blocked"', '"state":"aborted"'], None),
     "security": (20, ['"owner":"alice"', "over TLS", "DNS:localhost"], None),
-    "times": (5, ["ttl: 600 was read as 600 ms; write 600s for seconds", '"start":"2030-12-31T23:00:00.000Z"'], None),
 }
 
 

@@ -39,6 +39,18 @@ def raw_request(node, method, target, headers=(), body=b""):
 # --- values are bytes ---
 
 
+def test_a_partial_put_is_rejected(client, key):
+    put(client, key, b"whole")
+    answer = put(client, key, b"pa", status=400, headers={"Content-Range": "bytes 0-1/5"})
+    assert answer["field"] == "Content-Range" and get(client, key)["value"] == "whole"
+
+
+def test_an_empty_value_differs_from_an_omitted_one(client, key):
+    put(client, f"{key}/empty")
+    for query, value in (("", ""), ("&keys_only=true", None)):
+        assert [entry["value"] for entry in client.request("GET", f"/v1/kv?prefix={key}/{query}")[2]["keys"]] == [value]
+
+
 def test_a_value_comes_back_as_it_went(client, node, key):
     every_byte = bytes(range(256)) * 3
     put(client, key, every_byte, status=201)
@@ -194,8 +206,8 @@ def test_lists_go_by_pages(client, key):
         cursor = page["cursor"]
     assert seen == [(each, each) for each in names]
     page = client.request("GET", f"/v1/kv?from={names[3]}&to={names[5]}&keys_only=true")[2]
-    assert [(entry["key"], entry["value"], entry["size"]) for entry in page["keys"]] == [(each, "", len(each))
-                                                                                        for each in names[3:5]]
+    assert [(entry["key"], entry["value"], entry["size"]) for entry in page["keys"]] == [(each, None, len(each))
+                                                                                          for each in names[3:5]]
     assert client.request("GET", f"/v1/kv?prefix={key}/&count_only=true")[2]["count"] == 25
 
 

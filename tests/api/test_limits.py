@@ -150,9 +150,9 @@ def test_unfinished_bodies_have_a_limit(fake, threads):
         half = [begun(edge.port, 900_000, 100_000) for _ in range(2)]
         until(lambda: figure(probe, "http_bytes_in_flight") > 1_800_000, "what they announced is counted")
         large = Raw(edge.port).request("POST", TAKE, body=b"{}" + b" " * 900_000)
-        refused(large.reply(), "too many bytes of large requests")
+        refused(large.reply(), "too many large requests")
         assert large.closed()
-        refused(begun(edge.port, 900_000, 0).reply(), "too many bytes of large requests")
+        refused(begun(edge.port, 900_000, 0).reply(), "too many large requests")
         assert probe.request("POST", TAKE, body=b"{}" + b" " * 10_000).reply().status == 201, "small ones are served"
         for each in half:
             assert each.send(b" " * 799_998 + b"{}").reply().status == 201, "what was let in is served"
@@ -168,7 +168,7 @@ def test_chunked_bodies_are_counted_as_they_grow(fake):
         first = Raw(edge.port).request("POST", TAKE, ["Transfer-Encoding: chunked"]).send(chunk * 7)
         until(lambda: figure(probe, "http_bytes_in_flight") >= 700_000, "they are counted")
         second = Raw(edge.port).request("POST", TAKE, ["Transfer-Encoding: chunked"]).send(chunk * 7)
-        refused(second.reply(), "too many bytes of large requests")
+        refused(second.reply(), "too many large requests")
         assert first.send(b"2\r\n{}\r\n0\r\n\r\n").reply().status == 201
         until(lambda: figure(probe, "http_bytes_in_flight") == 0, "nothing is left")
 
@@ -230,7 +230,7 @@ def test_a_large_request_sent_early_needs_room_of_its_own(fake):
         half[0].send(b" ")
         edge.tell("answer")
         assert early.reply().status == 201
-        refused(early.reply(), "too many bytes of large requests")
+        refused(early.reply(), "too many large requests")
 
 
 def test_a_request_that_is_being_sent_when_the_node_stops_is_answered(fake):
@@ -259,7 +259,7 @@ def test_answers_that_nobody_reads_have_a_limit(fake):
             return figure(probe, 'http_refused_total{limit="bytes_in_flight"}') > 0
 
         until(full, "some are refused")
-        refused(Raw(edge.port).request("GET", "/v1/things/now-large").reply(), "large answers")
+        refused(Raw(edge.port).request("GET", "/v1/things/now-large").reply(), "large responses")
         reply = Raw(edge.port).request("POST", "/v1/things/now-large/take").reply()
         assert (reply.status, json.loads(reply.body)["code"]) == (504, "outcome_unknown")
         edge.line("undelivered now-large")

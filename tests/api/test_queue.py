@@ -323,7 +323,7 @@ def test_a_task_is_done_together_with_its_effect(client, q):
     assert answer["results"][3]["result"]["tasks"][0]["payload"] == 1
     for waits in ({"op": "queue.claim", "queue": name, "wait": 5}, {"op": "queue.next", "queue": name, "claim": {"wait": 5}}):
         status, _, answer = client.request("POST", "/v1/txn", {"then": [waits]})
-        assert (status, answer["code"]) == (422, "senseless") and "does not wait" in answer["detail"], waits
+        assert (status, answer["code"]) == (422, "senseless") and "not allowed in a transaction" in answer["detail"], waits
 
 
 # --- figures ---

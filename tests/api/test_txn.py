@@ -172,7 +172,7 @@ def test_a_refused_operation_undoes_all(client, node, name, key):
         put(key, "1", lease=own), {"op": "lock.release", "name": name, "token": token},
         {"op": "election.campaign", "name": key, "candidate": "x"}, {"op": "lease.revoke", "id": own},
         {"op": "lock.release", "name": key, "token": 7}]})
-    assert (answer["succeeded"], answer["position"]) == (True, 4)
+    assert (answer["succeeded"], answer["branch"], answer["position"]) == (False, "then", 4)
     (operation,) = answer["refused"]
     assert (operation["op"], operation["status"], operation["code"]) == ("lock.release", 409, "stale_token")
     assert operation["result"]["name"] == key
@@ -182,6 +182,19 @@ def test_a_refused_operation_undoes_all(client, node, name, key):
     assert client.request("GET", f"/v1/leases/{own}")[2]["holds"] == []
     status, _, renewed = client.request("POST", f"/v1/leases/{own}/renew")
     assert status == 200 and renewed["expires_in_ms"] > 0
+
+
+def test_a_refusal_names_its_branch(client, key):
+    absent = {"op": "kv.compare", "key": key, "exists": True}
+    assert refused(client, {"if": [absent], "else": [put(key, if_match=1)]})["branch"] == "else"
+    assert refused(client, {"if": [absent | {"prefix": "a"}]})["branch"] == "if"
+
+
+def test_a_put_without_a_value_gets_a_warning(client, key):
+    for given, warned in (({}, True), ({"value": None}, True), ({"value": ""}, False)):
+        answer = txn(client, [{"op": "kv.put", "key": key} | given])
+        assert answer.get("warning", "").startswith("then[0].value: missing") == warned, answer
+    assert "warning" not in client.request("PUT", f"/v1/kv/{key}", b"")[2]
 
 
 def test_each_refusal_says_why(client, name, key):
@@ -228,11 +241,11 @@ def test_once_an_entry(client, name, key):
 
 
 @pytest.mark.parametrize("body, why", [
-    ({"if": [{"op": "lock.acquire", "name": "a"}]}, "a condition must be a query"),
-    ({"if": [{"op": "txn"}]}, "a condition must be a query"),
-    ({"then": [{"op": "lock.acquire", "name": "a", "wait": "5s"}]}, "a transaction does not wait"),
-    ({"else": [{"op": "election.campaign", "name": "a", "candidate": "x", "wait": 1}]}, "a transaction does not wait"),
-    ({"if": [{"op": "wait", "until": ["revision:1"], "wait": "5s"}]}, "a transaction does not wait"),
+    ({"if": [{"op": "lock.acquire", "name": "a"}]}, "must be a read operation"),
+    ({"if": [{"op": "txn"}]}, "must be a read operation"),
+    ({"then": [{"op": "lock.acquire", "name": "a", "wait": "5s"}]}, "wait is not allowed"),
+    ({"else": [{"op": "election.campaign", "name": "a", "candidate": "x", "wait": 1}]}, "wait is not allowed"),
+    ({"if": [{"op": "wait", "until": ["revision:1"], "wait": "5s"}]}, "wait is not allowed"),
     ({"then": [{"op": "txn", "then": [{"op": "txn", "then": [{"op": "txn", "then": [{"op": "txn"}]}]}]}]}, "4 deep"),
     ({"then": [{"op": "txn", "if": [{"op": "kv.compare", "key": "a", "exists": True}] * 64, "else": [{"op": "lock.get", "name": "a"}] * 64}]},
      "at most 128"),

@@ -95,7 +95,7 @@ def test_a_hold_ends_in_time_at_a_node_whose_disk_hangs(tmp_path, hold):
         for stream in streams:
             events, clean = stream.rest()
             lost_at = time.monotonic()
-            assert clean and events[-1]["type"] == "lost" and "hangs" in events[-1]["detail"]
+            assert clean and events[-1]["type"] == "lost" and "unresponsive" in events[-1]["detail"]
         assert not got
         thread.join()
         status, grant, at = got[0]

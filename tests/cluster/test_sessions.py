@@ -96,7 +96,7 @@ def test_a_partitioned_node_ends_its_holds_and_watches(tmp_path):
             next_holder = wait_for_lock(cluster[other], "a", "owner=next", 1)
             cluster.proxy.split([name], [leader, other])
             events, clean = held.rest()
-            assert clean and events[-1]["type"] == "lost" and "cut off" in events[-1]["detail"], events
+            assert clean and events[-1]["type"] == "lost" and "partitioned" in events[-1]["detail"], events
             assert read_grant(next_holder)["token"] > token
             events, clean = watch.rest()
             assert clean and events[-1]["type"] == "end" and "no leader" in events[-1]["detail"], events

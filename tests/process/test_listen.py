@@ -69,7 +69,7 @@ def test_a_socket_that_was_left_behind_is_taken_over(tmp_path, run):
     flags = ["--listen", f"127.0.0.1:0,unix:{path}"]
     with Node(tmp_path, *flags) as node:
         code, said = run("serve", "--data-dir", tmp_path / "other", "--listen", f"unix:{path}")
-        assert code == 1 and "another process listens there" in said
+        assert code == 1 and "another process may be listening" in said
         assert ask(path, "GET", "/readyz")[0] == 200
         node.signal(signal.SIGKILL)
         node.process.wait()
@@ -81,7 +81,7 @@ def test_a_socket_that_was_left_behind_is_taken_over(tmp_path, run):
     assert path.read_text() == "mine now"
 
 
-@pytest.mark.parametrize("name, why", [("a" * 110, "107 bytes"), ("missing/socket", "No such file"), ("taken", "no socket")])
+@pytest.mark.parametrize("name, why", [("a" * 110, "107 bytes"), ("missing/socket", "No such file"), ("taken", "not a socket")])
 def test_a_socket_that_cannot_be_had(tmp_path, run, name, why):
     (tmp_path / "taken").write_text("text")
     code, said = run("serve", "--data-dir", tmp_path / "data", "--listen", f"unix:{tmp_path / name}")
@@ -91,7 +91,7 @@ def test_a_socket_that_cannot_be_had(tmp_path, run, name, why):
 
 def test_a_relative_path(run, tmp_path):
     code, said = run("serve", "--data-dir", tmp_path / "data", "--listen", "127.0.0.1:0,unix:socket")
-    assert code == 1 and "in full" in said
+    assert code == 1 and "must be absolute" in said
 
 
 def test_requests_of_all_sizes(tmp_path):

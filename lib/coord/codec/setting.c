@@ -36,8 +36,7 @@ static uint64_t bit(const struct setting *setting, const struct field *field)
 
 static bool once(struct setting *setting, const struct field *field)
 {
-    if (setting->given & bit(setting, field))
-        return complain(setting, field, "is given twice; set it only once");
+    if (setting->given & bit(setting, field)) return complain(setting, field, "is given twice");
     setting->given |= bit(setting, field);
     return true;
 }

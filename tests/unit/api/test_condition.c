@@ -96,7 +96,7 @@ static void an_entity_tag_is_a_revision(void **state)
         "\"00000000000000001\"",
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
-        says(TRY(set, .if_match = slice_text(bad[i])), "If-Match", "must be one entity tag as ETag gave it");
+        says(TRY(set, .if_match = slice_text(bad[i])), "If-Match", "must be a single ETag");
     says(TRY(set, .if_match = SLICE("\"0\"")), "if_match", "from 1");
 }
 
@@ -105,7 +105,7 @@ static void any_version_will_do(void **state)
     (void)state;
     struct tried tried = TRY(set, .if_match = SLICE("*"));
     assert_true(tried.done && tried.args.if_exists && !tried.args.if_match);
-    says(TRY(strict, .if_match = SLICE("*")), "If-Match", "must be one entity tag");
+    says(TRY(strict, .if_match = SLICE("*")), "If-Match", "must be a single ETag");
 }
 
 static void none_must_be_there(void **state)
@@ -122,8 +122,8 @@ static void conditions_where_there_are_none(void **state)
     const struct operation *const others[] = {&bare, &query, &renewal, &cluster, &stream};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         says(apply_to(others[i], (struct conditions){.if_match = SLICE("\"1\"")}), "If-Match",
-             "cannot be a condition here");
-    says(TRY(bare, .if_none_match = SLICE("*")), "If-None-Match", "cannot be a condition here");
+             "is not supported");
+    says(TRY(bare, .if_none_match = SLICE("*")), "If-None-Match", "is not supported");
     assert_true(TRY(query, .if_none_match = SLICE("\"1\"")).done); /* of long polls: api/http/query.c */
     assert_true(TRY(stream, .if_none_match = SLICE("\"1\"")).done);
 }
@@ -253,7 +253,7 @@ static void a_fence_goes_with_writes_only(void **state)
     const struct operation *const others[] = {&query, &renewal, &cluster, &stream};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         says(apply_to(others[i], (struct conditions){.fence = SLICE("a:1")}), "Coord-Fence",
-             "goes with writes only");
+             "only on writes");
 }
 
 static void all_of_them_at_once(void **state)

@@ -120,9 +120,9 @@ static void wrong_types_are_named(void **state)
     refused("{\"force\":2}", "force", "true or false");
     refused("{\"force\":\"\"}", "force", "true or false");
     refused("{\"mode\":1}", "mode", "one of: exclusive, shared");
-    refused("{\"lease\":12}", "lease", "must be a string");
+    refused("{\"lease\":12}", "lease", "must be a lease ID");
     refused("{\"names\":\"a\"}", "names", "array of strings");
-    refused("{\"leases\":[1]}", "leases", "leases' ids");
+    refused("{\"leases\":[1]}", "leases", "lease IDs");
     refused("{\"parts\":{}}", "parts", "array of objects");
     refused("{\"parts\":[1]}", "parts", "array of objects");
     refused("{\"one\":[]}", "one", "must be an object");
@@ -138,7 +138,7 @@ static void values_out_of_range_are_named(void **state)
     refused("{\"ttl\":\"1s,\"}", "ttl", "must be a duration");
     refused("{\"owner\":\"a\\nb\"}", "owner", "control characters");
     refused("{\"names\":[\"a\",\"b\",\"c\",\"d\"]}", "names", "at most 3");
-    refused("{\"leases\":[\"x\"]}", "leases", "leases' ids");
+    refused("{\"leases\":[\"x\"]}", "leases", "lease IDs");
     refused("{\"parts\":[{\"number\":1},{\"number\":1},{\"number\":1},{\"number\":1}]}", "parts",
             "at most 3");
     refused("{\"meta\":\"0123456789012345678901234567890123456789012345678901234567890123456789\"}", "meta",
@@ -180,12 +180,12 @@ static void syntax_errors_tell_byte_and_cause(void **state)
         size_t at;
         const char *detail;
     } cases[] = {
-        {"{", 1, "ends too early"},
-        {"{\"owner\":", 9, "ends too early"},
-        {"{\"owner\":\"a\"", 12, "ends too early"},
-        {"{\"owner\":\"a", 11, "ends within a string"},
-        {"{\"owner\":\"a\"}x", 13, "more behind its value"},
-        {"{} {}", 3, "more behind its value"},
+        {"{", 1, "ends before"},
+        {"{\"owner\":", 9, "ends before"},
+        {"{\"owner\":\"a\"", 12, "ends before"},
+        {"{\"owner\":\"a", 11, "ends inside a string"},
+        {"{\"owner\":\"a\"}x", 13, "extra text"},
+        {"{} {}", 3, "extra text"},
         {"nonsense", 0, "without double quotes"},
         {"{ttl:1s}", 1, "without double quotes"},
         {"{'owner':1}", 1, "single quotes"},
@@ -194,8 +194,8 @@ static void syntax_errors_tell_byte_and_cause(void **state)
         {"{\"owner\":\"a\xc3\xa4\xed\xa0\x80\"}", 13, "UTF-8"},
         {"{\"owner\":\"\\x\"}", 11, "backslash"},
         {"{\"owner\":\"a\nb\"}", 11, "line break"},
-        {"{\"count\":01}", 10, "begins with 0"},
-        {"{\"count\":1.}", 11, "ends with a point"},
+        {"{\"count\":01}", 10, "leading zero"},
+        {"{\"count\":1.}", 11, "ends with a decimal point"},
         {"{\"count\":-}", 10, "without digits"},
         {"{\"count\":1e}", 11, "without digits"},
         {"{\"owner\":\"\\ud800\"}", 11, "surrogate"},
@@ -204,8 +204,8 @@ static void syntax_errors_tell_byte_and_cause(void **state)
         {"{\"owner\":None}", 9, "null"},
         {"{\"count\":NaN}", 9, "NaN"},
         {"{\"count\":-Infinity}", 9, "Infinity"},
-        {"{\"count\":1,}", 11, "comma too many"},
-        {"{\"names\":[\"a\",]}", 14, "comma too many"},
+        {"{\"count\":1,}", 11, "trailing comma"},
+        {"{\"names\":[\"a\",]}", 14, "trailing comma"},
         {"{\"count\":1 \"force\":true}", 11, "without a comma"},
         {"{\"count\" 1}", 9, "colon"},
         {"{\"count\":1 // one\n}", 11, "without a comma"},
@@ -217,7 +217,7 @@ static void syntax_errors_tell_byte_and_cause(void **state)
         {"--x\r\nContent-Disposition: form-data", 0, "multipart"},
         {"%7B%22owner%22%3A1%7D", 0, "percent-encoded"},
         {"<a/>", 0, "XML"},
-        {"```json\n{}\n```", 0, "fence"},
+        {"```json\n{}\n```", 0, "code block"},
     };
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

@@ -133,10 +133,10 @@ static void refuses_by_name(void **state)
     refused("count=99999999999999999999", "count", "integer");
     refused("force=2", "force", "true or false");
     refused("force", "force", "true or false");
-    refused("lease=32c00", "lease", "lease's id");
+    refused("lease=32c00", "lease", "lease ID");
     refused("names=a,b,c,d", "names", "at most 3");
     refused("names=a&names=b&names=c,d", "names", "at most 3");
-    refused("parts=x", "parts", "cannot be given as text");
+    refused("parts=x", "parts", "send it in a JSON body");
     refused("a%0a\xc3\xa4=x", "a???", "unknown");
 }
 
@@ -176,7 +176,7 @@ static void fields_of_a_record_are_refused_by_path(void **state)
         {"name=x&ask.colour=red", "", "ask.colour", "ask.colour is unknown here"},
         {"name=x&ask.=red", "", "ask.\"\"", "unknown"},
         {"name=x&ask.who.a=red", "", "ask.who.a", "unknown"},
-        {"name=x&ask=red", "", "ask", "cannot be given as text"},
+        {"name=x&ask=red", "", "ask", "send it in a JSON body"},
         {"name=x&asks.who=red", "", "asks.who", "unknown"},
         {"name=x&number.who=1", "", "number.who", "unknown"},
         {"name=x&ask.who=me", "{\"ask\":{\"who\":\"you\"}}", "ask", "given twice"},

@@ -197,7 +197,7 @@ static void names_the_field_that_it_refuses(void **state)
         {"Mars/Olympus", NULL, "time_zone must be a time zone: "},
         {"", NULL, "time_zone must be a time zone: "},
         {"a\x01z", NULL, "time_zone must be UTF-8"},
-        {"Asia/Gaza", NULL, "time_zone names a place whose clock follows no yearly rule"},
+        {"Asia/Gaza", NULL, "time_zone is a time zone with irregular clock changes"},
         {NULL, "61 * * * *", "cron: minutes must be 0 to 59"},
         {NULL, "", "cron: must have 5 fields"},
         {NULL, "*\x01* * * *", "cron must be UTF-8 without control characters"},

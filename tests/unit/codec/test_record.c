@@ -208,7 +208,7 @@ static void refusals_name_the_field(void **state)
     refused("ttl", "499ms", "ttl must be from 500 ms to 60000 ms");
     refused("at", "253402300800000", "at must be from 0 to 253402300799999"); /* the year 10000 */
     refused("ttl", "2 y", "ttl " FIELD_DURATION_WANTED);
-    refused("lease", "l1", "lease must be a lease's id, such as L32c00");
+    refused("lease", "l1", "lease must be a lease ID, such as L32c00");
     refused("mode", "sharedx", "mode must be one of: exclusive, shared");
     refused("flag", "2", "flag must be true or false");
     refused("text", "123456", "text must be 0 to 5 bytes long");
@@ -217,7 +217,7 @@ static void refusals_name_the_field(void **state)
     refused("name", "", "name must be 1 to 255 bytes long");
     refused("meta", "this is far too long a text", "meta must be at most 20 bytes of JSON");
     refused("texts", "a,b,c,d", "texts must have at most 3 items");
-    refused("items", "x", "items cannot be given as text");
+    refused("items", "x", "items cannot be set in a query string or form; send it in a JSON body");
 }
 
 static void twice_and_missing_are_refused(void **state)

@@ -131,11 +131,11 @@ static void what_is_senseless(void **state)
 {
     struct coord_world *world = *state;
     static const char *const bad[][2] = {
-        {"{\"if\":[{\"op\":\"lock.acquire\",\"name\":\"a\"}]}", "a condition must be a query"},
-        {"{\"then\":[{\"op\":\"lock.acquire\",\"name\":\"a\",\"wait\":5}]}", "a transaction does not wait"},
+        {"{\"if\":[{\"op\":\"lock.acquire\",\"name\":\"a\"}]}", "must be a read operation"},
+        {"{\"then\":[{\"op\":\"lock.acquire\",\"name\":\"a\",\"wait\":5}]}", "wait is not allowed"},
         {"{\"then\":[{\"op\":\"txn\",\"else\":[{\"op\":\"txn\",\"then\":[{\"op\":\"txn\",\"then\":[{\"op\":"
          "\"txn\"}]}]}]}]}",
-         "more than 4 deep"},
+         "at most 4 deep"},
     };
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_int_equal(DO("txn", bad[i][0]), OUTCOME_SENSELESS);
