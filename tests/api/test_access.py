@@ -96,7 +96,7 @@ def test_streams_show_what_may_be_read_and_end_with_the_token(guarded):
     assert ask(guarded, ADMIN, "DELETE", "/v1/auth/tokens/app")[0] == 204
     for stream in streams:
         events, clean = stream.rest()
-        assert clean and events[-1]["type"] == "end" and "may not read" in events[-1]["detail"]
+        assert clean and events[-1]["type"] == "end" and "may no longer read" in events[-1]["detail"]
         stream.close()
     refused.close()
 

@@ -89,7 +89,7 @@ def test_fields_of_records_as_parameters(fake):
             ("ask.max=9", "ask.who", "ask.who is missing"),
             ("ask.who=me&ask.max=10", "ask.max", "ask.max must be from 1 to 9"),
             ("ask.who=me&ask.who=you", "ask.who", "ask.who is given twice"),
-            ("ask.colour=red", "ask.colour", "ask.colour is unknown here"),
+            ("ask.colour=red", "ask.colour", "ask.colour is unknown here; the valid parameters are who, max, wait"),
         ):
             problem = json.loads(post(client, f"/v1/things/now/parts?{query}").body)
             assert (problem["code"], problem["field"], problem["detail"]) == ("bad_field", field, what)

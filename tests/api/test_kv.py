@@ -207,7 +207,7 @@ def test_lists_go_by_pages(client, key):
     assert seen == [(each, each) for each in names]
     page = client.request("GET", f"/v1/kv?from={names[3]}&to={names[5]}&keys_only=true")[2]
     assert [(entry["key"], entry["value"], entry["size"]) for entry in page["keys"]] == [(each, None, len(each))
-                                                                                          for each in names[3:5]]
+                                                                                        for each in names[3:5]]
     assert client.request("GET", f"/v1/kv?prefix={key}/&count_only=true")[2]["count"] == 25
 
 
