@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "coord/access_admins.h"
-#include "coord/legacy/old_detail.h"
+#include "coord/old_detail.h"
 #include "coord/wall_time.h"
 #include "coord/level.h"
 #include "coord/primitive/issuer/issuer.h"

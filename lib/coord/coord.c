@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/event.h"
-#include "coord/legacy/old_detail.h"
+#include "coord/old_detail.h"
 #include "coord/store/key.h"
 #include "coord/primitive/journal.h"
 #include "coord/primitive/lease/lease.h"

@@ -12,8 +12,8 @@
 #include "coord/access.h"
 #include "coord/budget.h"
 #include "coord/event.h"
-#include "coord/legacy/old_detail.h"
 #include "coord/level.h"
+#include "coord/old_detail.h"
 #include "coord/primitive/journal.h"
 
 struct txn_args {

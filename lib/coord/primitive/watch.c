@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "coord/apply.h"
 #include "coord/event.h"
-#include "coord/legacy/old_detail.h"
+#include "coord/old_detail.h"
 
 /* --- scopes --- */
 

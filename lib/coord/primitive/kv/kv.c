@@ -4,8 +4,8 @@
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/budget.h"
-#include "coord/legacy/old_detail.h"
 #include "coord/level.h"
+#include "coord/old_detail.h"
 #include "coord/primitive/object.h"
 
 /* --- put --- */

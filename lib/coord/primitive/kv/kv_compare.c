@@ -5,8 +5,8 @@
 
 #include "coord/budget.h"
 #include "coord/event.h"
-#include "coord/legacy/old_detail.h"
 #include "coord/level.h"
+#include "coord/old_detail.h"
 
 enum { KEYS_MAX = 10000 };
 

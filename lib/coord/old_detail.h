@@ -1,8 +1,8 @@
 /* Selects the wording of an error detail by cluster feature level. A response, including its detail, may be
  * stored under an idempotency key or in the journal. It must then be identical on all replicas, and below
  * level 5 some of them may run a release that has the old wording. */
-#ifndef COORDD_COORD_LEGACY_OLD_DETAIL_H
-#define COORDD_COORD_LEGACY_OLD_DETAIL_H
+#ifndef COORDD_COORD_OLD_DETAIL_H
+#define COORDD_COORD_OLD_DETAIL_H
 
 #include "coord/level.h"
 
