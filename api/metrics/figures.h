@@ -66,7 +66,8 @@ struct figures_kind {
     void (*look)(struct figures_kept *kept, struct rows *rows);
 };
 enum { FIGURES_SHOWN_MAX = 100, FIGURES_KNOWN_MAX = 1024 /* names tracked per primitive */ };
-extern const struct figures_kind lock_figures, queue_figures, group_figures, schedule_figures;
+extern const struct figures_kind lock_figures, queue_figures, group_figures, schedule_figures,
+    breaker_figures;
 
 struct figures;
 

@@ -111,6 +111,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(RIGHTS_DELEGATED, 5, "a caller grants only rights that it has, and for no longer than it has them")    \
     X(JWT_NAMES_RESERVED, 5, "the name of a new access token cannot start with jwt:")                        \
     X(RIGHTS_RECHECKED, 5, "waits, offers, on_expire, schedules, dead letters, members recheck rights")      \
+    X(RATE_DELAY_CAPPED, 5, "the retry_after_ms of a rate limit is at most 2^53 - 1")                        \
     X(ON_EXPIRE_SHOWN, 5, "a lease that a transaction reads lists its on_expire commands")                   \
     X(LEASE_NEEDS_WRITE_RIGHT, 5, "an identity that may only read cannot create a lease")                    \
     X(TXN_NEEDS_RULE, 5, "an identity without any rule cannot run even an empty transaction")                \

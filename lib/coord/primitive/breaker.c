@@ -8,24 +8,25 @@
  * Calls are counted in buckets of half a window, and the failure rate covers the current and the previous
  * bucket. Every state change creates a new token, which breaker.ask returns. A report that carries the
  * token of an earlier state is ignored. If a probe is not reported within `open_for`, another probe is
- * admitted in its place. */
+ * admitted in its place.
+ *
+ * An operator can hold a breaker open. Its state is then `open`, and only another `turn` changes it. */
+#include "coord/primitive/breaker.h"
+
 #include "base/check.h"
 #include "coord/level.h"
 #include "coord/primitive/simple_object.h"
 
-enum {
-    BREAKER_CODE = 26,
-    DURATION_MAX_MS = 24 * 3600 * 1000,
-    CALLS_MAX = 1000000,
-    BREAKERS_KEPT_MAX = 10000
-};
+enum { DURATION_MAX_MS = 24 * 3600 * 1000, CALLS_MAX = 1000000, BREAKERS_KEPT_MAX = 10000 };
 enum { PROBE_RETRY_MS = 1000 /* the longest retry delay while probes are in flight */ };
-enum state { CLOSED = 1, OPEN, HALF_OPEN, SET }; /* These values are also the event codes. */
-static const char *const states[] = {"closed", "open", "half_open", NULL};
+enum state { CLOSED = BREAKER_CLOSED, OPEN = BREAKER_OPEN, HALF_OPEN = BREAKER_HALF_OPEN };
+enum { EVENT_SET = 4, TURN_HELD_OPEN = 4, STATE_FIELD = 2 };
+const char *const breaker_state_choices[] = {"closed", "open", "half_open", NULL};
+static const char *const turns[] = {"closed", "open", "half_open", "held_open", NULL};
 struct settings {
-    uint64_t window_ms, percent, requests, open_for_ms, probes;
+    uint64_t window_ms, percent, requests, open_for_ms, probes, consecutive;
 };
-static const struct settings initial = {10000, 50, 20, 30000, 3};
+static const struct settings initial = {10000, 50, 20, 30000, 3, 0};
 
 struct breaker {
     struct simple_object object;
@@ -36,10 +37,12 @@ struct breaker {
     uint64_t bucket, good, bad, good_before, bad_before;
     uint64_t probes_admitted; /* the number of probes admitted */
     uint64_t retry_after_ms, ok, failed;
+    uint64_t consecutive_failures; /* Counted only while the setting `consecutive` is on. */
+    bool held;
 };
 static const struct field breaker_fields[] = {
     SIMPLE_NAME(1, "of the breaker"),
-    FIELD(2, CHOICE, breaker, state, "state", .initial = CLOSED, .choices = states,
+    FIELD(STATE_FIELD, CHOICE, breaker, state, "state", .initial = CLOSED, .choices = breaker_state_choices,
           .about = "closed: calls may be made"),
     FIELD(3, UINT, breaker, token, "token", .initial = 1, .about = "of this state: for reports"),
     FIELD(4, UINT, breaker, retry_after_ms, "retry_after_ms", .about = "when to ask again"),
@@ -58,8 +61,23 @@ static const struct field breaker_fields[] = {
     FIELD(17, UINT, breaker, good_before, "good_before", .flags = FIELD_HIDDEN),
     FIELD(18, UINT, breaker, bad_before, "bad_before", .flags = FIELD_HIDDEN),
     FIELD(19, UINT, breaker, probes_admitted, "given", .flags = FIELD_HIDDEN),
+    FIELD(20, UINT, breaker, settings.consecutive, "consecutive", .level = 5,
+          .about = "Number of consecutive failures that opens the breaker; 0 if this rule is off."),
+    FIELD(21, UINT, breaker, consecutive_failures, "consecutive_failures", .level = 5,
+          .about = "Failed or slow calls since the last successful one. They are counted only while the "
+                   "breaker is closed and `consecutive` is set."),
+    FIELD(22, BOOL, breaker, held, "held", .level = 5,
+          .about =
+              "True if the breaker is held open, so that it stays open until an operator changes its state."),
 };
 static const struct record breaker_record = RECORD("breaker", breaker, breaker_fields);
+
+uint64_t breaker_row_state(struct slice row)
+{
+    uint64_t state;
+    CHECK(record_numbers(row, &(uint8_t){STATE_FIELD}, &state, 1) && state && state <= BREAKER_STATES);
+    return state;
+}
 
 static void refresh(const struct apply *apply, void *object)
 {
@@ -76,6 +94,7 @@ static void refresh(const struct apply *apply, void *object)
     breaker->ok = breaker->good + breaker->good_before;
     breaker->failed = breaker->bad + breaker->bad_before;
     uint64_t left_ms = breaker->until_ms > now_ms ? breaker->until_ms - now_ms : 0;
+    if (breaker->held) left_ms = breaker->settings.open_for_ms;
     if (breaker->state == HALF_OPEN && !left_ms) breaker->probes_admitted = breaker->good;
     if (breaker->state == HALF_OPEN && left_ms > PROBE_RETRY_MS) left_ms = PROBE_RETRY_MS;
     bool probes = breaker->state == HALF_OPEN && breaker->probes_admitted < breaker->settings.probes;
@@ -88,6 +107,8 @@ static void check_breaker(const void *object)
     CHECK((breaker->state == CLOSED) == !breaker->until_ms &&
           breaker->probes_admitted <= breaker->settings.probes);
     CHECK(breaker->state != HALF_OPEN || (!breaker->bad && breaker->good < breaker->settings.probes));
+    CHECK(!breaker->held || breaker->state == OPEN);
+    CHECK(!breaker->consecutive_failures || (breaker->state == CLOSED && breaker->settings.consecutive));
 }
 
 static bool is_idle(const void *object)
@@ -107,6 +128,7 @@ static void change_state(struct apply *apply, struct breaker *breaker, enum stat
     breaker->token = apply->index;
     breaker->until_ms = state == CLOSED ? 0 : apply->time_ms + breaker->settings.open_for_ms;
     breaker->probes_admitted = breaker->good = breaker->bad = breaker->good_before = breaker->bad_before = 0;
+    breaker->consecutive_failures = 0;
     refresh(apply, breaker);
     simple_save(apply, &kind, breaker, state);
 }
@@ -145,6 +167,15 @@ static const struct field report_fields[] = {
 };
 static const struct record report_record = RECORD("breaker_report", report_args, report_fields);
 
+/* Adds a report to the current run of failures, and returns whether the run is long enough to open the
+ * breaker. The order of the calls within a report is unknown, so any success in it ends the run. */
+static bool count_consecutive(struct breaker *breaker, const struct report_args *args)
+{
+    if (breaker->state != CLOSED || !breaker->settings.consecutive) return false;
+    breaker->consecutive_failures = args->ok ? 0 : breaker->consecutive_failures + args->failed + args->slow;
+    return breaker->consecutive_failures >= breaker->settings.consecutive;
+}
+
 static void report(struct apply *apply, const void *arguments)
 {
     const struct report_args *args = arguments;
@@ -156,6 +187,7 @@ static void report(struct apply *apply, const void *arguments)
     breaker.bad += counts ? args->failed + args->slow : 0;
     uint64_t bad = breaker.bad + breaker.bad_before, all = bad + breaker.good + breaker.good_before;
     bool fails = all >= breaker.settings.requests && bad * 100 >= breaker.settings.percent * all;
+    if (counts && count_consecutive(&breaker, args)) fails = true;
     if (counts && (probing ? bad > 0 : fails))
         change_state(apply, &breaker, OPEN);
     else if (probing && breaker.good >= breaker.settings.probes)
@@ -165,35 +197,62 @@ static void report(struct apply *apply, const void *arguments)
     answer(apply, OUTCOME_OK, &breaker);
 }
 
-static const struct field put_fields[] = {
-    SIMPLE_NAME_ARG(1, simple_object),
-    FIELD(2, DURATION, breaker, settings.window_ms, "window", .shown = "window_ms", .min = 2,
-          .max = DURATION_MAX_MS, .initial = 10000, .about = "calls of that time count"),
-    FIELD(3, UINT, breaker, settings.percent, "percent", .min = 1, .max = 100, .initial = 50,
-          .about = "it opens when so many of them fail"),
-    FIELD(4, UINT, breaker, settings.requests, "requests", .min = 1, .max = CALLS_MAX, .initial = 20,
-          .about = "and there were that many at least"),
-    FIELD(5, DURATION, breaker, settings.open_for_ms, "open_for", .shown = "open_for_ms", .min = 1,
-          .max = DURATION_MAX_MS, .initial = 30000, .about = "then probes are let through"),
-    FIELD(6, UINT, breaker, settings.probes, "probes", .min = 1, .max = CALLS_MAX, .initial = 3,
-          .about = "so many; all must go well"),
-    FIELD(7, CHOICE, breaker, state, "turn", .choices = states, .about = "it is that at once"),
+struct put_args {
+    struct slice name;
+    struct settings settings;
+    uint64_t turn, given;
 };
-static const struct record put_record = RECORD("breaker_put", breaker, put_fields);
+static const struct field put_fields[] = {
+    SIMPLE_NAME_ARG(1, put_args),
+    FIELD(2, DURATION, put_args, settings.window_ms, "window", .shown = "window_ms", .min = 2,
+          .max = DURATION_MAX_MS, .initial = 10000, .about = "calls of that time count"),
+    FIELD(3, UINT, put_args, settings.percent, "percent", .min = 1, .max = 100, .initial = 50,
+          .about = "it opens when so many of them fail"),
+    FIELD(4, UINT, put_args, settings.requests, "requests", .min = 1, .max = CALLS_MAX, .initial = 20,
+          .about = "and there were that many at least"),
+    FIELD(5, DURATION, put_args, settings.open_for_ms, "open_for", .shown = "open_for_ms", .min = 1,
+          .max = DURATION_MAX_MS, .initial = 30000, .about = "then probes are let through"),
+    FIELD(6, UINT, put_args, settings.probes, "probes", .min = 1, .max = CALLS_MAX, .initial = 3,
+          .about = "so many; all must go well"),
+    FIELD(7, CHOICE, put_args, turn, "turn", .choices = turns, .max = TURN_HELD_OPEN, .max_first = HALF_OPEN,
+          .max_level = 5,
+          .about = "Changes the state immediately. `open` lasts for `open_for`, whereas `held_open` keeps "
+                   "the breaker open until the next `turn`."),
+    FIELD(8, UINT, put_args, settings.consecutive, "consecutive", .level = 5, .max = CALLS_MAX,
+          .about = "Also opens the breaker after this many consecutive failures, however far apart they are. "
+                   "0 turns this rule off."),
+    FIELD_GIVEN(9, put_args),
+};
+static const struct record put_record = RECORD_ALL("breaker_put", put_args, put_fields),
+                           patch_record = RECORD("breaker_patch", put_args, put_fields);
 
 /* A half-open breaker restarts its probes, because the new settings may allow fewer of them. */
 static void put(struct apply *apply, const void *arguments)
 {
-    const struct breaker *args = arguments;
+    const struct put_args *args = arguments;
     struct breaker breaker;
-    simple_load(apply, &kind, args->object.name, &breaker);
+    simple_load(apply, &kind, args->name, &breaker);
     breaker.settings = args->settings;
+    if (!breaker.settings.consecutive) breaker.consecutive_failures = 0;
+    if (args->turn) breaker.held = args->turn == TURN_HELD_OPEN;
     /* A revision of 0 would make `refresh` replace the new settings with the defaults. */
     if (rule_holds(apply, RULE_BREAKERS_TURNED)) breaker.object.revision = apply->index;
-    if (args->state || breaker.state == HALF_OPEN)
-        change_state(apply, &breaker, args->state ? (enum state)args->state : HALF_OPEN);
-    simple_save(apply, &kind, &breaker, SET);
+    if (args->turn)
+        change_state(apply, &breaker, breaker.held ? OPEN : (enum state)args->turn);
+    else if (breaker.state == HALF_OPEN)
+        change_state(apply, &breaker, HALF_OPEN);
+    simple_save(apply, &kind, &breaker, EVENT_SET);
     answer(apply, OUTCOME_OK, &breaker);
+}
+
+static void patch(struct apply *apply, const void *arguments)
+{
+    struct put_args args = *(const struct put_args *)arguments;
+    struct breaker breaker;
+    simple_load(apply, &kind, args.name, &breaker);
+    record_complete(&patch_record, &args,
+                    &(struct put_args){.name = args.name, .settings = breaker.settings});
+    put(apply, &args);
 }
 
 SIMPLE_FUNCTIONS
@@ -212,9 +271,17 @@ static const struct operation operations[] = {
                .apply = get, .plain = "state", .about = "A breaker; closed when nobody has reported yet."),
     SIMPLE_LIST(344, "breaker.list", "/breakers", list_record, .plain = "breakers: name state retry_after_ms",
                 .about = "Breakers by the prefix of their names."),
+    SIMPLE_COMMAND_SINCE(
+        5, 345, "breaker.patch", MAY_MANAGE, "PATCH", "/breakers/{name}", "", breaker_record,
+        .flags = OPERATION_GROWS, .args = &patch_record, .shown = &breaker_record, .apply = patch,
+        .plain = "state",
+        .about = "Changes the state or some settings of a circuit breaker, and keeps the other settings.",
+        .description = "Use it with `turn` to open, hold open or close a breaker by hand. A null resets a "
+                       "setting to its default. The breaker is created if it does not exist.",
+        .outcomes = "ok"),
 };
 static const struct event_kind events[] = {{.code = CLOSED, .name = "closed", .kept = &breaker_record},
                                            {.code = OPEN, .name = "opened", .kept = &breaker_record},
                                            {.code = HALF_OPEN, .name = "half_open", .kept = &breaker_record},
-                                           {.code = SET, .name = "set", .kept = &breaker_record}};
+                                           {.code = EVENT_SET, .name = "set", .kept = &breaker_record}};
 const struct primitive breaker_primitive = SIMPLE_PRIMITIVE("breaker", BREAKER_CODE, .lease_ended = NULL);

@@ -1,11 +1,12 @@
 /* Counters: shared integers that clients add to atomically, with optional bounds. The operation codes are
  * 260 to 279.
  *
- * A counter is stored in the row KEY_COUNTER name. A counter without a row has the value 0. */
+ * A counter is stored in the row KEY_COUNTER name. A counter without a row has the value 0. A counter
+ * with a TTL has a timer that deletes it. */
 #include "coord/primitive/simple_object.h"
 
 enum { COUNTER_CODE = 21 };
-enum counter_event { COUNTER_CHANGED = 1, COUNTER_DELETED };
+enum counter_event { COUNTER_CHANGED = 1, COUNTER_DELETED, COUNTER_EXPIRED };
 
 struct counter {
     struct simple_object object;
@@ -17,6 +18,7 @@ static const struct field counter_fields[] = {
     FIELD(3, UINT, counter, previous, "previous", .flags = FIELD_SIGNED,
           .about = "before it: of a block of ids, previous + 1 to value are yours"),
     SIMPLE_REVISION(4),
+    SIMPLE_EXPIRES(5),
 };
 static const struct record counter_record = RECORD("counter", counter, counter_fields);
 
@@ -25,6 +27,7 @@ SIMPLE_KIND(counter, "/counters/", "counters", counter_record, KEY_COUNTER, .kep
 struct add_args {
     struct slice name;
     int64_t by, min, max;
+    uint64_t ttl_ms;
 };
 static const struct field add_fields[] = {
     SIMPLE_NAME_ARG(1, add_args),
@@ -34,6 +37,9 @@ static const struct field add_fields[] = {
           .about = "the value may not come below it"),
     FIELD(4, UINT, add_args, max, "max", .flags = FIELD_SIGNED, .initial = FIELD_SIGNED_MAX,
           .about = "nor above it"),
+    SIMPLE_OBJECT_TTL_ARG(5, add_args,
+                          "Deletes the counter after this duration. If the counter already has a TTL, that "
+                          "TTL continues unchanged."),
 };
 static const struct record add_record = RECORD("counter_add", add_args, add_fields);
 
@@ -51,19 +57,25 @@ static void add(struct apply *apply, const void *arguments)
     struct counter counter;
     simple_load(apply, &kind, args->name, &counter);
     int64_t value = counter.value + args->by; /* The limits of both fields keep this sum from overflowing. */
-    if (value < args->min || value > args->max)
+    if (value < args->min || value > args->max) {
         simple_answer(apply, &kind, OUTCOME_OUT_OF_BOUNDS, &counter);
-    else
-        change(apply, &counter, value);
+        return;
+    }
+    /* Restarting the TTL here would keep a busy counter alive indefinitely. */
+    if (!counter.object.expires_ms) simple_set_ttl(apply, &kind, &counter, args->ttl_ms);
+    change(apply, &counter, value);
 }
 
 struct set_args {
     struct slice name;
     int64_t value;
+    uint64_t ttl_ms;
 };
 static const struct field set_fields[] = {
     SIMPLE_NAME_ARG(1, set_args),
     FIELD(2, UINT, set_args, value, "value", .flags = FIELD_REQUIRED | FIELD_SIGNED, .about = "from now on"),
+    SIMPLE_OBJECT_TTL_ARG(3, set_args,
+                          "Deletes the counter after this duration. If omitted, any earlier TTL is removed."),
 };
 static const struct record set_record = RECORD("counter_set", set_args, set_fields);
 
@@ -72,6 +84,7 @@ static void set(struct apply *apply, const void *arguments)
     const struct set_args *args = arguments;
     struct counter counter;
     simple_load(apply, &kind, args->name, &counter);
+    simple_set_ttl(apply, &kind, &counter, args->ttl_ms);
     change(apply, &counter, args->value);
 }
 
@@ -82,6 +95,11 @@ static void delete_counter(struct apply *apply, const void *arguments)
     simple_load(apply, &kind, args->name, &counter);
     simple_delete(apply, &kind, &counter, COUNTER_DELETED);
     simple_answer(apply, &kind, OUTCOME_OK, &counter);
+}
+
+static void timer(struct apply *apply, uint64_t at_ms, struct slice name)
+{
+    simple_expire(apply, &kind, name, at_ms, COUNTER_EXPIRED);
 }
 
 SIMPLE_FUNCTIONS
@@ -105,6 +123,7 @@ static const struct operation operations[] = {
 static const struct event_kind events[] = {
     {.code = COUNTER_CHANGED, .name = "changed", .kept = &counter_record},
     {.code = COUNTER_DELETED, .name = "deleted", .kept = &counter_record},
+    {.code = COUNTER_EXPIRED, .name = "expired", .kept = &counter_record},
 };
 
 static bool is_at_least(struct apply *apply, const struct condition *condition)
@@ -128,4 +147,4 @@ static const struct condition_kind conditions[] = {
 };
 
 const struct primitive counter_primitive =
-    SIMPLE_PRIMITIVE("counter", COUNTER_CODE, .conditions = conditions);
+    SIMPLE_PRIMITIVE("counter", COUNTER_CODE, .timer = timer, .conditions = conditions);

@@ -1,12 +1,13 @@
 /* Countdown latches: a latch is closed until its count reaches 0, and is then open for all clients. The
  * operation codes are 280 to 299.
  *
- * A latch is stored in the row KEY_LATCH name. A latch that was never set is closed. */
+ * A latch is stored in the row KEY_LATCH name. A latch that was never set is closed. A latch with a TTL has
+ * a timer that deletes it, after which it is closed like one that was never set. */
 #include "coord/primitive/simple_object.h"
 #include "coord/primitive/watch.h"
 
 enum { LATCH_CODE = 22, LATCH_COUNT_MAX = 1000000000 };
-enum latch_event { LATCH_SET = 1, LATCH_DOWN, LATCH_OPENED, LATCH_DELETED };
+enum latch_event { LATCH_SET = 1, LATCH_DOWN, LATCH_OPENED, LATCH_DELETED, LATCH_EXPIRED };
 
 struct latch {
     struct simple_object object;
@@ -18,6 +19,7 @@ static const struct field latch_fields[] = {
     FIELD(2, UINT, latch, count, "count", .about = "how much it is still to be counted down"),
     FIELD(3, BOOL, latch, open, "open", .about = "it was set, and counted down to 0"),
     SIMPLE_REVISION(4),
+    SIMPLE_EXPIRES(5),
 };
 static const struct record latch_record = RECORD("latch", latch, latch_fields);
 SIMPLE_KIND(latch, "/latches/", "latches", latch_record, KEY_LATCH, .kept = NULL);
@@ -32,12 +34,15 @@ static void change(struct apply *apply, struct latch *latch, uint64_t count, enu
 
 struct count_args {
     struct slice name;
-    uint64_t count;
+    uint64_t count, ttl_ms;
 };
 static const struct field set_fields[] = {
     SIMPLE_NAME_ARG(1, count_args),
     FIELD(2, UINT, count_args, count, "count", .flags = FIELD_REQUIRED, .max = LATCH_COUNT_MAX,
           .about = "how much it is to be counted down; 0: it is open at once"),
+    SIMPLE_OBJECT_TTL_ARG(3, count_args,
+                          "Deletes the latch after this duration, whether it is open or not. If omitted, any "
+                          "earlier TTL is removed."),
 };
 static const struct record set_record = RECORD("latch_set", count_args, set_fields);
 static const struct field down_fields[] = {
@@ -52,6 +57,7 @@ static void set(struct apply *apply, const void *arguments)
     const struct count_args *args = arguments;
     struct latch latch;
     simple_load(apply, &kind, args->name, &latch);
+    simple_set_ttl(apply, &kind, &latch, args->ttl_ms);
     change(apply, &latch, args->count, LATCH_SET);
 }
 
@@ -74,6 +80,11 @@ static void delete_latch(struct apply *apply, const void *arguments)
     simple_load(apply, &kind, args->name, &latch);
     simple_delete(apply, &kind, &latch, LATCH_DELETED);
     simple_answer(apply, &kind, OUTCOME_OK, &latch);
+}
+
+static void timer(struct apply *apply, uint64_t at_ms, struct slice name)
+{
+    simple_expire(apply, &kind, name, at_ms, LATCH_EXPIRED);
 }
 
 SIMPLE_FUNCTIONS
@@ -104,6 +115,7 @@ static const struct event_kind events[] = {
     {.code = LATCH_DOWN, .name = "down", .kept = &latch_record},
     {.code = LATCH_OPENED, .name = "opened", .kept = &latch_record},
     {.code = LATCH_DELETED, .name = "deleted", .kept = &latch_record},
+    {.code = LATCH_EXPIRED, .name = "expired", .kept = &latch_record},
 };
 
 static bool is_open(struct apply *apply, const struct condition *condition)
@@ -118,4 +130,5 @@ static const struct condition_kind conditions[] = {
     {.type = NULL},
 };
 
-const struct primitive latch_primitive = SIMPLE_PRIMITIVE("latch", LATCH_CODE, .conditions = conditions);
+const struct primitive latch_primitive =
+    SIMPLE_PRIMITIVE("latch", LATCH_CODE, .timer = timer, .conditions = conditions);

@@ -3,14 +3,17 @@
  *
  * The state is stored in the row KEY_ONCE name, and KEY_ONCE_KEPT orders the rows for eviction (object.h).
  * Running work is attached to the lease of its worker. Work that may be repeated after a window has a
- * timer that reopens it. The name is the tag of both the attachment and the timer. */
+ * timer that reopens it. The name is the tag of both the attachment and the timer.
+ *
+ * With `period`, wall-clock time is divided into fixed periods. A request belongs to the period in which it
+ * arrived, however long it waits or works, and finished work reopens at the end of that period. */
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/primitive/blocked_request.h"
 #include "coord/primitive/simple_object.h"
+#include "coord/wall_time.h"
 
 enum { ONCE_CODE = 23, ONCE_RESULT_MAX = 4096, ONCE_KEPT_MAX = 10000 };
-#define ONCE_WINDOW_MAX_MS (10 * 366ull * 24 * 3600 * 1000)
 enum once_event {
     ONCE_BEGUN = 1,
     ONCE_COMPLETED,
@@ -25,6 +28,8 @@ static const char *const state_choices[] = {"open", "running", "done", "lost", N
 struct once {
     struct simple_object object;
     uint64_t state, token, lease, expires_in_ms, since_ms, ended_ms, reopens_ms, window_ms;
+    /* Both ends are wall-clock times. `period_timer_ms` equals `period_end_ms` while the timer is set. */
+    uint64_t period_ms, period_end_ms, period_timer_ms;
     struct slice owner, by, result;
     bool at_most_once;
 };
@@ -45,32 +50,71 @@ static const struct field once_fields[] = {
     FIELD(13, TEXT, once, by, "by", .flags = FIELD_NULL, .about = "its identity, with access control"),
     FIELD(14, REMAINING, once, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,
           .about = "counted from when the request was sent; after a wait, from the answer"),
+    FIELD(15, UINT, once, period_ms, "period_ms", .level = 5,
+          .about = "The `period` of the latest run in milliseconds; 0 if it had none."),
+    FIELD(16, UINT, once, period_end_ms, "period_end", .level = 5, .flags = FIELD_HIDDEN),
+    FIELD(17, UINT, once, period_timer_ms, "period_timer", .level = 5, .flags = FIELD_HIDDEN),
 };
+enum { EVENT_FIELDS = 13 /* Events omit `expires_in_ms` and the fields after it. */ };
 static const struct record once_record = RECORD("once", once, once_fields),
-                           event_record = RECORD_ALL("once_event", once, once_fields);
+                           event_record = {"once_event", sizeof(struct once), once_fields, EVENT_FIELDS};
 
 static bool is_open(const void *once)
 {
     return ((const struct once *)once)->state == ONCE_OPEN;
 }
 
+/* Shows the end of the period as `reopens`, which is an entry time. The conversion changes when the wall
+ * clock is set. If the clock was set so far ahead that the result is negative, the work is long overdue. */
+static void refresh(const struct apply *apply, void *object)
+{
+    struct once *once = object;
+    if (!once->period_timer_ms) return;
+    int64_t reopens_ms = (int64_t)(once->period_timer_ms - wall_time_ahead_ms(apply->rows));
+    once->reopens_ms = reopens_ms > 0 ? (uint64_t)reopens_ms : 1;
+}
+
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_BEGIN };
 
 SIMPLE_KEPT(KEY_ONCE, KEY_ONCE_KEPT, ONCE_KEPT_MAX, is_open);
-SIMPLE_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept);
+SIMPLE_KIND(once, "/once/", "once", once_record, KEY_ONCE, .kept = &kept, .refresh = refresh);
 static const struct operation operations[6];
+
+/* Sets the timer that reopens finished work, or clears it if the work is open. */
+static void update_timer(struct apply *apply, struct once *once)
+{
+    bool finished = once->state >= ONCE_DONE;
+    struct slice name = once->object.name;
+    if (once->period_ms) {
+        timer_move_wall_time(apply, &once->period_timer_ms, finished ? once->period_end_ms : 0, ONCE_CODE,
+                             name);
+        once->reopens_ms = 0;
+        refresh(apply, once);
+    } else {
+        uint64_t at_ms = finished && once->window_ms ? apply->time_ms + once->window_ms : 0;
+        timer_move(apply, &once->reopens_ms, at_ms, ONCE_CODE, name);
+    }
+}
+
+static void reopen(struct apply *apply, struct once *once)
+{
+    once->state = ONCE_OPEN;
+    update_timer(apply, once);
+    simple_save(apply, &kind, once, ONCE_REOPENED);
+}
 
 /* --- begin --- */
 
 struct begin_args {
     struct slice name, owner;
-    uint64_t ttl_ms, lease, wait_ms, window_ms;
+    uint64_t ttl_ms, lease, wait_ms, window_ms, period_ms;
+    uint64_t arrived_ms; /* With `period`, the wall-clock time at which the request was first applied. */
     bool at_most_once;
 };
 static const struct field begin_fields[] = {
     SIMPLE_NAME_ARG(1, begin_args),
-    FIELD(2, DURATION, begin_args, window_ms, "window", .max = ONCE_WINDOW_MAX_MS,
+    FIELD(2, DURATION, begin_args, window_ms, "window", .max = SIMPLE_DURATION_MAX_MS,
           .about = "once in that time, counted from the end of the work; 0: once for ever"),
     SIMPLE_TTL_ARG(3, begin_args),
     SIMPLE_LEASE_ARG(4, begin_args),
@@ -78,12 +122,17 @@ static const struct field begin_fields[] = {
     SIMPLE_WAIT_ARG(6, begin_args, "at most that long, while somebody is at it; 0: only try"),
     FIELD(7, BOOL, begin_args, at_most_once, "at_most_once",
           .about = "if you die at it nobody does it again; absent: the next one may"),
+    FIELD(8, DURATION, begin_args, period_ms, "period", .level = 5, .min = 1, .max = SIMPLE_DURATION_MAX_MS,
+          .about = "Allows the work once in each period of this length. Periods are aligned to the Unix "
+                   "epoch, so a period of 1d starts at midnight UTC. Cannot be combined with `window`."),
+    FIELD(9, UINT, begin_args, arrived_ms, "arrived", .level = 5, .flags = FIELD_HIDDEN),
 };
 static const struct record begin_record = RECORD("once_begin", begin_args, begin_fields);
 
 static void grant(struct apply *apply, struct once *once, const struct begin_args *args)
 {
     uint64_t lease = object_lease_for(apply, args->lease, args->ttl_ms, args->owner);
+    uint64_t period_ms = args->period_ms;
     *once = (struct once){.object = once->object,
                           .state = ONCE_RUNNING,
                           .token = apply->index,
@@ -91,6 +140,8 @@ static void grant(struct apply *apply, struct once *once, const struct begin_arg
                           .expires_in_ms = lease,
                           .since_ms = apply->time_ms,
                           .window_ms = args->window_ms,
+                          .period_ms = period_ms,
+                          .period_end_ms = period_ms ? (args->arrived_ms / period_ms + 1) * period_ms : 0,
                           .owner = args->owner,
                           .by = lease_by(apply, lease),
                           .at_most_once = args->at_most_once};
@@ -102,16 +153,25 @@ static void grant(struct apply *apply, struct once *once, const struct begin_arg
 /* The fencing token is the index of the log entry, so one entry can grant the same work only once. */
 static void begin(struct apply *apply, const void *arguments)
 {
-    const struct begin_args *args = arguments;
+    struct begin_args args = *(const struct begin_args *)arguments;
     struct once once;
-    if (!object_lease_admits(apply, args->lease, args->ttl_ms)) return;
-    simple_load(apply, &kind, args->name, &once);
+    if (args.period_ms && args.window_ms) {
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            SLICE("period and window cannot be combined; use period for fixed periods, or "
+                                  "window for a pause after each run"));
+        return;
+    }
+    if (!object_lease_admits(apply, args.lease, args.ttl_ms)) return;
+    if (args.period_ms && !apply->blocked_request) args.arrived_ms = wall_time_ms(apply);
+    simple_load(apply, &kind, args.name, &once);
+    /* A job that starts right at the beginning of a period can reach the log before the timer does. */
+    if (once.period_timer_ms && args.arrived_ms >= once.period_timer_ms) reopen(apply, &once);
     if (once.state >= ONCE_DONE)
         simple_answer(apply, &kind, OUTCOME_ALREADY_DONE, &once);
     else if (once.state == ONCE_RUNNING || once.token == apply->index)
-        simple_wait_or_reject(apply, &kind, &operations[OP_BEGIN], args, OUTCOME_ONCE_HELD, &once);
+        simple_wait_or_reject(apply, &kind, &operations[OP_BEGIN], &args, OUTCOME_ONCE_HELD, &once);
     else
-        grant(apply, &once, args);
+        grant(apply, &once, &args);
 }
 
 /* --- complete, fail --- */
@@ -119,12 +179,10 @@ static void begin(struct apply *apply, const void *arguments)
 static void end(struct apply *apply, struct once *once, enum once_state state, enum once_event event)
 {
     uint64_t lease = once->lease;
-    bool reopens = state >= ONCE_DONE && once->window_ms;
     once->state = state;
     once->lease = once->expires_in_ms = 0;
     once->ended_ms = apply->time_ms;
-    timer_move(apply, &once->reopens_ms, reopens ? apply->time_ms + once->window_ms : 0, ONCE_CODE,
-               once->object.name);
+    update_timer(apply, once);
     simple_save(apply, &kind, once, event);
     simple_detach(apply, &kind, once->object.name, slice_of(NULL, 0), lease);
     blocked_request_retry(apply, &operations[OP_BEGIN], once->object.name);
@@ -177,17 +235,11 @@ static void lease_ended(struct apply *apply, uint64_t lease, struct slice tag, e
 
 /* --- reopening --- */
 
-static void reopen(struct apply *apply, struct once *once)
-{
-    timer_move(apply, &once->reopens_ms, 0, ONCE_CODE, once->object.name);
-    once->state = ONCE_OPEN;
-    simple_save(apply, &kind, once, ONCE_REOPENED);
-}
-
 static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
 {
     struct once once;
-    CHECK(simple_load(apply, &kind, tag, &once) && once.reopens_ms == at_ms && once.state >= ONCE_DONE);
+    CHECK(simple_load(apply, &kind, tag, &once) && once.state >= ONCE_DONE);
+    CHECK(at_ms == (once.period_ms ? once.period_timer_ms : once.reopens_ms));
     reopen(apply, &once);
 }
 

@@ -12,17 +12,26 @@
  * A waiter's attachment, wait and timer all have the tag: name 0, due time, log index, session. */
 #include "base/check.h"
 #include "coord/access_later.h"
+#include "coord/level.h"
 #include "coord/primitive/simple_object.h"
 #include "coord/primitive/waiters.h"
 
-enum { LIMIT_CODE = 25, TOKENS_MAX = 1000000, PER_MAX_MS = 24 * 3600 * 1000, LIMITS_KEPT_MAX = 10000 };
-enum { LIMIT_REACHED = 1 };
+enum { LIMIT_CODE = 25, LIMITS_KEPT_MAX = 10000 };
+enum { TOKENS_MAX_LEVEL_3 = 1000000, PER_MAX_LEVEL_3_MS = 24 * 3600 * 1000 };
+#define TOKENS_MAX 1000000000000ull
+#define PER_MAX_MS (366ull * 24 * 3600 * 1000)
+enum { LIMIT_REACHED = 1, LIMIT_RESET };
+
+/* A number of parts. Waiters can reserve up to ten minutes of refills, which is fewer than 2^60 tokens. A
+ * token has fewer than 2^35 parts, so no computation in this file comes close to 2^128. */
+__extension__ typedef unsigned __int128 part_count;
 
 struct limit {
     struct simple_object object;
     uint64_t rate, per_ms, burst;
-    uint64_t used, at_ms; /* `used` parts were consumed and not yet refilled at the time `at_ms`. */
-    bool reached;         /* A request was rejected or had to wait since the bucket was last full. */
+    /* The two halves of the number of parts that were consumed and not yet refilled at the time `at_ms`. */
+    uint64_t used_low, used_high, at_ms;
+    bool reached; /* A request was rejected or had to wait since the bucket was last full. */
     uint64_t left, retry_after_ms;
 };
 static const struct field limit_fields[] = {
@@ -33,34 +42,54 @@ static const struct field limit_fields[] = {
     FIELD(5, UINT, limit, left, "left", .about = "tokens that are there now"),
     FIELD(6, UINT, limit, retry_after_ms, "retry_after_ms", .about = "until there are enough; 0: there are"),
     SIMPLE_REVISION(7),
-    FIELD(8, UINT, limit, used, "used", .flags = FIELD_HIDDEN),
+    FIELD(8, UINT, limit, used_low, "used", .flags = FIELD_HIDDEN),
     FIELD(9, UINT, limit, at_ms, "at", .flags = FIELD_HIDDEN),
     FIELD(10, BOOL, limit, reached, "reached", .flags = FIELD_HIDDEN),
+    FIELD(11, UINT, limit, used_high, "used_high", .level = 5, .flags = FIELD_HIDDEN),
 };
 static const struct record limit_record = RECORD("limit", limit, limit_fields);
 
-/* Computes the response fields `left` and `retry_after_ms` for a next request that takes `cost` tokens. */
-static void compute_availability(struct limit *limit, uint64_t cost)
+static part_count used_parts(const struct limit *limit)
 {
-    uint64_t full = limit->burst * limit->per_ms, wanted = limit->used + cost * limit->per_ms;
-    limit->left = limit->used < full ? (full - limit->used) / limit->per_ms : 0;
-    limit->retry_after_ms = wanted > full ? (wanted - full + limit->rate - 1) / limit->rate : 0;
+    return (part_count)limit->used_high << 64 | limit->used_low;
+}
+
+static void set_used_parts(struct limit *limit, part_count parts)
+{
+    limit->used_low = (uint64_t)parts;
+    limit->used_high = (uint64_t)(parts >> 64);
+}
+
+static part_count parts_of(uint64_t tokens, uint64_t per_ms)
+{
+    return (part_count)tokens * per_ms;
+}
+
+/* Computes the response fields `left` and `retry_after_ms` for a next request that takes `cost` tokens. */
+static void compute_availability(const struct apply *apply, struct limit *limit, uint64_t cost)
+{
+    part_count used = used_parts(limit), full = parts_of(limit->burst, limit->per_ms);
+    part_count wanted = used + parts_of(cost, limit->per_ms);
+    part_count delay_ms = wanted > full ? (wanted - full + limit->rate - 1) / limit->rate : 0;
+    if (delay_ms > FIELD_SIGNED_MAX && rule_holds(apply, RULE_RATE_DELAY_CAPPED)) delay_ms = FIELD_SIGNED_MAX;
+    limit->left = used < full ? (uint64_t)((full - used) / limit->per_ms) : 0;
+    limit->retry_after_ms = (uint64_t)delay_ms;
 }
 
 static void refresh(const struct apply *apply, void *object)
 {
     struct limit *limit = object;
     if (!limit->rate || apply->time_ms < limit->at_ms) return;
-    uint64_t refilled = (apply->time_ms - limit->at_ms) * limit->rate;
-    limit->used = limit->used > refilled ? limit->used - refilled : 0;
+    part_count used = used_parts(limit), refilled = (part_count)(apply->time_ms - limit->at_ms) * limit->rate;
+    set_used_parts(limit, used > refilled ? used - refilled : 0);
     limit->at_ms = apply->time_ms;
-    limit->reached &= limit->used > 0;
-    compute_availability(limit, 1);
+    limit->reached &= used > refilled;
+    compute_availability(apply, limit, 1);
 }
 
 static bool is_full(const void *limit)
 {
-    return !((const struct limit *)limit)->used;
+    return !used_parts(limit);
 }
 
 SIMPLE_KEPT(KEY_LIMIT, KEY_LIMIT_KEPT, LIMITS_KEPT_MAX, is_full);
@@ -126,22 +155,21 @@ struct take_args {
     struct slice name;
     uint64_t rate, per_ms, burst, cost, wait_ms;
 };
+#define TOKENS_RANGE .min = 1, .max = TOKENS_MAX, .max_first = TOKENS_MAX_LEVEL_3, .max_level = 5
 static const struct field take_fields[] = {
     SIMPLE_NAME_ARG(1, take_args),
-    FIELD(2, UINT, take_args, rate, "rate", .flags = FIELD_REQUIRED, .min = 1, .max = TOKENS_MAX,
+    FIELD(2, UINT, take_args, rate, "rate", .flags = FIELD_REQUIRED, TOKENS_RANGE,
           .about = "tokens that come back each per"),
-    FIELD(3, DURATION, take_args, per_ms, "per", .min = 1, .max = PER_MAX_MS, .initial = 1000,
-          .about = "see rate"),
-    FIELD(4, UINT, take_args, burst, "burst", .min = 1, .max = TOKENS_MAX,
-          .about = "how many it holds; absent: rate"),
-    FIELD(5, UINT, take_args, cost, "cost", .min = 1, .max = TOKENS_MAX, .initial = 1,
-          .about = "how many to take"),
+    FIELD(3, DURATION, take_args, per_ms, "per", .min = 1, .max = PER_MAX_MS, .max_first = PER_MAX_LEVEL_3_MS,
+          .max_level = 5, .initial = 1000, .about = "see rate"),
+    FIELD(4, UINT, take_args, burst, "burst", TOKENS_RANGE, .about = "how many it holds; absent: rate"),
+    FIELD(5, UINT, take_args, cost, "cost", TOKENS_RANGE, .initial = 1, .about = "how many to take"),
     SIMPLE_WAIT_ARG(6, take_args, "at most that long; who would wait longer is refused at once"),
 };
 static const struct record take_record = RECORD("limit_take", take_args, take_fields);
 
 /* Converts `parts` from `before` parts per token to `now` parts per token, rounding up. */
-static uint64_t convert_parts(uint64_t parts, uint64_t before, uint64_t now)
+static part_count convert_parts(part_count parts, uint64_t before, uint64_t now)
 {
     return parts / before * now + (parts % before * now + before - 1) / before;
 }
@@ -153,16 +181,17 @@ static void apply_settings(const struct apply *apply, struct limit *limit, const
 {
     uint64_t burst = args->burst ? args->burst : args->rate;
     if (limit->rate && (limit->rate != args->rate || limit->per_ms != args->per_ms)) {
-        uint64_t full = limit->burst * limit->per_ms, waiting = limit->used > full ? limit->used - full : 0;
-        uint64_t max_used = burst * args->per_ms + convert_parts(waiting, limit->per_ms, args->per_ms);
-        limit->used = convert_parts(limit->used, limit->per_ms, args->per_ms);
-        if (limit->used > max_used) limit->used = max_used;
+        part_count used = used_parts(limit), full = parts_of(limit->burst, limit->per_ms);
+        part_count reserved = convert_parts(used > full ? used - full : 0, limit->per_ms, args->per_ms);
+        part_count max_used = parts_of(burst, args->per_ms) + reserved;
+        used = convert_parts(used, limit->per_ms, args->per_ms);
+        set_used_parts(limit, used < max_used ? used : max_used);
     }
     limit->rate = args->rate;
     limit->per_ms = args->per_ms;
     limit->burst = burst;
     limit->at_ms = apply->time_ms;
-    compute_availability(limit, args->cost);
+    compute_availability(apply, limit, args->cost);
 }
 
 static void take(struct apply *apply, const void *arguments)
@@ -186,14 +215,31 @@ static void take(struct apply *apply, const void *arguments)
     bool taken = !delay_ms || waits;
     limit.reached |= newly_reached;
     if (taken) {
-        limit.used += args->cost * limit.per_ms;
-        compute_availability(&limit, 1);
+        set_used_parts(&limit, used_parts(&limit) + parts_of(args->cost, limit.per_ms));
+        compute_availability(apply, &limit, 1);
     }
     if (taken || newly_reached) simple_save(apply, &kind, &limit, newly_reached ? LIMIT_REACHED : 0);
     if (waits)
         wait_until(apply, args->name, apply->time_ms + delay_ms);
     else
         simple_answer(apply, &kind, delay_ms ? OUTCOME_RATE_LIMITED : OUTCOME_OK, &limit);
+}
+
+/* --- reset --- */
+
+/* Requests that are already waiting have reserved their tokens, and keep their due times. */
+static void reset(struct apply *apply, const void *arguments)
+{
+    const struct simple_name_args *args = arguments;
+    struct limit limit;
+    simple_load(apply, &kind, args->name, &limit);
+    if (!is_full(&limit)) {
+        set_used_parts(&limit, 0);
+        limit.reached = false;
+        compute_availability(apply, &limit, 1);
+        simple_save(apply, &kind, &limit, LIMIT_RESET);
+    }
+    simple_answer(apply, &kind, OUTCOME_OK, &limit);
 }
 
 SIMPLE_FUNCTIONS
@@ -206,9 +252,16 @@ static const struct operation operations[] = {
                .plain = "left", .about = "A limit, as it was last asked for."),
     SIMPLE_LIST(322, "limit.list", "/limits", list_record, .plain = "limits: name left retry_after_ms",
                 .about = "Limits by the prefix of their names."),
+    SIMPLE_COMMAND_SINCE(5, 323, "limit.reset", MAY_USE, "POST", "/limits/{name}", "/reset", limit_record,
+                         .args = &simple_name_record, .apply = reset, .plain = "left",
+                         .about = "Refills a rate limit's bucket immediately.",
+                         .description = "Requests that are already waiting keep their scheduled times. "
+                                        "Resetting a full or unknown rate limit changes nothing.",
+                         .outcomes = "ok"),
 };
 static const struct event_kind events[] = {
     {.code = LIMIT_REACHED, .name = "reached", .kept = &limit_record},
+    {.code = LIMIT_RESET, .name = "reset", .kept = &limit_record},
 };
 const struct primitive limit_primitive = SIMPLE_PRIMITIVE("limit", LIMIT_CODE, .lease_ended = lease_ended,
                                                           .wait_ended = wait_ended, .timer = timer);

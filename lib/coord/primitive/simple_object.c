@@ -69,8 +69,25 @@ void simple_save(struct apply *apply, const struct simple_kind *kind, void *obje
 
 void simple_delete(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event)
 {
-    struct key key = key_with(kind->row, ((struct simple_object *)object)->name);
+    const struct simple_object *header = object;
+    struct key key = key_with(kind->row, header->name);
+    if (header->expires_ms) timer_clear(apply, header->expires_ms, kind->primitive->code, header->name);
     if (rows_delete(apply->rows, key_slice(&key))) emit(apply, kind, object, event);
+}
+
+void simple_set_ttl(struct apply *apply, const struct simple_kind *kind, void *object, uint64_t ttl_ms)
+{
+    struct simple_object *header = object;
+    timer_move(apply, &header->expires_ms, ttl_ms ? apply->time_ms + ttl_ms : 0, kind->primitive->code,
+               header->name);
+}
+
+void simple_expire(struct apply *apply, const struct simple_kind *kind, struct slice name, uint64_t at_ms,
+                   unsigned event)
+{
+    struct simple_object *object = arena_alloc(apply->arena, kind->record->size);
+    CHECK(simple_load(apply, kind, name, object) && object->expires_ms == at_ms);
+    simple_delete(apply, kind, object, event);
 }
 
 void simple_answer(struct apply *apply, const struct simple_kind *kind, enum outcome outcome,
@@ -143,16 +160,27 @@ static bool is_attached(struct rows *rows, const struct simple_kind *kind, uint6
     return rows_get(rows, key_slice(&key), &value);
 }
 
+static bool has_timer(struct rows *rows, const struct simple_kind *kind, const struct simple_object *object)
+{
+    struct key key = key_of(KEY_TIMER);
+    struct slice value;
+    key_number(&key, object->expires_ms);
+    key_byte(&key, kind->primitive->code);
+    key_bytes(&key, object->name);
+    return rows_get(rows, key_slice(&key), &value);
+}
+
 void simple_check(struct rows *rows, struct arena *arena, const struct simple_kind *kind)
 {
     struct apply apply;
     struct key from = key_of(kind->row);
     struct slice name;
     uint64_t count = 0;
-    void *object = arena_alloc(arena, kind->record->size);
+    struct simple_object *object = arena_alloc(arena, kind->record->size);
     apply_begin(&apply, rows, arena, UINT64_MAX, 0, 0);
     for (; object_next(&apply, &from, &name); count++) {
-        CHECK(simple_load(&apply, kind, name, object) && ((const struct simple_object *)object)->revision);
+        CHECK(simple_load(&apply, kind, name, object) && object->revision);
+        CHECK(!object->expires_ms || has_timer(rows, kind, object));
         uint64_t lease = record_number(kind->record, object, "lease");
         CHECK(!lease || is_attached(rows, kind, lease, name));
         if (kind->check) kind->check(object);

@@ -13,11 +13,15 @@
 
 struct simple_object { /* The first member of every object's struct. */
     struct slice name;
-    uint64_t revision; /* the revision of the last change; 0 if the object does not exist */
+    uint64_t revision;   /* the revision of the last change; 0 if the object does not exist */
+    uint64_t expires_ms; /* the time at which its TTL ends; 0 if it has none */
 };
 #define SIMPLE_NAME(place, phrase) FIELD(place, NAME, simple_object, name, "name", .about = phrase)
 #define SIMPLE_REVISION(place)                                                                               \
     FIELD(place, UINT, simple_object, revision, "revision", .about = "of its last change; 0: there was none")
+#define SIMPLE_EXPIRES(place)                                                                                \
+    FIELD(place, TIME, simple_object, expires_ms, "expires", .level = 5,                                     \
+          .about = "Time at which the object is deleted automatically; null if it has no TTL.")
 
 struct simple_kind {
     const struct primitive *primitive;
@@ -37,6 +41,13 @@ bool simple_load(struct apply *apply, const struct simple_kind *kind, struct sli
 void simple_save(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event);
 /* Deletes the object. If it existed, emits `event` with the object's last state. */
 void simple_delete(struct apply *apply, const struct simple_kind *kind, void *object, unsigned event);
+/* Restarts the object's TTL, or removes it if `ttl_ms` is 0. The caller must then save the object. The record
+ * needs SIMPLE_EXPIRES, and the primitive's `timer` must call simple_expire. Each object has at most one
+ * timer, whose tag is the name. */
+void simple_set_ttl(struct apply *apply, const struct simple_kind *kind, void *object, uint64_t ttl_ms);
+/* Deletes the object whose timer is due, and emits `event` with its last state. */
+void simple_expire(struct apply *apply, const struct simple_kind *kind, struct slice name, uint64_t at_ms,
+                   unsigned event);
 /* Loads the named object and returns whether it satisfies the predicate `holds`. */
 bool simple_satisfies(struct apply *apply, const struct simple_kind *kind, struct slice name,
                       bool (*holds)(const void *object));
@@ -91,13 +102,18 @@ extern const struct record simple_name_record, simple_list_record;
     FIELD(place, LEASE, structure, lease, "lease", .about = "a lease that lives already, to attach it to")
 #define SIMPLE_WAIT_ARG(place, structure, phrase)                                                            \
     FIELD(place, DURATION, structure, wait_ms, "wait", .max = 600000, .about = phrase)
+/* The argument for simple_set_ttl. */
+#define SIMPLE_DURATION_MAX_MS (10 * 366ull * 24 * 3600 * 1000)
+#define SIMPLE_OBJECT_TTL_ARG(place, structure, phrase)                                                      \
+    FIELD(place, DURATION, structure, ttl_ms, "ttl", .level = 5, .min = 1, .max = SIMPLE_DURATION_MAX_MS,    \
+          .about = phrase)
 
 void simple_get(struct apply *apply, const struct simple_kind *kind, const void *args);
 void simple_list(struct apply *apply, const struct simple_kind *kind, const void *args);
 /* Returns the API path of an object, given its name or the tag of one of its attachments. */
 struct slice simple_path(struct apply *apply, const struct simple_kind *kind, struct slice tag);
 /* Checks the invariants of every object of the kind. An object whose `lease` field is set must be attached
- * to that lease with its name as the tag. */
+ * to that lease with its name as the tag, and an object with a TTL must have a timer. */
 void simple_check(struct rows *rows, struct arena *arena, const struct simple_kind *kind);
 /* Defines the callbacks `get`, `list`, `path` and `check`, which bind the functions above to the file's
  * `kind`. */
@@ -121,10 +137,12 @@ void simple_check(struct rows *rows, struct arena *arena, const struct simple_ki
 
 /* Declares a command in the table of operations:
  *     SIMPLE_COMMAND(260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record, ...) */
-#define SIMPLE_COMMAND(place, called, verb, how, object_path, rest, shape, ...)                              \
+#define SIMPLE_COMMAND(...) SIMPLE_COMMAND_SINCE(3, __VA_ARGS__)
+/* Like SIMPLE_COMMAND, for a command that requires the cluster feature level `since`. */
+#define SIMPLE_COMMAND_SINCE(since, place, called, verb, how, object_path, rest, shape, ...)                 \
     {                                                                                                        \
         .code = (place), .name = (called), .may = (verb), .on = (object_path), .method = (how),              \
-        .path = "/v1" object_path rest, .kind = OPERATION_COMMAND, .level = 3, .result = &(shape),           \
+        .path = "/v1" object_path rest, .kind = OPERATION_COMMAND, .level = (since), .result = &(shape),     \
         .refusal = &(shape), __VA_ARGS__                                                                     \
     }
 /* SIMPLE_GET and SIMPLE_LIST declare the queries for one object and for a page of objects:

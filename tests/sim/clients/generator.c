@@ -239,6 +239,7 @@ static bool gives(struct drawing *drawing, const struct record *record, const st
     bool page = strcmp(field->name, "limit") == 0 && record_field(record, SLICE("cursor"));
     bool known = strcmp(field->name, "token") == 0 && asker->fact && fact_value(asker->fact, field);
     if (page || known) return draw(2);
+    if (lasts && field->level == 5) return draw(4) == 0;   /* Most counters and latches have no TTL. */
     if (strcmp(field->name, "owner") == 0) return draw(2); /* by that name others transfer to it */
     if (strcmp(field->name, "wait") == 0) return field->initial || (!drawing->depth && draw(2));
     if (lasts && record_field(record, SLICE("lease"))) return !asker->on_lease;

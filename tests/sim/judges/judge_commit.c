@@ -54,6 +54,12 @@ static void commit_event(struct model *model, const struct event *event, uint64_
 static void breaker_event(struct model *model, const struct event *event, uint64_t time_ms)
 {
     uint64_t token = view_number(event->kind->kept, event->data, "token");
+    /* A change by an operator is followed by the event "set". */
+    bool by_hand = event->next && event->next->primitive == event->primitive &&
+                   strcmp(event->next->kind->name, "set") == 0;
+    if (model->held && token != model->token && !by_hand)
+        sim_fail("%s is held open, but changes its state", model->path);
+    model->held = view_bool(event->kind->kept, event->data, "held");
     model->state = view_number(event->kind->kept, event->data, "state");
     if (token != model->token) model->given = 0;
     if (token != model->token && model->state == OPEN) mark(MARK_BREAKER_OPENED);
@@ -89,6 +95,7 @@ static void limit_answer(struct model *model, const struct answer *answer, const
     model->rate = rate;
     model->per_ms = per_ms;
     if (answer->to_index != apply->index) {
+        if (answer->to_index < model->reset_index) return; /* Requests after a reset may overtake it. */
         if (answer->to_index < model->waiter)
             sim_fail("%s: %llu goes before %llu", model->path, (number)model->waiter,
                      (number)answer->to_index);
@@ -99,6 +106,13 @@ static void limit_answer(struct model *model, const struct answer *answer, const
     model->taken_to = (model->taken_to > now ? model->taken_to : now) + per_ms;
     if (model->taken_to > now + burst * per_ms)
         sim_fail("%s gives more than %llu in %llu ms", model->path, (number)rate, (number)per_ms);
+}
+
+static void limit_event(struct model *model, const struct event *event, uint64_t index)
+{
+    if (strcmp(event->kind->name, "reset") != 0) return;
+    model->taken_to = 0;
+    model->reset_index = index;
 }
 
 /* --- what is done when leases expire --- */
@@ -168,6 +182,7 @@ void judge_commit_entry(const struct apply *apply, const struct command *command
         const char *primitive = event->primitive->name;
         if (strcmp(primitive, "commit") == 0) commit_event(model_at(event->path), event, apply->time_ms);
         if (strcmp(primitive, "breaker") == 0) breaker_event(model_at(event->path), event, apply->time_ms);
+        if (strcmp(primitive, "limit") == 0) limit_event(model_at(event->path), event, apply->index);
     }
     for (const struct answer *answer = apply->answers; answer; answer = answer->next)
         judge_answer(apply, answer);

@@ -14,9 +14,21 @@ static uint64_t told(const struct event *event, const char *name)
     return view_number(event->kind->kept, event->data, name);
 }
 
-static void counter_event(struct model *model, const struct event *event)
+/* Returns whether the event deletes a counter or a latch. It may expire only once the time that its previous
+ * event announced has come. */
+static bool is_deleted(struct model *model, const struct event *event, uint64_t time_ms)
 {
-    bool deleted = strcmp(event->kind->name, "deleted") == 0;
+    bool expired = strcmp(event->kind->name, "expired") == 0;
+    bool deleted = expired || strcmp(event->kind->name, "deleted") == 0;
+    if (expired && (!model->until_ms || time_ms < model->until_ms))
+        sim_fail("%s expires at %llu instead of %llu", model->path, (number)time_ms, (number)model->until_ms);
+    model->until_ms = deleted ? 0 : told(event, "expires");
+    return deleted;
+}
+
+static void counter_event(struct model *model, const struct event *event, uint64_t time_ms)
+{
+    bool deleted = is_deleted(model, event, time_ms);
     uint64_t from = told(event, deleted ? "value" : "previous");
     if (from != model->value)
         sim_fail("%s goes on from %lld, but was %lld", model->path, (long long)from, (long long)model->value);
@@ -24,14 +36,14 @@ static void counter_event(struct model *model, const struct event *event)
     mark(MARK_COUNTED);
 }
 
-static void latch_event(struct model *model, const struct event *event)
+static void latch_event(struct model *model, const struct event *event, uint64_t time_ms)
 {
     const char *name = event->kind->name;
     uint64_t left = told(event, "count");
     bool down = strcmp(name, "down") == 0, opened = strcmp(name, "opened") == 0;
     if ((down && left >= model->value) || (opened && left) || (down && !left))
         sim_fail("%s: %s at %llu, after %llu", model->path, name, (number)left, (number)model->value);
-    model->value = strcmp(name, "deleted") == 0 ? 0 : left;
+    model->value = is_deleted(model, event, time_ms) ? 0 : left;
     if (opened) mark(MARK_LATCH_OPENED);
 }
 
@@ -74,8 +86,8 @@ void judge_small_entry(const struct apply *apply)
 {
     for (const struct event *event = apply->events; event; event = event->next) {
         const char *primitive = event->primitive->name;
-        if (strcmp(primitive, "counter") == 0) counter_event(model_at(event->path), event);
-        if (strcmp(primitive, "latch") == 0) latch_event(model_at(event->path), event);
+        if (strcmp(primitive, "counter") == 0) counter_event(model_at(event->path), event, apply->time_ms);
+        if (strcmp(primitive, "latch") == 0) latch_event(model_at(event->path), event, apply->time_ms);
         if (strcmp(primitive, "barrier") == 0) barrier_event(model_at(event->path), event, apply->index);
     }
     for (const struct answer *answer = apply->answers; answer; answer = answer->next) {

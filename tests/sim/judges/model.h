@@ -13,9 +13,11 @@ struct model {
     uint64_t parties, inside, broken; /* of a barrier: who was let in, the entry in which one died last */
     uint64_t token;                   /* of its newest round, or of a breaker */
     uint64_t state;                   /* of a commit or a breaker */
-    uint64_t until_ms, votes[VOTERS]; /* of a commit */
+    uint64_t until_ms, votes[VOTERS]; /* of a commit; `until_ms` is also the end of a TTL */
     uint64_t given, since_ms;         /* of a breaker: probes since then */
     uint64_t rate, per_ms, taken_to, waiter; /* of a limit */
+    uint64_t reset_index;                    /* the entry that last reset a limit */
+    bool held;                               /* whether a breaker is held open */
 };
 
 /* A new one is all zeros. */
