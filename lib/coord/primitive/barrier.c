@@ -22,12 +22,14 @@ struct party {
     bool inside;
 };
 static const struct field party_fields[] = {
-    FIELD(1, TEXT, party, id, "id", .about = "as given"),
-    FIELD(2, BOOL, party, inside, "inside", .about = "false: it waits for the others"),
-    FIELD(3, TIME, party, since_ms, "since", .about = "when it came"),
+    FIELD(1, TEXT, party, id, "id", .about = "ID with which the party entered."),
+    FIELD(2, BOOL, party, inside, "inside",
+          .about = "True if the party has passed the barrier; false while it waits for the other parties."),
+    FIELD(3, TIME, party, since_ms, "since", .about = "Time at which the party arrived."),
     FIELD(4, UINT, party, request, "request", .flags = FIELD_HIDDEN),
     FIELD(5, UINT, party, lease, "lease", .flags = FIELD_HIDDEN),
-    FIELD(6, TEXT, party, by, "by", .flags = FIELD_NULL, .about = "its identity, with access control"),
+    FIELD(6, TEXT, party, by, "by", .flags = FIELD_NULL,
+          .about = "Identity of the party's client; null if access control is off."),
 };
 static const struct record party_record = RECORD("barrier_person", party, party_fields);
 
@@ -38,16 +40,26 @@ struct barrier {
     struct list present; /* struct party; the parties that are inside come first */
 };
 static const struct field barrier_fields[] = {
-    SIMPLE_NAME(1, "of the barrier"),
-    FIELD(2, UINT, barrier, parties, "parties", .about = "how many it waits for"),
-    FIELD(3, UINT, barrier, token, "token", .flags = FIELD_NULL, .about = "of the newest round"),
-    FIELD(4, UINT, barrier, ended, "ended", .flags = FIELD_NULL, .about = "the last one that all left"),
-    FIELD(5, UINT, barrier, broken, "broken", .flags = FIELD_NULL, .about = "the last in which one died"),
-    FIELD(6, TEXT, barrier, broken_by, "broken_by", .flags = FIELD_NULL, .about = "who died last"),
+    SIMPLE_NAME(1, "Name of the barrier."),
+    FIELD(2, UINT, barrier, parties, "parties",
+          .about = "Number of parties that must arrive before the barrier opens."),
+    FIELD(3, UINT, barrier, token, "token", .flags = FIELD_NULL,
+          .about = "Fencing token of the latest round; null before the first round."),
+    FIELD(4, UINT, barrier, ended, "ended", .flags = FIELD_NULL,
+          .about = "Token of the latest round that all parties have left; null if there is none."),
+    FIELD(5, UINT, barrier, broken, "broken", .flags = FIELD_NULL,
+          .about =
+              "Token of the latest round that broke because a party's lease ended; null if there is none."),
+    FIELD(6, TEXT, barrier, broken_by, "broken_by", .flags = FIELD_NULL,
+          .about = "ID of the party that most recently broke the barrier."),
     SIMPLE_REVISION(7),
-    FIELD(8, LIST, barrier, present, "people", .record = &party_record, .about = "who has come"),
-    FIELD(9, LEASE, barrier, lease, "lease", .about = "yours, by which you are inside; else null"),
-    FIELD(10, REMAINING, barrier, expires_in_ms, "expires_in_ms", .about = "of that; else 0"),
+    FIELD(8, LIST, barrier, present, "people", .record = &party_record,
+          .about = "Parties that are inside the barrier or waiting to enter."),
+    FIELD(9, LEASE, barrier, lease, "lease",
+          .about = "Lease that the caller must renew while it is inside. It is set only in a successful "
+                   "response to `barrier.enter`."),
+    FIELD(10, REMAINING, barrier, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until `lease` expires; 0 if the response has no lease."),
 };
 static const struct record barrier_record = RECORD("barrier", barrier, barrier_fields),
                            state_record = {"barrier_state", sizeof(struct barrier), barrier_fields, 7};
@@ -120,9 +132,13 @@ struct barrier_args {
 };
 static const struct field leave_fields[] = {
     SIMPLE_NAME_ARG(1, barrier_args),
-    FIELD(2, TEXT, barrier_args, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 200, .about = "yours"),
-    FIELD(3, UINT, barrier_args, token, "token", .flags = FIELD_REQUIRED, .min = 1, .about = "of enter"),
-    SIMPLE_WAIT_ARG(4, barrier_args, "until all have left; 0: goes without waiting for them"),
+    FIELD(2, TEXT, barrier_args, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 200,
+          .about = "ID with which this party entered."),
+    FIELD(3, UINT, barrier_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
+          .about = "Token of the round, which `barrier.enter` returned."),
+    SIMPLE_WAIT_ARG(
+        4, barrier_args,
+        "How long to wait until all parties have left. With 0, the party leaves without waiting."),
 };
 static const struct record leave_record = RECORD("barrier_leave", barrier_args, leave_fields);
 
@@ -149,12 +165,15 @@ static void leave(struct apply *apply, const void *arguments)
 
 static const struct field enter_fields[] = {
     SIMPLE_NAME_ARG(1, barrier_args),
-    FIELD(2, TEXT, barrier_args, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 200, .about = "yours"),
+    FIELD(2, TEXT, barrier_args, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 200,
+          .about = "ID of this party, which must be unique among the parties."),
     FIELD(3, UINT, barrier_args, parties, "parties", .flags = FIELD_REQUIRED, .min = 1, .max = PARTIES_MAX,
-          .about = "how many must come: for all the same"),
+          .about = "Number of parties that must arrive. All parties of a round must pass the same number."),
     SIMPLE_TTL_ARG(4, barrier_args),
     SIMPLE_LEASE_ARG(5, barrier_args),
-    SIMPLE_WAIT_ARG(6, barrier_args, "at most that long for the others; 0: only as the last one"),
+    SIMPLE_WAIT_ARG(6, barrier_args,
+                    "How long to wait for the other parties. With 0, the request succeeds only if it is the "
+                    "last to arrive."),
 };
 static const struct record enter_record = RECORD("barrier_enter", barrier_args, enter_fields);
 
@@ -254,17 +273,28 @@ static void wait_ended(struct apply *apply, uint64_t request, struct slice name,
 SIMPLE_FUNCTIONS
 
 static const struct operation operations[4] = {
-    [OP_ENTER] =
-        SIMPLE_COMMAND(300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
-                       .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &enter_record, .apply = enter,
-                       .about = "Goes on when as many have come as the barrier is for."),
-    [OP_LEAVE] = SIMPLE_COMMAND(301, "barrier.leave", MAY_USE, "POST", "/barriers/{name}", "/leave",
-                                barrier_record, .flags = OPERATION_WAITS, .args = &leave_record,
-                                .apply = leave, .about = "Goes on when all who have entered have left."),
+    [OP_ENTER] = SIMPLE_COMMAND(
+        300, "barrier.enter", MAY_USE, "POST", "/barriers/{name}", "/enter", barrier_record,
+        .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &enter_record, .apply = enter,
+        .about = "Waits until all parties have arrived at a barrier.",
+        .description =
+            "All parties of a round receive the same fencing token. Renew the lease until you leave, because "
+            "the barrier breaks if it ends. Entering again with the same `id` leaves the previous round, and "
+            "replaces a request of that party that is still waiting.",
+        .outcomes = "created barrier_closed barrier_broken barrier_mismatch too_many_waiters wait_broken_off "
+                    "senseless lease_not_found lease_over lease_full session_over"),
+    [OP_LEAVE] = SIMPLE_COMMAND(
+        301, "barrier.leave", MAY_USE, "POST", "/barriers/{name}", "/leave", barrier_record,
+        .flags = OPERATION_WAITS, .args = &leave_record, .apply = leave,
+        .about = "Leaves a barrier, and optionally waits until all parties have left.",
+        .description = "The request fails with `barrier_broken` if a party's lease ended during the round, "
+                       "or if the token belongs to neither the current round nor the last completed one.",
+        .outcomes = "ok barrier_closed barrier_broken session_over"),
     SIMPLE_GET(302, "barrier.get", "/barriers/{name}", barrier_record, .args = &simple_name_record,
-               .apply = get, .about = "Who is there, and who is inside."),
+               .apply = get, .about = "Returns a barrier with the parties that are waiting or inside.",
+               .outcomes = "ok"),
     SIMPLE_LIST(303, "barrier.list", "/barriers", list_record, .plain = "barriers: name parties token",
-                .about = "Barriers by the prefix of their names."),
+                .about = "Lists barriers in name order, optionally by name prefix.", .outcomes = "ok"),
 };
 
 static const struct event_kind events[] = {{BARRIER_CHANGED, "changed", &state_record, NULL},

@@ -41,18 +41,29 @@ struct breaker {
     bool held;
 };
 static const struct field breaker_fields[] = {
-    SIMPLE_NAME(1, "of the breaker"),
+    SIMPLE_NAME(1, "Name of the circuit breaker."),
     FIELD(STATE_FIELD, CHOICE, breaker, state, "state", .initial = CLOSED, .choices = breaker_state_choices,
-          .about = "closed: calls may be made"),
-    FIELD(3, UINT, breaker, token, "token", .initial = 1, .about = "of this state: for reports"),
-    FIELD(4, UINT, breaker, retry_after_ms, "retry_after_ms", .about = "when to ask again"),
-    FIELD(5, UINT, breaker, ok, "ok", .about = "calls that went well lately"),
-    FIELD(6, UINT, breaker, failed, "failed", .about = "calls that failed, or were slow, lately"),
-    FIELD(7, UINT, breaker, settings.window_ms, "window_ms", .about = "as set"),
-    FIELD(8, UINT, breaker, settings.percent, "percent", .about = "as set"),
-    FIELD(9, UINT, breaker, settings.requests, "requests", .about = "as set"),
-    FIELD(10, UINT, breaker, settings.open_for_ms, "open_for_ms", .about = "as set"),
-    FIELD(11, UINT, breaker, settings.probes, "probes", .about = "as set"),
+          .about =
+              "`closed` allows all calls, `open` allows none, and `half_open` allows a few probe calls."),
+    FIELD(3, UINT, breaker, token, "token", .initial = 1,
+          .about = "Identifies the current state. Pass it to `breaker.report`, so that reports of calls from "
+                   "an earlier state are ignored."),
+    FIELD(4, UINT, breaker, retry_after_ms, "retry_after_ms",
+          .about = "Milliseconds to wait before calling `breaker.ask` again; 0 if a call is allowed now."),
+    FIELD(5, UINT, breaker, ok, "ok",
+          .about =
+              "Successful calls in the current window, or successful probes while the breaker is half-open."),
+    FIELD(6, UINT, breaker, failed, "failed", .about = "Failed or slow calls in the current window."),
+    FIELD(7, UINT, breaker, settings.window_ms, "window_ms",
+          .about = "Length of the window in which calls are counted, in milliseconds."),
+    FIELD(8, UINT, breaker, settings.percent, "percent",
+          .about = "Percentage of failed calls at which the breaker opens."),
+    FIELD(9, UINT, breaker, settings.requests, "requests",
+          .about = "Minimum number of calls in the window before `percent` applies."),
+    FIELD(10, UINT, breaker, settings.open_for_ms, "open_for_ms",
+          .about = "How long the breaker stays open before it allows probes, in milliseconds."),
+    FIELD(11, UINT, breaker, settings.probes, "probes",
+          .about = "Number of probe calls that must succeed to close the breaker."),
     SIMPLE_REVISION(12),
     FIELD(13, UINT, breaker, until_ms, "until", .flags = FIELD_HIDDEN),
     FIELD(14, UINT, breaker, bucket, "half", .flags = FIELD_HIDDEN),
@@ -160,10 +171,13 @@ struct report_args {
 };
 static const struct field report_fields[] = {
     SIMPLE_NAME_ARG(1, report_args),
-    FIELD(2, UINT, report_args, ok, "ok", .max = CALLS_MAX, .about = "so many calls went well"),
-    FIELD(3, UINT, report_args, failed, "failed", .max = CALLS_MAX, .about = "so many failed"),
-    FIELD(4, UINT, report_args, slow, "slow", .max = CALLS_MAX, .about = "too slow: as bad as failed"),
-    FIELD(5, UINT, report_args, token, "token", .about = "that ask gave; absent: they count in any state"),
+    FIELD(2, UINT, report_args, ok, "ok", .max = CALLS_MAX, .about = "Number of calls that succeeded."),
+    FIELD(3, UINT, report_args, failed, "failed", .max = CALLS_MAX, .about = "Number of calls that failed."),
+    FIELD(4, UINT, report_args, slow, "slow", .max = CALLS_MAX,
+          .about = "Number of calls that were too slow. They count as failures."),
+    FIELD(5, UINT, report_args, token, "token",
+          .about = "Token that `breaker.ask` returned. If it is set and the state has changed since, the "
+                   "report is ignored."),
 };
 static const struct record report_record = RECORD("breaker_report", report_args, report_fields);
 
@@ -205,15 +219,19 @@ struct put_args {
 static const struct field put_fields[] = {
     SIMPLE_NAME_ARG(1, put_args),
     FIELD(2, DURATION, put_args, settings.window_ms, "window", .shown = "window_ms", .min = 2,
-          .max = DURATION_MAX_MS, .initial = 10000, .about = "calls of that time count"),
+          .max = DURATION_MAX_MS, .initial = 10000,
+          .about = "Length of the window in which calls are counted. A call counts for at least half of the "
+                   "window and at most all of it."),
     FIELD(3, UINT, put_args, settings.percent, "percent", .min = 1, .max = 100, .initial = 50,
-          .about = "it opens when so many of them fail"),
+          .about = "Percentage of failed calls in the window at which the breaker opens."),
     FIELD(4, UINT, put_args, settings.requests, "requests", .min = 1, .max = CALLS_MAX, .initial = 20,
-          .about = "and there were that many at least"),
+          .about = "Minimum number of calls in the window before `percent` applies."),
     FIELD(5, DURATION, put_args, settings.open_for_ms, "open_for", .shown = "open_for_ms", .min = 1,
-          .max = DURATION_MAX_MS, .initial = 30000, .about = "then probes are let through"),
+          .max = DURATION_MAX_MS, .initial = 30000,
+          .about = "How long the breaker stays open before it allows probe calls."),
     FIELD(6, UINT, put_args, settings.probes, "probes", .min = 1, .max = CALLS_MAX, .initial = 3,
-          .about = "so many; all must go well"),
+          .about = "Number of probe calls that a half-open breaker allows. It closes when all of them have "
+                   "succeeded."),
     FIELD(7, CHOICE, put_args, turn, "turn", .choices = turns, .max = TURN_HELD_OPEN, .max_first = HALF_OPEN,
           .max_level = 5,
           .about = "Changes the state immediately. `open` lasts for `open_for`, whereas `held_open` keeps "
@@ -260,17 +278,30 @@ SIMPLE_FUNCTIONS
 static const struct operation operations[] = {
     SIMPLE_COMMAND(340, "breaker.ask", MAY_USE, "POST", "/breakers/{name}", "/ask", breaker_record,
                    .args = &simple_name_record, .apply = ask, .plain = "state",
-                   .about = "May a call be made?"),
+                   .about = "Checks whether a circuit breaker allows a call.",
+                   .description = "A 200 response allows the call. If its state is `half_open`, the call is "
+                                  "a probe, and you must report its result with the returned token.",
+                   .outcomes = "ok breaker_open"),
     SIMPLE_COMMAND(341, "breaker.report", MAY_USE, "POST", "/breakers/{name}", "/report", breaker_record,
                    .args = &report_record, .apply = report, .plain = "state",
-                   .about = "Says how calls went."),
+                   .about = "Reports the results of calls to a circuit breaker.",
+                   .description =
+                       "One report can cover many calls. Reports are ignored while the breaker is open.",
+                   .outcomes = "ok"),
     SIMPLE_COMMAND(342, "breaker.put", MAY_MANAGE, "PUT", "/breakers/{name}", "", breaker_record,
                    .flags = OPERATION_GROWS, .args = &put_record, .shown = &breaker_record, .apply = put,
-                   .plain = "state", .about = "Sets when it opens, and for how long; or turns it by hand."),
+                   .plain = "state", .about = "Replaces all settings of a circuit breaker.",
+                   .description = "Omitted settings return to their defaults. To change the state or single "
+                                  "settings and keep the rest, use `breaker.patch`.",
+                   .outcomes = "ok"),
     SIMPLE_GET(343, "breaker.get", "/breakers/{name}", breaker_record, .args = &simple_name_record,
-               .apply = get, .plain = "state", .about = "A breaker; closed when nobody has reported yet."),
+               .apply = get, .plain = "state",
+               .about = "Returns the state and settings of a circuit breaker.",
+               .description = "A breaker that does not exist is closed and has the default settings.",
+               .outcomes = "ok"),
     SIMPLE_LIST(344, "breaker.list", "/breakers", list_record, .plain = "breakers: name state retry_after_ms",
-                .about = "Breakers by the prefix of their names."),
+                .about = "Lists circuit breakers in name order, optionally by name prefix.",
+                .outcomes = "ok"),
     SIMPLE_COMMAND_SINCE(
         5, 345, "breaker.patch", MAY_MANAGE, "PATCH", "/breakers/{name}", "", breaker_record,
         .flags = OPERATION_GROWS, .args = &patch_record, .shown = &breaker_record, .apply = patch,

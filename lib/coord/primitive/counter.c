@@ -13,10 +13,11 @@ struct counter {
     int64_t value, previous;
 };
 static const struct field counter_fields[] = {
-    SIMPLE_NAME(1, "of the counter"),
-    FIELD(2, UINT, counter, value, "value", .flags = FIELD_SIGNED, .about = "after the last change"),
+    SIMPLE_NAME(1, "Name of the counter."),
+    FIELD(2, UINT, counter, value, "value", .flags = FIELD_SIGNED, .about = "Current value of the counter."),
     FIELD(3, UINT, counter, previous, "previous", .flags = FIELD_SIGNED,
-          .about = "before it: of a block of ids, previous + 1 to value are yours"),
+          .about = "Value before the last change. If you add to reserve a block of IDs, the block runs from "
+                   "`previous` + 1 to `value`."),
     SIMPLE_REVISION(4),
     SIMPLE_EXPIRES(5),
 };
@@ -32,11 +33,11 @@ struct add_args {
 static const struct field add_fields[] = {
     SIMPLE_NAME_ARG(1, add_args),
     FIELD(2, UINT, add_args, by, "by", .flags = FIELD_SIGNED, .initial = 1,
-          .about = "how much; below 0 it is taken away"),
+          .about = "Amount to add. A negative amount subtracts."),
     FIELD(3, UINT, add_args, min, "min", .flags = FIELD_SIGNED, .initial = (uint64_t)FIELD_SIGNED_MIN,
-          .about = "the value may not come below it"),
+          .about = "Lower bound: the request fails if the new value would be less than this."),
     FIELD(4, UINT, add_args, max, "max", .flags = FIELD_SIGNED, .initial = FIELD_SIGNED_MAX,
-          .about = "nor above it"),
+          .about = "Upper bound: the request fails if the new value would be greater than this."),
     SIMPLE_OBJECT_TTL_ARG(5, add_args,
                           "Deletes the counter after this duration. If the counter already has a TTL, that "
                           "TTL continues unchanged."),
@@ -73,7 +74,8 @@ struct set_args {
 };
 static const struct field set_fields[] = {
     SIMPLE_NAME_ARG(1, set_args),
-    FIELD(2, UINT, set_args, value, "value", .flags = FIELD_REQUIRED | FIELD_SIGNED, .about = "from now on"),
+    FIELD(2, UINT, set_args, value, "value", .flags = FIELD_REQUIRED | FIELD_SIGNED,
+          .about = "New value of the counter."),
     SIMPLE_OBJECT_TTL_ARG(3, set_args,
                           "Deletes the counter after this duration. If omitted, any earlier TTL is removed."),
 };
@@ -107,17 +109,27 @@ SIMPLE_FUNCTIONS
 static const struct operation operations[] = {
     SIMPLE_COMMAND(260, "counter.add", MAY_USE, "POST", "/counters/{name}", "/add", counter_record,
                    .flags = OPERATION_GROWS | OPERATION_BATCHABLE, .args = &add_record, .apply = add,
-                   .plain = "value", .about = "Adds to a counter, unless it would leave the bounds."),
+                   .plain = "value", .about = "Adds to a counter atomically, within optional bounds.",
+                   .description =
+                       "A counter that does not exist starts at 0. If the new value would be outside `min` "
+                       "and `max`, nothing changes and the error includes the current value. Send an "
+                       "Idempotency-Key so that a retry does not add twice.",
+                   .outcomes = "ok out_of_bounds"),
     SIMPLE_COMMAND(261, "counter.set", MAY_USE, "PUT", "/counters/{name}", "", counter_record,
                    .flags = OPERATION_GROWS, .args = &set_record, .apply = set, .plain = "value",
-                   .about = "Sets a counter."),
+                   .about = "Sets the value of a counter.",
+                   .description = "The request also replaces the counter's TTL.", .outcomes = "ok"),
     SIMPLE_COMMAND(262, "counter.delete", MAY_USE, "DELETE", "/counters/{name}", "", counter_record,
                    .args = &simple_name_record, .apply = delete_counter,
-                   .about = "Forgets a counter: it is 0 again."),
+                   .about = "Deletes a counter, so that it reads as 0.",
+                   .description = "The response shows the counter as it was before the deletion.",
+                   .outcomes = "ok"),
     SIMPLE_GET(263, "counter.get", "/counters/{name}", counter_record, .args = &simple_name_record,
-               .apply = get, .plain = "value", .about = "A counter; 0 when nobody has counted yet."),
+               .apply = get, .plain = "value", .about = "Returns a counter.",
+               .description = "A counter that does not exist has the value 0 and the revision 0.",
+               .outcomes = "ok"),
     SIMPLE_LIST(264, "counter.list", "/counters", list_record, .plain = "counters: name value",
-                .about = "Counters by the prefix of their names."),
+                .about = "Lists counters in name order, optionally by name prefix.", .outcomes = "ok"),
 };
 
 static const struct event_kind events[] = {

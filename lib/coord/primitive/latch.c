@@ -15,9 +15,9 @@ struct latch {
     bool open;
 };
 static const struct field latch_fields[] = {
-    SIMPLE_NAME(1, "of the latch"),
-    FIELD(2, UINT, latch, count, "count", .about = "how much it is still to be counted down"),
-    FIELD(3, BOOL, latch, open, "open", .about = "it was set, and counted down to 0"),
+    SIMPLE_NAME(1, "Name of the latch."),
+    FIELD(2, UINT, latch, count, "count", .about = "Remaining count before the latch opens."),
+    FIELD(3, BOOL, latch, open, "open", .about = "True if the latch exists and its count has reached 0."),
     SIMPLE_REVISION(4),
     SIMPLE_EXPIRES(5),
 };
@@ -39,7 +39,7 @@ struct count_args {
 static const struct field set_fields[] = {
     SIMPLE_NAME_ARG(1, count_args),
     FIELD(2, UINT, count_args, count, "count", .flags = FIELD_REQUIRED, .max = LATCH_COUNT_MAX,
-          .about = "how much it is to be counted down; 0: it is open at once"),
+          .about = "Initial count. A count of 0 opens the latch immediately."),
     SIMPLE_OBJECT_TTL_ARG(3, count_args,
                           "Deletes the latch after this duration, whether it is open or not. If omitted, any "
                           "earlier TTL is removed."),
@@ -48,7 +48,7 @@ static const struct record set_record = RECORD("latch_set", count_args, set_fiel
 static const struct field down_fields[] = {
     SIMPLE_NAME_ARG(1, count_args),
     FIELD(2, UINT, count_args, count, "by", .min = 1, .max = LATCH_COUNT_MAX, .initial = 1,
-          .about = "how much; what is more than is left does not count"),
+          .about = "Amount to subtract from the count, which stops at 0."),
 };
 static const struct record down_record = RECORD("latch_down", count_args, down_fields);
 
@@ -95,19 +95,33 @@ static bool has_opened(const void *latch)
 }
 
 static const struct operation operations[] = {
-    SIMPLE_COMMAND(280, "latch.set", MAY_USE, "PUT", "/latches/{name}", "", latch_record,
-                   .flags = OPERATION_GROWS, .args = &set_record, .apply = set,
-                   .about = "Closes a latch until it was counted down so much."),
+    SIMPLE_COMMAND(
+        280, "latch.set", MAY_USE, "PUT", "/latches/{name}", "", latch_record, .flags = OPERATION_GROWS,
+        .args = &set_record, .apply = set, .about = "Creates or resets a countdown latch.",
+        .description =
+            "The latch stays closed until its count reaches 0. The request also replaces the latch's TTL.",
+        .outcomes = "ok"),
     SIMPLE_COMMAND(281, "latch.down", MAY_USE, "POST", "/latches/{name}", "/down", latch_record,
-                   .args = &down_record, .apply = down, .about = "Counts a latch down; at 0 it opens."),
+                   .args = &down_record, .apply = down,
+                   .about = "Counts a latch down, and opens it when the count reaches 0.",
+                   .description = "Counting down an open latch changes nothing. Send an Idempotency-Key so "
+                                  "that a retry does not count twice.",
+                   .outcomes = "ok latch_not_found"),
     SIMPLE_COMMAND(282, "latch.delete", MAY_USE, "DELETE", "/latches/{name}", "", latch_record,
                    .args = &simple_name_record, .apply = delete_latch,
-                   .about = "Forgets a latch: it is closed."),
+                   .about = "Deletes a latch, so that it reads as closed.",
+                   .description = "Clients that are waiting for the latch continue to wait. The response "
+                                  "shows the latch as it was before the deletion.",
+                   .outcomes = "ok"),
     SIMPLE_GET(283, "latch.get", "/latches/{name}", latch_record, .args = &simple_name_record, .apply = get,
                .settled = has_opened, .plain = "count",
-               .about = "A latch; with wait alone the answer comes when it is open."),
+               .about = "Returns a latch, or waits until it is open.",
+               .description =
+                   "With `wait` and without `since`, the response arrives when the latch is open, or is 412 "
+                   "`precondition_failed` if the wait times out. A latch that does not exist is closed.",
+               .outcomes = "ok"),
     SIMPLE_LIST(284, "latch.list", "/latches", list_record, .plain = "latches: name count",
-                .about = "Latches by the prefix of their names."),
+                .about = "Lists latches in name order, optionally by name prefix.", .outcomes = "ok"),
 };
 
 static const struct event_kind events[] = {

@@ -34,22 +34,34 @@ struct once {
     bool at_most_once;
 };
 static const struct field once_fields[] = {
-    SIMPLE_NAME(1, "of the work"),
+    SIMPLE_NAME(1, "Name of the work."),
     FIELD(2, CHOICE, once, state, "state", .initial = ONCE_OPEN, .choices = state_choices,
-          .about = "lost: who was at it died or gave up, and it is done at most once"),
-    FIELD(3, UINT, once, token, "token", .flags = FIELD_NULL, .about = "of who is at it, or was last"),
-    FIELD(4, LEASE, once, lease, "lease", .about = "that the work is attached to"),
-    FIELD(5, TEXT, once, owner, "owner", .about = "who is at it, or was last"),
-    FIELD(6, TIME, once, since_ms, "since", .about = "when the work began"),
-    FIELD(7, TIME, once, ended_ms, "ended", .about = "when it ended; null: somebody is at it"),
-    FIELD(8, TIME, once, reopens_ms, "reopens", .about = "when it may be done again; null: never"),
-    FIELD(9, JSON, once, result, "result", .about = "what was said of it at the end"),
-    FIELD(10, BOOL, once, at_most_once, "at_most_once", .about = "as given"),
-    FIELD(11, UINT, once, window_ms, "window_ms", .about = "as given"),
+          .about =
+              "`open` if a client may begin the work, `running` while a client does it, and `done` after "
+              "completion. `lost` means that the lease of `at_most_once` work ended before completion."),
+    FIELD(3, UINT, once, token, "token", .flags = FIELD_NULL,
+          .about = "Fencing token of the current or latest run."),
+    FIELD(4, LEASE, once, lease, "lease",
+          .about = "Lease that the worker must renew; null if the work is not running."),
+    FIELD(5, TEXT, once, owner, "owner", .about = "The `owner` of the current or latest run."),
+    FIELD(6, TIME, once, since_ms, "since", .about = "Time at which the current or latest run began."),
+    FIELD(7, TIME, once, ended_ms, "ended",
+          .about =
+              "Time at which the latest run ended; null while the work is running or if it has never run."),
+    FIELD(8, TIME, once, reopens_ms, "reopens",
+          .about = "Time from which finished work may run again; null if no such time is scheduled."),
+    FIELD(9, JSON, once, result, "result",
+          .about = "The `result` that the worker passed to `once.complete`."),
+    FIELD(10, BOOL, once, at_most_once, "at_most_once",
+          .about = "True if the latest run was begun with `at_most_once`."),
+    FIELD(11, UINT, once, window_ms, "window_ms",
+          .about = "The `window` of the latest run in milliseconds; 0 if it had none."),
     SIMPLE_REVISION(12),
-    FIELD(13, TEXT, once, by, "by", .flags = FIELD_NULL, .about = "its identity, with access control"),
+    FIELD(13, TEXT, once, by, "by", .flags = FIELD_NULL,
+          .about = "Identity that began the latest run; null if access control is off."),
     FIELD(14, REMAINING, once, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,
-          .about = "counted from when the request was sent; after a wait, from the answer"),
+          .about = "Milliseconds until the lease expires. Count them from when you sent the request or, if "
+                   "the request waited, from when the response arrived."),
     FIELD(15, UINT, once, period_ms, "period_ms", .level = 5,
           .about = "The `period` of the latest run in milliseconds; 0 if it had none."),
     FIELD(16, UINT, once, period_end_ms, "period_end", .level = 5, .flags = FIELD_HIDDEN),
@@ -115,13 +127,18 @@ struct begin_args {
 static const struct field begin_fields[] = {
     SIMPLE_NAME_ARG(1, begin_args),
     FIELD(2, DURATION, begin_args, window_ms, "window", .max = SIMPLE_DURATION_MAX_MS,
-          .about = "once in that time, counted from the end of the work; 0: once for ever"),
+          .about = "Allows the work to run again this long after it has finished. Without `window` or "
+                   "`period`, finished work never runs again."),
     SIMPLE_TTL_ARG(3, begin_args),
     SIMPLE_LEASE_ARG(4, begin_args),
-    FIELD(5, TEXT, begin_args, owner, "owner", .max = 255, .about = "who you are, for people"),
-    SIMPLE_WAIT_ARG(6, begin_args, "at most that long, while somebody is at it; 0: only try"),
+    FIELD(5, TEXT, begin_args, owner, "owner", .max = 255,
+          .about = "A label for the worker, such as its host name, that other clients can see."),
+    SIMPLE_WAIT_ARG(6, begin_args,
+                    "How long to wait while another client is running the work. With 0, the request fails "
+                    "immediately in that case."),
     FIELD(7, BOOL, begin_args, at_most_once, "at_most_once",
-          .about = "if you die at it nobody does it again; absent: the next one may"),
+          .about = "If true and the lease ends before completion, the work becomes `lost` and no other "
+                   "client repeats it. Otherwise another client may take over."),
     FIELD(8, DURATION, begin_args, period_ms, "period", .level = 5, .min = 1, .max = SIMPLE_DURATION_MAX_MS,
           .about = "Allows the work once in each period of this length. Periods are aligned to the Unix "
                    "epoch, so a period of 1d starts at midnight UTC. Cannot be combined with `window`."),
@@ -194,8 +211,10 @@ struct end_args {
 };
 static const struct field end_fields[] = {
     SIMPLE_NAME_ARG(1, end_args),
-    FIELD(2, UINT, end_args, token, "token", .flags = FIELD_REQUIRED, .min = 1, .about = "that begin gave"),
-    FIELD(3, JSON, end_args, result, "result", .max = ONCE_RESULT_MAX, .about = "for all who ask later"),
+    FIELD(2, UINT, end_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
+          .about = "Fencing token that `once.begin` returned."),
+    FIELD(3, JSON, end_args, result, "result", .max = ONCE_RESULT_MAX,
+          .about = "A JSON value to store as the result of the work, for other clients to read."),
 };
 static const struct record complete_record = RECORD("once_complete", end_args, end_fields);
 static const struct record fail_record = {"once_fail", sizeof(struct end_args), end_fields, 2};
@@ -255,22 +274,38 @@ static void forget(struct apply *apply, const void *arguments)
 SIMPLE_FUNCTIONS
 
 static const struct operation operations[6] = {
-    [OP_BEGIN] = SIMPLE_COMMAND(240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
-                                .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &begin_record,
-                                .apply = begin, .undo = "once.fail",
-                                .about = "Begins work, unless it is done already or somebody is at it."),
-    SIMPLE_COMMAND(241, "once.complete", MAY_USE, "POST", "/once/{name}", "/complete", once_record,
-                   .args = &complete_record, .apply = complete,
-                   .about = "The work is done: nobody does it again, or not within its window."),
+    [OP_BEGIN] = SIMPLE_COMMAND(
+        240, "once.begin", MAY_USE, "POST", "/once/{name}", "/begin", once_record,
+        .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &begin_record, .apply = begin,
+        .undo = "once.fail", .about = "Claims a piece of work, unless it is running or already done.",
+        .description = "After a 201 response, renew the lease while you work, and then call `once.complete` "
+                       "or `once.fail`. With `wait`, a request for running work waits until the work is done "
+                       "or the caller can take it over.",
+        .outcomes =
+            "created already_done once_held senseless lease_not_found lease_over lease_full session_over"),
+    SIMPLE_COMMAND(
+        241, "once.complete", MAY_USE, "POST", "/once/{name}", "/complete", once_record,
+        .args = &complete_record, .apply = complete,
+        .about = "Marks running work as done, and stores its result.",
+        .description =
+            "The work does not run again until its `window` or `period` has ended, or it is deleted. "
+            "Repeating the request is safe. Work that is `lost` can still be completed with its token.",
+        .outcomes = "ok stale_token"),
     SIMPLE_COMMAND(242, "once.fail", MAY_USE, "POST", "/once/{name}", "/fail", once_record,
                    .args = &fail_record, .apply = fail,
-                   .about = "The work is not done: the next one may begin."),
+                   .about = "Gives up running work, so that another client can begin it.",
+                   .description = "This also reopens work that was begun with `at_most_once`. Repeating the "
+                                  "request is safe until another client begins the work.",
+                   .outcomes = "ok stale_token"),
     SIMPLE_COMMAND(243, "once.forget", MAY_MANAGE, "DELETE", "/once/{name}", "", once_record,
-                   .args = &simple_name_record, .apply = forget, .about = "What is done may be done again."),
+                   .args = &simple_name_record, .apply = forget,
+                   .about = "Reopens work that is done or lost, so that it can run again.",
+                   .description = "The request fails while the work is running.", .outcomes = "ok once_held"),
     SIMPLE_GET(244, "once.get", "/once/{name}", once_record, .args = &simple_name_record, .apply = get,
-               .plain = "state owner", .about = "Whether it is done, by whom and when, and its result."),
+               .plain = "state owner", .about = "Returns the state, owner and result of a piece of work.",
+               .description = "Work that has never been begun is `open`.", .outcomes = "ok"),
     SIMPLE_LIST(245, "once.list", "/once", list_record, .plain = "once: name state owner",
-                .about = "Work by the prefix of its names."),
+                .about = "Lists run-once work in name order, optionally by name prefix.", .outcomes = "ok"),
 };
 
 static const struct event_kind events[] = {

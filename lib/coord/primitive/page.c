@@ -4,8 +4,8 @@
 
 enum { INSPECTED_MAX = 10000 /* names inspected per page, whether listed or not */ };
 
-const struct field page_args_fields[3] = {PAGE_PREFIX(1), PAGE_LIMIT(2, "at most that many"),
-                                          PAGE_CURSOR(3, 255)};
+const struct field page_args_fields[3] = {
+    PAGE_PREFIX(1), PAGE_LIMIT(2, "Maximum number of items in one page."), PAGE_CURSOR(3, 255)};
 
 /* Appends as much of `text` as fits. Truncation is safe, because no name is as long as a full row key. */
 static void add(struct key *key, struct slice text)

@@ -12,11 +12,14 @@ struct page_args {
     struct slice prefix, cursor;
     uint64_t limit;
 };
-#define PAGE_PREFIX(place) FIELD(place, TEXT, page_args, prefix, "prefix", .max = 255, .about = "of the name")
+#define PAGE_PREFIX(place)                                                                                   \
+    FIELD(place, TEXT, page_args, prefix, "prefix", .max = 255,                                              \
+          .about = "Lists only names that start with this prefix.")
 #define PAGE_LIMIT(place, phrase)                                                                            \
     FIELD(place, UINT, page_args, limit, "limit", .min = 1, .max = 1000, .initial = 100, .about = phrase)
 #define PAGE_CURSOR(place, most)                                                                             \
-    FIELD(place, TEXT, page_args, cursor, "cursor", .max = most, .about = "of the page before")
+    FIELD(place, TEXT, page_args, cursor, "cursor", .max = most,                                             \
+          .about = "The `cursor` of the previous page, to continue after it.")
 extern const struct field page_args_fields[3];
 #define PAGE_ARGS(name)                                                                                      \
     {                                                                                                        \
@@ -39,9 +42,10 @@ struct page {
     FIELD(place, LIST, page, items, label, .record = &(item), .about = phrase)
 #define PAGE_END(place)                                                                                      \
     FIELD(place, TEXT, page, cursor, "cursor", .flags = FIELD_NULL,                                          \
-          .about = "for the next page; null at the end")
+          .about = "Pass this value as `cursor` to get the next page; null on the last page.")
 #define PAGE_REVISION(place)                                                                                 \
-    FIELD(place, UINT, page, revision, "revision", .about = "of the state that was read")
+    FIELD(place, UINT, page, revision, "revision",                                                           \
+          .about = "Revision of the state that this page was read from.")
 #define PAGE_FIELDS(label, item, phrase) PAGE_ITEMS(1, label, item, phrase), PAGE_END(2), PAGE_REVISION(3)
 
 /* Starts a page over the rows whose keys are `of` followed by a name. It allocates `args->limit` items. */

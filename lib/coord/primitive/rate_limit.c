@@ -35,12 +35,18 @@ struct limit {
     uint64_t left, retry_after_ms;
 };
 static const struct field limit_fields[] = {
-    SIMPLE_NAME(1, "of the limit"),
-    FIELD(2, UINT, limit, rate, "rate", .flags = FIELD_NULL, .about = "tokens that come back each per_ms"),
-    FIELD(3, UINT, limit, per_ms, "per_ms", .flags = FIELD_NULL, .about = "see rate"),
-    FIELD(4, UINT, limit, burst, "burst", .flags = FIELD_NULL, .about = "how many it holds"),
-    FIELD(5, UINT, limit, left, "left", .about = "tokens that are there now"),
-    FIELD(6, UINT, limit, retry_after_ms, "retry_after_ms", .about = "until there are enough; 0: there are"),
+    SIMPLE_NAME(1, "Name of the rate limit."),
+    FIELD(2, UINT, limit, rate, "rate", .flags = FIELD_NULL,
+          .about = "Number of tokens that are added to the bucket every `per_ms`; null if the rate limit "
+                   "does not exist."),
+    FIELD(3, UINT, limit, per_ms, "per_ms", .flags = FIELD_NULL,
+          .about = "Refill period in milliseconds; null if the rate limit does not exist."),
+    FIELD(4, UINT, limit, burst, "burst", .flags = FIELD_NULL,
+          .about = "Capacity of the bucket in tokens; null if the rate limit does not exist."),
+    FIELD(5, UINT, limit, left, "left", .about = "Number of tokens that are available now."),
+    FIELD(6, UINT, limit, retry_after_ms, "retry_after_ms",
+          .about = "Milliseconds until the next token is available or, in an error response, until `cost` "
+                   "tokens are available. 0 means now."),
     SIMPLE_REVISION(7),
     FIELD(8, UINT, limit, used_low, "used", .flags = FIELD_HIDDEN),
     FIELD(9, UINT, limit, at_ms, "at", .flags = FIELD_HIDDEN),
@@ -159,12 +165,16 @@ struct take_args {
 static const struct field take_fields[] = {
     SIMPLE_NAME_ARG(1, take_args),
     FIELD(2, UINT, take_args, rate, "rate", .flags = FIELD_REQUIRED, TOKENS_RANGE,
-          .about = "tokens that come back each per"),
+          .about = "Number of tokens that are added to the bucket in each `per`."),
     FIELD(3, DURATION, take_args, per_ms, "per", .min = 1, .max = PER_MAX_MS, .max_first = PER_MAX_LEVEL_3_MS,
-          .max_level = 5, .initial = 1000, .about = "see rate"),
-    FIELD(4, UINT, take_args, burst, "burst", TOKENS_RANGE, .about = "how many it holds; absent: rate"),
-    FIELD(5, UINT, take_args, cost, "cost", TOKENS_RANGE, .initial = 1, .about = "how many to take"),
-    SIMPLE_WAIT_ARG(6, take_args, "at most that long; who would wait longer is refused at once"),
+          .max_level = 5, .initial = 1000,
+          .about = "Period over which `rate` tokens are added, evenly spaced."),
+    FIELD(4, UINT, take_args, burst, "burst", TOKENS_RANGE,
+          .about = "Capacity of the bucket in tokens. If omitted, it equals `rate`."),
+    FIELD(5, UINT, take_args, cost, "cost", TOKENS_RANGE, .initial = 1, .about = "Number of tokens to take."),
+    SIMPLE_WAIT_ARG(
+        6, take_args,
+        "How long to wait for the tokens. A request that would have to wait longer fails immediately."),
 };
 static const struct record take_record = RECORD("limit_take", take_args, take_fields);
 
@@ -205,7 +215,8 @@ static void take(struct apply *apply, const void *arguments)
          newly_reached = delay_ms && !limit.reached;
     if (args->cost > limit.burst) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("it never holds so many: raise burst"));
+                            SLICE("cost exceeds burst (which defaults to rate), so the bucket can never hold "
+                                  "enough tokens; lower cost or raise burst"));
         return;
     }
     if (waits && !waiter_has_session(apply, (struct waiter){0, apply->origin, apply->index})) {
@@ -247,11 +258,18 @@ SIMPLE_FUNCTIONS
 static const struct operation operations[] = {
     SIMPLE_COMMAND(320, "limit.take", MAY_USE, "POST", "/limits/{name}", "/take", limit_record,
                    .flags = OPERATION_GROWS | OPERATION_WAITS, .args = &take_record, .apply = take,
-                   .plain = "left", .about = "Takes tokens, or says when there are enough."),
+                   .plain = "left", .about = "Takes tokens from a rate limit's bucket.",
+                   .description =
+                       "A new bucket starts full. Every request carries the settings, and the latest request "
+                       "determines them. If too few tokens are available, the request waits or fails with "
+                       "`rate_limited` and `retry_after_ms`. Waiting requests are served in arrival order.",
+                   .outcomes = "ok rate_limited senseless session_over"),
     SIMPLE_GET(321, "limit.get", "/limits/{name}", limit_record, .args = &simple_name_record, .apply = get,
-               .plain = "left", .about = "A limit, as it was last asked for."),
+               .plain = "left",
+               .about = "Returns the available tokens and the latest settings of a rate limit.",
+               .outcomes = "ok"),
     SIMPLE_LIST(322, "limit.list", "/limits", list_record, .plain = "limits: name left retry_after_ms",
-                .about = "Limits by the prefix of their names."),
+                .about = "Lists rate limits in name order, optionally by name prefix.", .outcomes = "ok"),
     SIMPLE_COMMAND_SINCE(5, 323, "limit.reset", MAY_USE, "POST", "/limits/{name}", "/reset", limit_record,
                          .args = &simple_name_record, .apply = reset, .plain = "left",
                          .about = "Refills a rate limit's bucket immediately.",

@@ -18,7 +18,8 @@ struct simple_object { /* The first member of every object's struct. */
 };
 #define SIMPLE_NAME(place, phrase) FIELD(place, NAME, simple_object, name, "name", .about = phrase)
 #define SIMPLE_REVISION(place)                                                                               \
-    FIELD(place, UINT, simple_object, revision, "revision", .about = "of its last change; 0: there was none")
+    FIELD(place, UINT, simple_object, revision, "revision",                                                  \
+          .about = "Revision of the last change; 0 if the object does not exist.")
 #define SIMPLE_EXPIRES(place)                                                                                \
     FIELD(place, TIME, simple_object, expires_ms, "expires", .level = 5,                                     \
           .about = "Time at which the object is deleted automatically; null if it has no TTL.")
@@ -82,7 +83,8 @@ void simple_detach(struct apply *apply, const struct simple_kind *kind, struct s
     }                                                                                                        \
     static const struct object_kind kept = {(row_kind), (list_kind), (most), is_evictable}
 #define SIMPLE_KIND(called, parent_path, label, listed, row_kind, ...)                                       \
-    static const struct field list_fields[] = {PAGE_FIELDS(label, listed, "in the order of their names")};   \
+    static const struct field list_fields[] = {                                                              \
+        PAGE_FIELDS(label, listed, "The objects on this page, in name order.")};                             \
     static const struct record list_record = RECORD(#called "_list", page, list_fields);                     \
     static const struct simple_kind kind = {&called##_primitive, &called##_record, &list_record,             \
                                             (parent_path),       (row_kind),       __VA_ARGS__}
@@ -93,13 +95,16 @@ struct simple_name_args {
 };
 extern const struct record simple_name_record, simple_list_record;
 #define SIMPLE_NAME_ARG(place, structure)                                                                    \
-    FIELD(place, NAME, structure, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the object")
+    FIELD(place, NAME, structure, name, "name", .flags = FIELD_REQUIRED, .max = 255,                         \
+          .about = "Name of the object.")
 /* The arguments of operations that grant something on a lease (see object_lease_admits) or that can wait. */
 #define SIMPLE_TTL_ARG(place, structure)                                                                     \
     FIELD(place, DURATION, structure, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_TTL_MAX_MS,       \
-          .about = "of a lease of its own (30s unless given); not with lease")
+          .about = "TTL of the lease that coordd creates for this request; 30 seconds if omitted. Cannot "   \
+                   "be combined with `lease`.")
 #define SIMPLE_LEASE_ARG(place, structure)                                                                   \
-    FIELD(place, LEASE, structure, lease, "lease", .about = "a lease that lives already, to attach it to")
+    FIELD(place, LEASE, structure, lease, "lease",                                                           \
+          .about = "An existing lease to use instead of creating a new one.")
 #define SIMPLE_WAIT_ARG(place, structure, phrase)                                                            \
     FIELD(place, DURATION, structure, wait_ms, "wait", .max = 600000, .about = phrase)
 /* The argument for simple_set_ttl. */

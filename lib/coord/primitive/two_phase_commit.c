@@ -20,9 +20,11 @@ struct participant {
     bool done;
 };
 static const struct field participant_fields[] = {
-    FIELD(1, TEXT, participant, name, "participant", .about = "its name"),
-    FIELD(2, CHOICE, participant, vote, "vote", .choices = votes, .about = "null: none yet"),
-    FIELD(3, BOOL, participant, done, "done", .about = "it is done with what was decided"),
+    FIELD(1, TEXT, participant, name, "participant", .about = "Name of the participant."),
+    FIELD(2, CHOICE, participant, vote, "vote", .choices = votes,
+          .about = "The participant's vote; null if it has not voted."),
+    FIELD(3, BOOL, participant, done, "done",
+          .about = "True once the participant has reported that it has carried out the decision."),
 };
 static const struct record participant_record = RECORD("commit_participant", participant, participant_fields);
 
@@ -33,14 +35,19 @@ struct commit {
     struct list participants, missing; /* lists of struct participant and of struct slice */
 };
 static const struct field commit_fields[] = {
-    SIMPLE_NAME(1, "of the commit"),
-    FIELD(2, CHOICE, commit, state, "state", .choices = states, .about = "committed, aborted: for good"),
-    FIELD(3, LIST, commit, participants, "participants", .record = &participant_record, .about = "as given"),
-    FIELD(4, TEXTS, commit, missing, "missing", .about = "who has not voted; once decided: who is not done"),
-    FIELD(5, JSON, commit, meta, "meta", .about = "as given"),
-    FIELD(6, TIME, commit, since_ms, "since", .about = "when it began"),
-    FIELD(7, TIME, commit, until_ms, "until", .about = "then it is aborted; null: it is decided"),
-    FIELD(8, TIME, commit, decided_ms, "decided", .about = "when; null: not yet"),
+    SIMPLE_NAME(1, "Name of the commit."),
+    FIELD(2, CHOICE, commit, state, "state", .choices = states,
+          .about = "`preparing` while votes are collected. `committed` and `aborted` are final decisions."),
+    FIELD(3, LIST, commit, participants, "participants", .record = &participant_record,
+          .about = "The participants and their votes."),
+    FIELD(4, TEXTS, commit, missing, "missing",
+          .about =
+              "Participants that have not voted or, after the decision, that have not called `commit.done`."),
+    FIELD(5, JSON, commit, meta, "meta", .about = "The `meta` value that was passed to `commit.begin`."),
+    FIELD(6, TIME, commit, since_ms, "since", .about = "Time at which the commit began."),
+    FIELD(7, TIME, commit, until_ms, "until",
+          .about = "Deadline for the votes, after which the commit is aborted; null once it is decided."),
+    FIELD(8, TIME, commit, decided_ms, "decided", .about = "Time of the decision; null before it."),
     SIMPLE_REVISION(9),
 };
 static const struct record commit_record = RECORD("commit", commit, commit_fields);
@@ -101,10 +108,11 @@ struct begin_args {
 static const struct field begin_fields[] = {
     SIMPLE_NAME_ARG(1, begin_args),
     FIELD(2, TEXTS, begin_args, participants, "participants", .flags = FIELD_REQUIRED, .min = 1,
-          .max = PARTICIPANTS_MAX, .about = "whose votes it takes"),
+          .max = PARTICIPANTS_MAX, .about = "Names of the participants that must vote."),
     FIELD(3, DURATION, begin_args, timeout_ms, "timeout", .min = 1, .max = TIMEOUT_MAX_MS, .initial = 30000,
-          .about = "then it is aborted, unless all have voted"),
-    FIELD(4, JSON, begin_args, meta, "meta", .max = 4096, .about = "what participants are to know"),
+          .about = "Time allowed for voting. The commit is aborted if a vote is still missing after it."),
+    FIELD(4, JSON, begin_args, meta, "meta", .max = 4096,
+          .about = "A JSON value that all participants can read, such as a description of the transaction."),
 };
 static const struct record begin_record = RECORD("commit_begin", begin_args, begin_fields);
 
@@ -124,7 +132,9 @@ static bool set_participants(struct apply *apply, struct list given, struct comm
     for (size_t i = 0; i < given.count; i++) {
         struct slice name = ((const struct slice *)given.items)[i];
         if (find(commit, name)) {
-            apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, SLICE("a participant is named twice"));
+            apply_answer_detail(
+                apply, OUTCOME_SENSELESS, NULL, NULL,
+                SLICE("participants contains the same name twice; list each participant once"));
             return false;
         }
         all[commit->participants.count++].name = name;
@@ -164,9 +174,10 @@ struct part_args {
 static const struct field part_fields[] = {
     SIMPLE_NAME_ARG(1, part_args),
     FIELD(2, TEXT, part_args, participant, "participant", .flags = FIELD_REQUIRED, .min = 1, .max = 255,
-          .about = "whose word it is"),
+          .about = "Name of the participant that sends this request."),
     FIELD(3, CHOICE, part_args, vote, "vote", .flags = FIELD_REQUIRED, .choices = votes,
-          .about = "yes: it can do its part whatever befalls it; no: nobody shall"),
+          .about = "`yes` promises that the participant can commit its part even after a crash. `no` aborts "
+                   "the commit."),
 };
 static const struct record vote_record = RECORD("commit_vote", part_args, part_fields);
 /* It omits `vote`. */
@@ -219,18 +230,31 @@ SIMPLE_FUNCTIONS
 static const struct operation operations[] = {
     SIMPLE_COMMAND(360, "commit.begin", MAY_USE, "POST", "/commits/{name}", "", commit_record,
                    .flags = OPERATION_GROWS, .args = &begin_record, .apply = begin, .plain = "state",
-                   .about = "Begins a two-phase commit."),
+                   .about = "Begins a two-phase commit.",
+                   .description = "If the commit already exists with the same participants, the request "
+                                  "returns it unchanged, so any participant can safely begin it.",
+                   .outcomes = "created ok commit_exists senseless"),
     SIMPLE_COMMAND(361, "commit.vote", MAY_USE, "POST", "/commits/{name}", "/vote", commit_record,
                    .args = &vote_record, .apply = vote, .plain = "state",
-                   .about = "Votes, once and for good; the answer may be the decision already."),
-    SIMPLE_COMMAND(362, "commit.done", MAY_USE, "POST", "/commits/{name}", "/done", commit_record,
-                   .args = &done_record, .apply = done, .plain = "state",
-                   .about = "Says that a participant is done with what was decided."),
+                   .about = "Records a participant's vote, which is final.",
+                   .description = "The last `yes` commits, and any `no` aborts. A vote after the decision is "
+                                  "not recorded. Always check `state` in the response.",
+                   .outcomes = "ok commit_not_found no_participant vote_is_final"),
+    SIMPLE_COMMAND(
+        362, "commit.done", MAY_USE, "POST", "/commits/{name}", "/done", commit_record, .args = &done_record,
+        .apply = done, .plain = "state", .about = "Reports that a participant has carried out the decision.",
+        .description = "coordd keeps the decision at least until every participant has reported this.",
+        .outcomes = "ok commit_not_found no_participant commit_undecided"),
     SIMPLE_GET(363, "commit.get", "/commits/{name}", commit_record, .args = &simple_name_record, .apply = get,
                .settled = is_settled, .plain = "state",
-               .about = "A commit; with wait alone the answer comes when it is decided."),
+               .about = "Returns a two-phase commit, or waits for its decision.",
+               .description =
+                   "With `wait` and without `since`, the response arrives when the commit is decided, or is "
+                   "412 `precondition_failed` if the wait times out. The state of an unknown commit is null.",
+               .outcomes = "ok"),
     SIMPLE_LIST(364, "commit.list", "/commits", list_record, .plain = "commits: name state",
-                .about = "Commits by the prefix of their names."),
+                .about = "Lists two-phase commits in name order, optionally by name prefix.",
+                .outcomes = "ok"),
 };
 
 static const struct event_kind events[] = {
