@@ -32,13 +32,14 @@ coordd \- locks with leases and fencing tokens, elections, queues and keys, over
 .I COMMAND
 [\fIARGUMENT\fR]...
 .SH DESCRIPTION
-One node is a durable service, three or five agree and survive the loss of a minority.
+coordd is a coordination service. A single node stores its state durably.
+A cluster of three or five nodes replicates the state with Raft and survives the loss of a minority.
 .B coordd serve
-runs a node. The other commands speak to one.
+runs a node. Most other commands are clients of a running cluster.
 .PP
-The service of systemd is called
-.BR coordd :
-its settings are in /etc/coordd/coordd.conf, its data in /var/lib/coordd.
+The systemd service is named
+.BR coordd .
+Its settings are in /etc/coordd/coordd.conf, and its data is in /var/lib/coordd.
 .SH COMMANDS
 END
 verbatim "$(printf '%s\n' "$overview" | sed -n '/^  /p')"

@@ -29,9 +29,9 @@ static const struct usage usage = {
     .operands = "FILE",
     .min_operands = 1,
     .max_operands = 1,
-    .text = "Writes a backup of a running cluster to FILE, which keeps what it has until the new one is "
-            "whole and\n"
-            "checked; - is standard output. Any node will do: the first that gives one is taken."};
+    .text = "Downloads a backup of a running cluster from the first node that provides one. An existing FILE "
+            "is replaced only after the new backup is complete and verified. If FILE is -, the backup goes "
+            "to standard output."};
 
 struct backup {
     const char *path;         /* "-": standard output */
@@ -108,8 +108,8 @@ static bool find_target(struct backup *backup)
                fail_write(backup, "written");
     }
     if (errno != ENOENT) return fail_write(backup, "written");
-    snprintf(backup->error, sizeof backup->error, "%s is a link to nothing; name the file itself",
-             backup->path);
+    snprintf(backup->error, sizeof backup->error,
+             "%s is a broken symbolic link; specify the path of the file itself", backup->path);
     return false;
 }
 
@@ -119,8 +119,8 @@ static bool open_file(struct backup *backup)
     backup->file = STDOUT_FILENO;
     if (is_stdout(backup)) return true;
     if (stat(backup->path, &info) == 0 && !S_ISREG(info.st_mode)) {
-        snprintf(backup->error, sizeof backup->error, "%s is no file; name one, or - for standard output",
-                 backup->path);
+        snprintf(backup->error, sizeof backup->error,
+                 "%s is not a regular file; specify a file, or - for standard output", backup->path);
         return false;
     }
     if (!find_target(backup)) return false;
@@ -220,11 +220,13 @@ static void explain_failure(struct backup *backup)
 {
     if (*backup->error) return;
     if (*backup_fault(backup->reader))
-        snprintf(backup->error, sizeof backup->error, "what the node gives %s", backup_fault(backup->reader));
+        snprintf(backup->error, sizeof backup->error, "the download %s", backup_fault(backup->reader));
     else if (*backup->unresponsive_node)
-        snprintf(backup->error, sizeof backup->error, "%s does not answer", backup->unresponsive_node);
+        snprintf(backup->error, sizeof backup->error, "%s has stopped responding", backup->unresponsive_node);
     else if (backup->interrupted)
-        snprintf(backup->error, sizeof backup->error, "interrupted; %s is as it was", backup->path);
+        snprintf(backup->error, sizeof backup->error, "interrupted; %s%s",
+                 is_stdout(backup) ? "the output" : backup->path,
+                 is_stdout(backup) ? " is incomplete" : " was not changed");
     else
         snprintf(backup->error, sizeof backup->error, "%s%s", backup->response.reason,
                  response_hint(&backup->response));
@@ -267,7 +269,7 @@ static void report(const struct backup *backup)
     const struct snapshot_place *place = backup_place(backup->reader);
     const struct backup_head *head = backup_head(backup->reader);
     fprintf(is_stdout(backup) ? stderr : stdout,
-            "%s: all of cluster %016llx up to revision %llu, %llu rows\n", backup->path,
+            "%s: backup of cluster %016llx at revision %llu, %llu records\n", backup->path,
             (unsigned long long)head->cluster, (unsigned long long)place->index,
             (unsigned long long)backup_rows(backup->reader));
 }

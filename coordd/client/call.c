@@ -17,15 +17,17 @@ static const struct usage generic_usage = {
     .operands = "OPERATION [NAME]... [ARGUMENT=VALUE]...",
     .max_operands = OPERANDS_MAX,
     .json = true,
-    .text =
-        "Does any operation of the API. Alone it lists them, and OPERATION --help tells of one.\n"
-        "  by=5                       an argument: a text, a number, a time as the API takes it\n"
-        "  rules:=[{\"path\":\"/\"}]      JSON\n"
-        "  @FILE                      the whole body: arguments as JSON, or a value; @- is standard input\n"
-        "Behind -- a NAME may look like an argument.",
+    .text = "Calls any operation of the HTTP API. Without OPERATION, it lists all operations. To see the "
+            "arguments of one operation, run coordd call OPERATION --help.\n\n"
+            "The names in the operation's path come first, followed by its arguments:\n"
+            "ARGUMENT=VALUE\tA value as in a URL, but without percent-encoding, e.g. by=5 or ttl=30s\n"
+            "ARGUMENT:=JSON\tA JSON value, e.g. 'rules:=[{\"path\":\"/kv/*\",\"may\":[\"read\"]}]'\n"
+            "@FILE\tThe whole request body: the arguments as JSON, or the value of a key. @- reads standard "
+            "input\n\n"
+            "Write -- before a NAME that looks like an option or an argument.",
     .options = {
-        {"field", "PATH", "print only that of the answer, such as token or holders.0.owner", true},
-        {"fence", "LOCK:TOKEN", "only while that is the lock's token, such as deploy:$COORD_TOKEN", true}}};
+        {"field", "PATH", "Print only this field of the response, e.g. token or holders.0.owner", true},
+        CLI_FENCE_OPTION}};
 
 struct call {
     const struct operation *operation;
@@ -63,7 +65,8 @@ static bool add_path(struct call *call)
         bool argument = name && call->next < args->first_literal && looks_like_argument(call, name);
         if (!name || !*name || argument) {
             cli_message(args, "a name is %s%s%s", name && !*name ? "empty" : "missing",
-                        argument ? "; write -- before one such as " : "", argument ? name : "");
+                        argument ? "; write -- before a name that looks like an argument, such as " : "",
+                        argument ? name : "");
             return false;
         }
         target_add(&call->target, "%s", name);
@@ -97,7 +100,7 @@ static bool add_json(struct call *call, struct slice name, struct slice value)
         begin_field(call, name);
         json_raw(&call->fields, value);
     } else {
-        cli_message(call->args, "%.*s is no JSON: it %s, at byte %zu", SLICE_ARGS(name), fault.what,
+        cli_message(call->args, "%.*s is not valid JSON: it %s at byte %zu", SLICE_ARGS(name), fault.what,
                     fault.at);
     }
     return valid;
@@ -148,7 +151,9 @@ static bool read_body(struct call *call, const char *file)
 static bool add_body(struct call *call, const char *text, struct slice value)
 {
     if (call->body.size || call->has_whole_body) {
-        cli_message(call->args, "%s: there is a body already", text);
+        cli_message(call->args,
+                    "%s: the request already has a body; use only one of @FILE, value= and ARGUMENT:=JSON",
+                    text);
         return false;
     }
     buffer_add_slice(&call->body, value);
@@ -161,13 +166,17 @@ static bool add_argument(struct call *call, const char *text)
     bool raw = takes_raw_value(call->operation);
     if (*text == '@') return add_body(call, text, (struct slice){0});
     if (!equals || equals == text) {
-        cli_message(call->args, "%s is no ARGUMENT=VALUE", text);
+        cli_message(call->args,
+                    "unexpected argument %s; write ARGUMENT=VALUE, @FILE, or @- for standard input", text);
         return false;
     }
     bool json = is_json(text);
     struct slice name = slice_of(text, (size_t)(equals - text) - json), value = slice_text(equals + 1);
     if (json && (raw || call->has_whole_body)) {
-        cli_message(call->args, raw ? "%s: it takes no JSON" : "%s: there is a body already", text);
+        cli_message(call->args,
+                    raw ? "%s: this operation does not accept JSON arguments; write ARGUMENT=VALUE"
+                        : "%s: the request already has a body; put this argument into the file",
+                    text);
         return false;
     }
     if (json) return add_json(call, name, value);
@@ -185,7 +194,7 @@ static bool has_field(const struct call *call)
     if (!field || call->operation->kind == OPERATION_STREAM ||
         (result && record_field(result, slice_of(field, strcspn(field, ".")))))
         return true;
-    cli_message(call->args, "the answer has no %s", field);
+    cli_message(call->args, "--field: the response has no field %s; --help lists its fields", field);
     return false;
 }
 
@@ -204,7 +213,8 @@ static bool build(struct call *call, struct request *request)
         if (!add_argument(call, call->args->operands[call->next])) return false;
     if (call->body.size && !call->has_whole_body) json_close(&call->fields, '}');
     if (call->body.size && get) {
-        cli_message(call->args, "takes no body and no JSON");
+        cli_message(call->args,
+                    "this operation does not accept @FILE or JSON arguments; write ARGUMENT=VALUE");
         return false;
     }
     if (call->body.size && wait) call->wait_ms = WAIT_MAX_MS; /* the body may set a wait */
@@ -242,7 +252,7 @@ static void show(struct call *call, const struct response *response)
         fwrite(response->body.data, 1, response->body.size, stdout);
     else if (page) {
         table_write(stdout, columns(call, page), table_value(response->json, page));
-        if (*cursor) cli_message(call->args, "there are more: cursor=%s", cursor);
+        if (*cursor) cli_message(call->args, "the list continues; for the next page, add cursor=%s", cursor);
     } else
         table_write_object(stdout, response->json, columns, call);
 }
@@ -266,7 +276,8 @@ static bool stream(struct client *client, struct call *call, struct request *req
     call->response = response;
     bool ended = events_read(client, request, print_event, call, response);
     if (!ended && response->status == 200 && !response->complete) response->status = 0;
-    if (response->status == 200) snprintf(response->reason, sizeof response->reason, "the node has ended it");
+    if (response->status == 200)
+        snprintf(response->reason, sizeof response->reason, "the node has closed the stream");
     return ended;
 }
 
@@ -309,7 +320,7 @@ static int list_operations(int argc, char **argv)
     int code;
     if (!cli_read(&args, &generic_usage, argc, argv, &code)) return code;
     const char *name = args.operands[0];
-    if (name) cli_message(&args, "there is no operation %s", name);
+    if (name) cli_message(&args, "unknown operation %s; run coordd call to list all operations", name);
     describe_all(name ? stderr : stdout, name ? name : "");
     return name ? EXIT_USAGE : EXIT_DONE;
 }

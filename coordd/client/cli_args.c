@@ -1,4 +1,5 @@
 #include "coordd/client/cli_args.h"
+#include "coordd/client/help.h"
 #include "coordd/client/table.h"
 
 #include "coord/codec/time_text.h"
@@ -19,13 +20,15 @@ static const struct {
     const char *help;
 } common[] = {
     {"endpoints", "URL,...", "COORDD_ENDPOINTS", offsetof(struct cluster, endpoints),
-     "nodes, tried in turn (http://127.0.0.1:7400); also https:// and unix:/PATH"},
+     "Nodes to try in turn, each as http://HOST:PORT, https://HOST:PORT or unix:/PATH (default: "
+     "http://127.0.0.1:7400)"},
     {"ca", "FILE", "COORDD_CA", offsetof(struct cluster, ca),
-     "certificates to trust instead of the system's"},
-    {"cert", "FILE", "COORDD_CERT", offsetof(struct cluster, cert), "this client's certificate"},
-    {"key", "FILE", "COORDD_KEY", offsetof(struct cluster, key), "its key"},
+     "CA certificates that verify the nodes (default: the system's CAs)"},
+    {"cert", "FILE", "COORDD_CERT", offsetof(struct cluster, cert), "Client certificate for mutual TLS"},
+    {"key", "FILE", "COORDD_KEY", offsetof(struct cluster, key),
+     "Private key of the client certificate (default: the key in the --cert file)"},
     {"token-file", "FILE", "COORDD_TOKEN_FILE", offsetof(struct cluster, token_file),
-     "this client's token, which COORDD_TOKEN may hold, too"},
+     "File that contains the access token (default: the token in the variable COORDD_TOKEN)"},
 };
 enum { COMMON = sizeof common / sizeof *common };
 
@@ -41,31 +44,37 @@ static int usage_exit_code(const struct usage *usage)
 
 /* --- help --- */
 
-static void show_option(FILE *out, const char *name, const char *value, const char *help)
+static void show_option(const char *name, const char *value, const char *help)
 {
     char flag[64];
     snprintf(flag, sizeof flag, "--%s%s%s", name, value ? " " : "", value ? value : "");
-    fprintf(out, "  %-26s %s\n", flag, help);
+    help_row(stdout, flag, help);
 }
 
 static void show_usage(const struct usage *usage, FILE *out)
 {
-    fprintf(out, "usage: coordd %s%s%s [--OPTION VALUE]...%s\n", usage->name, *usage->operands ? " " : "",
+    fprintf(out, "usage: coordd %s%s%s [OPTION]...%s\n", usage->name, *usage->operands ? " " : "",
             usage->operands, usage->runs_command ? " -- COMMAND [ARGUMENT]..." : "");
 }
 
 static int help(const struct usage *usage)
 {
     show_usage(usage, stdout);
-    printf("\n%s\n\n", usage->text);
+    putchar('\n');
+    help_text(stdout, usage->text);
+    if (usage->options[0].name || usage->json) puts("\nOptions:");
     for (const struct option *option = usage->options; option->name; option++)
-        show_option(stdout, option->name, option->value, option->help);
+        show_option(option->name, option->value, option->help);
     if (usage->json)
-        show_option(stdout, "json", NULL,
-                    usage->runs_command ? "payload and result are JSON, not text"
-                                        : "for programs: one JSON object a line");
-    for (size_t i = 0; i < COMMON; i++) show_option(stdout, common[i].name, common[i].value, common[i].help);
-    puts("\nCOORDD_ENDPOINTS, COORDD_CA and so on stand for the last ones.");
+        show_option("json", NULL,
+                    usage->runs_command ? "Pass the payload and read the result as JSON instead of text"
+                                        : "Print JSON, one object per line");
+    puts("\nConnection options:");
+    for (size_t i = 0; i < COMMON; i++) {
+        char text[256];
+        snprintf(text, sizeof text, "%s [env: %s]", common[i].help, common[i].variable);
+        show_option(common[i].name, common[i].value, text);
+    }
     return EXIT_DONE;
 }
 
@@ -98,8 +107,8 @@ static bool check_endpoints(const struct cli_args *args)
         if (!scheme || scheme >= at + size || strncasecmp(at, "http://", 7) == 0 ||
             strncasecmp(at, "https://", 8) == 0 || strncmp(at, "unix:/", 6) == 0)
             continue;
-        cli_message(args, "%.*s is no endpoint: http://HOST:PORT, https://HOST:PORT or unix:/PATH", (int)size,
-                    at);
+        cli_message(args, "invalid endpoint %.*s; use http://HOST:PORT, https://HOST:PORT or unix:/PATH",
+                    (int)size, at);
         return false;
     }
     if (!any) cli_message(args, "--endpoints or COORDD_ENDPOINTS names none");
@@ -116,11 +125,11 @@ static bool read_option(struct cli_args *args, int *argc, char ***argv)
     if (args->usage->json && strcmp(name, "json") == 0) return args->json = true;
     const char **slot = find_slot(args, name, size, &is_switch);
     if (!slot) {
-        cli_message(args, "there is no option --%.*s", (int)size, name);
+        cli_message(args, "unknown option --%.*s; --help lists the options", (int)size, name);
         return false;
     }
     if (is_switch && name[size]) {
-        cli_message(args, "--%.*s takes no value", (int)size, name);
+        cli_message(args, "--%.*s does not take a value", (int)size, name);
         return false;
     }
     if (is_switch) {
@@ -143,8 +152,8 @@ static bool read_operand(struct cli_args *args, const char *text, int *count)
         args->operands[(*count)++] = text;
         return true;
     }
-    cli_message(args, "%s is one argument too many%s", text,
-                args->usage->runs_command ? ": is -- missing?" : "");
+    cli_message(args, "unexpected argument %s%s", text,
+                args->usage->runs_command ? "; write -- before the command" : "");
     return false;
 }
 
@@ -173,7 +182,7 @@ static bool read_all(struct cli_args *args, int argc, char **argv)
     if (operands < args->usage->min_operands || empty)
         cli_message(args, "%s is %s", args->usage->operands, empty ? "empty" : "missing");
     else if (argc < 2 && args->usage->runs_command)
-        cli_message(args, "needs -- and a command");
+        cli_message(args, "the command to run is missing; write it after --");
     else
         return true;
     return false;
@@ -187,7 +196,8 @@ static void warn_about_bare_numbers(const struct cli_args *args)
     for (size_t i = 0; args->usage->options[i].name; i++) {
         const struct option *option = &args->usage->options[i];
         uint64_t ms;
-        if (!args->values[i] || !option->value || !duration_from_text(slice_text(option->value), &ms))
+        if (!args->values[i] || !option->value) continue;
+        if (strcmp(option->value, "DURATION") != 0 && !duration_from_text(slice_text(option->value), &ms))
             continue;
         ms = duration_bare_ms(slice_text(args->values[i]));
         if (ms && ms < PLAUSIBLE_MS)
@@ -229,7 +239,7 @@ bool cli_duration(const struct cli_args *args, const char *name, uint64_t defaul
     const char *text = cli_option(args, name);
     *ms = default_ms;
     if (!text || duration_from_text(slice_text(text), ms)) return true;
-    cli_message(args, "--%s %s is no duration: 500ms, 30s, 10m, 2h", name, text);
+    cli_message(args, "--%s %s is not a duration; write it like 500ms, 30s, 10m or 2h", name, text);
     return false;
 }
 
@@ -239,7 +249,7 @@ bool cli_count(const struct cli_args *args, const char *name, unsigned long *cou
     char *end = NULL;
     *count = text ? strtoul(text, &end, 10) : 0;
     if (!text || (*count && !*end && *text != '-')) return true;
-    cli_message(args, "--%s %s is no number above 0", name, text);
+    cli_message(args, "--%s %s must be a whole number greater than 0", name, text);
     return false;
 }
 
@@ -306,9 +316,10 @@ bool cli_input(const struct cli_args *args, const char *file, size_t max, struct
     while (got >= 0 && content->size <= max && (got = read(from, buffer_reserve(content, CHUNK), CHUNK)) > 0)
         content->size += (size_t)got;
     if (got < 0)
-        cli_message(args, "%s: %s", is_stdin ? "standard input" : file, strerror(errno));
+        cli_message(args, "cannot read %s: %s", is_stdin ? "standard input" : file, strerror(errno));
     else if (got)
-        cli_message(args, "%s has more than %zu bytes", is_stdin ? "standard input" : file, max);
+        cli_message(args, "%s is larger than the limit of %zu bytes", is_stdin ? "standard input" : file,
+                    max);
     if (!is_stdin && from >= 0) close(from);
     return got == 0;
 }

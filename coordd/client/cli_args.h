@@ -5,7 +5,7 @@
 
 #include "coordd/client/client.h"
 
-enum { OPERANDS_MAX = 64, OPTIONS_MAX = 12 };
+enum { OPERANDS_MAX = 64, OPTIONS_MAX = 16 };
 
 /* Exit codes. A command that runs a child command exits with the child's status, so it reports its own
  * failures with the codes from 120 up. */
@@ -24,8 +24,9 @@ enum exit_code {
 
 struct option {
     const char *name;
-    const char *value; /* placeholder in the help; NULL: the option takes no value */
-    const char *help;
+    /* The placeholder in the help, such as "DURATION". NULL means that the option takes no value. */
+    const char *value;
+    const char *help; /* ends with the default, if there is one: "(default: 15s)" */
     bool client_only; /* cli_parameters does not send it as a request parameter */
 };
 
@@ -35,7 +36,7 @@ struct usage {
     int min_operands, max_operands;
     bool runs_command; /* a child command follows -- */
     bool json;         /* accepts --json */
-    const char *text;
+    const char *text;  /* laid out by help_text */
     struct option options[OPTIONS_MAX];
 };
 
@@ -75,6 +76,13 @@ const char *cli_fence(const struct cli_args *args, struct buffer *fence);
 bool cli_input(const struct cli_args *args, const char *file, size_t max, struct buffer *content);
 /* Prints a value byte for byte. On a terminal, it adds a final line break if the value has none. */
 void cli_value(const struct buffer *value);
+
+/* The --fence option of the commands that write. */
+#define CLI_FENCE_OPTION                                                                                     \
+    {                                                                                                        \
+        "fence", "LOCK:TOKEN",                                                                               \
+            "Only if TOKEN is a current fencing token of LOCK, e.g. deploy:$COORD_FENCING_TOKEN", true       \
+    }
 
 /* Prints one line to standard error, prefixed with the name of the command. */
 void cli_message(const struct cli_args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -41,10 +41,10 @@ void describe_all(FILE *out, const char *like)
 /* The syntax that the help shows for an argument of each type. */
 static const char *const forms[] = {
     [FIELD_UINT] = "=N",
-    [FIELD_DURATION] = "=30s",
+    [FIELD_DURATION] = "=DURATION",
     [FIELD_TIME] = "=TIME",
     [FIELD_LEASE] = "=LEASE",
-    [FIELD_BOOL] = "=true",
+    [FIELD_BOOL] = "=true|false",
     [FIELD_TEXT] = "=TEXT",
     [FIELD_NAME] = "=TEXT",
     [FIELD_CRON] = "=PATTERN",
@@ -52,7 +52,7 @@ static const char *const forms[] = {
     [FIELD_JSON] = ":=JSON",
     [FIELD_BYTES] = "=TEXT",
     [FIELD_TEXTS] = "=TEXT,...",
-    [FIELD_LEASES] = "=L...,L...",
+    [FIELD_LEASES] = "=LEASE,...",
     [FIELD_LIST] = ":=[{...},...]",
     [FIELD_OPERATIONS] = ":=[{\"op\":...},...]",
 };
@@ -68,13 +68,15 @@ static void add_value(struct buffer *out, const struct field *field, uint64_t va
         table_add_duration(out, value);
     else if (field->type == FIELD_CHOICE)
         buffer_add_text(out, field->choices[value - 1]);
+    else if (field->type == FIELD_BOOL)
+        buffer_add_text(out, value ? "true" : "false");
     else if (field->flags & FIELD_SIGNED)
         buffer_printf(out, "%lld", (long long)value);
     else
         buffer_add_decimal(out, value);
 }
 
-/* Appends the range and the default of an argument, such as "[1s to 1d, 30s unless given]". */
+/* Appends the range and the default of an argument, such as "(1s to 1d; default: 30s)". */
 static void add_limits(struct buffer *out, const struct record *record, const struct field *field)
 {
     bool number = field->type == FIELD_UINT || field->type == FIELD_DURATION;
@@ -86,19 +88,22 @@ static void add_limits(struct buffer *out, const struct record *record, const st
         buffer_add_text(&limits, " to ");
         add_value(&limits, field, field->max);
     } else if (number && field->min) {
-        buffer_printf(&limits, "from %llu", (unsigned long long)field->min);
+        buffer_add_text(&limits, "at least ");
+        add_value(&limits, field, field->min);
     } else if (field->max) {
-        buffer_printf(&limits, "at most %llu%s", (unsigned long long)field->max, text ? " bytes" : "");
+        buffer_printf(&limits, "at most %llu%s", (unsigned long long)field->max,
+                      text                         ? " bytes"
+                      : field->type >= FIELD_TEXTS ? " items"
+                                                   : "");
     }
     bool unbounded = (field->flags & FIELD_SIGNED) && (field->initial == (uint64_t)FIELD_SIGNED_MIN ||
                                                        field->initial == (uint64_t)FIELD_SIGNED_MAX);
     if (field->initial && !unbounded && !record_changes(record)) {
-        buffer_add_text(&limits, limits.size ? ", " : "");
+        buffer_add_text(&limits, limits.size ? "; default: " : "default: ");
         add_value(&limits, field, field->initial);
-        buffer_add_text(&limits, " unless given");
     }
-    if (record_requires(record, field)) buffer_printf(&limits, "%srequired", limits.size ? ", " : "");
-    if (limits.size) buffer_printf(out, " [%.*s]", SLICE_ARGS(buffer_slice(&limits)));
+    if (record_requires(record, field)) buffer_printf(&limits, "%srequired", limits.size ? "; " : "");
+    if (limits.size) buffer_printf(out, " (%.*s)", SLICE_ARGS(buffer_slice(&limits)));
     buffer_free(&limits);
 }
 
@@ -114,7 +119,7 @@ static void add_fields(struct buffer *out, const struct record *record)
 
 static void add_row(struct buffer *out, const char *argument, const char *about)
 {
-    buffer_printf(out, "\n  %-26s %s", argument, about ? about : "");
+    buffer_printf(out, "\n%s\t%s", argument, about ? about : "");
 }
 
 static bool is_path_parameter(const struct operation *operation, const struct field *field)
@@ -148,8 +153,9 @@ static void add_arguments(struct buffer *out, const struct operation *operation,
             buffer_add_byte(&argument, 0);
             add_row(out, (const char *)argument.data, field->about);
             if (field->type == FIELD_LIST) {
-                buffer_add_text(out, "; each has ");
+                buffer_add_text(out, " Fields of each item: ");
                 add_fields(out, field->record);
+                buffer_add_byte(out, '.');
             }
             add_limits(out, record, field);
         }
@@ -162,15 +168,24 @@ void describe_operation(const struct operation *operation, struct buffer *out)
     const struct record *args = operation->args;
     bool query = operation->kind == OPERATION_QUERY;
     if (operation->about) buffer_add_text(out, operation->about);
-    buffer_add_byte(out, '\n');
+    if (operation->description) buffer_printf(out, "\n\n%s", operation->description);
+    size_t without_heading = out->size;
+    buffer_add_text(out, "\n\nArguments:");
+    size_t with_heading = out->size;
     add_arguments(out, operation, args, "");
     if (query && operation->object && !record_field(args, SLICE("since")))
-        add_row(out, "since=REVISION", "only when it has changed since then");
+        add_row(out, "since=REVISION", "Respond only if the object has changed after this revision.");
     if (query && operation->object && !record_field(args, SLICE("wait")))
-        add_row(out, "wait=30s", operation->settled ? "for that, or until it is decided" : "for that");
-    if (query) add_row(out, "consistency=stale", "what the node itself knows, without a leader");
+        add_row(out, "wait=DURATION",
+                operation->settled
+                    ? "How long to wait for a change after `since`, or without `since`, for the final state."
+                    : "How long to wait for a change after `since`.");
+    if (query)
+        add_row(out, "consistency=stale",
+                "Read the node's local state, which works without a leader but may be outdated.");
+    if (out->size == with_heading) out->size = without_heading;
     if (!operation->result) return;
-    buffer_add_text(out, "\n\nThe answer has: ");
+    buffer_add_text(out, "\n\nResponse fields: ");
     add_fields(out, operation->result);
     buffer_add_byte(out, '.');
 }

@@ -10,11 +10,14 @@
 static const struct usage usage = {
     .name = "health",
     .operands = "",
-    .text = "Exit code 0: the node of this machine, or of --endpoints, serves requests. 1: it does not, and "
-            "a line\n"
-            "says why. COORDD_ENDPOINTS does not count, since other nodes say nothing of this one;\n"
-            "COORDD_LISTEN does.",
-    .options = {{"live", NULL, "only ask if it runs: a node without a quorum does, and need not be restarted",
+    .text =
+        "Checks whether a node is ready to serve requests, for example as the health check of a container. "
+        "Exits with 0 if it is ready. Otherwise it prints the cause and exits with 1.\n\n"
+        "It checks the node given by --endpoints, or else the local node at the address in COORDD_LISTEN. It "
+        "ignores COORDD_ENDPOINTS, which may name other nodes, and it needs no access token.",
+    .options = {{"live", NULL,
+                 "Check only that the node is running, even without a quorum. Use this to decide whether to "
+                 "restart it",
                  true}}};
 
 /* Derives the endpoint of the local node from COORDD_LISTEN, or returns NULL. It never uses https, because

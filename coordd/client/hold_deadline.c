@@ -19,7 +19,7 @@ static bool would_block(int file)
 static void expire(int signal)
 {
     static const char message[] =
-        "coordd call: no keepalive arrived in time; another client may hold the lock or lead by now\n";
+        "coordd call: no keepalive arrived in time; another client may now be the holder or the leader\n";
     (void)signal;
     ssize_t written = would_block(STDERR_FILENO) ? 0 : write(STDERR_FILENO, message, sizeof message - 1);
     (void)written;

@@ -10,17 +10,19 @@ static const struct usage usage = {
     .operands = "",
     .json = true,
     .text =
-        "Lists cluster events, newest first: leader changes, members, disks, backups, and the audit trail\n"
+        "Lists cluster events, newest first: leader changes, members, disks, backups, and the audit trail "
         "of the actions that need the manage or operate permission.",
-    .options = {{"kind", "KIND", "leader, member, level, disk, backup or action", false},
-                {"limit", "N", "at most that many, 100 unless given", false}}};
+    .options = {{"kind", "KIND",
+                 "List only one kind: leader, member, level, disk, backup or action (default: all kinds)",
+                 false},
+                {"limit", "N", "List at most N events (default: 100)", false}}};
 
 static const struct column columns[] = {{"TIME", "time", COLUMN_TEXT},
                                         {"KIND", "kind", COLUMN_TEXT},
-                                        {"OF", "path", COLUMN_TEXT},
-                                        {"WHAT", "operation", COLUMN_TEXT},
+                                        {"PATH", "path", COLUMN_TEXT},
+                                        {"OPERATION", "operation", COLUMN_TEXT},
                                         {"BY", "by", COLUMN_TEXT},
-                                        {"WHY", "reason", COLUMN_TEXT},
+                                        {"REASON", "reason", COLUMN_TEXT},
                                         {"DETAIL", "detail", COLUMN_TEXT},
                                         {"ARGUMENTS", "arguments", COLUMN_TEXT},
                                         {0}};

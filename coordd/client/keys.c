@@ -44,10 +44,15 @@ int get_command(int argc, char **argv)
         .min_operands = 1,
         .max_operands = 1,
         .json = true,
-        .text = "Prints the value of the key, byte for byte. Exit code 1: there is no such key.\n"
-                "--json: with its revision, version and lease.",
-        .options = {{"at", "REVISION", "as it was then", false},
-                    {"consistency", "stale", "what the node itself knows, without a leader", false}}};
+        .text = "Prints the value of a key, byte for byte. With --json, it also prints the key's revision, "
+                "version and lease.\n"
+                "Exits with 1 if the key does not exist.",
+        .options = {{"at", "REVISION",
+                     "Read the value that the key had at this revision (default: the current value)", false},
+                    {"consistency", "LEVEL",
+                     "Set to stale to read the node's local state, which works without a leader but may be "
+                     "outdated (default: a linearizable read)",
+                     false}}};
     struct cli_args args;
     struct response response = {0};
     int code;
@@ -64,15 +69,14 @@ int put_command(int argc, char **argv)
         .min_operands = 1,
         .max_operands = 2,
         .json = true,
-        .text =
-            "Sets the key to VALUE, or to what standard input gives. Exit code 1: a condition does not hold.",
-        .options = {{"ttl", "30s", "the key ends after that", false},
-                    {"lease", "LEASE", "the key ends with this lease, such as $COORD_LEASE", false},
-                    {"if-match", "REVISION", "only if that is its revision", false},
-                    {"if-exists", NULL, "only if it is there", false},
-                    {"if-none-match", NULL, "only if it is not there", false},
-                    {"fence", "LOCK:TOKEN",
-                     "only while that is the lock's token, such as deploy:$COORD_TOKEN", true}}};
+        .text = "Sets a key to VALUE. Without VALUE, it reads the value from standard input.\n"
+                "Exits with 1 if a condition is not met.",
+        .options = {{"ttl", "DURATION", "Delete the key after this time, e.g. 30s (default: never)", false},
+                    {"lease", "LEASE", "Delete the key when this lease ends, e.g. $COORD_LEASE", false},
+                    {"if-match", "REVISION", "Only if the key has this revision (compare-and-swap)", false},
+                    {"if-exists", NULL, "Only if the key exists", false},
+                    {"if-none-match", NULL, "Only if the key does not exist", false},
+                    CLI_FENCE_OPTION}};
     struct cli_args args;
     struct response response = {0};
     struct buffer value = {0};
@@ -96,12 +100,11 @@ int delete_command(int argc, char **argv)
         .min_operands = 1,
         .max_operands = 1,
         .json = true,
-        .text =
-            "Deletes the key. That it was not there is no failure. Exit code 1: a condition does not hold.",
-        .options = {{"if-match", "REVISION", "only if that is its revision", false},
-                    {"if-exists", NULL, "only if it is there", false},
-                    {"fence", "LOCK:TOKEN",
-                     "only while that is the lock's token, such as deploy:$COORD_TOKEN", true}}};
+        .text = "Deletes a key. Deleting a key that does not exist succeeds.\n"
+                "Exits with 1 if a condition is not met.",
+        .options = {{"if-match", "REVISION", "Only if the key has this revision", false},
+                    {"if-exists", NULL, "Only if the key exists", false},
+                    CLI_FENCE_OPTION}};
     struct cli_args args;
     struct response response = {0};
     int code;
@@ -131,12 +134,12 @@ static bool list_all(const struct cli_args *args, struct client *client, json_t 
 
 int list_command(int argc, char **argv)
 {
-    static const struct usage usage = {.name = "list",
-                                       .operands = "[PREFIX]",
-                                       .max_operands = 1,
-                                       .json = true,
-                                       .text =
-                                           "Lists the keys that begin with PREFIX, without their values."};
+    static const struct usage usage = {
+        .name = "list",
+        .operands = "[PREFIX]",
+        .max_operands = 1,
+        .json = true,
+        .text = "Lists the keys that start with PREFIX, or all keys, without their values."};
     static const struct column columns[] = {{"KEY", "key", COLUMN_TEXT},
                                             {"SIZE", "size", COLUMN_NUMBER},
                                             {"VERSION", "version", COLUMN_NUMBER},

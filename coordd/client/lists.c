@@ -96,22 +96,31 @@ static int show(const struct list *list, const char *text, int argc, char **argv
 
 int locks_command(int argc, char **argv)
 {
-    return show(&listed_locks, "Lists locks that somebody holds or waits for.", argc, argv);
+    return show(&listed_locks,
+                "Lists the locks that are held or have waiters. PREFIX selects the names that start with it.",
+                argc, argv);
 }
 
 int elections_command(int argc, char **argv)
 {
-    return show(&listed_elections, "Lists elections that somebody leads or stands in.", argc, argv);
+    return show(
+        &listed_elections,
+        "Lists the elections that have a leader or candidates. PREFIX selects the names that start with it.",
+        argc, argv);
 }
 
 int queues_command(int argc, char **argv)
 {
-    return show(&listed_queues, "Lists task queues, and how many of their tasks are in which state.", argc,
-                argv);
+    return show(&listed_queues,
+                "Lists the task queues, with the number of tasks in each state. PREFIX selects the names "
+                "that start with it.",
+                argc, argv);
 }
 
 int groups_command(int argc, char **argv)
 {
-    return show(&listed_groups, "Lists groups, and how many of their members are in which state.", argc,
-                argv);
+    return show(&listed_groups,
+                "Lists the groups, with the number of members in each state. PREFIX selects the names that "
+                "start with it.",
+                argc, argv);
 }

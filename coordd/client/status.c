@@ -7,11 +7,12 @@
 
 #include <jansson.h>
 
-static const struct usage usage = {.name = "status",
-                                   .operands = "",
-                                   .json = true,
-                                   .text = "Shows the nodes of the cluster, who leads, and how far the "
-                                           "others are behind. Exit code 1: nobody leads."};
+static const struct usage usage = {
+    .name = "status",
+    .operands = "",
+    .json = true,
+    .text = "Shows the nodes of the cluster, the Raft leader, and how many log entries each node is behind.\n"
+            "Exits with 1 if the cluster has no leader."};
 
 static const struct column columns[] = {{"NODE", "name", COLUMN_TEXT},
                                         {"ROLE", "role", COLUMN_TEXT},
@@ -32,11 +33,10 @@ void status_write(FILE *out, const struct response *response)
 {
     const char *leader = response_string(response, "leader"), *note = response_string(response, "note");
     fprintf(out, "cluster %s: %s%s, term %llu\n", response_string(response, "cluster_id"),
-            *leader ? "led by " : "nobody leads", leader,
-            (unsigned long long)response_number(response, "term"));
+            *leader ? "led by " : "no leader", leader, (unsigned long long)response_number(response, "term"));
     if (*note) fprintf(out, "%s\n", note);
     if (json_is_false(json_object_get(response->json, "access_control")))
-        fputs("access control is off: everybody who reaches a node may do everything\n", out);
+        fputs("access control is off: any client that can reach a node has full access\n", out);
     table_write(out, columns, json_object_get(response->json, "members"));
 }
 

@@ -9,12 +9,13 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-static const struct usage usage = {.name = "top",
-                                   .operands = "",
-                                   .text = "Shows the nodes, and the busiest queues, locks, elections and "
-                                           "groups, again and again; Ctrl-C ends it.\n"
-                                           "Once, and all of them, when standard output is no terminal.",
-                                   .options = {{"every", "10s", "how often (2s)", true}}};
+static const struct usage usage = {
+    .name = "top",
+    .operands = "",
+    .text =
+        "Shows the nodes and the busiest queues, locks, elections and groups, and refreshes the screen until "
+        "you press Ctrl-C. If standard output is not a terminal, it prints the complete lists once.",
+    .options = {{"every", "DURATION", "Time between refreshes (default: 2s)", true}}};
 
 enum { LISTS = 4 };
 static const struct list *const lists[LISTS] = {&listed_queues, &listed_locks, &listed_elections,

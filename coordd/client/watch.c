@@ -11,15 +11,17 @@ static const struct usage usage = {
     .operands = "[PREFIX]",
     .max_operands = 1,
     .json = true,
-    .text = "Prints every change of the objects whose paths begin with PREFIX (/locks/, /kv/app/, "
-            "/queues/mail),\n"
-            "until it is stopped. None is missing and none comes twice when a node ends, only --initial may "
-            "begin\n"
-            "again. If the history does not reach back far enough, a line on standard error says so.",
-    .options = {{"since", "REVISION", "begin with what came after it", true},
-                {"types", "TYPE,...", "only these, such as acquired,released", false},
-                {"initial", NULL, "show first what there is", true},
-                {"events", "N", "end after so many", true}}};
+    .text = "Prints each change to the objects whose paths start with PREFIX, such as /locks/, /kv/app/ or "
+            "/queues/mail, until it is stopped. Without PREFIX, it watches all objects.\n\n"
+            "If a node fails, the watch resumes on another node without missing or repeating a change. Only "
+            "the output of --initial may start again. If the history no longer reaches back far enough, it "
+            "prints a warning and continues with new changes.",
+    .options = {{"since", "REVISION",
+                 "Start with the first change after this revision (default: the current revision)", true},
+                {"types", "TYPE,...",
+                 "Print only events of these types, e.g. acquired,released (default: all types)", false},
+                {"initial", NULL, "Print the existing objects before the changes", true},
+                {"events", "N", "Exit after N events (default: no limit)", true}}};
 
 struct watch {
     const struct cli_args *args;
@@ -39,7 +41,7 @@ static void print_event(struct watch *watch, const json_t *event, const char *ty
     const json_t *path = json_object_get(event, "path");
     if (!watch->args->json) {
         const char *time = json_string_value(json_object_get(event, "time"));
-        table_add_text(&text, json_is_string(path) ? json_string_value(path) : "(no text)");
+        table_add_text(&text, json_is_string(path) ? json_string_value(path) : "(not UTF-8)");
         printf("%s  %-12s %.*s  ", time ? time : "-", type, SLICE_ARGS(buffer_slice(&text)));
     }
     table_print_json(stdout, watch->args->json ? event : json_object_get(event, "data"));
@@ -108,7 +110,9 @@ int watch_command(int argc, char **argv)
                  (!connected || response.locked_out || (response.status && response.status < 500)))
             break;
         if (watch.history_lost) {
-            cli_message(&args, "the history since revision %s is gone; going on with what comes now",
+            cli_message(&args,
+                        "the history since revision %s is no longer available, so some changes were missed; "
+                        "continuing with new changes",
                         watch.since);
             *watch.since = 0;
             watch.history_lost = false;

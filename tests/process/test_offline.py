@@ -112,7 +112,7 @@ def test_a_link_stays_one(saved, serve, run, tmp_path):
     link, file = tmp_path / "link", tmp_path / "disk" / "file"
     link.symlink_to("disk/file")
     code, said = run("backup", link, "--endpoints", url)
-    assert code == 1 and "is a link to nothing" in said and said.count("\n") == 1, said
+    assert code == 1 and "broken symbolic link" in said and said.count("\n") == 1, said
     file.write_text("an older one")
     assert run("backup", link, "--endpoints", url) == (0, "")
     assert link.is_symlink() and file.read_bytes() == saved.read_bytes()
@@ -143,7 +143,7 @@ def test_a_node_that_is_silent_is_left_for_the_next(saved, serve, run, tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
         code, said = run("backup", tmp_path / "target", "--endpoints", url)
-        assert code == 1 and "does not answer" in said
+        assert code == 1 and "stopped responding" in said
         assert run("backup", tmp_path / "target", "--endpoints", f"{url},{serve(saved.read_bytes())}") == (0, "")
 
 

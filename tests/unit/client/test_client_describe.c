@@ -30,24 +30,23 @@ static void names_come_from_the_path(void **state)
     assert_string_equal(names("kv.get"), "KEY");
     assert_string_equal(names("group.join"), "GROUP ID");
     assert_string_equal(names("txn"), "");
-    assert_false(help_contains("group.join", "  id="));
-    assert_true(help_contains("group.join", "  address=TEXT "));
+    assert_false(help_contains("group.join", "\nid="));
+    assert_true(help_contains("group.join", "\naddress=TEXT\t"));
 }
 
 static void arguments_have_types_and_limits(void **state)
 {
     (void)state;
-    assert_true(help_contains(
-        "counter.add", "  by=N                       how much; below 0 it is taken away [1 unless given]"));
-    assert_true(help_contains("counter.add", "may not come below it\n"));
-    assert_true(help_contains("lock.acquire", "  mode=exclusive|"));
-    assert_true(help_contains("commit.begin", "[1ms to 7d, 30s unless given]"));
-    assert_true(help_contains("commit.begin", "[at most 100, required]"));
-    assert_true(help_contains("queue.next", "  claim.max=N "));
-    assert_true(help_contains("policy.put", "each has path, may"));
-    assert_true(help_contains("counter.get", "  since=REVISION "));
-    assert_true(help_contains("counter.get", "The answer has: name, value, previous, revision."));
-    assert_false(help_contains("queue.patch", "unless given]")); /* a patch has no defaults */
+    assert_true(help_contains("counter.add", "\nby=N\t") && help_contains("counter.add", " (default: 1)"));
+    assert_false(help_contains("counter.add", "default: -")); /* an open bound is not a default */
+    assert_true(help_contains("lock.acquire", "\nmode=exclusive|"));
+    assert_true(help_contains("commit.begin", "(1ms to 7d; default: 30s)"));
+    assert_true(help_contains("commit.begin", "(at most 100 items; required)"));
+    assert_true(help_contains("queue.next", "\nclaim.max=N\t"));
+    assert_true(help_contains("policy.put", "each item: path, may"));
+    assert_true(help_contains("counter.get", "\nsince=REVISION\t"));
+    assert_true(help_contains("counter.get", "Response fields: name, value, previous, revision"));
+    assert_false(help_contains("queue.patch", "; default: ")); /* a patch has no defaults */
 }
 
 /* This also catches a new field type that describe.c does not know. */
