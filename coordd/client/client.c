@@ -1,12 +1,10 @@
 #include "coordd/client/client.h"
 
 #include "base/memory.h"
-#include "coord/outcome.h"
 #include "coordd/client/credentials.h"
 #include "coordd/client/curl.h"
 
 #include <jansson.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <strings.h>
 #include <sys/random.h>
@@ -294,37 +292,6 @@ static CURLcode perform(struct client *client)
     return code;
 }
 
-static bool in_number(uint8_t byte)
-{
-    return (byte >= '0' && byte <= '9') || (byte && strchr("+-.eE", byte));
-}
-
-/* User data in a task or a lock may contain numbers that are too large for jansson. If parsing fails, long
- * numbers and numbers with an exponent are therefore turned into strings, and the text is parsed again. */
-json_t *client_json(struct slice text)
-{
-    enum { MAX_DIGITS = 18 /* always fits in int64_t */ };
-    json_t *json = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
-    if (json) return json;
-    struct buffer all = {0};
-    for (size_t i = 0, size; i < text.size; i += size) {
-        bool string = text.data[i] == '"';
-        bool number = text.data[i] == '-' || (text.data[i] >= '0' && text.data[i] <= '9');
-        for (size = 1; i + size < text.size &&
-                       (string ? text.data[i + size] != '"' : number && in_number(text.data[i + size]));)
-            size += text.data[i + size] == '\\' && i + size + 1 < text.size ? 2 : 1;
-        if (string && i + size < text.size) size++;
-        bool quoted = number && (size > MAX_DIGITS || memchr(text.data + i, 'e', size) ||
-                                 memchr(text.data + i, 'E', size));
-        if (quoted) buffer_add_byte(&all, '"');
-        buffer_add(&all, text.data + i, size);
-        if (quoted) buffer_add_byte(&all, '"');
-    }
-    json = json_loadb((const char *)all.data, all.size, JSON_ALLOW_NUL, NULL);
-    buffer_free(&all);
-    return json;
-}
-
 static void parse_response(const struct client *client, CURLcode code)
 {
     struct response *response = client->response;
@@ -372,13 +339,6 @@ static CURLcode send_to_node(struct client *client, const char *key)
 
 /* --- retries across nodes --- */
 
-bool response_is_rejection(const struct response *response)
-{
-    const struct outcome_facts *facts = outcome_by_code(response_string(response, "code"));
-    return facts && facts->outcome < OUTCOME_BAD_REQUEST && facts->outcome != OUTCOME_SESSION_OVER &&
-           facts->outcome != OUTCOME_RETRY_IN_FLIGHT && facts->outcome != OUTCOME_RETRY_FULL;
-}
-
 static bool is_retryable(const struct response *response)
 {
     json_t *retryable = json_object_get(response->json, "retryable");
@@ -405,11 +365,6 @@ static bool explain_tls_failure(struct client *client, CURLcode code)
     if (!rejected && (!closed || client->streaming)) client->rejected_ms = 0;
     response->locked_out = rejected && boot_ms() - client->rejected_ms >= CLIENT_RETRY_MS;
     return rejected;
-}
-
-const char *response_hint(const struct response *response)
-{
-    return response->status || response->tls_failed ? "" : "; is the node running there? (--endpoints)";
 }
 
 static void new_idempotency_key(char key[33])
@@ -467,53 +422,4 @@ bool client_send(struct client *client, const struct request *request, struct re
         client->node_index = (client->node_index + 1) % client->node_count;
     client->cluster->preferred_node = client->node_index;
     return response->status >= 200 && response->status < 300;
-}
-
-void response_free(struct response *response)
-{
-    buffer_free(&response->body);
-    json_decref(response->json);
-    *response = (struct response){0};
-}
-
-const char *response_string(const struct response *response, const char *name)
-{
-    const char *text = json_string_value(json_object_get(response->json, name));
-    return text ? text : "";
-}
-
-uint64_t response_number(const struct response *response, const char *name)
-{
-    return (uint64_t)json_integer_value(json_object_get(response->json, name));
-}
-
-/* --- request targets --- */
-
-void target_add(struct buffer *target, const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    for (const char *c = format; *c; c++) {
-        if (c[0] != '%' || c[1] != 's') {
-            buffer_add_byte(target, (uint8_t)*c);
-            continue;
-        }
-        char *text = curl->escape(NULL, va_arg(arguments, const char *), 0);
-        buffer_add_text(target, text);
-        curl->free(text);
-        c++;
-    }
-    va_end(arguments);
-}
-
-void target_parameter(struct buffer *target, const char *name)
-{
-    buffer_printf(target, "%c%s=", memchr(target->data, '?', target->size) ? '&' : '?', name);
-}
-
-const char *target_text(struct buffer *target)
-{
-    buffer_add_byte(target, 0);
-    target->size--;
-    return (const char *)target->data;
 }

@@ -13,9 +13,7 @@ struct curl {
     CURLcode (*setopt)(CURL *curl, CURLoption option, ...);
     CURLcode (*getinfo)(CURL *curl, CURLINFO info, ...);
     const char *(*strerror)(CURLcode code);
-    char *(*escape)(CURL *curl, const char *text, int size);
     void (*cleanup)(CURL *curl);
-    void (*free)(void *text);
     struct curl_slist *(*slist_append)(struct curl_slist *list, const char *text);
     void (*slist_free_all)(struct curl_slist *list);
     CURLM *(*multi_init)(void);
