@@ -1,5 +1,8 @@
 #include "coordd/commands.h"
 
+#include <signal.h>
+#include <unistd.h>
+
 const struct subcommand commands[] = {
     {"lock", "NAME -- COMMAND", "Run a command while holding a lock", lock_command},
     {"elect", "NAME -- COMMAND", "Run a command while this client is the elected leader", elect_command},
@@ -24,3 +27,26 @@ const struct subcommand commands[] = {
     {"restore", "FILE", "Create a new cluster from a backup", restore_command},
     {"recover", "", "Rebuild a cluster from one node after permanently losing the quorum", recover_command},
     {0}};
+
+static void exit_on_signal(int number)
+{
+    _exit(128 + number);
+}
+
+/* The kernel does not deliver a signal with the default action to process 1, such as a container's entry point.
+ * These handlers replace that action. They do not affect a command that blocks the signals to read them itself. */
+static void handle_termination_signals(void)
+{
+    static const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+        struct sigaction action;
+        if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler == SIG_DFL)
+            sigaction(numbers[i], &(struct sigaction){.sa_handler = exit_on_signal}, NULL);
+    }
+}
+
+int command_run(const struct subcommand *command, int argc, char **argv)
+{
+    if (getpid() == 1) handle_termination_signals();
+    return command->run(argc, argv);
+}

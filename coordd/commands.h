@@ -12,6 +12,9 @@ struct subcommand {
 /* The table ends with an entry whose name is NULL. */
 extern const struct subcommand commands[];
 
+/* Runs a command and returns its exit code. */
+int command_run(const struct subcommand *command, int argc, char **argv);
+
 int lock_command(int argc, char **argv); /* client/lock.c; most commands have a file of their name */
 int elect_command(int argc, char **argv);
 int once_command(int argc, char **argv);

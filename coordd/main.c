@@ -346,7 +346,7 @@ int main(int argc, char **argv)
     if (argc == 3 && strcmp(argv[2], "-h") == 0) argv[2] = "--help";
     if (strcmp(name, "serve") == 0) return serve(argc - 2, argv + 2);
     for (const struct subcommand *command = commands; command->name; command++)
-        if (strcmp(name, command->name) == 0) return printed(command->run(argc - 2, argv + 2));
+        if (strcmp(name, command->name) == 0) return printed(command_run(command, argc - 2, argv + 2));
     if (strcmp(name, "version") == 0 || strcmp(name, "--version") == 0)
         return printf("coordd " COORDD_VERSION "%s%s%s\n", *coordd_commit ? " (" : "", coordd_commit,
                       *coordd_commit ? ")" : "") < 0;

@@ -50,6 +50,7 @@ struct backup {
     char unresponsive_node[1024]; /* the endpoint that was abandoned because it stopped responding, or "" */
     bool interrupted;
     bool wrote_stdout; /* part of the backup has gone to standard output */
+    bool download_failed;
     bool write_failed; /* the file cannot be written, so trying another node is pointless */
     char error[2048];
 };
@@ -187,10 +188,10 @@ static bool node_is_alive(const struct backup *backup)
 {
     struct response response = {0};
     struct cluster node = *backup->cluster;
-    node.endpoints = client_node(backup->client);
+    node.endpoints = client_node_url(backup->client);
     struct client *client = client_open(&node, (char[512]){0}, 512);
     struct request request = {.target = "/livez", .attempt_ms = STALL_MS, .until_ms = 1};
-    client_send(client, &request, &response);
+    if (client) client_send(client, &request, &response);
     bool alive = response.status;
     response_free(&response);
     client_close(client);
@@ -282,7 +283,16 @@ static bool run(struct backup *backup, struct cli_args *args)
     signal(SIGPIPE, SIG_IGN);
     backup->signals[0] = signalfd(-1, signals_block(), SFD_CLOEXEC | SFD_NONBLOCK);
     client_set_poll_hook(backup->client, backup->signals, poll_hook, backup);
-    return open_file(backup) && fetch_from_any(backup) && commit_file(backup);
+    if (!open_file(backup)) return false;
+    backup->download_failed = !fetch_from_any(backup);
+    return !backup->download_failed && commit_file(backup);
+}
+
+static int failure_code(const struct backup *backup, const struct cli_args *args)
+{
+    if (backup->client && (!backup->download_failed || backup->write_failed || backup->interrupted))
+        return EXIT_REJECTED;
+    return cli_exit_code(args, &backup->response) == EXIT_DENIED ? EXIT_DENIED : EXIT_NO_RESPONSE;
 }
 
 int backup_command(int argc, char **argv)
@@ -292,7 +302,13 @@ int backup_command(int argc, char **argv)
     int code;
     if (!cli_read(&args, &usage, argc, argv, &code)) return code;
     backup.path = args.operands[0];
+    if (is_stdout(&backup) && isatty(STDOUT_FILENO)) {
+        cli_message(&args, "standard output is a terminal, which would corrupt the backup; redirect it to a "
+                           "file, and run docker exec or kubectl exec without -t");
+        return EXIT_USAGE;
+    }
     bool good = run(&backup, &args);
+    code = good ? EXIT_DONE : failure_code(&backup, &args);
     if (isatty(STDERR_FILENO)) fputs("\r\033[K", stderr);
     if (good) report(&backup);
     if (*backup.part) unlink(backup.part);
@@ -300,5 +316,5 @@ int backup_command(int argc, char **argv)
     client_close(backup.client);
     response_free(&backup.response);
     if (!good) cli_message(&args, "%s", backup.error);
-    return good ? EXIT_DONE : EXIT_REJECTED;
+    return code;
 }

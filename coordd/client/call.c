@@ -160,6 +160,16 @@ static bool add_body(struct call *call, const char *text, struct slice value)
     return call->has_whole_body = *text != '@' || read_body(call, text + 1);
 }
 
+/* A node reports a repeated field of a JSON body only by its position, which means nothing on the command line. */
+static bool is_repeated(const struct call *call, struct slice name)
+{
+    for (int i = call->next + 1; call->json && i < OPERANDS_MAX && call->args->operands[i]; i++) {
+        const char *other = call->args->operands[i];
+        if (slice_equal(name, slice_of(other, strcspn(other, "=") - is_json(other)))) return true;
+    }
+    return false;
+}
+
 static bool add_argument(struct call *call, const char *text)
 {
     const char *equals = strchr(text, '=');
@@ -172,6 +182,10 @@ static bool add_argument(struct call *call, const char *text)
     }
     bool json = is_json(text);
     struct slice name = slice_of(text, (size_t)(equals - text) - json), value = slice_text(equals + 1);
+    if (is_repeated(call, name)) {
+        cli_message(call->args, "%.*s is repeated; specify it once", SLICE_ARGS(name));
+        return false;
+    }
     if (json && (raw || call->has_whole_body)) {
         cli_message(call->args,
                     raw ? "%s: this operation does not accept JSON arguments; write ARGUMENT=VALUE"
@@ -243,9 +257,8 @@ static const struct column *columns(void *context, const char *list)
 
 static void show(struct call *call, const struct response *response)
 {
-    const char *field = cli_option(call->args, "field"), *warning = response_string(response, "warning");
+    const char *field = cli_option(call->args, "field");
     const char *page = describe_page(call->operation), *cursor = response_string(response, "cursor");
-    if (*warning && (field || page)) cli_message(call->args, "%s", warning);
     if (field)
         table_write_value(stdout, table_value(response->json, field));
     else if (call->args->json || !response->json)
@@ -293,6 +306,9 @@ static int send_call(struct client *client, struct call *call)
     bool streams = operation->kind == OPERATION_STREAM;
     bool done =
         streams ? stream(client, call, &request, &response) : client_send(client, &request, &response);
+    const char *warning =
+        *response_string(&response, "warning") ? response_string(&response, "warning") : response.warning;
+    if (*warning) cli_message(call->args, "warning: %s", warning);
     if (done && raw)
         cli_value(&response.body);
     else if (done && !streams)

@@ -1,16 +1,19 @@
 #include "coordd/client/cli_args.h"
+#include "coordd/client/endpoints.h"
 #include "coordd/client/help.h"
+#include "coordd/client/pipes.h"
 #include "coordd/client/table.h"
 
 #include "coord/codec/time_text.h"
+#include "coord/outcome.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <strings.h>
 #include <unistd.h>
 
 /* The options that every command has, each with its environment variable. */
@@ -28,7 +31,7 @@ static const struct {
     {"key", "FILE", "COORDD_KEY", offsetof(struct cluster, key),
      "Private key of the client certificate (default: the key in the --cert file)"},
     {"token-file", "FILE", "COORDD_TOKEN_FILE", offsetof(struct cluster, token_file),
-     "File that contains the access token (default: the token in the variable COORDD_TOKEN)"},
+     "File that contains the access token (default: the token in the variable COORDD_ACCESS_TOKEN)"},
 };
 enum { COMMON = sizeof common / sizeof *common };
 
@@ -70,89 +73,138 @@ static int help(const struct usage *usage)
                     usage->runs_command ? "Pass the payload and read the result as JSON instead of text"
                                         : "Print JSON, one object per line");
     puts("\nConnection options:");
-    for (size_t i = 0; i < COMMON; i++) {
-        char text[256];
-        snprintf(text, sizeof text, "%s [env: %s]", common[i].help, common[i].variable);
-        show_option(common[i].name, common[i].value, text);
-    }
+    for (size_t i = 0; i < COMMON; i++) show_option(common[i].name, common[i].value, common[i].help);
+    help_text(stdout,
+              "\nThe variables COORDD_ENDPOINTS, COORDD_CA, COORDD_CERT, COORDD_KEY and COORDD_TOKEN_FILE "
+              "provide defaults for the connection options. As a FILE, - means standard input.");
     return EXIT_DONE;
 }
 
 /* --- parsing --- */
 
-/* Returns where the value of the named option is stored, or NULL if there is no such option. */
-static const char **find_slot(struct cli_args *args, const char *name, size_t size, bool *is_switch)
+struct slot {
+    const char **value; /* NULL if there is no such option */
+    const char *placeholder;
+};
+
+static struct slot find_slot(struct cli_args *args, struct slice name)
 {
-    *is_switch = false;
     for (size_t i = 0; i < COMMON; i++)
-        if (strncmp(common[i].name, name, size) == 0 && !common[i].name[size]) return common_slot(args, i);
-    for (size_t i = 0; args->usage->options[i].name; i++) {
-        const struct option *option = &args->usage->options[i];
-        if (strncmp(option->name, name, size) != 0 || option->name[size]) continue;
-        *is_switch = !option->value;
-        return &args->values[i];
-    }
-    return NULL;
+        if (slice_is(name, common[i].name)) return (struct slot){common_slot(args, i), common[i].value};
+    for (size_t i = 0; args->usage->options[i].name; i++)
+        if (slice_is(name, args->usage->options[i].name))
+            return (struct slot){&args->values[i], args->usage->options[i].value};
+    return (struct slot){0};
+}
+
+/* Returns true if `text` is the name of an option, without dashes and possibly followed by =VALUE. */
+static bool names_option(struct cli_args *args, const char *text)
+{
+    return find_slot(args, slice_of(text, strcspn(text, "="))).value ||
+           (args->usage->json && strcmp(text, "json") == 0);
 }
 
 /* Checks the endpoint URLs, so that a mistake is reported as a usage error and not as an unreachable node. */
 static bool check_endpoints(const struct cli_args *args)
 {
-    const char *at = args->cluster.endpoints;
-    bool any = !at || !*at;
-    for (size_t size; at && *(at += strspn(at, ", ")); at += size) {
-        size = strcspn(at, ", ");
-        const char *scheme = strstr(at, "://");
-        any = true;
-        if (!scheme || scheme >= at + size || strncasecmp(at, "http://", 7) == 0 ||
-            strncasecmp(at, "https://", 8) == 0 || strncmp(at, "unix:/", 6) == 0)
-            continue;
-        cli_message(args, "invalid endpoint %.*s; use http://HOST:PORT, https://HOST:PORT or unix:/PATH",
-                    (int)size, at);
+    struct endpoints endpoints;
+    char error[512];
+    bool valid = endpoints_parse(&endpoints, &args->cluster, error, sizeof error);
+    if (!valid) cli_message(args, "%s", error);
+    endpoints_free(&endpoints);
+    return valid;
+}
+
+/* An empty value usually comes from an unset shell variable. For these options it would silently select another
+ * cluster, or remove a condition or an expiry. */
+static bool needs_content(struct slice name)
+{
+    static const char *const names[] = {"endpoints", "fence", "if-match", "lease", "ttl"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (slice_is(name, names[i])) return true;
+    return false;
+}
+
+static bool set_option(struct cli_args *args, struct slice name, struct slot slot, const char *value)
+{
+    static struct arena joined; /* lives as long as argv */
+    if (!*value && needs_content(name)) {
+        cli_message(args, "the value of --%.*s is empty", SLICE_ARGS(name));
         return false;
     }
-    if (!any) cli_message(args, "--endpoints or COORDD_ENDPOINTS names none");
-    return any;
+    if (*slot.value && **slot.value && slot.placeholder && strstr(slot.placeholder, ",...")) {
+        size_t size = strlen(*slot.value) + strlen(value) + 2;
+        char *list = arena_alloc(&joined, size);
+        snprintf(list, size, "%s%s%s", *slot.value, *value ? "," : "", value);
+        value = list;
+    } else if (*slot.value && **slot.value && strcmp(*slot.value, value) != 0) {
+        cli_message(args, "--%.*s is repeated with different values; specify it once", SLICE_ARGS(name));
+        return false;
+    }
+    *slot.value = value;
+    return true;
 }
 
 /* Consumes one option and its value from the front of argv. */
 static bool read_option(struct cli_args *args, int *argc, char ***argv)
 {
-    const char *name = **argv + 2;
-    size_t size = strcspn(name, "=");
-    bool is_switch;
+    const char *text = **argv + 2;
+    struct slice name = slice_of(text, strcspn(text, "="));
+    bool has_value = text[name.size];
     --*argc, ++*argv;
-    if (args->usage->json && strcmp(name, "json") == 0) return args->json = true;
-    const char **slot = find_slot(args, name, size, &is_switch);
-    if (!slot) {
-        cli_message(args, "unknown option --%.*s; --help lists the options", (int)size, name);
-        return false;
-    }
-    if (is_switch && name[size]) {
-        cli_message(args, "--%.*s does not take a value", (int)size, name);
-        return false;
-    }
-    if (is_switch) {
-        *slot = "true";
-    } else if (name[size]) {
-        *slot = name + size + 1;
-    } else if (*argc && strcmp(**argv, "--") != 0) {
-        *slot = **argv;
+    if (args->usage->json && strcmp(text, "json") == 0) return args->json = true;
+    struct slot slot = find_slot(args, name);
+    const char *next = *argc ? **argv : "--";
+    if (!slot.value && !(args->usage->json && slice_is(name, "json")))
+        cli_message(args, "unknown option --%.*s; --help lists the options", SLICE_ARGS(name));
+    else if (!slot.placeholder && has_value)
+        cli_message(args, "--%.*s does not take a value", SLICE_ARGS(name));
+    else if (!slot.placeholder || has_value)
+        return slot.value && set_option(args, name, slot, has_value ? text + name.size + 1 : "true");
+    else if (strcmp(next, "--") == 0)
+        cli_message(args, "--%s needs a value", text);
+    else if (strncmp(next, "--", 2) == 0 && names_option(args, next + 2))
+        cli_message(args,
+                    "--%s needs a value, but the option %.*s follows; for such a value, write --%s=VALUE",
+                    text, (int)strcspn(next, "="), next, text);
+    else {
         --*argc, ++*argv;
-    } else {
-        cli_message(args, "--%s needs a value", name);
-        return false;
+        return set_option(args, name, slot, next);
     }
-    return true;
+    return false;
+}
+
+/* Rejects an option that was written with one dash, or with the typographic dash that word processors make of two.
+ * Any other word that starts with a dash is accepted with a warning. */
+static bool check_dash(struct cli_args *args, const char *text)
+{
+    bool typographic = strncmp(text, "\xe2\x80\x93", 3) == 0 || strncmp(text, "\xe2\x80\x94", 3) == 0;
+    const char *name = typographic ? text + 3 : text + 1;
+    if ((!typographic && *text != '-') || !isalpha((unsigned char)*name)) return true;
+    bool known = names_option(args, name);
+    int size = (int)strcspn(name, "=");
+    const char *escape =
+        args->usage->runs_command ? "" : "; to use it as a name or value, write -- before it";
+    if (known)
+        cli_message(args, "%.*s looks like the option --%.*s, which needs two dashes%s",
+                    (int)(name - text) + size, text, size, name, escape);
+    else
+        cli_message(args,
+                    "warning: an argument that starts with %.*s is read as a name or value, because options "
+                    "start with --",
+                    (int)(name - text) + 1, text);
+    return !known;
 }
 
 static bool read_operand(struct cli_args *args, const char *text, int *count)
 {
+    if (args->first_literal == OPERANDS_MAX && !check_dash(args, text)) return false;
     if (*count < args->usage->max_operands) {
         args->operands[(*count)++] = text;
         return true;
     }
-    cli_message(args, "unexpected argument %s%s", text,
+    const char *user_end = strstr(text, "://") ? strrchr(text, '@') : NULL; /* a URL may contain a password */
+    cli_message(args, "unexpected argument %s%s%s", user_end ? "..." : "", user_end ? user_end : text,
                 args->usage->runs_command ? "; write -- before the command" : "");
     return false;
 }
@@ -188,38 +240,49 @@ static bool read_all(struct cli_args *args, int argc, char **argv)
     return false;
 }
 
-/* Warns about a small duration without a unit. It is read as milliseconds, as in the API, but the user
- * probably meant seconds. An option counts as a duration if its placeholder in the help is one. */
+/* A number without a unit is read as milliseconds, as in the API. It was probably meant as seconds if it is small,
+ * is not a whole number of seconds (86400), or counts whole hours in seconds but not whole minutes in milliseconds. */
+static bool looks_like_seconds(uint64_t number)
+{
+    return number && (number < 10000 || number % 1000 || (number % 3600 == 0 && number % 60000));
+}
+
+/* An option counts as a duration if its placeholder in the help is DURATION or a sample duration. */
 static void warn_about_bare_numbers(const struct cli_args *args)
 {
-    enum { PLAUSIBLE_MS = 10000 };
     for (size_t i = 0; args->usage->options[i].name; i++) {
         const struct option *option = &args->usage->options[i];
         uint64_t ms;
         if (!args->values[i] || !option->value) continue;
         if (strcmp(option->value, "DURATION") != 0 && !duration_from_text(slice_text(option->value), &ms))
             continue;
-        ms = duration_bare_ms(slice_text(args->values[i]));
-        if (ms && ms < PLAUSIBLE_MS)
-            cli_message(args, "--%s %s is read as milliseconds; write %llus for seconds", option->name,
-                        args->values[i], (unsigned long long)ms);
+        unsigned long long number = duration_bare_ms(slice_text(args->values[i]));
+        if (looks_like_seconds(number))
+            cli_message(args, "warning: --%s %s is read as milliseconds; write %llus for seconds, or %llums",
+                        option->name, args->values[i], number, number);
+    }
+}
+
+static void read_environment(struct cli_args *args)
+{
+    for (size_t i = 0; i < COMMON; i++) {
+        const char *value = getenv(common[i].variable);
+        if (value && *value && !*common_slot(args, i)) *common_slot(args, i) = value;
     }
 }
 
 bool cli_read(struct cli_args *args, const struct usage *usage, int argc, char **argv, int *status)
 {
     *args = (struct cli_args){.usage = usage};
-    for (size_t i = 0; i < COMMON; i++) {
-        const char *value = getenv(common[i].variable);
-        if (value && *value) *common_slot(args, i) = value;
-    }
     for (int i = 0; i < argc && strcmp(argv[i], "--") != 0; i++)
         if (strcmp(argv[i], "--help") == 0) {
             *status = help(usage);
             return false;
         }
     *status = usage_exit_code(usage);
-    if (read_all(args, argc, argv) && check_endpoints(args)) {
+    bool valid = read_all(args, argc, argv);
+    read_environment(args);
+    if (valid && check_endpoints(args)) {
         warn_about_bare_numbers(args);
         return true;
     }
@@ -247,8 +310,9 @@ bool cli_count(const struct cli_args *args, const char *name, unsigned long *cou
 {
     const char *text = cli_option(args, name);
     char *end = NULL;
+    errno = 0;
     *count = text ? strtoul(text, &end, 10) : 0;
-    if (!text || (*count && !*end && *text != '-')) return true;
+    if (!text || (*count && !*end && !errno && !strchr(text, '-'))) return true;
     cli_message(args, "--%s %s must be a whole number greater than 0", name, text);
     return false;
 }
@@ -270,7 +334,7 @@ void cli_hide(struct cli_args *args, const char *name)
     args->command = NULL;
 }
 
-/* File paths are made absolute, because the child command may change its directory before it calls coordd. */
+/* File paths are made absolute, because the child command may change its directory before it calls coordd. A pipe is replaced with the copy of its content. */
 void cli_export(struct cli_args *args)
 {
     char directory[PATH_MAX], path[2 * PATH_MAX];
@@ -278,7 +342,9 @@ void cli_export(struct cli_args *args)
     for (size_t i = 0; i < COMMON; i++) {
         const char *value = *common_slot(args, i);
         if (!value) continue;
-        bool relative = strcmp(common[i].value, "FILE") == 0 && *value != '/';
+        bool is_file = strcmp(common[i].value, "FILE") == 0;
+        if (is_file) value = pipe_path(value);
+        bool relative = is_file && *value != '/';
         if (relative && known) snprintf(path, sizeof path, "%s/%s", directory, value);
         setenv(common[i].variable, relative && known ? path : value, 1);
     }
@@ -307,10 +373,23 @@ const char *cli_fence(const struct cli_args *args, struct buffer *fence)
     return target_text(fence);
 }
 
+static bool names_stdin(const char *file)
+{
+    return file && (strcmp(file, "-") == 0 || strcmp(file, "/dev/stdin") == 0);
+}
+
 bool cli_input(const struct cli_args *args, const char *file, size_t max, struct buffer *content)
 {
     enum { CHUNK = 65536 };
-    bool is_stdin = strcmp(file, "-") == 0;
+    const struct cluster *cluster = &args->cluster;
+    bool is_stdin = names_stdin(file);
+    if (is_stdin && (names_stdin(cluster->token_file) || names_stdin(cluster->ca) ||
+                     names_stdin(cluster->cert) || names_stdin(cluster->key))) {
+        cli_message(
+            args,
+            "standard input cannot provide both a credential and the value; use a file for one of them");
+        return false;
+    }
     int from = is_stdin ? STDIN_FILENO : open(file, O_RDONLY | O_CLOEXEC);
     ssize_t got = from;
     while (got >= 0 && content->size <= max && (got = read(from, buffer_reserve(content, CHUNK), CHUNK)) > 0)
@@ -346,13 +425,46 @@ void cli_message(const struct cli_args *args, const char *format, ...)
     buffer_free(&safe);
 }
 
+/* The errors of a node that are neither a denial nor a "no" from the operation. */
+static const struct {
+    enum outcome outcome;
+    enum exit_code code;
+} special_outcomes[] = {{OUTCOME_BAD_REQUEST, EXIT_USAGE},
+                        {OUTCOME_BAD_JSON, EXIT_USAGE},
+                        {OUTCOME_BAD_FIELD, EXIT_USAGE},
+                        {OUTCOME_BAD_PATH, EXIT_USAGE},
+                        {OUTCOME_BODY_TOO_LARGE, EXIT_USAGE},
+                        {OUTCOME_HEADERS_TOO_LARGE, EXIT_USAGE},
+                        {OUTCOME_SENSELESS, EXIT_USAGE},
+                        {OUTCOME_ROUTE_NOT_FOUND, EXIT_NO_RESPONSE},
+                        {OUTCOME_METHOD_NOT_ALLOWED, EXIT_NO_RESPONSE},
+                        {OUTCOME_NOT_ACCEPTABLE, EXIT_NO_RESPONSE},
+                        {OUTCOME_CLUSTER_LEVEL, EXIT_NO_RESPONSE},
+                        {OUTCOME_RETRY_IN_FLIGHT, EXIT_NO_RESPONSE},
+                        {OUTCOME_RETRY_FULL, EXIT_NO_RESPONSE},
+                        {OUTCOME_TOO_MANY_REQUESTS, EXIT_NO_RESPONSE}};
+
+static int exit_code_of(const struct response *response)
+{
+    const struct outcome_facts *facts = outcome_by_code(response_string(response, "code"));
+    if (response->status == 401 || response->status == 403) return EXIT_DENIED;
+    if (facts && facts->outcome == OUTCOME_BAD_REQUEST && strstr(response->reason, "https://"))
+        return EXIT_NO_RESPONSE; /* plain HTTP on a TLS port */
+    for (size_t i = 0; facts && i < sizeof special_outcomes / sizeof *special_outcomes; i++)
+        if (facts->outcome == special_outcomes[i].outcome) return (int)special_outcomes[i].code;
+    bool rejected = (response->status && response->status < 500) || response_is_rejection(response);
+    return rejected ? EXIT_REJECTED : EXIT_NO_RESPONSE;
+}
+
+int cli_exit_code(const struct cli_args *args, const struct response *response)
+{
+    return args->usage->runs_command ? EXIT_FAILED : exit_code_of(response);
+}
+
 int cli_failed(const struct cli_args *args, const struct response *response)
 {
     cli_message(args, "%s%s", response->reason, response_hint(response));
-    if (args->usage->runs_command) return EXIT_FAILED;
-    if (strcmp(response_string(response, "code"), "bad_field") == 0) return EXIT_USAGE;
-    bool rejected = (response->status && response->status < 500) || response_is_rejection(response);
-    return rejected ? EXIT_REJECTED : EXIT_NO_RESPONSE;
+    return cli_exit_code(args, response);
 }
 
 struct client *cli_client(struct cli_args *args)

@@ -11,9 +11,10 @@ enum { OPERANDS_MAX = 64, OPTIONS_MAX = 16 };
  * failures with the codes from 120 up. */
 enum exit_code {
     EXIT_DONE = 0,
-    EXIT_REJECTED = 1, /* the cluster rejected the request */
+    EXIT_REJECTED = 1, /* the answer is no: a key does not exist, a lock is held, a condition is not met */
     EXIT_USAGE = 2,
-    EXIT_NO_RESPONSE = 3,  /* no node responded, or the response was a server error */
+    EXIT_NO_RESPONSE = 3,  /* no node was reached, or none could process the request */
+    EXIT_DENIED = 4,       /* the access token is invalid, or no policy allows the request */
     EXIT_LOST = 120,       /* the grant was lost, and the command was stopped */
     EXIT_UNRECORDED = 121, /* the command of `once` succeeded, but the cluster has not confirmed that */
     EXIT_TIMEOUT = 124,    /* --wait has expired */
@@ -24,7 +25,8 @@ enum exit_code {
 
 struct option {
     const char *name;
-    /* The placeholder in the help, such as "DURATION". NULL means that the option takes no value. */
+    /* The placeholder in the help, such as "DURATION". NULL means that the option takes no value.
+     * If the placeholder ends with ",...", the option may be repeated, and its values are joined with commas. */
     const char *value;
     const char *help; /* ends with the default, if there is one: "(default: 15s)" */
     bool client_only; /* cli_parameters does not send it as a request parameter */
@@ -86,6 +88,8 @@ void cli_value(const struct buffer *value);
 
 /* Prints one line to standard error, prefixed with the name of the command. */
 void cli_message(const struct cli_args *args, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Returns the exit code for a failed request. */
+int cli_exit_code(const struct cli_args *args, const struct response *response);
 /* Prints why a request failed, and returns the exit code for that failure. */
 int cli_failed(const struct cli_args *args, const struct response *response);
 /* Calls client_open. Prints an error and returns NULL on failure. */

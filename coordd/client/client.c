@@ -1,30 +1,38 @@
 #include "coordd/client/client.h"
 
 #include "base/memory.h"
+#include "coord/codec/time_text.h"
 #include "coordd/client/credentials.h"
 #include "coordd/client/curl.h"
+#include "coordd/client/endpoints.h"
 
 #include <jansson.h>
+#include <signal.h>
 #include <stdio.h>
 #include <strings.h>
 #include <sys/random.h>
 #include <time.h>
 
-enum {
-    ENDPOINTS_MAX = 32,
-    CONNECT_MS = 5000,
-    ATTEMPT_MS = 5000,
-    PAUSE_MS = 100,
-    PAUSE_MAX_MS = 1000,
-    FDS = 2
-};
+enum { CONNECT_MS = 5000, ATTEMPT_MS = 5000, PAUSE_MS = 100, PAUSE_MAX_MS = 1000, FDS = 2 };
 
 static const struct curl *curl;
 
+enum failure {
+    FAILURE_TRANSIENT,
+    FAILURE_UNREACHABLE,  /* no connection could be established */
+    FAILURE_MISCONFIGURED /* response.tls_failed or response.misdirected */
+};
+
+/* The state of one endpoint during one client_send. */
+struct retry {
+    enum failure failure; /* of the last attempt */
+    uint64_t pause_ms, due_ms;
+};
+
 struct client {
-    char *list; /* a copy of the endpoint list, into which `nodes` points */
-    const char *nodes[ENDPOINTS_MAX];
-    size_t node_count, node_index; /* node_index: the node that gets the next attempt */
+    struct endpoints endpoints;
+    struct retry *retries; /* indexed like endpoints.items */
+    size_t node_index;     /* the node that gets the next attempt */
     struct cluster *cluster;
     CURL *easy;
     CURLM *multi;
@@ -37,7 +45,11 @@ struct client {
     bool streaming; /* request->on_data has received part of the body */
     char error[CURL_ERROR_SIZE];
     uint64_t credentials_version; /* the version that libcurl was given for this request */
-    uint64_t rejected_ms;         /* since when all nodes have rejected the certificate; 0: they have not */
+    bool from_node;               /* the response has a Coord-Node header */
+    uint64_t retry_after_ms;
+    bool resolving;       /* a name lookup has started, and has not produced an address */
+    bool signals_blocked; /* on_lookup has replaced `signal_mask` */
+    sigset_t signal_mask;
 };
 
 uint64_t boot_ms(void)
@@ -49,44 +61,20 @@ uint64_t boot_ms(void)
 
 /* --- opening --- */
 
-static void split_endpoints(struct client *client, const char *endpoints)
+static bool open_credentials(const struct client *client, char *error, size_t error_size)
 {
-    client->list = strdup(endpoints && *endpoints ? endpoints : "http://127.0.0.1:7400");
-    char *remaining = client->list, *node;
-    while ((node = strsep(&remaining, ", ")) && client->node_count < ENDPOINTS_MAX) {
-        for (size_t size = strlen(node); size && node[size - 1] == '/'; size--) node[size - 1] = 0;
-        if (*node) client->nodes[client->node_count++] = node;
+    struct cluster *cluster = client->cluster;
+    const struct endpoint *unencrypted = endpoints_find_unencrypted(&client->endpoints);
+    if (!credentials_read_token(cluster, error, error_size)) return false;
+    if (unencrypted && cluster->token.size && (cluster->ca || cluster->cert)) {
+        snprintf(
+            error, error_size,
+            "%s is set, but the access token would be sent to %s without TLS; use https://, or remove %s",
+            cluster->ca ? "--ca" : "--cert", unencrypted->name,
+            cluster->ca ? "--ca and COORDD_CA" : "--cert and COORDD_CERT");
+        return false;
     }
-}
-
-/* Reads the access token from the token file or, if there is none, from the environment. If the file holds
- * no valid token, the previous token stays in use. */
-static bool read_token(struct cluster *cluster, char *error, size_t error_size)
-{
-    static const char variable[] = "COORDD_TOKEN";
-    const char *text = getenv(variable);
-    struct secret token = {0};
-    if (cluster->token_file) {
-        if (!secret_file_read_token("--token-file", cluster->token_file, &token, error, error_size))
-            return cluster->token.size > 0;
-    } else if (text && *text) {
-        token.size = strcspn(text, " \t\r\n");
-        if (!token.size || token.size > BEARER_TOKEN_MAX ||
-            text[token.size + strspn(text + token.size, " \t\r\n")]) {
-            snprintf(error, error_size, "%s must hold a token and nothing else", variable);
-            return false;
-        }
-        memcpy(token.bytes, text, token.size);
-    }
-    cluster->token = token;
-    return true;
-}
-
-static bool uses_tls(const struct client *client)
-{
-    for (size_t i = 0; i < client->node_count; i++)
-        if (strncasecmp(client->nodes[i], "https://", 8) == 0) return true;
-    return false;
+    return !client->endpoints.any_tls || credentials_open(cluster, error, error_size);
 }
 
 struct client *client_open(struct cluster *cluster, char *error, size_t error_size)
@@ -95,17 +83,17 @@ struct client *client_open(struct cluster *cluster, char *error, size_t error_si
     if (!curl) return NULL;
     struct client *client = memory_new(sizeof *client);
     client->cluster = cluster;
-    split_endpoints(client, cluster->endpoints);
-    client->easy = curl->init();
-    client->multi = curl->multi_init();
-    if (client->node_count) client->node_index = cluster->preferred_node % client->node_count;
-    if (!read_token(cluster, error, error_size) ||
-        (uses_tls(client) && !credentials_open(cluster, error, error_size))) {
+    if (!endpoints_parse(&client->endpoints, cluster, error, error_size) ||
+        !open_credentials(client, error, error_size)) {
         client_close(client);
         return NULL;
     }
-    if (client->easy && client->multi && client->node_count) return client;
-    snprintf(error, error_size, "%s", client->node_count ? "libcurl does not start" : "no endpoint is named");
+    client->retries = memory_new(client->endpoints.count * sizeof *client->retries);
+    client->node_index = cluster->preferred_node % client->endpoints.count;
+    client->easy = curl->init();
+    client->multi = curl->multi_init();
+    if (client->easy && client->multi) return client;
+    snprintf(error, error_size, "cannot initialize libcurl");
     client_close(client);
     return NULL;
 }
@@ -115,18 +103,29 @@ void client_close(struct client *client)
     if (!client) return;
     if (client->easy) curl->cleanup(client->easy);
     if (client->multi) curl->multi_cleanup(client->multi);
-    free(client->list);
+    endpoints_free(&client->endpoints);
+    free(client->retries);
     free(client);
 }
 
 size_t client_node_count(const struct client *client)
 {
-    return client->node_count;
+    return client->endpoints.count;
+}
+
+static const struct endpoint *endpoint_of(const struct client *client)
+{
+    return &client->endpoints.items[client->node_index];
 }
 
 const char *client_node(const struct client *client)
 {
-    return client->nodes[client->node_index];
+    return endpoint_of(client)->name;
+}
+
+const char *client_node_url(const struct client *client)
+{
+    return endpoint_of(client)->text;
 }
 
 /* --- waiting --- */
@@ -170,10 +169,32 @@ static long status_of(const struct client *client)
     return status;
 }
 
+/* Returns true if `line` is the named header, and then skips the name. */
+static bool take_header(struct slice *line, const char *name)
+{
+    size_t size = strlen(name);
+    if (line->size < size || strncasecmp((const char *)line->data, name, size) != 0) return false;
+    *line = text_trim(slice_skip(*line, size));
+    return true;
+}
+
+static size_t on_header(char *data, size_t item_size, size_t size, void *context)
+{
+    struct client *client = context;
+    struct slice line = slice_of(data, size);
+    (void)item_size;
+    if (take_header(&line, "Coord-Node:"))
+        client->from_node = true;
+    else if (take_header(&line, "Coord-Warning:"))
+        snprintf(client->response->warning, sizeof client->response->warning, "%.*s", SLICE_ARGS(line));
+    return size;
+}
+
 static size_t on_body(char *data, size_t item_size, size_t size, void *context)
 {
     struct client *client = context;
     (void)item_size;
+    if (!client->from_node) return 0;
     if (client->request->on_data && status_of(client) == 200) {
         client->streaming = true;
         return client->request->on_data(client->request->context, slice_of(data, size)) ? size : 0;
@@ -214,12 +235,33 @@ static bool has_old_credentials(const struct client *client)
     return client->credentials_version != credentials_current().version;
 }
 
+/* libcurl is about to start a thread for a name lookup. That thread can outlive the request, so it must
+ * inherit a mask that blocks all signals. Otherwise it would receive those that the caller blocks later. */
+static int on_lookup(void *resolver, void *reserved, void *context)
+{
+    struct client *client = context;
+    sigset_t all;
+    (void)resolver, (void)reserved;
+    sigfillset(&all);
+    if (!client->signals_blocked) pthread_sigmask(SIG_BLOCK, &all, &client->signal_mask);
+    client->resolving = client->signals_blocked = true;
+    return 0;
+}
+
+static void restore_signals(struct client *client)
+{
+    if (client->signals_blocked) pthread_sigmask(SIG_SETMASK, &client->signal_mask, NULL);
+    client->signals_blocked = false;
+}
+
 /* libcurl does not reuse a connection after its credentials have changed. The files are therefore reloaded
  * only when a new connection is needed, so that a bad rotation does not end a connection that works. */
 static int on_new_socket(void *context, curl_socket_t socket, curlsocktype purpose)
 {
     struct client *client = context;
     (void)socket, (void)purpose;
+    client->resolving = false;
+    restore_signals(client);
     credentials_reload(client->cluster);
     return has_old_credentials(client) ? CURL_SOCKOPT_ERROR : CURL_SOCKOPT_OK;
 }
@@ -241,6 +283,10 @@ static void use_credentials(struct client *client)
         set_blob(easy, CURLOPT_CAINFO_BLOB, credentials.ca);
         curl->setopt(easy, CURLOPT_CAINFO, NULL); /* libcurl would also trust the system's CAs */
         curl->setopt(easy, CURLOPT_CAPATH, NULL);
+    } else { /* OpenSSL's variables, which libcurl does not read */
+        const char *file = getenv("SSL_CERT_FILE"), *directory = getenv("SSL_CERT_DIR");
+        if (file && *file) curl->setopt(easy, CURLOPT_CAINFO, file);
+        if (directory && *directory) curl->setopt(easy, CURLOPT_CAPATH, directory);
     }
     if (credentials.identity.size) {
         set_blob(easy, CURLOPT_SSLCERT_BLOB, credentials.identity);
@@ -259,6 +305,9 @@ static void prepare(struct client *client, const struct request *request, const 
     curl->setopt(easy, CURLOPT_NOPROXY, "*");   /* http_proxy is meant for external hosts */
     curl->setopt(easy, CURLOPT_USERAGENT, "coordd/" COORDD_VERSION);
     curl->setopt(easy, CURLOPT_NOSIGNAL, 1L);
+    curl->setopt(easy, CURLOPT_QUICK_EXIT, 1L); /* after a timeout, do not wait for the lookup to end */
+    curl->setopt(easy, CURLOPT_RESOLVER_START_FUNCTION, on_lookup);
+    curl->setopt(easy, CURLOPT_RESOLVER_START_DATA, client);
     curl->setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
     curl->setopt(easy, CURLOPT_TCP_KEEPIDLE, 5L);
     curl->setopt(easy, CURLOPT_TCP_KEEPINTVL, 2L);
@@ -271,6 +320,8 @@ static void prepare(struct client *client, const struct request *request, const 
         curl->setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
         curl->setopt(easy, CURLOPT_LOW_SPEED_TIME, limit_ms / 1000);
     }
+    curl->setopt(easy, CURLOPT_HEADERFUNCTION, on_header);
+    curl->setopt(easy, CURLOPT_HEADERDATA, client);
     curl->setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
     curl->setopt(easy, CURLOPT_WRITEDATA, client);
     if (!request->method) return;
@@ -284,8 +335,10 @@ static CURLcode perform(struct client *client)
     int running = 1, left = 0;
     CURLcode code = CURLE_ABORTED_BY_CALLBACK;
     curl->multi_add_handle(client->multi, client->easy);
-    do curl->multi_perform(client->multi, &running);
-    while (running && poll_once(client, 1000));
+    do {
+        curl->multi_perform(client->multi, &running);
+        restore_signals(client);
+    } while (running && poll_once(client, 1000));
     CURLMsg *message = curl->multi_info_read(client->multi, &left);
     if (!running && message) code = message->data.result;
     curl->multi_remove_handle(client->multi, client->easy);
@@ -305,35 +358,92 @@ static void parse_response(const struct client *client, CURLcode code)
         snprintf(response->reason, sizeof response->reason, "%s: %s", node,
                  *client->error ? client->error : curl->strerror(code));
     else if (response->status == 304)
-        snprintf(response->reason, sizeof response->reason, "nothing has changed");
+        snprintf(response->reason, sizeof response->reason, "not modified: the object has not changed");
     else if (*detail && (response->status < 500 || response_is_rejection(response)))
         snprintf(response->reason, sizeof response->reason, "%s", detail);
     else
-        snprintf(response->reason, sizeof response->reason, "%s answers %ld%s%s", node, response->status,
-                 *detail ? ": " : "", detail);
+        snprintf(response->reason, sizeof response->reason, "%s responded with status %ld%s%s", node,
+                 response->status, *detail ? ": " : "", detail);
 }
 
-static CURLcode send_to_node(struct client *client, const char *key)
+/* Explains a response that has no Coord-Node header. Some statuses are how a proxy reports an outage. */
+static void explain_foreign_response(const struct client *client, long status)
 {
     struct response *response = client->response;
-    const char *node = client->nodes[client->node_index];
-    bool file = strncmp(node, "unix:", 5) == 0;
-    read_token(client->cluster, (char[256]){0}, 256); /* the token may have been rotated */
+    response->misdirected = status < 500 && status != 408 && status != 429;
+    snprintf(response->reason, sizeof response->reason,
+             response->misdirected ? "%s is not a coordd node: its response (status %ld) has no Coord-Node "
+                                     "header; check the endpoint and any proxy in front of it"
+                                   : "a proxy or other server at %s responded with status %ld",
+             client_node(client), status);
+}
+
+static void note_node_response(struct client *client)
+{
+    char *address = NULL;
+    long port = 0;
+    client->cluster->reached = true;
+    curl->getinfo(client->easy, CURLINFO_PRIMARY_IP, &address);
+    curl->getinfo(client->easy, CURLINFO_PRIMARY_PORT, &port);
+    if (!endpoint_of(client)->socket && address && *address && port > 0)
+        endpoint_remember_address(endpoint_of(client), address, port);
+}
+
+/* A node sends "Retry-After: 1" with every 503 whose duration it does not know. A leader election is usually
+ * much shorter, so the normal backoff applies then. */
+static uint64_t retry_after_ms(const struct client *client, long status)
+{
+    curl_off_t seconds = 0;
+    curl->getinfo(client->easy, CURLINFO_RETRY_AFTER, &seconds);
+    if (seconds <= 0 || (seconds == 1 && status == 503 && client->from_node)) return 0;
+    return min_ms((uint64_t)seconds, UINT32_MAX) * 1000;
+}
+
+/* `address` is an entry of CURLOPT_RESOLVE that replaces the name lookup, or NULL. */
+static CURLcode send_to_node(struct client *client, const char *key, const char *address)
+{
+    struct response *response = client->response;
+    const struct endpoint *endpoint = endpoint_of(client);
+    credentials_read_token(client->cluster, (char[256]){0}, 256); /* the token may have been rotated */
     struct buffer url = {0};
-    buffer_printf(&url, "%s%s", file ? "http://localhost" : node, client->request->target);
+    buffer_printf(&url, "%s%s", endpoint->socket ? "http://localhost" : endpoint->text,
+                  client->request->target);
     prepare(client, client->request, target_text(&url));
-    if (file) curl->setopt(client->easy, CURLOPT_UNIX_SOCKET_PATH, node + 5);
-    struct curl_slist *headers = headers_of(client, key);
+    struct curl_slist *headers = headers_of(client, key),
+                      *addresses = address ? curl->slist_append(NULL, address) : NULL;
+    curl->setopt(client->easy, CURLOPT_UNIX_SOCKET_PATH, endpoint->socket);
     curl->setopt(client->easy, CURLOPT_HTTPHEADER, headers);
+    curl->setopt(client->easy, CURLOPT_RESOLVE, addresses);
     response_free(response);
     response->sent_ms = boot_ms();
     *client->error = 0;
+    client->from_node = client->resolving = false;
     CURLcode code = perform(client);
-    response->complete = code == CURLE_OK;
+    /* on_body ends a foreign response with a write error. */
+    bool foreign = !client->from_node && (code == CURLE_OK || code == CURLE_WRITE_ERROR);
+    response->complete = code == CURLE_OK && client->from_node;
     response->status = response->complete || client->streaming ? status_of(client) : 0;
+    client->retry_after_ms = foreign || response->status ? retry_after_ms(client, status_of(client)) : 0;
     parse_response(client, code);
+    if (foreign) explain_foreign_response(client, status_of(client));
+    if (response->status) note_node_response(client);
     curl->slist_free_all(headers);
+    curl->slist_free_all(addresses);
     buffer_free(&url);
+    return code;
+}
+
+/* Repeats the request immediately if the credentials have changed, or if the name lookup hung and the node's
+ * last address is known. A name that no longer exists gets no such fallback, because its address may belong to
+ * another cluster by now. */
+static CURLcode attempt(struct client *client, const char *key)
+{
+    CURLcode code = send_to_node(client, key, NULL);
+    const char *address = endpoint_last_address(endpoint_of(client));
+    if (code == CURLE_OPERATION_TIMEDOUT && client->resolving && address)
+        code = send_to_node(client, key, address);
+    if (!client->response->status && !client->cancelled && has_old_credentials(client))
+        code = send_to_node(client, key, NULL);
     return code;
 }
 
@@ -347,24 +457,41 @@ static bool is_retryable(const struct response *response)
            (response->status == 409 && json_is_true(retryable));
 }
 
-/* Returns true if the node has rejected this client's certificate. */
-static bool explain_tls_failure(struct client *client, CURLcode code)
+/* Returns true if all nodes have rejected this client's certificate for CLIENT_RETRY_MS. */
+static bool is_locked_out(const struct client *client, CURLcode code, bool rejected)
+{
+    struct cluster *cluster = client->cluster;
+    /* The node closes the connection after its alert, and sometimes libcurl notices only that. */
+    bool closed = code == CURLE_SEND_ERROR || code == CURLE_RECV_ERROR;
+    if (rejected && !cluster->rejected_ms) cluster->rejected_ms = boot_ms();
+    if (!rejected && !client->cancelled && (!closed || client->streaming)) cluster->rejected_ms = 0;
+    return rejected && boot_ms() - cluster->rejected_ms >= CLIENT_RETRY_MS;
+}
+
+static enum failure explain_failure(struct client *client, CURLcode code)
 {
     struct response *response = client->response;
     const char *node = client_node(client), *ca = client->cluster->ca;
     bool rejected = code != CURLE_OK && credentials_rejected(client->cluster, node, client->error,
                                                              response->reason, sizeof response->reason);
-    if (code == CURLE_PEER_FAILED_VERIFICATION)
+    bool unverified = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+    bool plain = code == CURLE_SSL_CONNECT_ERROR && (strstr(client->error, "wrong version number") ||
+                                                     strstr(client->error, "packet length too long"));
+    if (unverified)
         snprintf(response->reason, sizeof response->reason,
                  "cannot verify the certificate of %s with %s%s: %s", node,
                  ca ? "--ca " : "the system's CAs (see --ca)", ca ? ca : "", client->error);
-    response->tls_failed = rejected || code == CURLE_PEER_FAILED_VERIFICATION;
-    /* The node closes the connection after its alert, and sometimes libcurl notices only that. */
-    bool closed = code == CURLE_SEND_ERROR || code == CURLE_RECV_ERROR;
-    if (rejected && !client->rejected_ms) client->rejected_ms = boot_ms();
-    if (!rejected && (!closed || client->streaming)) client->rejected_ms = 0;
-    response->locked_out = rejected && boot_ms() - client->rejected_ms >= CLIENT_RETRY_MS;
-    return rejected;
+    if (plain)
+        snprintf(response->reason, sizeof response->reason,
+                 "%s does not use TLS; check the port, or write the endpoint with http://", node);
+    response->tls_failed = rejected || unverified || code == CURLE_SSL_CERTPROBLEM;
+    response->misdirected |= plain || code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL;
+    response->permanent = is_locked_out(client, code, rejected);
+    if (response->tls_failed || response->misdirected) return FAILURE_MISCONFIGURED;
+    return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
+                   code == CURLE_SSL_CONNECT_ERROR
+               ? FAILURE_UNREACHABLE
+               : FAILURE_TRANSIENT;
 }
 
 static void new_idempotency_key(char key[33])
@@ -374,52 +501,79 @@ static void new_idempotency_key(char key[33])
     snprintf(key, 33, "%016llx%016llx", (unsigned long long)random[0], (unsigned long long)random[1]);
 }
 
-/* Returns true if no connection to the endpoint could be established. If that holds for every endpoint, a
- * configuration mistake is more likely than a leader election, so client_send fails early by default. */
-static bool is_unreachable(CURLcode code)
+/* Sets when the current endpoint may be tried again. */
+static void back_off(struct client *client, enum failure failure)
 {
-    return code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST ||
-           code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL ||
-           code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE ||
-           code == CURLE_SSL_CERTPROBLEM || code == CURLE_SSL_CONNECT_ERROR;
+    const struct request *request = client->request;
+    struct retry *retry = &client->retries[client->node_index];
+    retry->failure = failure;
+    retry->pause_ms = retry->pause_ms ? min_ms(retry->pause_ms * 2, PAUSE_MAX_MS) : PAUSE_MS;
+    uint64_t pause_ms = client->retry_after_ms > retry->pause_ms ? client->retry_after_ms : retry->pause_ms;
+    if (request->attempt_ms && !request->on_data) pause_ms = min_ms(pause_ms, request->attempt_ms);
+    retry->due_ms = boot_ms() + pause_ms;
+}
+
+/* Returns the endpoint that is due first. Among those that are due already, it is the next one in the list. */
+static size_t next_endpoint(const struct client *client)
+{
+    size_t count = client->endpoints.count, best = (client->node_index + 1) % count;
+    uint64_t now = boot_ms();
+    for (size_t i = 2; i <= count && client->retries[best].due_ms > now; i++) {
+        size_t at = (client->node_index + i) % count;
+        if (client->retries[at].due_ms < client->retries[best].due_ms) best = at;
+    }
+    return best;
+}
+
+static bool all_failed_with(const struct client *client, enum failure at_least)
+{
+    for (size_t i = 0; i < client->endpoints.count; i++)
+        if (client->retries[i].failure < at_least) return false;
+    return true;
+}
+
+/* Moves to the next endpoint and waits until it is due. Returns false if the request should fail instead. */
+static bool prepare_retry(struct client *client, uint64_t until_ms)
+{
+    struct response *response = client->response;
+    client->node_index = next_endpoint(client);
+    uint64_t due_ms = client->retries[client->node_index].due_ms;
+    response->permanent |= !client->cluster->reached && all_failed_with(client, FAILURE_MISCONFIGURED);
+    if (response->permanent || boot_ms() >= until_ms) return false;
+    /* If no endpoint can be reached, a configuration mistake is more likely than a leader election. */
+    if (!client->request->until_ms && all_failed_with(client, FAILURE_UNREACHABLE)) return false;
+    client_pause(client, min_ms(due_ms, until_ms));
+    return !client->cancelled && due_ms <= until_ms;
 }
 
 bool client_send(struct client *client, const struct request *request, struct response *response)
 {
-    char key[33], tls_failure[sizeof response->reason] = "";
+    char key[33];
     bool keyed = request->method && !request->idempotent;
     uint64_t until_ms = request->until_ms ? request->until_ms : boot_ms() + CLIENT_RETRY_MS;
-    uint64_t pause_ms = PAUSE_MS, pause_max_ms = PAUSE_MAX_MS;
-    size_t unreachable = 0;
-    if (request->attempt_ms && request->attempt_ms < pause_max_ms) pause_max_ms = request->attempt_ms;
+    struct response misconfigured = {0};
+    enum failure failure;
     if (keyed) new_idempotency_key(key);
     client->request = request;
     client->response = response;
     client->streaming = client->cancelled = false;
-    for (size_t attempts = 1;; attempts++) {
-        CURLcode code = send_to_node(client, keyed ? key : NULL);
-        if (!response->status && !client->cancelled && has_old_credentials(client))
-            code = send_to_node(client, keyed ? key : NULL);
-        bool rejected = explain_tls_failure(client, code);
-        if (response->tls_failed) memcpy(tls_failure, response->reason, sizeof tls_failure);
+    memset(client->retries, 0, client->endpoints.count * sizeof *client->retries);
+    do {
+        failure = explain_failure(client, attempt(client, keyed ? key : NULL));
+        if (failure == FAILURE_MISCONFIGURED) misconfigured = *response;
         if (client->cancelled || client->streaming || !is_retryable(response) ||
             (request->no_retry_on_rejection && response_is_rejection(response)))
             break;
-        unreachable = rejected || is_unreachable(code) ? unreachable + 1 : 0;
-        client->node_index = (client->node_index + 1) % client->node_count;
-        if ((unreachable == client->node_count && !request->until_ms) || boot_ms() >= until_ms) break;
-        if (attempts % client->node_count) continue;
-        client_pause(client, boot_ms() + pause_ms);
-        if (client->cancelled) break;
-        pause_ms = pause_ms * 2 < pause_max_ms ? pause_ms * 2 : pause_max_ms;
-    }
-    /* A TLS failure tells the user more than the fact that some other node is down. */
-    if (unreachable && !response->status && *tls_failure) {
-        memcpy(response->reason, tls_failure, sizeof response->reason);
-        response->tls_failed = true;
+        back_off(client, failure);
+    } while (prepare_retry(client, until_ms));
+    /* A configuration mistake tells the user more than the fact that some other node is down. */
+    if (failure == FAILURE_UNREACHABLE && *misconfigured.reason) {
+        memcpy(response->reason, misconfigured.reason, sizeof response->reason);
+        response->tls_failed = misconfigured.tls_failed;
+        response->misdirected = misconfigured.misdirected;
     }
     if (client->cancelled || (client->streaming && !response->complete))
-        client->node_index = (client->node_index + 1) % client->node_count;
+        client->node_index = (client->node_index + 1) % client->endpoints.count;
     client->cluster->preferred_node = client->node_index;
     return response->status >= 200 && response->status < 300;
 }

@@ -1,6 +1,6 @@
 /* The HTTP client of all commands. Any node accepts any request, so a request that fails is retried on the
  * next node. A write that is not idempotent carries an Idempotency-Key, so that a retry does not apply it
- * twice. */
+ * twice. Only a response with a Coord-Node header counts: any other one is treated as no response. */
 #ifndef COORDD_CLIENT_CLIENT_H
 #define COORDD_CLIENT_CLIENT_H
 
@@ -16,9 +16,11 @@ struct cluster {
     const char *endpoints;
     const char *ca;         /* file of trusted CA certificates; NULL: use the system's */
     const char *cert, *key; /* files of the client certificate and its key; NULL: none */
-    const char *token_file; /* NULL: use COORDD_TOKEN from the environment, if it is set */
-    struct secret token;    /* the last token read, kept because the file may be a pipe or briefly missing */
+    const char *token_file; /* NULL: use COORDD_ACCESS_TOKEN from the environment, if it is set */
+    struct secret token;    /* the last token read, kept because the file may be briefly missing */
     size_t preferred_node;  /* index of the endpoint to try first, normally the last one that responded */
+    bool reached;           /* a node has responded to this process */
+    uint64_t rejected_ms;   /* since when all nodes have rejected the client certificate; 0: they have not */
 };
 
 struct request {
@@ -31,10 +33,10 @@ struct request {
     bool no_retry_on_rejection; /* never retry a response for which response_is_rejection is true */
     uint64_t wait_ms;           /* how long the node may hold the request (long poll) */
     /* The timeout of one attempt, in addition to wait_ms (0: 5 s). It also caps the pause between
-         * attempts. For a stream, it is the longest allowed silence (0: no limit). */
+     * attempts, even after a Retry-After header. For a stream, it is the longest allowed silence (0: no limit). */
     uint64_t attempt_ms;
     /* The boot_ms time at which retries stop. With 0, they stop after CLIENT_RETRY_MS, or as soon as every
-     * endpoint has turned out to be unreachable. */
+     * endpoint has turned out to be unreachable. A permanent failure always stops them. */
     uint64_t until_ms;
     /* If set, this callback receives the body of a 200 response in chunks, and response.body stays empty.
      * The body may be endless; the callback returns false to stop reading. A request is not retried once
@@ -44,14 +46,20 @@ struct request {
 };
 
 struct response {
-    long status;         /* HTTP status; 0: no response */
+    long status;         /* HTTP status; 0: no response from a node */
     struct buffer body;  /* followed by a NUL byte */
     struct json_t *json; /* the parsed body if it is JSON, otherwise NULL */
     uint64_t sent_ms;    /* boot_ms at which the last attempt was sent */
     bool complete;       /* the whole body arrived */
     bool tls_failed;     /* a node is running, but its certificate or this client's was rejected */
-    bool locked_out;     /* all nodes have rejected this client's certificate for CLIENT_RETRY_MS */
-    char reason[1024];   /* human-readable cause of a failure */
+    bool
+        misdirected; /* the endpoint is invalid, or what responds there is neither a node nor a proxy in an outage */
+    /* Retrying will not help, so the caller should fail with `reason`. Either no node was ever reached and every
+     * endpoint has failed with tls_failed or misdirected, or all nodes have rejected this client's certificate for
+     * CLIENT_RETRY_MS. */
+    bool permanent;
+    char reason[1024]; /* human-readable cause of a failure */
+    char warning[512]; /* the Coord-Warning header, or "" */
 };
 
 /* Returns the time in milliseconds of a monotonic clock that keeps running while the machine is suspended. */
@@ -68,7 +76,9 @@ struct client;
 struct client *client_open(struct cluster *cluster, char *error, size_t error_size);
 void client_close(struct client *client);
 size_t client_node_count(const struct client *client);
-const char *client_node(const struct client *client); /* the endpoint that the client currently uses */
+/* These return the endpoint that the client currently uses: for messages, and with its password. */
+const char *client_node(const struct client *client);
+const char *client_node_url(const struct client *client);
 
 /* Sets a hook that runs while the client waits for a response or pauses. The hook is called when one of
  * `fds` is readable, and at the latest after the number of milliseconds that it last returned. A negative
@@ -95,8 +105,7 @@ uint64_t response_number(const struct response *response, const char *name);
 /* Sleeps until the boot_ms time `until_ms`. The poll hook keeps running and can end the pause early. */
 void client_pause(struct client *client, uint64_t until_ms);
 
-/* Appends to a request target. The only supported conversion is %s, whose argument is percent-encoded.
- * This needs libcurl, so call it only after client_open. */
+/* Appends to a request target. The only supported conversion is %s, whose argument is percent-encoded. */
 void target_add(struct buffer *target, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Starts a query parameter by appending "?name=" or "&name=". */
 void target_parameter(struct buffer *target, const char *name);

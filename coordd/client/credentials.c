@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "coordd/certificates.h"
+#include "coordd/client/pipes.h"
 
 #include <openssl/buffer.h>
 #include <openssl/pem.h>
@@ -13,7 +14,6 @@
 struct source {
     BUF_MEM *content;
     unsigned char digest[SHA256_DIGEST_LENGTH]; /* of the file, because parsing modifies the content */
-    bool regular;
 };
 
 static struct {
@@ -32,14 +32,47 @@ static bool is_regular(const char *path)
     return stat(path, &status) == 0 && S_ISREG(status.st_mode);
 }
 
+static bool read_token_variable(struct secret *token, char *error, size_t error_size)
+{
+    const char *variable = "COORDD_ACCESS_TOKEN", *text = getenv(variable);
+    if (!text || !*text) text = getenv(variable = "COORDD_TOKEN");
+    if (!text || !*text) return true;
+    token->size = strcspn(text, " \t\r\n");
+    if (!token->size || token->size > BEARER_TOKEN_MAX ||
+        text[token->size + strspn(text + token->size, " \t\r\n")]) {
+        snprintf(error, error_size, "%s must contain one access token and nothing else", variable);
+        return false;
+    }
+    memcpy(token->bytes, text, token->size);
+    return true;
+}
+
+bool credentials_read_token(struct cluster *cluster, char *error, size_t error_size)
+{
+    const char *file = cluster->token_file;
+    struct secret token = {0};
+    if (!file) {
+        if (!read_token_variable(&token, error, error_size)) return false;
+    } else if (cluster->token.size && !is_regular(pipe_path(file))) {
+        return true;
+    } else if (!pipe_keep("--token-file", file, error, error_size) ||
+               !secret_file_read_token("--token-file", pipe_path(file), &token, error, error_size)) {
+        pipe_rename(file, error, error_size);
+        return cluster->token.size > 0;
+    }
+    cluster->token = token;
+    return true;
+}
+
 /* Returns true if the source has new content. */
 static bool read_source(struct source *source, struct certificate_file file, char *error, size_t error_size)
 {
-    bool regular = is_regular(file.path);
-    if (source->content && !(source->regular && regular)) return false;
+    if (!source->content && !pipe_keep(file.option, file.path, error, error_size)) return false;
+    file.path = pipe_path(file.path);
+    if (source->content && !is_regular(file.path)) return false;
     BUF_MEM *content = certificate_file_load(file, error, error_size);
     if (!content) return false;
-    struct source fresh = {.content = content, .regular = regular};
+    struct source fresh = {.content = content};
     SHA256((const unsigned char *)content->data, content->length, fresh.digest);
     bool changed = !source->content || memcmp(source->digest, fresh.digest, sizeof fresh.digest) != 0;
     BUF_MEM_free(source->content);
@@ -73,7 +106,7 @@ static bool read_ca(const struct cluster *cluster, char *error, size_t error_siz
 static bool check_certificate(X509 *certificate, const char *path, char *error, size_t error_size)
 {
     if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
-        snprintf(error, error_size, "--cert %s has expired", path);
+        snprintf(error, error_size, "the client certificate in --cert %s has expired", path);
     else if (!certificate_allows(certificate, X509_PURPOSE_SSL_CLIENT))
         snprintf(
             error, error_size,
@@ -117,6 +150,10 @@ static bool read_identity(const struct cluster *cluster, char *error, size_t err
 
 bool credentials_open(const struct cluster *cluster, char *error, size_t error_size)
 {
+    if (cluster->key && !cluster->cert) {
+        snprintf(error, error_size, "--key is set without --cert; specify the client certificate too");
+        return false;
+    }
     if (!loaded.open)
         loaded.open = (!cluster->ca || read_ca(cluster, error, error_size)) &&
                       (!cluster->cert || read_identity(cluster, error, error_size));

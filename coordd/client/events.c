@@ -72,11 +72,17 @@ json_t *events_current_objects(struct client *client, const char *prefix, struct
     uint64_t end_ms = boot_ms() + CLIENT_RETRY_MS;
     target_add(&target, "/v1/watch?initial=true&prefix=%s", prefix);
     bool all = false;
-    do {
+    for (uint64_t pause_ms = EVENTS_PAUSE_MS;; pause_ms = events_next_pause_ms(pause_ms)) {
         json_array_clear(found);
         all = events_read(client, &(struct request){.target = target_text(&target)}, collect_object, found,
                           response);
-    } while (!all && response->status == 200 && boot_ms() < end_ms); /* retry if the stream was interrupted */
+        if (all || response->status != 200) break;
+        response->status = 0; /* the stream was interrupted */
+        snprintf(response->reason, sizeof response->reason,
+                 "the connection ended before the list was complete");
+        if (boot_ms() >= end_ms) break;
+        client_pause(client, boot_ms() + pause_ms);
+    }
     buffer_free(&target);
     if (all) return found;
     json_decref(found);

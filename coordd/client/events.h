@@ -5,6 +5,12 @@
 #include "coordd/client/client.h"
 
 enum { EVENTS_SILENCE_MS = 15000 /* a node sends a line at least every 5 s */ };
+enum { EVENTS_PAUSE_MS = 100, EVENTS_PAUSE_MAX_MS = 2000 }; /* the backoff before a stream is opened again */
+
+static inline uint64_t events_next_pause_ms(uint64_t pause_ms)
+{
+    return min_ms(pause_ms * 2, EVENTS_PAUSE_MAX_MS);
+}
 
 /* Passes each event to `on_event`. Returns true if the callback stopped the stream by returning false.
  * Returns false if the stream ended or failed first; `response` then has the details. */

@@ -69,7 +69,8 @@ int put_command(int argc, char **argv)
         .min_operands = 1,
         .max_operands = 2,
         .json = true,
-        .text = "Sets a key to VALUE. Without VALUE, it reads the value from standard input.\n"
+        .text = "Sets a key to VALUE. If VALUE is - or is omitted, it reads the value from standard input. "
+                "To store a value that may start with a dash, write: coordd put -- KEY VALUE.\n"
                 "Exits with 1 if a condition is not met.",
         .options = {{"ttl", "DURATION", "Delete the key after this time, e.g. 30s (default: never)", false},
                     {"lease", "LEASE", "Delete the key when this lease ends, e.g. $COORD_LEASE", false},
@@ -82,10 +83,13 @@ int put_command(int argc, char **argv)
     struct buffer value = {0};
     int code;
     if (!cli_read(&args, &usage, argc, argv, &code)) return code;
-    if (args.operands[1])
-        buffer_add_text(&value, args.operands[1]);
-    else if (!cli_input(&args, "-", VALUE_MAX, &value))
-        return EXIT_REJECTED;
+    const char *text = args.operands[1];
+    if (text && (strcmp(text, "-") != 0 || args.first_literal <= 1)) {
+        buffer_add_text(&value, text);
+    } else if (!cli_input(&args, "-", VALUE_MAX, &value)) {
+        buffer_free(&value);
+        return EXIT_USAGE;
+    }
     struct request request = {.method = "PUT", .body = buffer_slice(&value)};
     code = finish(&args, &response, send_key_request(&args, &request, &response), args.json);
     buffer_free(&value);

@@ -64,6 +64,10 @@ static enum renewal send_heartbeat(struct run *run, struct client *client, uint6
         cli_message(run->args, "%s; joining again", response.reason);
         renewal = join(member, client, &run->lease, until_ms, &response) ? RENEWAL_OK : RENEWAL_FAILED;
     }
+    if (response.permanent) {
+        cli_message(run->args, "%s", response.reason);
+        renewal = RENEWAL_LOST;
+    }
     response_free(&response);
     buffer_free(&target);
     return renewal;

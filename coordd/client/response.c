@@ -40,12 +40,18 @@ bool response_is_rejection(const struct response *response)
 {
     const struct outcome_facts *facts = outcome_by_code(response_string(response, "code"));
     return facts && facts->outcome < OUTCOME_BAD_REQUEST && facts->outcome != OUTCOME_SESSION_OVER &&
-           facts->outcome != OUTCOME_RETRY_IN_FLIGHT && facts->outcome != OUTCOME_RETRY_FULL;
+           facts->outcome != OUTCOME_ACCESS_BEGINS && facts->outcome != OUTCOME_RETRY_IN_FLIGHT &&
+           facts->outcome != OUTCOME_RETRY_FULL;
 }
 
 const char *response_hint(const struct response *response)
 {
-    return response->status || response->tls_failed ? "" : "; is the node running there? (--endpoints)";
+    if (strcmp(response_string(response, "code"), "route_not_found") == 0)
+        return "; check that the endpoint does not end with /v1, and that the node is not older than this "
+               "client";
+    return response->status || response->tls_failed || response->misdirected
+               ? ""
+               : "; is the node running there? (--endpoints)";
 }
 
 void response_free(struct response *response)

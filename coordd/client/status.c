@@ -29,13 +29,25 @@ bool status_fetch(struct client *client, struct response *response)
     return client_send(client, &(struct request){.target = "/v1/cluster"}, response);
 }
 
-void status_write(FILE *out, const struct response *response)
+/* The cluster status shows the node's local state, which is empty or outdated without a leader. Only a linearizable read proves that access control is off. */
+static bool access_control_is_off(struct client *client, const struct response *status)
+{
+    struct response response = {0};
+    struct request request = {.target = "/v1/auth/me", .until_ms = 1};
+    bool off = json_is_false(json_object_get(status->json, "access_control")) &&
+               *response_string(status, "leader") && client_send(client, &request, &response) &&
+               json_is_false(json_object_get(response.json, "access_control"));
+    response_free(&response);
+    return off;
+}
+
+void status_write(FILE *out, struct client *client, const struct response *response)
 {
     const char *leader = response_string(response, "leader"), *note = response_string(response, "note");
     fprintf(out, "cluster %s: %s%s, term %llu\n", response_string(response, "cluster_id"),
             *leader ? "led by " : "no leader", leader, (unsigned long long)response_number(response, "term"));
     if (*note) fprintf(out, "%s\n", note);
-    if (json_is_false(json_object_get(response->json, "access_control")))
+    if (access_control_is_off(client, response))
         fputs("access control is off: any client that can reach a node has full access\n", out);
     table_write(out, columns, json_object_get(response->json, "members"));
 }
@@ -55,7 +67,7 @@ int status_command(int argc, char **argv)
         if (args.json)
             fwrite(response.body.data, 1, response.body.size, stdout);
         else
-            status_write(stdout, &response);
+            status_write(stdout, client, &response);
     }
     response_free(&response);
     client_close(client);

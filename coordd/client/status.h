@@ -7,6 +7,6 @@
 #include <stdio.h>
 
 bool status_fetch(struct client *client, struct response *response);
-void status_write(FILE *out, const struct response *response);
+void status_write(FILE *out, struct client *client, const struct response *response);
 
 #endif

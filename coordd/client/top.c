@@ -15,9 +15,9 @@ static const struct usage usage = {
     .text =
         "Shows the nodes and the busiest queues, locks, elections and groups, and refreshes the screen until "
         "you press Ctrl-C. If standard output is not a terminal, it prints the complete lists once.",
-    .options = {{"every", "DURATION", "Time between refreshes (default: 2s)", true}}};
+    .options = {{"every", "DURATION", "Time between refreshes, at least 100ms (default: 2s)", true}}};
 
-enum { LISTS = 4 };
+enum { LISTS = 4, INTERVAL_MIN_MS = 100 };
 static const struct list *const lists[LISTS] = {&listed_queues, &listed_locks, &listed_elections,
                                                 &listed_groups};
 
@@ -47,16 +47,37 @@ static void write_list(FILE *out, const struct list *list, json_t *rows, size_t 
     if (left_out) fprintf(out, "and %zu more %s\n", left_out, list->title);
 }
 
-/* Prints the status and all non-empty lists. The lists share `lines` lines equally; 0 means no limit. */
-static bool write_all(FILE *out, struct client *client, struct response *response, size_t lines)
+/* Reports a failed request: on the screen while it is being refreshed, and otherwise on standard error. */
+static int report(FILE *out, const struct cli_args *args, const char *title, const struct response *response)
+{
+    struct buffer line = {0};
+    buffer_printf(&line, "cannot list the %s: ", title);
+    table_add_text(&line, response->reason);
+    buffer_add_text(&line, response_hint(response));
+    if (out == stdout)
+        cli_message(args, "%s", target_text(&line));
+    else
+        fprintf(out, "%s\n", target_text(&line));
+    buffer_free(&line);
+    return cli_exit_code(args, response);
+}
+
+/* Prints the status and all non-empty lists, and returns the exit code. The lists share `lines` lines equally; 0 means no limit. */
+static int write_all(FILE *out, const struct cli_args *args, struct client *client, struct response *response,
+                     size_t lines)
 {
     json_t *rows[LISTS];
     size_t used = 0, max_rows = 0;
-    if (!status_fetch(client, response)) return false;
-    status_write(out, response);
+    int code = EXIT_DONE;
+    if (!status_fetch(client, response)) return report(out, args, "nodes", response);
+    status_write(out, client, response);
     size_t head = json_array_size(json_object_get(response->json, "members")) + 3;
     for (size_t i = 0; i < LISTS; i++) {
-        rows[i] = events_current_objects(client, lists[i]->prefix, response);
+        /* After one list has timed out, the others would too. */
+        rows[i] =
+            code == EXIT_NO_RESPONSE ? NULL : events_current_objects(client, lists[i]->prefix, response);
+        if (!rows[i]) code = report(out, args, lists[i]->title, response);
+        head += !rows[i];
         list_remove_unused(lists[i], rows[i]);
         used += json_array_size(rows[i]) > 0;
     }
@@ -67,7 +88,7 @@ static bool write_all(FILE *out, struct client *client, struct response *respons
         if (json_array_size(rows[i])) write_list(out, lists[i], rows[i], max_rows);
         json_decref(rows[i]);
     }
-    return true;
+    return code;
 }
 
 /* Replaces the screen contents with `text`, clipped to the size of the terminal. */
@@ -87,7 +108,7 @@ static void show(const char *text, const struct winsize *size)
     fflush(stdout);
 }
 
-static void refresh(struct client *client, struct response *response)
+static void refresh(const struct cli_args *args, struct client *client, struct response *response)
 {
     char *text = NULL;
     size_t text_size = 0;
@@ -95,7 +116,7 @@ static void refresh(struct client *client, struct response *response)
     ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
     FILE *out = open_memstream(&text, &text_size);
     if (!out) abort();
-    if (!write_all(out, client, response, size.ws_row)) fprintf(out, "%s\n", response->reason);
+    write_all(out, args, client, response, size.ws_row);
     fclose(out);
     show(text, &size);
     free(text);
@@ -109,13 +130,21 @@ int top_command(int argc, char **argv)
     int code = EXIT_USAGE;
     if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "every", 2000, &interval_ms))
         return code;
+    if (interval_ms < INTERVAL_MIN_MS) {
+        cli_message(&args, "--every must be at least 100ms");
+        return EXIT_USAGE;
+    }
     struct client *client = cli_client(&args);
     if (!client) return EXIT_NO_RESPONSE;
-    if (!isatty(STDOUT_FILENO)) {
-        code = write_all(stdout, client, &response, 0) ? EXIT_DONE : cli_failed(&args, &response);
-        response_free(&response);
-        client_close(client);
-        return code;
+    if (isatty(STDOUT_FILENO)) {
+        fputs("\033[2J", stdout);
+        while (refresh(&args, client, &response), !response.permanent)
+            client_pause(client, boot_ms() + interval_ms);
+        code = EXIT_NO_RESPONSE;
+    } else {
+        code = write_all(stdout, &args, client, &response, 0);
     }
-    for (fputs("\033[2J", stdout);; client_pause(client, boot_ms() + interval_ms)) refresh(client, &response);
+    response_free(&response);
+    client_close(client);
+    return code;
 }

@@ -161,7 +161,7 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
         return waiting->connected = true;
     }
     if (waiting->signal) end_by_signal(waiting);
-    if (!waiting->connected || !is_unavailable(response) || response->locked_out) return false;
+    if (!waiting->connected || !is_unavailable(response) || response->permanent) return false;
     cli_message(waiting->args, "%s; trying again", response->reason);
     client_pause(waiting->client, boot_ms() + PAUSE_MS);
     return true;

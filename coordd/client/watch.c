@@ -30,6 +30,7 @@ struct watch {
     bool history_lost;  /* the history no longer reaches back to `since` */
     unsigned long left; /* events still to print; 0: unlimited */
     bool done;
+    uint64_t pause_ms; /* before the next reconnect */
     /* `printed` counts the events received so far of an incomplete revision. The node sends them again
      * after a reconnect, and `skip` counts how many of them must still be dropped. */
     unsigned printed, skip;
@@ -56,6 +57,7 @@ static bool handle_event(void *context, json_t *event)
     const char *type = json_string_value(json_object_get(event, "type"));
     json_int_t revision = json_integer_value(json_object_get(event, "revision"));
     if (!type || strcmp(type, "end") == 0) return true;
+    watch->pause_ms = EVENTS_PAUSE_MS;
     watch->history_lost = strcmp(type, "reset") == 0;
     if (watch->history_lost) return false;
     if (strcmp(type, "bookmark") == 0)
@@ -96,7 +98,14 @@ int watch_command(int argc, char **argv)
     int code = EXIT_USAGE;
     if (!cli_read(&args, &usage, argc, argv, &code) || !cli_count(&args, "events", &events)) return code;
     const char *since = cli_option(&args, "since");
-    struct watch watch = {.args = &args, .initial = cli_option(&args, "initial"), .left = events};
+    struct watch watch = {
+        .args = &args, .initial = cli_option(&args, "initial"), .left = events, .pause_ms = EVENTS_PAUSE_MS};
+    if (watch.initial && since && *since) {
+        cli_message(
+            &args,
+            "--since and --initial cannot be combined, because the initial state is always the current one");
+        return EXIT_USAGE;
+    }
     snprintf(watch.since, sizeof watch.since, "%s", since ? since : "");
     struct client *client = cli_client(&args);
     if (!client) return EXIT_NO_RESPONSE;
@@ -107,7 +116,8 @@ int watch_command(int argc, char **argv)
         if (response.status == 410)
             watch.history_lost = true;
         else if (response.status != 200 &&
-                 (!connected || response.locked_out || (response.status && response.status < 500)))
+                 (!connected || response.permanent ||
+                  (response.status && response.status < 500 && response.status != 429)))
             break;
         if (watch.history_lost) {
             cli_message(&args,
@@ -117,7 +127,8 @@ int watch_command(int argc, char **argv)
             *watch.since = 0;
             watch.history_lost = false;
         }
-        client_pause(client, boot_ms() + 100);
+        client_pause(client, boot_ms() + watch.pause_ms);
+        watch.pause_ms = events_next_pause_ms(watch.pause_ms);
     }
     code = watch.done ? EXIT_DONE : cli_failed(&args, &response);
     response_free(&response);

@@ -231,9 +231,9 @@ def test_a_node_that_dies_while_it_gives_a_backup_gives_none(cluster, tmp_path):
     with subprocess.Popen([binary(), "backup", "-", *command[3:]], stdout=subprocess.PIPE, stderr=subprocess.PIPE) as slow:
         until(lambda: "wrote a backup" in cluster["n2"].log_text(), "it has begun, and nobody reads")
         cluster.kill9("n2")
-        assert b"coordd backup: " in slow.communicate(timeout=60)[1] and slow.returncode == 1
+        assert b"coordd backup: " in slow.communicate(timeout=60)[1] and slow.returncode == 3
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 1 and "is the node running there?" in done.stderr
+    assert done.returncode == 3 and "is the node running there?" in done.stderr
     assert file.read_text() == "an older one"
     others = ",".join(f"http://127.0.0.1:{cluster.ports[name]}/" for name in ("n2", "n3"))
     coordd("backup", "--endpoints", others, file)  # n2 is dead: n3 gives it

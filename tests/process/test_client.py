@@ -74,6 +74,7 @@ class Lossy(http.server.BaseHTTPRequestHandler):
         self.close_connection = True
         if request in self.server.seen:
             self.send_response(response.status)
+            self.send_header("Coord-Node", "n1")
             self.send_header("Content-Length", str(len(data)))
             self.end_headers()
             self.wfile.write(data)

@@ -24,6 +24,7 @@ class Rejecting(http.server.BaseHTTPRequestHandler):
                 response = node.connection.getresponse()
                 status, data = response.status, response.read()
         self.send_response(status)
+        self.send_header("Coord-Node", "n1")
         self.send_header("Content-Length", str(len(data)))
         self.end_headers()
         self.wfile.write(data)

@@ -40,7 +40,7 @@ def test_over_tls(tmp_path):
         unknown = coordd("get", "a", "--endpoints", url)
         assert unknown.returncode == 3 and "certificate" in unknown.stderr
         plain = coordd("get", "a", "--endpoints", f"http://localhost:{node.port}")
-        assert plain.returncode == 1 and "https://" in plain.stderr
+        assert plain.returncode == 3 and "https://" in plain.stderr
         for listen in f"0.0.0.0:{node.port}", f'"https://:{node.port}"':  # env files of Docker keep the quotes
             assert coordd("health", COORDD_LISTEN=listen, COORDD_TOKEN_FILE="missing").returncode == 0
 
@@ -97,6 +97,7 @@ def test_certificate_files_that_work(pki, files):
     ({"ca": "alice.key"}, "alice.key contains no certificate"),
     ({"ca": "bob.pem"}, "bob.pem: SSL certificate problem"),
     ({"cert": "bob.pem"}, "bob.pem: the node does not trust its CA"),
+    ({"cert": None, "key": "alice.key"}, "--key is set without --cert"),
     ({"cert": None}, "requires a client certificate")], ids=str)
 def test_certificate_files_that_fail_with_the_cause(pki, files, message):
     options = ["--endpoints", f"{pki.url},https://127.0.0.1:1", *tls_options(pki, **files)]
@@ -110,10 +111,22 @@ def test_certificate_files_are_not_read_without_tls(listener):
 
 
 def test_certificate_files_that_are_pipes(pki):
-    script = '"$0" lock pipes --endpoints "$1" --ca <(cat "$2/ca.pem") --cert <(cat "$2/reversed.pem") -- echo ran'
+    script = '"$0" lock pipes --endpoints "$1" --ca <(cat "$2/ca.pem") --cert - <"$2/reversed.pem" -- '
+    script += '"$0" call auth.me --field identity'
     done = subprocess.run(["bash", "-c", script, binary(), pki.url, pki.files],
                           capture_output=True, text=True, timeout=120, check=False)
-    assert (done.returncode, done.stdout, done.stderr) == (0, "ran\n", "")
+    assert (done.returncode, done.stdout, done.stderr) == (0, "cert:alice\n", "")
+
+
+def test_ssl_cert_file_is_trusted_without_ca(pki):
+    done = coordd("call", "auth.me", "--endpoints", pki.url, *tls_options(pki, ca=None), SSL_CERT_FILE=pki.files / "ca.pem")
+    assert done.returncode == 0, done.stderr
+
+
+def test_wrappers_do_not_wait_with_a_rejected_certificate(pki):
+    for command in "lock a --wait 1h", "work jobs --wait 1h", "member web n1":
+        done = coordd(*command.split(), "--endpoints", pki.url, *tls_options(pki, cert="bob.pem"), "--", "true")
+        assert done.returncode == 125 and "does not trust its CA" in done.stderr, done.stderr
 
 
 def test_a_rejected_certificate_is_tried_on_the_next_node(tmp_path, pki):
@@ -173,7 +186,7 @@ def test_a_lock_holder_outlasts_a_rejection_and_uses_its_new_certificate(tmp_pat
 
 
 @pytest.mark.campaign
-def test_a_watch_and_a_waiter_end_when_they_stay_rejected(tmp_path, pki):
+def test_running_commands_end_when_they_stay_rejected(tmp_path, pki):
     port = free_ports(1)[0]
     options = ["--endpoints", f"https://127.0.0.1:{port}", *tls_options(pki)]
     with contextlib.ExitStack() as stack:
@@ -181,10 +194,15 @@ def test_a_watch_and_a_waiter_end_when_they_stay_rejected(tmp_path, pki):
             assert coordd("call", "lock.acquire", "a", "ttl=10m", *options).returncode == 0
             watch = stack.enter_context(running("watch", "/locks/", "--initial", *options))
             waiter = stack.enter_context(running("lock", "a", "--owner", "patient", *options, "--", "true"))
-            assert watch.stdout.readline()
+            member = stack.enter_context(running("member", "web", "n1", *options, "--", "sh", "-c", "echo; exec cat"))
+            task = 'echo >&2; until [ -e "$0" ]; do sleep 0.1; done'
+            worker = stack.enter_context(running("work", "jobs", *options, "--", "sh", "-c", task, tmp_path / "go"))
+            assert coordd("call", "queue.enqueue", "jobs", "payload=1", *options).returncode == 0 and worker.stderr.readline()
+            assert watch.stdout.readline() and member.stdout.readline()
             until(lambda: "patient" in coordd("call", "lock.get", "a", "--json", *options).stdout, "it waits", pause_s=0.1)
         with serve(tmp_path, pki, pki.other.ca, port):
-            for process, code in (watch, 3), (waiter, 125):
+            (tmp_path / "go").touch()
+            for process, code in (watch, 3), (waiter, 125), (member, 120), (worker, 125):
                 assert process.wait(150) == code and "rejected the client certificate" in process.stderr.read()
 
 
@@ -206,6 +224,7 @@ class Listener(http.server.BaseHTTPRequestHandler):
             self.send_response(503)
         else:
             self.send_response(200)
+        self.send_header("Coord-Node", "n1")
         self.send_header("Content-Length", "0")
         self.end_headers()
 

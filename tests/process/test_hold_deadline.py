@@ -25,6 +25,7 @@ class ScriptedStream(http.server.BaseHTTPRequestHandler):
 
     def do_POST(self):
         self.send_response(200)
+        self.send_header("Coord-Node", "n1")
         self.end_headers()
         for event in self.server.events:
             self.wfile.write(json.dumps(event).encode() + b"\n")

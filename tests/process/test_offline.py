@@ -41,6 +41,7 @@ class Served(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         self.send_response(self.server.status)
+        self.send_header("Coord-Node", "n1")
         self.send_header("Content-Length", str(self.server.size))
         self.end_headers()
         self.wfile.write(self.server.file)
@@ -75,10 +76,10 @@ def test_a_backup_is_whole_or_none(saved, serve, run, tmp_path):
     target.write_text("an older one")
     for url, why in [(serve(good[:-1], size=len(good)), "transfer closed"), (serve(good[:-1]), "is cut off after"),
                      (serve(good + b"x"), "goes on after its end"), (serve(bytes(flipped)), "is damaged before byte"),
-                     (serve(b"<html>"), "is no backup of coordd"), (serve(refusal, 507), "answers 507: make room there"),
+                     (serve(b"<html>"), "is no backup of coordd"), (serve(refusal, 507), "status 507: make room there"),
                      ("http://127.0.0.1:1", "is the node running there?")]:
         code, said = run("backup", target, "--endpoints", url)
-        assert code == 1 and why in said and said.count("\n") == 1, said
+        assert code == 3 and why in said and said.count("\n") == 1, said
         assert target.read_text() == "an older one" and not list(tmp_path.glob("target.*"))
     url = serve(good)
     assert run("backup", target, environment={"COORDD_ENDPOINTS": f"http://127.0.0.1:1,{url}/"})[0] == 0
@@ -143,7 +144,7 @@ def test_a_node_that_is_silent_is_left_for_the_next(saved, serve, run, tmp_path)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
         code, said = run("backup", tmp_path / "target", "--endpoints", url)
-        assert code == 1 and "stopped responding" in said
+        assert code == 3 and "stopped responding" in said
         assert run("backup", tmp_path / "target", "--endpoints", f"{url},{serve(saved.read_bytes())}") == (0, "")
 
 

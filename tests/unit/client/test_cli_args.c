@@ -63,6 +63,8 @@ static void invalid_command_lines_are_rejected(void **state)
     assert_false(READS(run_usage, "a", "--if-exists=yes", "--", "sh"));
     assert_false(READS(run_usage, "a", "--json", "--", "sh"));
     assert_false(READS(query_usage, "a", "b"));
+    assert_false(READS(query_usage, "--endpoints", ""));
+    assert_false(READS(query_usage, "--endpoints", "http://"));
     assert_false(READS(query_usage, "a", "--", "b"));
 }
 
