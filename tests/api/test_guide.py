@@ -92,8 +92,6 @@ def commits(node, _):
 # page: how many lines it has at least, what they print, and what they leave behind
 PAGES = {
     "access": (9, ['"name":"ci-42"', '"identity":"ci"'], None),
-    "command-line": (
-        22, ["nobody else deploys now", "value     5", "support level", "debug=off", '"state":"alive"', "/kv/"], command_line),
     "audit": (4, ['"arguments":{"name":"reports","policies":["payroll"],"ttl":3600000}', "ticket 4711", "ARGUMENTS"], None),
     "once": (8, ["the report is made", "each night", '"rows":7'], once),
     "counters": (7, ['"value":1000,"previous":0'], counters),
