@@ -160,6 +160,7 @@ int restore_command(int argc, char **argv)
     if (argc == 1 && strcmp(argv[0], "--help") == 0) return usage(stdout);
     restore.file = take_file_operand(&argc, &argv);
     if (!restore.file) return usage(stderr);
+    if (strcmp(restore.file, "-") == 0) restore.file = "/dev/stdin";
     if (!offline_begin(&config, "restore", argc, argv)) return 2;
     bool good = run(&restore, &config);
     arena_free(&restore.arena);

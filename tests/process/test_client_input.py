@@ -13,6 +13,14 @@ def test_a_dash_is_standard_input_unless_it_follows_two_dashes(client):
         assert ended(client("get", "k"))[1] == value
 
 
+def test_restore_reads_standard_input_if_it_is_a_file(client, tmp_path):
+    assert ended(client("backup", "file"))[0] == 0
+    with open(tmp_path / "file", "rb") as file:
+        assert ended(client("restore", "-", "--data-dir", "restored", stdin=file))[0] == 0
+    code, _, error = ended(client("restore", "-", "--data-dir", "piped", stdin=subprocess.PIPE))
+    assert code == 1 and "write it to a file first" in error
+
+
 def test_mistakes_are_rejected_before_anything_is_written(node, client):
     for arguments, cause in [
             (["put", "k", "-ttl=5s"], "needs two dashes"), (["put", "k", "\u2014ttl=5s"], "needs two dashes"),
