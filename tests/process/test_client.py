@@ -364,7 +364,8 @@ def test_call(node, client, tmp_path):
     assert call("--", "counter.get", "by=5")[1].splitlines()[0] == "name      by=5"
     for arguments, said in [(("counter.add", "by=5"), "a name is missing"), (("counter.add", "n", "by=x"), "by must be"),
                             (("counter.add", "n", "by:=x"), "not valid JSON"), (("counter.add", "n", "@none"), "No such file"),
-                            (("counter.add", "n", "--field", "valeu"), "has no field valeu"), (("counter.ad",), "counter.add NAME")]:
+                            (("counter.add", "n", "--field", "valeu"), "has no field valeu"),
+                            (("counter.ad",), "counter.add NAME")]:
         code, out, error = call(*arguments)
         assert (code, out) == (2, "") and said in error
     assert node.request("GET", "/v1/counters/n")[2]["value"] == 0
