@@ -494,6 +494,18 @@ static void dead_tasks_are_copied_with_the_rights_of_who_set_the_target(void **s
     assert_true(copies_dead_task(world));
 }
 
+static void returning_a_copy_needs_the_right_to_manage_its_source(void **state)
+{
+    struct coord_world *world = *state;
+    add_user(world, "w", 1, 0, "{'path':'/queues/dead','may':['manage']}," USE_ALL);
+    add_user(world, "both", 2, 0, "{'path':'/queues/dead','may':['manage']}," QUEUE_MANAGER);
+    EXPECT(OUTCOME_CREATED, ADMIN, "queue.put", WITH_DEAD_LETTER);
+    assert_true(copies_dead_task(world));
+    EXPECT(OUTCOME_FORBIDDEN, TOKEN(1), "queue.redrive", "{'queue':'dead'}");
+    EXPECT(OUTCOME_FORBIDDEN, TOKEN(1), "queue.redrive", "{'queue':'dead','id':'2'}");
+    EXPECT(OUTCOME_OK, TOKEN(2), "queue.redrive", "{'queue':'dead'}");
+}
+
 static void a_dead_letter_queue_of_level_4_keeps_receiving(void **state)
 {
     struct coord_world *world = *state;
@@ -528,6 +540,7 @@ int main(void)
         COORD_TEST(a_schedule_fires_with_the_rights_of_who_set_it),
         COORD_TEST(a_schedule_of_level_4_keeps_firing),
         COORD_TEST(dead_tasks_are_copied_with_the_rights_of_who_set_the_target),
+        COORD_TEST(returning_a_copy_needs_the_right_to_manage_its_source),
         COORD_TEST(a_dead_letter_queue_of_level_4_keeps_receiving),
     };
     rows_memory_copies = true;

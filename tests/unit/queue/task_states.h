@@ -22,7 +22,8 @@ static inline bool task_may_follow(uint64_t from, uint64_t to)
         return to == TASK_DONE || to == TASK_READY || to == TASK_SCHEDULED || to == TASK_DEAD ||
                to == TASK_CANCELLED;
     default:
-        return from == TASK_DEAD && (to == TASK_READY || to == TASK_BLOCKED);
+        /* A redrive cancels a dead-letter copy, even a dead one. */
+        return from == TASK_DEAD && (to == TASK_READY || to == TASK_BLOCKED || to == TASK_CANCELLED);
     }
 }
 

@@ -156,6 +156,7 @@ static inline bool ready_before(struct ready_place one, struct ready_place other
 
 struct queue_row {
     const struct queue_config *config; /* NULL means the defaults. */
+    bool has_copies;                   /* The queue has received dead-letter copies. */
     bool paused, draining, deferred;   /* `deferred` means that a dispatch is deferred. */
     uint64_t counts[TASK_STATES + 1];  /* The number of tasks in each state. */
     uint64_t waiters;                  /* The number of waiting claims. */
@@ -256,6 +257,9 @@ struct task {
     /* The entry of the claim request, whose grant may still be provisional (offer.h). */
     uint64_t request;
     struct list history; /* struct attempt: the last 8, newest first. */
+    /* The IDs that link a dead task and its dead-letter copy (queue_redrive.h), or 0. */
+    uint64_t copy, original;
+    bool copy_completed;
 };
 enum task_stage { STAGE_NONE, STAGE_GROUP, STAGE_KEY, STAGE_READY };
 
@@ -411,8 +415,9 @@ struct task_spec {
     /* deadline_ms is a duration from now. */
     uint64_t delay_ms, not_before_ms, ttl_ms, deadline_ms, timeout_ms;
     uint64_t max_attempts, max_losses, dedup, duplicate, on_dep_fail;
-    struct list after; /* struct slice: the IDs of the parent tasks. */
-    bool is_letter;    /* The task is a dead letter, and `origin` names its source. */
+    struct list after;           /* struct slice: the IDs of the parent tasks. */
+    bool is_letter;              /* The task is a dead letter, and `origin` names its source. */
+    const struct task *original; /* The dead task from which a dead letter inherits its error, or NULL. */
 };
 struct enqueued {
     struct slice id, queue;

@@ -114,6 +114,11 @@ static const struct field task_fields[] = {
           .about = "the dead task or the schedule that it was made from"),
     FIELD(18, LIST, claimed_task, inputs, "inputs", .record = &input_record,
           .about = "the tasks that it needed"),
+    FIELD(19, TEXT, claimed_task, error, "error", .flags = FIELD_NULL, .level = 5,
+          .about = "Error reported by the previous attempt. A dead-letter copy starts with the error of the "
+                   "original task."),
+    FIELD(20, CHOICE, claimed_task, dead_reason, "dead_reason", .choices = dead_reason_choices, .level = 5,
+          .about = "For a dead-letter copy, why the original task died; otherwise null."),
 };
 static const struct record task_record = RECORD("claimed_task", claimed_task, task_fields);
 

@@ -229,6 +229,11 @@ static void show(struct apply *apply, struct offer *offer)
                                          .enqueued_ms = task->enqueued_ms,
                                          .timeout_ms = task->timeout_ms,
                                          .deadline_ms = task->deadline_ms};
+    if (rule_holds(apply, RULE_DEAD_LETTERS_LINKED)) {
+        offer->shown.error = task->error;
+        offer->shown.dead_reason = task->dead_reason;
+        offer->bytes += task->error.size;
+    }
     if (body.after.count) offer->shown.inputs = inputs_of(apply, body.after, &offer->bytes);
 }
 

@@ -242,6 +242,15 @@ static bool is_there(struct queue *queue, const struct task_spec *spec, struct l
                                                  stands_before(parents.items, parents.count, owner->id));
 }
 
+static void inherit_failure(struct queue *queue, struct task *copy, const struct task *original)
+{
+    copy->original = original->id;
+    copy->error = original->error;
+    copy->dead_reason = original->dead_reason;
+    copy->history = original->history;
+    queue->row.has_copies = true;
+}
+
 static void make(struct queue *queue, const struct task_spec *spec, struct list parents,
                  struct enqueued *made)
 {
@@ -254,6 +263,7 @@ static void make(struct queue *queue, const struct task_spec *spec, struct list 
                         .dedup = spec->key.size ? dedup : 0,
                         .on_dep_fail = spec->on_dep_fail ? spec->on_dep_fail : DEP_FAIL_CANCEL};
     struct task_body body = {spec->payload, parents, spec->origin, spec->is_letter};
+    if (spec->original) inherit_failure(queue, &task, spec->original);
     set_start(queue, spec, &task);
     set_limits(queue, spec, &task);
     struct slice over = add_parents(apply, &task, parents);

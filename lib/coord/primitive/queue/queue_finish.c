@@ -4,6 +4,7 @@
 #include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
+#include "coord/primitive/queue/queue_redrive.h"
 
 bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task *task, enum outcome *refused)
 {
@@ -62,8 +63,10 @@ static void count_for_worker(struct queue *queue, const struct task *task, enum 
 static void end_attempt(struct queue *queue, struct task *task, enum attempt_end end, struct slice error)
 {
     queue_suspect_ends(queue, task);
+    struct slice previous = task->error;
     task->error = error;
     remember(queue, task, end);
+    if (task->original && !error.size) task->error = previous; /* A copy keeps the error that it inherited. */
     count_for_worker(queue, task, end);
     if (is_finish(queue, end))
         queue->row.lately = (struct recent_outcomes){.finished_ms = queue->apply->time_ms};
@@ -100,23 +103,6 @@ static bool wants_dead_letter(struct queue *queue, const struct task *task, stru
     return !body->is_letter;
 }
 
-/* Where the dead letter queue takes no more, the task is still to be found dead in its own. */
-static void send_dead_letter(struct queue *queue, const struct task *task, const struct task_body *body)
-{
-    struct apply *apply = queue->apply;
-    struct slice detail;
-    struct enqueued made;
-    struct task_spec spec = {.payload = body->payload,
-                             .key = task->key,
-                             .group = task->group,
-                             .origin = arena_printf(apply->arena, "%.*s/%llu", SLICE_ARGS(queue->name),
-                                                    (unsigned long long)task->id),
-                             .priority = task->priority + 1,
-                             .dedup = DEDUP_OFF,
-                             .is_letter = true};
-    queue_enqueue(apply, queue->config.dead_letter, &spec, &made, &detail);
-}
-
 /* Its attempt, if it had one, is over. The body is read first: the queue may keep no dead ones. */
 static void bury(struct queue *queue, struct task *task, enum dead_reason reason)
 {
@@ -124,7 +110,7 @@ static void bury(struct queue *queue, struct task *task, enum dead_reason reason
     bool letter = wants_dead_letter(queue, task, &body);
     task->dead_reason = reason;
     task_enter(queue, task, TASK_DEAD);
-    if (letter) send_dead_letter(queue, task, &body);
+    if (letter) dead_letter_send(queue, task, &body);
 }
 
 void task_die(struct queue *queue, struct task *task, enum dead_reason reason)
@@ -150,6 +136,7 @@ void task_complete(struct queue *queue, struct task *task, struct slice result)
     task_put_result(queue->apply, task->id, result);
     end_attempt(queue, task, ATTEMPT_DONE, slice_of(NULL, 0));
     task_enter(queue, task, TASK_DONE);
+    dead_letter_completed(queue->apply, task);
 }
 
 static void go_on_after(struct queue *queue, struct task *task, uint64_t delay_ms)

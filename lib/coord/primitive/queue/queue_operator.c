@@ -1,15 +1,15 @@
 /* What operators do to many tasks at once, some of them an entry: purge and redrive. */
 #include "base/check.h"
+#include "coord/access_later.h"
+#include "coord/budget.h"
 #include "coord/level.h"
-#include "coord/primitive/queue/queue.h"
-
-enum { SCANNED_MAX = 10000 };
+#include "coord/primitive/queue/queue_redrive.h"
 
 struct many_args {
     struct slice queue, id, group, cursor;
     uint64_t state, limit;
     uint64_t which; /* of redrive: enum redriven */
-    bool dry_run;
+    bool dry_run, force;
 };
 #define COMMON_FIELDS                                                                                        \
     FIELD(3, TEXT, many_args, group, "group", .max = QUEUE_KEY_MAX, .about = "only tasks of it"),            \
@@ -35,6 +35,8 @@ static const struct field redrive_fields[] = {
     COMMON_FIELDS,
     FIELD(6, CHOICE, many_args, which, "state", .choices = redriven_choices, .level = 3,
           .about = "dead (unless given), or scheduled: those that wait for another attempt are tried now"),
+    FIELD(7, BOOL, many_args, force, "force", .level = 5,
+          .about = "Also redrive dead tasks whose dead-letter copy has already been completed by a worker."),
 };
 const struct record queue_redrive_record = RECORD("queue_redrive", many_args, redrive_fields);
 
@@ -78,7 +80,7 @@ static struct many_result *result_of(struct apply *apply, const struct many_args
 static bool is_enough(const struct many_args *args, struct task_scan *scan, const struct task *before,
                       struct many_result *result)
 {
-    if (result->count + result->kept < args->limit && scan->looked <= SCANNED_MAX) return false;
+    if (result->count + result->kept < args->limit && scan->looked <= QUEUE_SCANNED_MAX) return false;
     result->more = true;
     result->cursor = task_cursor(scan->apply, before);
     return true;
@@ -193,52 +195,141 @@ static bool needs_again(struct apply *apply, const struct task *task, struct lis
     return !in_vain;
 }
 
-static void redrive(struct queue *queue, struct task *task, struct many_result *result, uint64_t *looked)
+bool task_revive(struct queue *queue, struct task *task, uint64_t *looked)
 {
     struct list parents;
     uint64_t state;
-    if (task->state == TASK_SCHEDULED) {
-        try_now(queue, task, result);
-        return;
-    }
-    if (task->parents || !needs_again(queue->apply, task, &parents, looked) || !take_key(queue, task)) {
-        result->kept++;
-        return;
-    }
+    if (task->parents || !needs_again(queue->apply, task, &parents, looked) || !take_key(queue, task))
+        return false;
     for (size_t i = 0; i < parents.count; i++)
         after_add(queue->apply, task, ((const uint64_t *)parents.items)[i], &state);
     if (task->deadline_ms <= queue->apply->time_ms) task->deadline_ms = 0;
-    task->failures = task->losses = task->doubts = task->dead_reason = task->expires_ms = 0;
+    task->failures = task->losses = task->doubts = task->expires_ms = task->copy = 0;
+    if (!task->original) task->dead_reason = 0;
+    task->copy_completed = false;
     task_enter(queue, task, task->needs ? TASK_BLOCKED : TASK_READY);
-    result->count++;
+    return true;
 }
 
-static void redrive_all(struct queue *queue, const struct many_args *args, struct task_scan *scan,
-                        struct many_result *result)
+static void count_redriven(struct many_result *result, bool redriven)
+{
+    result->count += redriven;
+    result->kept += !redriven;
+}
+
+/* Redrives a dead or scheduled task within its own queue. */
+static void redrive_in_place(struct redrive *redrive, struct task *task, struct many_result *result)
+{
+    if (task->state == TASK_SCHEDULED)
+        try_now(redrive->queue, task, result);
+    else
+        count_redriven(result, dead_letter_redrive_original(redrive, task));
+}
+
+static bool is_in_group(const struct many_args *args, const struct task *task)
+{
+    return !args->group.size || slice_equal(args->group, task->group);
+}
+
+static void redrive_state(struct redrive *redrive, const struct many_args *args, struct task_scan *scan,
+                          struct many_result *result)
 {
     struct task task, before = {0};
     while (task_scan_next(scan, &task)) {
         if (is_enough(args, scan, &before, result)) return;
         before = task;
-        if (!args->group.size || slice_equal(args->group, task.group))
-            redrive(queue, &task, result, &scan->looked);
+        if (is_in_group(args, &task)) redrive_in_place(redrive, &task, result);
     }
 }
 
-/* One that is neither dead nor waits was redriven already, as far as anybody can tell: a repeated request. */
-static bool redrive_one(struct queue *queue, const struct many_args *args, struct many_result *result)
+/* Returning a copy redrives a task of the source queue, so it needs the same right as a redrive there. */
+static bool may_return_to(struct apply *apply, struct slice source)
 {
+    return access_allows(apply, MAY_MANAGE, access_path(apply->arena, "/queues/", source));
+}
+
+/* A task that is neither dead, scheduled nor terminal counts as redriven, so the request can be repeated.
+ * Returns false after responding with an error. */
+static bool redrive_one(struct redrive *redrive, const struct many_args *args, struct many_result *result)
+{
+    struct apply *apply = redrive->queue->apply;
+    struct slice source = {0};
     struct task task;
-    uint64_t looked = 0;
-    if (!task_get(queue->apply, task_id_of(args->id), &task) || !slice_equal(task.queue, queue->name)) {
-        apply_answer(queue->apply, OUTCOME_TASK_NOT_FOUND, NULL, NULL);
+    if (!task_get(apply, task_id_of(args->id), &task) || !slice_equal(task.queue, args->queue)) {
+        apply_answer(apply, OUTCOME_TASK_NOT_FOUND, NULL, NULL);
         return false;
     }
-    if (task.state == TASK_DEAD || task.state == TASK_SCHEDULED) {
-        redrive(queue, &task, result, &looked);
-    } else if (task_is_terminal(task.state)) {
-        refuse(queue->apply, OUTCOME_TASK_OVER, "only tasks that are dead can be redriven");
+    if (task_is_terminal(task.state) && task.state != TASK_DEAD) {
+        refuse(apply, OUTCOME_TASK_OVER, "only tasks that are dead can be redriven");
         return false;
+    }
+    if (rule_holds(apply, RULE_DEAD_LETTERS_LINKED)) source = dead_letter_source(redrive, &task);
+    if (source.size && !may_return_to(apply, source)) return false;
+    if (source.size)
+        count_redriven(result, dead_letter_redrive_copy(redrive, &task));
+    else if (task.state == TASK_DEAD || task.state == TASK_SCHEDULED)
+        redrive_in_place(redrive, &task, result);
+    return true;
+}
+
+/* --- redrive of a dead-letter queue --- */
+
+struct selected {
+    uint64_t id;
+    bool is_copy;
+};
+
+/* Scans the live tasks and then the dead ones. The done tasks between them are skipped. */
+static bool next_live_or_dead(struct task_scan *scan, struct slice queue, struct task *task)
+{
+    if (!task_scan_next(scan, task)) return false;
+    if (task->state != TASK_DONE) return task->state <= TASK_DEAD;
+    uint64_t looked = scan->looked;
+    CHECK(task_scan_begin(scan, scan->apply, queue, TASK_DEAD, (struct slice){0}));
+    scan->looked = looked;
+    return task_scan_next(scan, task);
+}
+
+/* Selects the copies and the queue's own dead tasks. It changes no task, so that a request without the right
+ * to one of the source queues has no effect. Returns false after responding with that error. */
+static bool select_tasks(struct redrive *redrive, const struct many_args *args, struct task_scan *scan,
+                         struct list *batch, struct many_result *result)
+{
+    struct selected *items = arena_alloc(scan->apply->arena, args->limit * sizeof *items);
+    struct task task, before = {0};
+    *batch = (struct list){items, 0};
+    while (next_live_or_dead(scan, args->queue, &task)) {
+        if (batch->count == args->limit || scan->looked > QUEUE_SCANNED_MAX) {
+            result->more = true;
+            result->cursor = task_cursor(scan->apply, &before);
+            break;
+        }
+        before = task;
+        if (!is_in_group(args, &task)) continue;
+        struct slice source = dead_letter_source(redrive, &task);
+        if (source.size && !may_return_to(scan->apply, source)) return false;
+        if (source.size || task.state == TASK_DEAD)
+            items[batch->count++] = (struct selected){task.id, source.size > 0};
+    }
+    return true;
+}
+
+static bool redrive_dead_letters(struct redrive *redrive, const struct many_args *args,
+                                 struct task_scan *scan, struct many_result *result)
+{
+    struct list batch;
+    struct task task, before = {0};
+    if (!select_tasks(redrive, args, scan, &batch, result)) return false;
+    const struct selected *items = batch.items;
+    scan->looked = 0; /* From here on it counts dependencies, of which each task can have 1,000. */
+    for (size_t i = 0; i < batch.count; i++) {
+        if (!task_get(scan->apply, items[i].id, &task)) continue;
+        if (is_enough(args, scan, &before, result)) break;
+        before = task;
+        if (items[i].is_copy)
+            count_redriven(result, dead_letter_redrive_copy(redrive, &task));
+        else
+            redrive_in_place(redrive, &task, result);
     }
     return true;
 }
@@ -248,6 +339,7 @@ void queue_redrive(struct apply *apply, const void *arguments)
     const struct many_args *args = arguments;
     struct queue queue;
     struct task_scan scan;
+    struct redrive redrive = {.queue = &queue, .looked = &scan.looked, .force = args->force};
     struct many_result *result = result_of(apply, args);
     queue_load(&queue, apply, args->queue);
     if (!queue.exists) {
@@ -258,16 +350,21 @@ void queue_redrive(struct apply *apply, const void *arguments)
         refuse(apply, OUTCOME_SENSELESS, "give either id or state");
         return;
     }
+    bool with_copies = !args->which && dead_letter_is_target(&queue);
     enum task_state state = args->which == REDRIVE_SCHEDULED ? TASK_SCHEDULED : TASK_DEAD;
-    if (!task_scan_begin(&scan, apply, args->queue, state, args->cursor)) {
+    if (!task_scan_begin(&scan, apply, args->queue, with_copies ? 0 : state, args->cursor)) {
         refuse(apply, OUTCOME_SENSELESS, "the cursor is not of such a redrive");
         return;
     }
     if (args->id.size) {
-        if (!redrive_one(&queue, args, result)) return;
+        if (!redrive_one(&redrive, args, result)) return;
+    } else if (with_copies) {
+        if (!redrive_dead_letters(&redrive, args, &scan, result)) return;
     } else {
-        redrive_all(&queue, args, &scan, result);
+        redrive_state(&redrive, args, &scan, result);
     }
+    if (with_copies) budget_spend(apply, QUEUE_SCANNED_MAX);
+    dead_letter_redrive_end(&redrive);
     queue_hand_out(&queue);
     queue_save(&queue);
     apply_answer(apply, OUTCOME_OK, &queue_redriven_record, result);

@@ -54,6 +54,7 @@ static const struct field queue_fields[] = {
     FIELD(36, UINT, queue_row, last.rank, "last_rank", .level = 4),
     FIELD(37, UINT, queue_row, last.id, "last_id", .level = 4),
     FIELD(50, RECORD, queue_row, dead_letter_by, "dead_letter_by", .record = &caller_record, .level = 5),
+    FIELD(51, BOOL, queue_row, has_copies, "has_copies", .level = 5),
     FIELD(60, UINT, queue_row, set_revision, "set_revision", .level = 3),
 };
 static const struct record queue_record = RECORD("queue_row", queue_row, queue_fields);
@@ -132,6 +133,9 @@ static const struct field task_fields[] = {
     FIELD(46, UINT, task, day_timer_ms, "day_timer_ms", .level = 3),
     FIELD(47, UINT, task, doubts, "doubts", .level = 3),
     FIELD(48, UINT, task, lost_ms, "lost_ms", .level = 3),
+    FIELD(49, UINT, task, copy, "copy", .level = 5),
+    FIELD(50, UINT, task, original, "original", .level = 5),
+    FIELD(51, BOOL, task, copy_completed, "copy_completed", .level = 5),
 };
 static const struct record task_record = RECORD("task_row", task, task_fields);
 

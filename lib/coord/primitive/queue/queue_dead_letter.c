@@ -1,0 +1,144 @@
+/* Dead-letter copies: creating them, and redriving a task together with its copy (queue_redrive.h). */
+#include "base/check.h"
+#include "coord/budget.h"
+#include "coord/level.h"
+#include "coord/primitive/queue/queue_redrive.h"
+
+void dead_letter_send(struct queue *queue, struct task *task, const struct task_body *body)
+{
+    struct apply *apply = queue->apply;
+    bool linked = rule_holds(apply, RULE_DEAD_LETTERS_LINKED);
+    struct slice detail;
+    struct enqueued made;
+    struct task stored;
+    struct task_spec spec = {.payload = body->payload,
+                             .key = task->key,
+                             .group = task->group,
+                             .origin = arena_printf(apply->arena, "%.*s/%llu", SLICE_ARGS(queue->name),
+                                                    (unsigned long long)task->id),
+                             .priority = task->priority + 1,
+                             .dedup = DEDUP_OFF,
+                             .is_letter = true,
+                             .original = linked ? task : NULL};
+    enum outcome outcome = queue_enqueue(apply, queue->config.dead_letter, &spec, &made, &detail);
+    if (outcome != OUTCOME_CREATED || !linked || !task_get(apply, task->id, &stored)) return;
+    stored.copy = task->copy = task_id_of(made.id);
+    task_put(apply, &stored);
+}
+
+void dead_letter_completed(struct apply *apply, const struct task *copy)
+{
+    struct task original;
+    if (!task_get(apply, copy->original, &original) || original.copy != copy->id) return;
+    original.copy_completed = true;
+    task_put(apply, &original);
+}
+
+bool dead_letter_is_target(struct queue *queue)
+{
+    struct task_scan scan;
+    struct task oldest;
+    struct task_body body;
+    if (!rule_holds(queue->apply, RULE_DEAD_LETTERS_LINKED)) return false;
+    if (queue->row.has_copies) return true;
+    /* Copies from before level 5 did not set the flag. */
+    CHECK(task_scan_begin(&scan, queue->apply, queue->name, TASK_READY, (struct slice){0}));
+    if (!task_scan_next(&scan, &oldest)) return false;
+    task_body(queue->apply, oldest.id, &body);
+    if (body.is_letter) queue->row.has_copies = queue->changed = true;
+    return body.is_letter;
+}
+
+/* Splits an origin such as "mail/17". The name of a queue may contain slashes. */
+static uint64_t parse_origin(struct slice origin, struct slice *source)
+{
+    size_t size = origin.size;
+    while (size && origin.data[size - 1] != '/') size--;
+    CHECK(size);
+    *source = slice_of(origin.data, size - 1);
+    return task_id_of(slice_skip(origin, size));
+}
+
+struct slice dead_letter_source(struct redrive *redrive, const struct task *task)
+{
+    struct slice source = {0};
+    struct task_body body;
+    task_body(redrive->queue->apply, task->id, &body);
+    *redrive->looked += body.payload.size / BUDGET_BYTES;
+    if (body.is_letter) parse_origin(body.origin, &source);
+    return source;
+}
+
+void dead_letter_redrive_end(struct redrive *redrive)
+{
+    if (!redrive->other.apply) return;
+    if (redrive->other.changed) queue_hand_out(&redrive->other);
+    queue_save(&redrive->other);
+    redrive->other.apply = NULL;
+}
+
+/* Consecutive tasks usually concern the same queue, so it stays loaded. Loading another one dispatches tasks
+ * of the previous one. */
+static struct queue *other_queue(struct redrive *redrive, struct slice name)
+{
+    CHECK(!slice_equal(name, redrive->queue->name));
+    if (redrive->other.apply && slice_equal(name, redrive->other.name)) return &redrive->other;
+    dead_letter_redrive_end(redrive);
+    queue_load(&redrive->other, redrive->queue->apply, name);
+    return &redrive->other;
+}
+
+/* A dead copy is cancelled too, because it could otherwise be redriven later. */
+static void cancel_copy(struct queue *queue, uint64_t id)
+{
+    struct task copy;
+    CHECK(task_get(queue->apply, id, &copy));
+    task_cancel(queue, &copy, SLICE("redriven to its source queue"));
+}
+
+bool dead_letter_redrive_original(struct redrive *redrive, struct task *task)
+{
+    struct task copy;
+    bool has_copy = task_get(redrive->queue->apply, task->copy, &copy) &&
+                    (!task_is_terminal(copy.state) || copy.state == TASK_DEAD);
+    if (task->copy_completed && !redrive->force) return false;
+    if (has_copy && copy.state == TASK_CLAIMED) return false;
+    if (!task_revive(redrive->queue, task, redrive->looked)) return false;
+    if (has_copy) cancel_copy(other_queue(redrive, copy.queue), copy.id);
+    return true;
+}
+
+/* Replaces an original that has been purged, or deleted after its retention period. */
+static bool enqueue_again(struct queue *source, const struct task *copy, const struct task_body *body)
+{
+    struct enqueued made;
+    struct slice detail;
+    struct task_spec spec = {.payload = body->payload,
+                             .key = copy->key,
+                             .group = copy->group,
+                             .priority = copy->priority + 1,
+                             .duplicate = DUPLICATE_REJECT};
+    return source->exists && queue_add(source, &spec, &made, &detail) == OUTCOME_CREATED;
+}
+
+bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy)
+{
+    struct apply *apply = redrive->queue->apply;
+    struct task_body body;
+    struct task original;
+    struct slice name;
+    if (copy->state == TASK_CLAIMED) return false;
+    task_body(apply, copy->id, &body);
+    uint64_t id = parse_origin(body.origin, &name);
+    struct queue *source = other_queue(redrive, name);
+    if (!task_get(apply, id, &original)) {
+        /* The original of an unlinked copy may have been redriven and completed before it was deleted. */
+        if (!copy->original && !redrive->force) return false;
+        if (!enqueue_again(source, copy, &body)) return false;
+    } else if (original.state == TASK_DEAD && (!original.copy || original.copy == copy->id)) {
+        if (!task_revive(source, &original, redrive->looked)) return false;
+    }
+    /* In any other case, the original was redriven before level 5, and the copy is merely left over. */
+    cancel_copy(redrive->queue, copy->id);
+    return true;
+}
