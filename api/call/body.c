@@ -64,6 +64,8 @@ static bool refuse_type(struct argument *argument, const struct field *field)
         [FIELD_RESULTS] = "is read-only",
         [FIELD_RECORD] = "must be an object",
     };
+    if (field->flags & FIELD_FRACTION)
+        return argument_refuse(argument, slice_text(field->name), "must be a number");
     bool is_signed = field->flags & FIELD_SIGNED;
     return argument_refuse(argument, slice_text(field->name),
                            is_signed ? FIELD_SIGNED_WANTED : wanted[field->type]);

@@ -168,7 +168,7 @@ void schema_input(struct json *json, const struct field *field)
 {
     switch ((enum field_type)field->type) {
     case FIELD_UINT:
-        schema_text(json, "type", "integer");
+        schema_text(json, "type", field->flags & FIELD_FRACTION ? "number" : "integer");
         bounds(json, field);
         break;
     case FIELD_TIME:
@@ -226,7 +226,7 @@ static void output_schema(struct json *json, const struct field *field)
     case FIELD_UINT:
     case FIELD_DURATION:
     case FIELD_REMAINING:
-        type_member(json, "integer", null);
+        type_member(json, field->flags & FIELD_FRACTION ? "number" : "integer", null);
         break;
     case FIELD_TIME:
         type_member(json, "string", true);

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/json_read.h"
 #include "coord/calendar/cron.h"
+#include "coord/codec/fraction.h"
 #include "coord/operation.h"
 
 size_t record_item_size(const struct field *field)
@@ -127,6 +128,7 @@ void record_encode_at(const struct record *record, const void *data, uint64_t le
         if (!number || field->level > level) continue;
         if (field->type <= FIELD_BOOL) {
             if (level == RECORD_CANONICAL && field->level >= 3 && number == field->initial) continue;
+            if (field->flags & FIELD_FRACTION) number = fraction_at_level(number, level);
             tag(field, false, out);
             buffer_add_varint(out, number);
         } else if (field->type == FIELD_RECORD) {

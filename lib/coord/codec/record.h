@@ -83,6 +83,8 @@ enum field_flag {
     /* LIST, LEASES: an invalid item does not fail the whole request. The struct of a LIST item must begin
      * with a struct slice, which receives the item's error. An invalid lease becomes 0. */
     FIELD_EACH = 64,
+    /* UINT: the value may have a fractional part (fraction.h). */
+    FIELD_FRACTION = 16384,
     /* On a hidden BYTES argument: the digest of a secret that the node generates for the request. On a
      * TEXT field of the result: the secret itself, which is not stored anywhere. */
     FIELD_SECRET = 128,

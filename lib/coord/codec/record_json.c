@@ -2,6 +2,7 @@
 #include "coord/codec/record_field.h"
 
 #include "base/base64.h"
+#include "coord/codec/fraction.h"
 #include "coord/operation.h"
 #include "coord/calendar/zone.h"
 
@@ -26,6 +27,8 @@ static void json_number(const struct field *field, uint64_t number, struct json 
         json_time(json, number);
     else if (field->type == FIELD_LEASE)
         json_lease(json, number);
+    else if (field->flags & FIELD_FRACTION)
+        fraction_json(json, number);
     else if (field->type == FIELD_CHOICE)
         json_text(json, slice_text(field->choices[number - 1]));
     else

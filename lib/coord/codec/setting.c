@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "coord/calendar/cron.h"
+#include "coord/codec/fraction.h"
 #include "coord/codec/number_text.h"
 #include "coord/operation.h"
 #include "coord/codec/time_text.h"
@@ -73,6 +74,15 @@ static bool put_signed(struct setting *setting, const struct field *field, struc
     int64_t value = minus ? -(int64_t)number : (int64_t)number;
     memcpy(place_of(setting, field), &value, sizeof value);
     return once(setting, field);
+}
+
+static bool put_fraction(struct setting *setting, const struct field *field, struct slice text)
+{
+    if (fraction_from_text(text, field->min, field->max, place_of(setting, field)))
+        return once(setting, field);
+    setting->complaint = arena_printf(setting->arena, "%s must be a number from %llu to %llu", field->name,
+                                      (unsigned long long)field->min, (unsigned long long)field->max);
+    return false;
 }
 
 uint64_t lease_from_text(struct slice text)
@@ -271,6 +281,7 @@ bool setting_text(struct setting *setting, const struct field *field, struct sli
     switch ((enum field_type)field->type) {
     case FIELD_UINT:
         if (field->flags & FIELD_SIGNED) return put_signed(setting, field, text);
+        if (field->flags & FIELD_FRACTION) return put_fraction(setting, field, text);
         return number_from_text(text, &number) ? put_number(setting, field, number)
                                                : complain(setting, field, FIELD_UINT_WANTED);
     case FIELD_TIME:

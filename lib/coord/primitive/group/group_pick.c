@@ -7,7 +7,10 @@
  *
  * Chance comes from a counter of the group in the leader's memory, hashed: lib has no dice. */
 #include "base/check.h"
+#include "coord/codec/fraction.h"
 #include "coord/primitive/group/heartbeats.h"
+
+#include <float.h>
 
 enum { PICKS_MAX = 100, EXCLUDED_MAX = 32, DRAWS_MAX = 32 };
 #define TURN (1ull << 32) /* of a member that weighs 1 */
@@ -213,13 +216,13 @@ static const struct member_status *probe_of(const struct apply *apply, const str
 
 /* --- which --- */
 
-static uint64_t load_of(const struct seat *seat, uint64_t picks)
+static double load_of(const struct seat *seat, uint64_t picks)
 {
     const struct member_status *status = seat->status;
-    uint64_t scale = 1000000, load = (status->load + picks) * scale;
-    if (status->capacity) load = (status->inflight + picks) * scale / status->capacity;
-    if (!status->capacity && status->inflight) load = (status->inflight + picks) * scale;
-    return seat->weight ? load / seat->weight : UINT64_MAX;
+    uint64_t reported = status->capacity || status->inflight ? status->inflight : status->load;
+    double load = (double)(fraction_millionths(reported) + picks * FRACTION_ONE);
+    double capacity = (double)fraction_millionths(status->capacity ? status->capacity : 1);
+    return seat->weight ? load / (capacity * (double)seat->weight) : DBL_MAX;
 }
 
 /* What was picked since it said its load is on its way to it: else all would go to one until it heartbeats.
@@ -227,10 +230,10 @@ static uint64_t load_of(const struct seat *seat, uint64_t picks)
 static size_t least_loaded(struct field_of *among)
 {
     size_t start = (size_t)(roll(among) % among->count), best = start;
-    uint64_t least = UINT64_MAX;
+    double least = DBL_MAX;
     for (size_t i = 0; i < among->count; i++) {
         size_t at = (start + i) % among->count;
-        uint64_t load = load_of(&among->seats[at], among->seats[at].status->picks);
+        double load = load_of(&among->seats[at], among->seats[at].status->picks);
         if (load >= least) continue;
         best = at;
         least = load;

@@ -54,8 +54,8 @@ void heartbeats_not_proposed(struct heartbeats *heartbeats, const struct observe
 /* What a member reports about itself in a heartbeat. Omitted fields are 0 or empty. */
 struct heartbeat_note {
     bool said; /* Always true, so that a note of only zeros does not encode as empty. */
-    uint64_t load, inflight, capacity, health;
-    struct slice metrics; /* JSON */
+    uint64_t load, inflight, capacity, health; /* The first three are stored as in coord/codec/fraction.h. */
+    struct slice metrics;                      /* JSON */
 };
 extern const struct record heartbeat_note_record;
 
@@ -92,7 +92,7 @@ struct member_status {
     struct slice address;
     /* The next fields come from the member's latest report. */
     uint64_t reported_ms; /* Milliseconds since 1970, or 0 if this leader has had no report. */
-    uint64_t load, inflight, capacity, health;
+    uint64_t load, inflight, capacity, health; /* The first three are stored as in coord/codec/fraction.h. */
     struct slice metrics;
     uint64_t picks;            /* The number of picks since that report. */
     struct member_calls calls; /* Counted since the member joined or this leader's term began. */

@@ -122,7 +122,8 @@ extern const char *const attempt_end_choices[];
 struct queue_config {
     uint64_t lease_ms; /* The TTL of a claim that gives neither ttl nor lease. */
     uint64_t max_attempts, max_losses;
-    uint64_t backoff_ms, backoff_max_ms, backoff_factor, backoff_jitter; /* The jitter is in percent. */
+    /* The factor is stored as in coord/codec/fraction.h, and the jitter is in percent. */
+    uint64_t backoff_ms, backoff_max_ms, backoff_factor, backoff_jitter;
     struct slice dead_letter; /* The queue that gets a copy of each dead task, or empty. */
     /* retain_cancelled_ms also applies to expired tasks. */
     uint64_t retain_done_ms, retain_cancelled_ms, retain_dead_ms, retain_max;

@@ -12,7 +12,7 @@ enum {
 };
 #define DAY (24ull * HOUR)
 
-/* X(number, type, member, name of the argument, min, max, initial, about): one list for the row, for what GET
+/* X(number, type, member, name of the argument, min, max, initial, about, further initializers): one list for the row, for what GET
  * shows, for PUT and for the defaults. */
 #define SETTINGS(X)                                                                                          \
     X(2, DURATION, lease_ms, "lease", LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS, LEASE_TTL_DEFAULT_MS,              \
@@ -23,7 +23,8 @@ enum {
     X(5, DURATION, backoff_ms, "backoff", 0, QUEUE_DURATION_MAX_MS, SECOND,                                  \
       "after the first failure or loss")                                                                     \
     X(6, DURATION, backoff_max_ms, "backoff_max", 0, QUEUE_DURATION_MAX_MS, 10 * MINUTE, "and never longer") \
-    X(7, UINT, backoff_factor, "backoff_factor", 1, 10, 2, "times as long after each one more")              \
+    X(7, UINT, backoff_factor, "backoff_factor", 1, 10, 2, "times as long after each one more",              \
+      .flags = FIELD_FRACTION, .max_first = 10, .max_level = 5)                                              \
     X(8, UINT, backoff_jitter, "backoff_jitter", 0, 100, 20, "percent that may be added to it")              \
     X(9, DURATION, retain_done_ms, "retain_done", 0, QUEUE_DURATION_MAX_MS, HOUR,                            \
       "how long done tasks are kept")                                                                        \
@@ -57,12 +58,12 @@ struct put_args {
     uint64_t if_match, given;
 };
 
-#define OF_ROW(position, kind, member, argument, least, most, first, phrase)                                 \
-    FIELD(position, kind, queue_config, member, #member, .about = phrase),
-#define OF_PUT(position, kind, member, argument, least, most, first, phrase)                                 \
+#define OF_ROW(position, kind, member, argument, least, most, first, ...)                                    \
+    FIELD(position, kind, queue_config, member, #member, .about = __VA_ARGS__),
+#define OF_PUT(position, kind, member, argument, least, most, first, ...)                                    \
     FIELD(position, kind, put_args, config.member, argument, .min = least, .max = most, .initial = first,    \
-          .shown = #member, .about = phrase),
-#define OF_DEFAULT(position, kind, member, argument, least, most, first, phrase) .member = first,
+          .shown = #member, .about = __VA_ARGS__),
+#define OF_DEFAULT(position, kind, member, argument, least, most, first, ...) .member = first,
 
 #define ON_FAIL "block: a failing head holds its group up until it is done or dead; skip: others go on"
 #define DEDUP                                                                                                \
