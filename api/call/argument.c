@@ -1,5 +1,6 @@
 #include "api/call/argument.h"
 
+#include "coord/calendar/cron.h"
 #include "coord/codec/number_text.h"
 #include "coord/codec/time_text.h"
 
@@ -118,6 +119,8 @@ bool argument_text(struct argument *argument, const struct field *field, struct 
         argument_warn(argument, field->name, duration_bare_ms(number_plain(text, arena)), field->max);
     if (field->type == FIELD_TIME)
         warn_of_1970(argument, field->name, duration_bare_ms(number_plain(text, arena)));
+    const char *warning = field->type == FIELD_CRON ? cron_warning(text_collapse_spaces(text, arena)) : NULL;
+    if (warning) add_warning(argument, field->name, slice_text(warning));
     return setting_text(&argument->setting, field, text) || argument_refuse_complaint(argument, field);
 }
 

@@ -47,6 +47,7 @@ static bool value_of(const struct part *part, struct slice text, struct cron *cr
         *value = part->lowest + i;
         return true;
     }
+    cron->weekday_numbers |= part->names == day_names;
     return number_of(text, value) && *value >= part->lowest && *value <= part->highest;
 }
 
@@ -99,6 +100,7 @@ static bool take_in_month(const struct part *part, struct slice text, struct cro
         if (!value_of(part, text, cron, &value)) return false;
         cron->nth[value % 7] |= 1;
     }
+    cron->quartz_syntax |= weekdays;
     return cron->newer = true;
 }
 
@@ -177,36 +179,63 @@ static bool ever(const struct cron *cron)
     return false;
 }
 
+#define FIELD_ERRORS(text)                                                                                   \
+    {                                                                                                        \
+        text, text "; note that a pattern with 6 fields starts with the second and has no year"              \
+    }
+/* For each field, the errors for a pattern with 5 fields and with 6 fields. */
+static const char *const field_errors[PARTS][2] = {
+    FIELD_ERRORS("seconds must be 0 to 59, as a number, list, range or step"),
+    FIELD_ERRORS("minutes must be 0 to 59, as a number, list, range or step"),
+    FIELD_ERRORS("hours must be 0 to 23, as a number, list, range or step"),
+    FIELD_ERRORS("days must be 1 to 31, as a number, list, range or step, or as L (the last day), L-1 or ?"),
+    FIELD_ERRORS("months must be 1 to 12 or jan to dec, as a number, list, range or step"),
+    FIELD_ERRORS(
+        "weekdays must be 0 to 7 or sun to sat, as a number, list, range or step, or as mon#1, friL or ?"),
+};
+
+/* AWS requires "?" as the day or the weekday, which are its third and fifth fields. */
+static bool is_from_aws(const struct slice words[PARTS], size_t count)
+{
+    return count == PARTS && (slice_is(words[2], "?") || slice_is(words[4], "?"));
+}
+
 bool cron_parse(struct slice text, struct cron *cron, const char **why)
 {
-    static const char *const wrong[PARTS] = {
-        "seconds must be 0 to 59, as a number, list, range or step",
-        "minutes must be 0 to 59, as a number, list, range or step",
-        "hours must be 0 to 23, as a number, list, range or step",
-        "days must be 1 to 31, as a number, list, range or step, or as L (the last), L-1 or ?",
-        "months must be 1 to 12 or jan to dec, as a number, list, range or step",
-        "weekdays must be 0 to 7 or sun to sat, as a number, list, range or step, or as mon#1, friL or ?",
-    };
     struct slice words[PARTS] = {{0}};
     size_t count;
     uint64_t *sets[PARTS] = {&cron->seconds, &cron->minutes, &cron->hours,
                              &cron->days,    &cron->months,  &cron->weekdays};
     *cron = (struct cron){0};
-    *why = "must have 5 fields (minute hour day month weekday), 6 (second first), or be @hourly, @daily, "
-           "@weekly, @monthly or @yearly";
+    *why = "must have 5 fields (minute hour day month weekday) or 6 fields (with the second first), or be "
+           "@hourly, @daily, @weekly, @monthly or @yearly; a field for the year is not supported";
     if (!take_words(named(text), words, &count) || count < PARTS - 1) return false;
+    *why = "looks like an AWS pattern, whose sixth field is the year, but in coordd a pattern with 6 fields "
+           "starts with the second; remove the year, and write weekdays as names (mon-fri), because AWS "
+           "numbers them differently";
+    if (is_from_aws(words, count)) return false;
     if (count == PARTS - 1) {
         memmove(words + 1, words, count * sizeof *words);
         words[SECOND] = SLICE("0");
     }
     for (size_t i = 0; i < PARTS; i++) {
-        *why = wrong[i];
+        *why = field_errors[i][count == PARTS];
         if (!take_list(&parts[i], words[i], cron, sets[i])) return false;
     }
+    cron->quartz_syntax |= slice_is(words[DAY], "?");
     cron->any_day = strchr("*?", words[DAY].data[0]);
     cron->any_weekday = strchr("*?", words[WEEKDAY].data[0]);
-    *why = "names a day that never comes";
+    *why = "names a day that never occurs, such as February 30";
     return ever(cron);
+}
+
+const char *cron_warning(struct slice text)
+{
+    struct cron cron;
+    const char *why;
+    if (!cron_parse(text, &cron, &why) || !cron.quartz_syntax || !cron.weekday_numbers) return NULL;
+    return "weekday numbers were read as in crontab, where 1 is Monday, but in Quartz and AWS 1 is Sunday; "
+           "write weekdays as names, such as mon-fri";
 }
 
 uint64_t cron_level(struct slice text)

@@ -28,10 +28,14 @@ struct cron {
     uint32_t from_last; /* bit n: the day n days before the last day of the month */
     uint8_t nth[7];     /* per weekday; bit n: its nth occurrence in the month, bit 0: its last */
     bool newer;         /* the pattern uses syntax that requires a higher level (cron_level) */
+    bool quartz_syntax, weekday_numbers; /* for cron_warning */
 };
 
 /* On failure, returns false and sets *why to a static message. */
 bool cron_parse(struct slice text, struct cron *cron, const char **why);
+/* Returns a static warning if a valid pattern seems to come from Quartz or AWS and would fire on different
+ * weekdays there. Otherwise returns NULL. */
+const char *cron_warning(struct slice text);
 /* Returns true if the pattern matches all 24 hours. */
 bool cron_is_hourly(const struct cron *cron);
 /* Returns the cluster feature level (level.h) that the pattern requires, or 0 if any level supports it.
