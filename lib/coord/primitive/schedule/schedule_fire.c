@@ -121,6 +121,16 @@ static enum outcome make_task(struct schedule *schedule, struct list after, stru
     return queue_enqueue(schedule->apply, config->queue, &spec, made, detail);
 }
 
+/* These strings are stored, so they must not follow the titles in outcome.h. */
+static struct slice rejection_text(const struct schedule *schedule, enum outcome outcome)
+{
+    if (outcome == OUTCOME_QUEUE_FULL) return SLICE("the queue is full");
+    if (outcome != OUTCOME_QUEUE_DRAINING) return slice_text(outcome_facts(outcome)->code);
+    return rule_holds(schedule->apply, RULE_RUN_DETAIL_REWORDED)
+               ? SLICE("the queue is draining and accepts no new tasks")
+               : SLICE("the queue drains: it takes no more tasks");
+}
+
 /* Records what the queue said. */
 static void record_made(struct schedule *schedule, struct run run, enum outcome outcome,
                         const struct enqueued *made, struct slice detail)
@@ -133,7 +143,7 @@ static void record_made(struct schedule *schedule, struct run run, enum outcome 
         run.outcome = RUN_DEDUPLICATED;
     } else if (outcome != OUTCOME_CREATED) {
         run.outcome = RUN_REFUSED;
-        run.detail = detail.size ? detail : slice_text(outcome_facts(outcome)->title);
+        run.detail = detail.size ? detail : rejection_text(schedule, outcome);
     }
     record_run(schedule, run);
 }
