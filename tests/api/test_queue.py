@@ -85,7 +85,7 @@ def test_an_array_is_all_or_none(client, q):
     ids = [int(made["id"]) for made in answer["tasks"]]
     assert ids == list(range(ids[0], ids[0] + 1000))
     status, _, problem = client.request("POST", f"{q}/tasks", [{"payload": 1}, {"payload": 2, "after": ["999999999"]}])
-    assert (status, problem["code"]) == (404, "task_not_found") and "#2 of the tasks" in problem["detail"]
+    assert (status, problem["code"]) == (404, "task_not_found") and "#2 of the batch" in problem["detail"]
     assert client.request("GET", q)[2]["ready"] == 1000
 
 

@@ -139,7 +139,7 @@ def test_a_task_that_needs_one_that_is_not_there(client, q):
     for after in (["999999999"], ["x"], ["#1"]):
         refused(client, "POST", f"{q}/tasks", 404, "task_not_found", {"after": after})
     problem = refused(client, "POST", f"{q}/tasks", 404, "task_not_found", [{}, {"after": ["#2"]}])
-    assert "#2 of the tasks" in problem["detail"]
+    assert "#2 of the batch" in problem["detail"]
 
 
 # --- the state says no ---

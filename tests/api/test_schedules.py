@@ -93,7 +93,7 @@ def test_a_name_with_a_slash(client, name):
     ("every=1h", "queue", "is missing"),
     ("queue=q&cron=61%20*%20*%20*%20*", "cron", "minutes must be 0 to 59"),
     ("queue=q&cron=*%20*%20*%20*", "cron", "must have 5 fields"),
-    ("queue=q&cron=0%200%2030%202%20*", "cron", "names a day that never comes"),
+    ("queue=q&cron=0%200%2030%202%20*", "cron", "names a day that never occurs"),
     ("queue=q&cron=@daily&time_zone=Mars/Olympus", "time_zone", "Europe/Berlin"),
     ("queue=q&cron=@daily&time_zone=", "time_zone", "must be a time zone"),
     ("queue=q&cron=0%200%20L-31%20*%20*", "cron", "L (the last)"),
@@ -130,8 +130,8 @@ def test_400_wrong_types_in_json(client, name, body, field):
 
 
 @pytest.mark.parametrize("query, says", [
-    ("queue=q", "give either cron or every"),
-    ("queue=q&cron=@daily&every=1h", "give either cron or every"),
+    ("queue=q", "one of cron and every"),
+    ("queue=q&cron=@daily&every=1h", "one of cron and every"),
     ("queue=q&every=1h&jitter=1h", "jitter must be less than every"),
     ("queue=q&every=1h&start=2000&end=1000", "end is before start"),
 ])

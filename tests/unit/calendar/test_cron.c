@@ -137,12 +137,12 @@ static void refuses(void **state)
         {"* * * * 8", "weekdays"},
         {"* * * * jan", "weekdays"},
         {"* * * * 5-0", NULL},
-        {"0 0 30 2 *", "names a day that never comes"},
-        {"0 0 31 2,4,6,9,11 *", "names a day that never comes"},
-        {"0 0 30 2 */2", "names a day that never comes"},
-        {"0 0 L-30 2 *", "names a day that never comes"},
-        {"0 0 */14 * mon#2", "names a day that never comes"}, /* 1, 15, 29, and 8 to 14 */
-        {"0 0 */30 2 monL", "names a day that never comes"},
+        {"0 0 30 2 *", "names a day that never occurs"},
+        {"0 0 31 2,4,6,9,11 *", "names a day that never occurs"},
+        {"0 0 30 2 */2", "names a day that never occurs"},
+        {"0 0 L-30 2 *", "names a day that never occurs"},
+        {"0 0 */14 * mon#2", "names a day that never occurs"}, /* 1, 15, 29, and 8 to 14 */
+        {"0 0 */30 2 monL", "names a day that never occurs"},
         {"0 0 */28 2 mon#5", NULL},
         {"* * L-31 * *", "days"},
         {"* * 1L * *", "days"},

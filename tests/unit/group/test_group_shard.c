@@ -413,7 +413,7 @@ static void who_acknowledged_in_vain_is_told_that_the_shard_is_its_own(void **st
     assert_int_equal(acknowledge(world, first), OUTCOME_SHARD_NOT_OWNED);
     assert_true(coord_world_says(world, "\"id\":\"a\""));
     char part[40];
-    snprintf(part, sizeof part, "by the token %llu", (unsigned long long)given_back);
+    snprintf(part, sizeof part, "with token %llu", (unsigned long long)given_back);
     assert_true(coord_world_says(world, part));
     assert_true(given_back > first.token);
 }

@@ -14,7 +14,7 @@
 #define ONE_KEPT "'redriven':0,'kept':1,'more':false"
 #define NOTHING "'redriven':0,'kept':0,'more':false"
 
-static void claim(struct coord_world *world, const char *queue)
+static void claim_from(struct coord_world *world, const char *queue)
 {
     assert_int_equal(DO("queue.claim", "{'queue':'%s'}", queue), OUTCOME_OK);
 }
@@ -28,7 +28,7 @@ static void end(struct coord_world *world, const char *operation, const char *qu
 
 static void fail_next(struct coord_world *world, const char *queue, int id)
 {
-    claim(world, queue);
+    claim_from(world, queue);
     end(world, "queue.fail", queue, id, ",'error':'no route','permanent':true");
 }
 
@@ -48,7 +48,7 @@ static void a_copy_has_the_error_and_the_history(void **state)
         SAYS(json_of("'error':'no route','dead_reason':'permanent'"));
         ASK("queue.get_task", "{'queue':'dlq','id':'2'}");
         SAYS(json_of("'end':'failed','error':'no route'}]"));
-        claim(world, "dlq");
+        claim_from(world, "dlq");
         SAYS(json_of("'error':'no route','dead_reason':'permanent'"));
         end(world, "queue.release", "dlq", 2, "");
     }
@@ -75,7 +75,7 @@ static void a_claimed_copy_blocks_the_redrive(void **state)
 {
     struct coord_world *world = *state;
     add_dead(world, "q", 1);
-    claim(world, "dlq");
+    claim_from(world, "dlq");
     REDRIVE(ONE_KEPT, "{'queue':'q','force':true}");
     REDRIVE(ONE_KEPT, "{'queue':'dlq'}");
     assert_state(world, 1, TASK_DEAD);
@@ -88,7 +88,7 @@ static void a_completed_copy_counts_after_it_is_deleted(void **state)
 {
     struct coord_world *world = *state;
     add_dead(world, "q", 1);
-    claim(world, "dlq");
+    claim_from(world, "dlq");
     end(world, "queue.complete", "dlq", 2, "");
     REDRIVE(NOTHING, "{'queue':'dlq'}");
     pass(world, 2 * 3600 * 1000);
@@ -112,7 +112,7 @@ static void a_purged_original_is_enqueued_again(void **state)
     DO("queue.put", "{'queue':'a/b'}");
     REDRIVE(ONE_REDRIVEN, "{'queue':'dlq'}");
     assert_state(world, 2, TASK_CANCELLED);
-    claim(world, "a/b");
+    claim_from(world, "a/b");
     SAYS(json_of("'payload':'p1','attempt':1,'attempts':1,'failures':0,'losses':0,'priority':3,'key':'k1'"));
 }
 
@@ -132,7 +132,7 @@ static void a_shared_queue_is_redriven_in_batches(void **state)
 {
     struct coord_world *world = *state;
     add_dead(world, "done", 1);
-    claim(world, "dlq");
+    claim_from(world, "dlq");
     end(world, "queue.complete", "dlq", 2, "");
     add_dead(world, "a", 3);
     fail_next(world, "dlq", 4);

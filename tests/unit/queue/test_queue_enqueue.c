@@ -101,7 +101,7 @@ static void what_contradicts_itself_is_refused(void **state)
         assert_int_equal(enqueue(world, senseless[i]), OUTCOME_SENSELESS);
     assert_int_equal(DO("queue.enqueue_many", "{" Q ",'tasks':[{},{'delay':1,'not_before':1800000000000}]}"),
                      OUTCOME_SENSELESS);
-    SAYS("#2 of the tasks: give either delay or not_before");
+    SAYS("#2 of the batch: delay and not_before");
     assert_true(rows_digest(world->rows) == digest);
     assert_int_equal(enqueue(world, ",'deadline':'5s','delay':'4999ms'"), OUTCOME_CREATED);
 }
@@ -339,20 +339,20 @@ static void one_that_is_refused_refuses_all(void **state)
     uint64_t digest = rows_digest(world->rows);
     assert_int_equal(DO("queue.enqueue_many", "{" Q ",'tasks':[{},{},{},{'payload':4}]}"),
                      OUTCOME_QUEUE_FULL);
-    SAYS("#4 of the tasks: the queue is full");
+    SAYS("#4 of the batch: the queue is full");
     SAYS("\"len\":0,\"max_len\":3");
     assert_int_equal(world->others, 0);
     assert_int_equal(DO("queue.enqueue_many", "{" Q ",'tasks':[{},{'key':'k','duplicate':'reject'}]}"),
                      OUTCOME_TASK_DUPLICATE);
     SAYS("\"id\":\"1\",\"state\":\"claimed\"");
-    SAYS("#2 of the tasks: a live task has that key");
+    SAYS("#2 of the batch: an unfinished task");
     assert_int_equal(
         DO("queue.enqueue_many", "{" Q ",'tasks':[{'key':'n'},{'key':'n','duplicate':'reject'}]}"),
         OUTCOME_TASK_DUPLICATE);
     SAYS("\"id\":null,\"state\":null"); /* the other one was in the request, and is not made either */
     assert_int_equal(DO("queue.enqueue_many", "{" Q ",'tasks':[{},{'after':['7']}]}"),
                      OUTCOME_TASK_NOT_FOUND);
-    SAYS("#2 of the tasks: after: there is no task \"7\"");
+    SAYS("#2 of the batch: after: there is no task \"7\"");
     assert_true(rows_digest(world->rows) == digest);
     assert_int_equal(DO("queue.enqueue_many", "{" Q ",'tasks':[{},{},{}]}"), OUTCOME_CREATED);
     SAYS("\"id\":\"2\"");
@@ -402,7 +402,7 @@ static void a_request_has_a_bounded_number_of_dependencies(void **state)
     assert_int_equal(task_of(world, 1).dependants, 1000);
     tasks[size - 2] = 0;
     assert_int_equal(DO("queue.enqueue_many", "{" Q ",'tasks':[%s,'1']}]}", tasks), OUTCOME_SENSELESS);
-    SAYS("#1000 of the tasks: after has more than 10,000 ids");
+    SAYS("#1000 of the batch: the after lists");
 }
 
 static void a_retried_request_makes_nothing_anew(void **state)

@@ -347,7 +347,7 @@ static void extending_renews_the_lease_and_tells_of_cancellation(void **state)
     SAYS("\"cancel_requested\":true,\"cancel_reason\":\"why not\"");
     extend(world, 1, token, false);
     assert_int_equal(world->outcome, OUTCOME_CLAIM_LOST);
-    SAYS("the lease of the claim is over");
+    SAYS("has expired");
     extend(world, 1, token + 1, true);
     assert_int_equal(world->outcome, OUTCOME_CLAIM_LOST);
     extend(world, 2, token, true);

@@ -343,9 +343,9 @@ static void a_pause_keeps_what_is_put_off(void **state)
 static void refuses_what_makes_no_sense(void **state)
 {
     struct coord_world *world = begin(state);
-    refused(world, "{\"schedule\":\"s\",\"queue\":\"q\"}", OUTCOME_SENSELESS, "give either cron or every");
+    refused(world, "{\"schedule\":\"s\",\"queue\":\"q\"}", OUTCOME_SENSELESS, "one of cron and every");
     refused(world, "{\"schedule\":\"s\",\"queue\":\"q\",\"cron\":\"@daily\",\"every\":\"5s\"}",
-            OUTCOME_SENSELESS, "give either cron or every");
+            OUTCOME_SENSELESS, "one of cron and every");
     refused(world, "{\"schedule\":\"s\",\"queue\":\"q\",\"every\":\"5s\",\"jitter\":\"5s\"}",
             OUTCOME_SENSELESS, "jitter must be less than every");
     refused(world, "{\"schedule\":\"s\",\"queue\":\"q\",\"every\":\"5s\",\"start\":9,\"end\":8}",

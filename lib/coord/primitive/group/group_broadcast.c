@@ -7,6 +7,7 @@
  * time. 2. one that is open has its timer. 3. the group's row counts the broadcasts and the targets of all.
  */
 #include "base/check.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_broadcast.h"
 
@@ -130,16 +131,20 @@ struct broadcast_event {
     uint64_t number, state, targeted, acked;
 };
 static const struct field event_fields[] = {
-    FIELD(1, TEXT, broadcast_event, group, "group", .about = "its name"),
-    FIELD(2, UINT, broadcast_event, number, "number", .about = "of the broadcast"),
-    FIELD(3, TEXT, broadcast_event, name, "name", .about = "as given"),
-    FIELD(4, JSON, broadcast_event, payload, "payload", .about = "as given (sent)"),
-    FIELD(5, TEXT, broadcast_event, zone, "zone", .flags = FIELD_NULL, .about = "only members there"),
-    FIELD(6, TEXT, broadcast_event, tag, "tag", .flags = FIELD_NULL, .about = "only members that have it"),
+    FIELD(1, TEXT, broadcast_event, group, "group", .about = "Name of the group."),
+    FIELD(2, UINT, broadcast_event, number, "number", .about = "Number of the broadcast."),
+    FIELD(3, TEXT, broadcast_event, name, "name",
+          .about = "Name of the broadcast, which tells members what it is about."),
+    FIELD(4, JSON, broadcast_event, payload, "payload", .about = "Any JSON value for the recipients."),
+    FIELD(5, TEXT, broadcast_event, zone, "zone", .flags = FIELD_NULL,
+          .about = "Zone to which the broadcast is restricted."),
+    FIELD(6, TEXT, broadcast_event, tag, "tag", .flags = FIELD_NULL,
+          .about = "Tag that a member must have to receive the broadcast."),
     FIELD(7, CHOICE, broadcast_event, state, "state", .choices = broadcast_state_choices,
-          .about = "that it is in"),
-    FIELD(8, UINT, broadcast_event, targeted, "targeted", .about = "for how many members"),
-    FIELD(9, UINT, broadcast_event, acked, "acked", .about = "by how many of them acknowledged"),
+          .about = "Current state of the broadcast."),
+    FIELD(8, UINT, broadcast_event, targeted, "targeted", .about = "Number of recipients."),
+    FIELD(9, UINT, broadcast_event, acked, "acked",
+          .about = "Number of recipients that have acknowledged the broadcast."),
 };
 const struct record group_broadcast_event_record =
     RECORD("group_broadcast_event", broadcast_event, event_fields);
@@ -170,17 +175,22 @@ struct send_args {
     uint64_t timeout_ms, percent, count;
 };
 static const struct field send_fields[] = {
-    FIELD(1, NAME, send_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
-    FIELD(2, NAME, send_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "what it is about"),
-    FIELD(3, JSON, send_args, payload, "payload", .max = GROUP_BROADCAST_MAX, .about = "anything"),
-    FIELD(4, TEXT, send_args, zone, "zone", .max = 64, .about = "only to members there"),
-    FIELD(5, TEXT, send_args, tag, "tag", .max = 255, .about = "only to members that have it"),
+    FIELD(1, NAME, send_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
+    FIELD(2, NAME, send_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the broadcast, which tells members what it is about."),
+    FIELD(3, JSON, send_args, payload, "payload", .max = GROUP_BROADCAST_MAX,
+          .about = "Any JSON value for the recipients."),
+    FIELD(4, TEXT, send_args, zone, "zone", .max = 64, .about = "Zone to which the broadcast is restricted."),
+    FIELD(5, TEXT, send_args, tag, "tag", .max = 255,
+          .about = "Tag that a member must have to receive the broadcast."),
     FIELD(6, DURATION, send_args, timeout_ms, "timeout", .min = 100, .max = TIMEOUT_MAX_MS,
-          .initial = TIMEOUT_MS, .about = "for acknowledgements"),
+          .initial = TIMEOUT_MS, .about = "How long the recipients have to acknowledge the broadcast."),
     FIELD(7, UINT, send_args, percent, "percent", .min = 1, .max = PERCENT, .initial = PERCENT,
-          .about = "of those that it is for, whose acknowledgements satisfy it"),
+          .about =
+              "Percentage of the recipients that must acknowledge the broadcast for it to be satisfied."),
     FIELD(8, UINT, send_args, count, "count", .max = TARGETS_MAX,
-          .about = "acknowledgements that satisfy it, instead of percent"),
+          .about = "Number of acknowledgments that satisfy the broadcast. If set, it replaces `percent`."),
 };
 const struct record group_broadcast_record = RECORD("group_broadcast_args", send_args, send_fields);
 
@@ -295,10 +305,18 @@ void group_broadcast(struct apply *apply, const void *arguments)
     if (!group.exists)
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
     else if (group.row.counts[MEMBER_ALIVE] + group.row.counts[MEMBER_SUSPECT] > TARGETS_MAX)
-        group_refuse(&group, NULL, OUTCOME_SENSELESS,
-                     SLICE("broadcasts are for groups with up to 10,000 members that are up"));
+        group_refuse(
+            &group, NULL, OUTCOME_SENSELESS,
+            slice_text(DETAIL(apply,
+                              "broadcasts are limited to groups with at most 10,000 alive or suspect "
+                              "members; for a larger group, write a key that the members watch",
+                              "broadcasts are for groups with up to 10,000 members that are up")));
     else if (broadcast_get(&group, apply->index, &other))
-        group_refuse(&group, NULL, OUTCOME_SENSELESS, SLICE("a transaction sends one broadcast to a group"));
+        group_refuse(
+            &group, NULL, OUTCOME_SENSELESS,
+            slice_text(DETAIL(
+                apply, "a transaction can send only one broadcast per group; send the others separately",
+                "a transaction sends one broadcast to a group")));
     else
         send(&group, args);
     group_save(&group);
@@ -353,13 +371,15 @@ struct ack_args {
     uint64_t number, token;
 };
 static const struct field ack_args_fields[] = {
-    FIELD(1, NAME, ack_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
-    FIELD(2, UINT, ack_args, number, "number", .flags = FIELD_REQUIRED, .about = "of the broadcast"),
+    FIELD(1, NAME, ack_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
+    FIELD(2, UINT, ack_args, number, "number", .flags = FIELD_REQUIRED, .about = "Number of the broadcast."),
     FIELD(3, NAME, ack_args, member, "member", .flags = FIELD_REQUIRED, .max = GROUP_ID_MAX,
-          .about = "id of the member"),
-    FIELD(4, UINT, ack_args, token, "token", .flags = FIELD_REQUIRED, .about = "of its membership"),
+          .about = "ID of the member that acknowledges the broadcast."),
+    FIELD(4, UINT, ack_args, token, "token", .flags = FIELD_REQUIRED,
+          .about = "Fencing token of the membership, as returned by the join."),
     FIELD(5, JSON, ack_args, response, "response", .max = GROUP_RESPONSE_MAX,
-          .about = "anything it wants to say"),
+          .about = "Any JSON value for the sender."),
 };
 const struct record group_broadcast_ack_record = RECORD("group_broadcast_ack", ack_args, ack_args_fields);
 

@@ -11,9 +11,10 @@ struct acked {
     struct broadcast_ack ack;
 };
 static const struct field acked_fields[] = {
-    FIELD(1, TEXT, acked, id, "id", .about = "of the member"),
-    FIELD(2, TIME, acked, ack.at_ms, "at", .about = "when it did"),
-    FIELD(3, JSON, acked, ack.response, "response", .about = "what it said"),
+    FIELD(1, TEXT, acked, id, "id", .about = "ID of the member."),
+    FIELD(2, TIME, acked, ack.at_ms, "at", .about = "Time of the acknowledgment."),
+    FIELD(3, JSON, acked, ack.response, "response",
+          .about = "JSON value that the member sent with its acknowledgment."),
 };
 static const struct record acked_record = RECORD("group_broadcast_acked", acked, acked_fields);
 
@@ -24,21 +25,32 @@ struct view {
     struct list acks, missing;
 };
 static const struct field view_fields[] = {
-    FIELD(1, NAME, view, group, "group", .about = "its name"),
-    FIELD(2, UINT, view, sent.number, "number", .about = "of the broadcast: they only rise"),
-    FIELD(3, TEXT, view, sent.name, "name", .about = "as given"),
-    FIELD(4, JSON, view, sent.payload, "payload", .about = "as given"),
-    FIELD(5, CHOICE, view, sent.state, "state", .choices = broadcast_state_choices,
-          .about = "satisfied: as many as wanted have acknowledged"),
-    FIELD(6, TIME, view, sent.sent_ms, "sent", .about = "when"),
-    FIELD(7, TIME, view, sent.ends_ms, "ends", .about = "then it is partial or expired, if not satisfied"),
-    FIELD(8, UINT, view, sent.targeted, "targeted", .about = "for how many members: those that were up"),
-    FIELD(9, UINT, view, sent.wanted, "wanted", .about = "acknowledgements that satisfy it"),
-    FIELD(10, UINT, view, sent.acked, "acked", .about = "by how many it was acknowledged"),
-    FIELD(11, JSON, view, coverage, "coverage", .about = "percent: acked of targeted"),
-    FIELD(12, LIST, view, acks, "acks", .record = &acked_record, .about = "the first 1,000, by id"),
-    FIELD(13, TEXTS, view, missing, "missing", .about = "ids of members that have not: the first 1,000"),
-    FIELD(14, UINT, view, revision, "revision", .about = "of the state that was read"),
+    FIELD(1, NAME, view, group, "group", .about = "Name of the group."),
+    FIELD(2, UINT, view, sent.number, "number",
+          .about = "Number of the broadcast. Later broadcasts have higher numbers."),
+    FIELD(3, TEXT, view, sent.name, "name", .about = "Name of the broadcast."),
+    FIELD(4, JSON, view, sent.payload, "payload", .about = "Payload of the broadcast."),
+    FIELD(
+        5, CHOICE, view, sent.state, "state", .choices = broadcast_state_choices,
+        .about =
+            "Current state of the broadcast. `satisfied` means that enough recipients have acknowledged it."),
+    FIELD(6, TIME, view, sent.sent_ms, "sent", .about = "Time at which the broadcast was sent."),
+    FIELD(7, TIME, view, sent.ends_ms, "ends",
+          .about = "Time at which the broadcast becomes `partial` or `expired` unless it is satisfied."),
+    FIELD(8, UINT, view, sent.targeted, "targeted",
+          .about = "Number of recipients, which are the matching members that were alive or suspect when it "
+                   "was sent."),
+    FIELD(9, UINT, view, sent.wanted, "wanted",
+          .about = "Number of acknowledgments that satisfy the broadcast."),
+    FIELD(10, UINT, view, sent.acked, "acked",
+          .about = "Number of recipients that have acknowledged the broadcast."),
+    FIELD(11, JSON, view, coverage, "coverage",
+          .about = "Percentage of the recipients that have acknowledged the broadcast."),
+    FIELD(12, LIST, view, acks, "acks", .record = &acked_record,
+          .about = "The first 1,000 acknowledgments, ordered by member ID."),
+    FIELD(13, TEXTS, view, missing, "missing",
+          .about = "IDs of the first 1,000 recipients that have not acknowledged the broadcast."),
+    FIELD(14, UINT, view, revision, "revision", .about = "Revision of the state that was read."),
 };
 const struct record group_broadcast_view_record = RECORD("group_broadcast", view, view_fields);
 
@@ -89,10 +101,13 @@ struct get_args {
     uint64_t number, wait_ms;
 };
 static const struct field get_fields[] = {
-    FIELD(1, NAME, get_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
-    FIELD(2, UINT, get_args, number, "number", .flags = FIELD_REQUIRED, .about = "of the broadcast"),
+    FIELD(1, NAME, get_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
+    FIELD(2, UINT, get_args, number, "number", .flags = FIELD_REQUIRED,
+          .about = "Number of the broadcast. Later broadcasts have higher numbers."),
     FIELD(3, DURATION, get_args, wait_ms, "wait", .max = 600000,
-          .about = "at most that long, until it is no longer open; then 304"),
+          .about = "How long to wait until the broadcast is no longer open. If it is still open by then, the "
+                   "response is 304."),
 };
 const struct record group_broadcast_get_record = RECORD("group_broadcast_get", get_args, get_fields);
 
@@ -125,9 +140,10 @@ struct list_args {
     struct slice group, member;
 };
 static const struct field list_args_fields[] = {
-    FIELD(1, NAME, list_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
+    FIELD(1, NAME, list_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
     FIELD(2, TEXT, list_args, member, "member", .max = GROUP_ID_MAX,
-          .about = "id: only those for it that it has not acknowledged"),
+          .about = "List only the broadcasts that this member still has to acknowledge."),
 };
 const struct record group_broadcasts_args_record =
     RECORD("group_broadcasts_args", list_args, list_args_fields);
@@ -138,10 +154,10 @@ struct list_result {
     uint64_t revision;
 };
 static const struct field list_fields[] = {
-    FIELD(1, NAME, list_result, group, "group", .about = "its name"),
+    FIELD(1, NAME, list_result, group, "group", .about = "Name of the group."),
     FIELD(2, LIST, list_result, broadcasts, "broadcasts", .record = &group_broadcast_view_record,
-          .about = "oldest first, without acks and missing"),
-    FIELD(3, UINT, list_result, revision, "revision", .about = "of the state that was read"),
+          .about = "The broadcasts, oldest first, without the contents of `acks` and `missing`."),
+    FIELD(3, UINT, list_result, revision, "revision", .about = "Revision of the state that was read."),
 };
 const struct record group_broadcasts_record = RECORD("group_broadcasts", list_result, list_fields);
 

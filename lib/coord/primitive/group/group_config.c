@@ -1,6 +1,7 @@
 /* Groups as operators see to them: their settings, delete, force. */
 #include "base/check.h"
 #include "coord/legacy/legacy.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -14,39 +15,55 @@ static const char *const detector_choices[] = {"fixed", "phi", NULL};
  * shows, for PUT and for the defaults. */
 #define SETTINGS(X)                                                                                          \
     X(2, DURATION, ttl_ms, "ttl", SECOND, DAY, 15 * SECOND,                                                  \
-      "of members that give none: failed after so long in silence")                                          \
+      "Default for how long a member may go without a heartbeat before it fails.")                           \
     X(3, DURATION, suspect_ms, "suspect", 0, DAY, 0,                                                         \
-      "suspect after so long in silence; 0: two thirds of the ttl and half a second")                        \
-    X(4, UINT, phi, "phi", 10, 160, 80, "tenths: with the detector phi, suspect from that suspicion on")     \
+      "How long a member may go without a heartbeat before it becomes suspect. 0 selects two thirds of "     \
+      "its TTL plus half a second.")                                                                         \
+    X(4, UINT, phi, "phi", 10, 160, 80,                                                                      \
+      "With `detector=phi`, the suspicion threshold in tenths. For example, 85 means a phi of 8.5.")         \
     X(5, DURATION, probation_ms, "probation", 0, DAY, MINUTE,                                                \
-      "not picked so long after coming back from a failure; twice as long with each one more in an hour")    \
+      "How long a member that rejoins after a failure is not eligible. The duration doubles with each "      \
+      "further failure within an hour.")                                                                     \
     X(6, DURATION, reap_failed_ms, "reap_failed", SECOND, YEAR, 72 * HOUR,                                   \
-      "failed members are forgotten after that")                                                             \
+      "How long failed members stay in the member list.")                                                    \
     X(7, DURATION, reap_left_ms, "reap_left", SECOND, YEAR, DAY,                                             \
-      "members that left are forgotten after that")                                                          \
+      "How long members that have left stay in the member list.")                                            \
     X(8, UINT, guard_percent, "guard", 0, 100, 30,                                                           \
-      "percent: when more would fail within a ttl, they stay suspect; 0: no guard")                          \
-    X(9, UINT, guard_min, "guard_min", 1, 100000, 3, "that many may fail whatever the share")                \
+      "Percentage of members that may fail within one TTL before the mass-failure guard keeps further "      \
+      "ones suspect. 0 disables the guard.")                                                                 \
+    X(9, UINT, guard_min, "guard_min", 1, 100000, 3,                                                         \
+      "Number of members that may fail within one TTL without triggering the mass-failure guard, even "      \
+      "if they exceed the percentage set by `guard`.")                                                       \
     X(10, DURATION, guard_max_ms, "guard_max", SECOND, DAY, 2 * MINUTE,                                      \
-      "then the guard lets a tenth of the group fail every ten seconds")                                     \
-    X(11, UINT, rise, "rise", 1, 100, 2, "better healths in a row until it counts")                          \
-    X(12, UINT, fall, "fall", 1, 100, 2, "worse healths in a row until it counts")                           \
+      "How long the mass-failure guard keeps members suspect. After that, it lets a tenth of the group "     \
+      "fail every 10 seconds.")                                                                              \
+    X(11, UINT, rise, "rise", 1, 100, 2,                                                                     \
+      "Number of consecutive heartbeats that must report better health before the change takes effect.")     \
+    X(12, UINT, fall, "fall", 1, 100, 2,                                                                     \
+      "Number of consecutive heartbeats that must report worse health before the change takes effect.")      \
     X(13, UINT, panic_percent, "panic", 0, 100, 50,                                                          \
-      "percent: when fewer members are fit to be picked, all that are up are")                               \
+      "Panic threshold. If less than this percentage of the members is eligible, picks include all "         \
+      "alive members.")                                                                                      \
     X(14, UINT, eject_percent, "eject", 0, 100, 0,                                                           \
-      "percent of failed calls from which on a member is ejected; 0: never")                                 \
+      "Percentage of failed calls at which a member is ejected. 0 disables ejection.")                       \
     X(15, UINT, eject_requests, "eject_requests", 1, 1000000, 20,                                            \
-      "calls in ten seconds below which nobody is")                                                          \
-    X(16, UINT, eject_reporters, "eject_reporters", 1, 1000, 2, "clients that must agree")                   \
-    X(17, DURATION, eject_ms, "eject_for", SECOND, DAY, 30 * SECOND, "twice as long each time")              \
-    X(18, DURATION, eject_max_ms, "eject_for_max", SECOND, DAY, 5 * MINUTE, "and never longer")              \
+      "Minimum number of reported calls within 10 seconds before a member can be ejected.")                  \
+    X(16, UINT, eject_reporters, "eject_reporters", 1, 1000, 2,                                              \
+      "Number of different clients that must report failures before a member is ejected.")                   \
+    X(17, DURATION, eject_ms, "eject_for", SECOND, DAY, 30 * SECOND,                                         \
+      "Duration of a member's first ejection. It doubles with each further ejection.")                       \
+    X(18, DURATION, eject_max_ms, "eject_for_max", SECOND, DAY, 5 * MINUTE,                                  \
+      "Maximum duration of an ejection.")                                                                    \
     X(19, UINT, eject_max_percent, "eject_max", 0, 100, 30,                                                  \
-      "percent of the members at once, the new one counted")                                                 \
-    X(20, UINT, shards, "shards", 0, GROUP_SHARDS_MAX, 0, "shared out among the members; 0: none")           \
+      "Maximum percentage of members that may be ejected or half-open at the same time.")                    \
+    X(20, UINT, shards, "shards", 0, GROUP_SHARDS_MAX, 0,                                                    \
+      "Number of shards to distribute among the members. 0 disables sharding.")                              \
     X(21, DURATION, rebalance_ms, "rebalance", 0, DAY, 10 * SECOND,                                          \
-      "after a change of members, before shards move")                                                       \
-    X(22, UINT, move_limit, "move_limit", 1, GROUP_SHARDS_MAX, 64, "shards on the move at once")             \
-    X(23, UINT, max_members, "max_members", 1, 1000000, 100000, "more are refused")
+      "Delay between a change of members and the resulting shard moves.")                                    \
+    X(22, UINT, move_limit, "move_limit", 1, GROUP_SHARDS_MAX, 64,                                           \
+      "Maximum number of shards that move at the same time.")                                                \
+    X(23, UINT, max_members, "max_members", 1, 1000000, 100000,                                              \
+      "Maximum number of alive and suspect members. Further joins are rejected.")
 
 struct put_args {
     struct slice group;
@@ -61,9 +78,11 @@ struct put_args {
           .shown = #field, .about = phrase),
 #define OF_DEFAULT(position, kind, field, argument, least, most, first, phrase) .field = first,
 
-#define DETECTOR "of suspicion: after a fixed silence, or (phi) one unusual for that member"
-#define PROBES "calls that a member gets within ten seconds when its ejection is over, until they went well"
-#define LEADER "one of the members leads: the one alive for the longest"
+#define DETECTOR                                                                                             \
+    "Failure detector that makes a member suspect: after a `fixed` time without heartbeats, "                \
+    "or after a gap that is unusual for that member (`phi`)."
+#define PROBES "Number of probe picks that a half-open member receives per 10 seconds."
+#define LEADER "Whether the group has a leader, which is the member that has been alive the longest."
 
 static const struct field config_fields[] = {
     SETTINGS(OF_ROW)
@@ -77,7 +96,8 @@ const struct group_config group_config_default = {SETTINGS(OF_DEFAULT).detector 
                                                   .eject_probes = PROBES_DEFAULT};
 
 #define NAME_FIELD(structure)                                                                                \
-    FIELD(1, NAME, structure, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name")
+    FIELD(1, NAME, structure, group, "group", .flags = FIELD_REQUIRED, .max = 255,                           \
+          .about = "Name of the group.")
 
 static const struct field put_fields[] = {
     NAME_FIELD(put_args),
@@ -103,8 +123,12 @@ void group_put(struct apply *apply, const void *arguments)
     bool made = !group.exists, deals_anew = args->config.shards != group.config.shards;
     if (!object_settings_match(apply, args->if_match, group.row.set_revision, group.row.revision)) return;
     if (deals_anew && group.row.shards != group.row.shards_free) {
-        group_refuse(&group, NULL, OUTCOME_GROUP_NOT_EMPTY,
-                     SLICE("its shards have owners: their number changes when the members have left"));
+        group_refuse(
+            &group, NULL, OUTCOME_GROUP_NOT_EMPTY,
+            slice_text(DETAIL(apply,
+                              "shards cannot be changed while members own shards; keep the current number, "
+                              "or have all members leave first",
+                              "its shards have owners: their number changes when the members have left")));
         return;
     }
     if (deals_anew) group_shards_forget(&group);
@@ -146,7 +170,7 @@ struct delete_args {
 static const struct field delete_fields[] = {
     NAME_FIELD(delete_args),
     FIELD(2, BOOL, delete_args, force, "force",
-          .about = "also when members are alive: they are told that they are gone"),
+          .about = "Delete the group even if it has alive or suspect members. Their memberships end."),
 };
 const struct record group_delete_record = RECORD("group_delete", delete_args, delete_fields);
 
@@ -180,7 +204,8 @@ static bool rejects_large_delete(struct group *group, uint64_t up)
     if (!rule_holds(group->apply, RULE_GONE_MEMBERS)) return group_rejects_large_delete_below_3(group);
     if (up <= DELETED_MAX) return false;
     group_refuse(group, NULL, OUTCOME_GROUP_NOT_EMPTY,
-                 SLICE("more than 1,000 members are up: let them leave first"));
+                 SLICE("a group with more than 1,000 alive or suspect members cannot be deleted; have them "
+                       "leave first"));
     return true;
 }
 
@@ -213,9 +238,12 @@ struct forced {
     uint64_t failed, left;
 };
 static const struct field forced_fields[] = {
-    FIELD(1, NAME, forced, group, "group", .about = "its name"),
-    FIELD(2, UINT, forced, failed, "failed", .about = "members that were kept suspect and are failed now"),
-    FIELD(3, UINT, forced, left, "left", .about = "that follow at once"),
+    FIELD(1, NAME, forced, group, "group", .about = "Name of the group."),
+    FIELD(2, UINT, forced, failed, "failed",
+          .about = "Number of members that this request marked as failed."),
+    FIELD(3, UINT, forced, left, "left",
+          .about =
+              "Number of guarded members that remain and will be marked as failed immediately afterwards."),
 };
 const struct record group_forced_record = RECORD("group_forced", forced, forced_fields);
 

@@ -8,21 +8,27 @@ struct member_event {
     bool guarded;
 };
 static const struct field member_fields[] = {
-    FIELD(1, TEXT, member_event, group, "group", .about = "that it is in"),
-    FIELD(2, TEXT, member_event, id, "id", .about = "of the member"),
+    FIELD(1, TEXT, member_event, group, "group", .about = "Name of the group."),
+    FIELD(2, TEXT, member_event, id, "id", .about = "ID of the member."),
     FIELD(3, CHOICE, member_event, state, "state", .choices = member_shown_choices,
-          .about = "in which it is now"),
-    FIELD(4, UINT, member_event, token, "token", .about = "of its membership"),
-    FIELD(5, TEXT, member_event, address, "address", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(6, TEXT, member_event, zone, "zone", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(7, UINT, member_event, weight, "weight", .about = "as given"),
+          .about = "State of the member after the event."),
+    FIELD(4, UINT, member_event, token, "token",
+          .about = "Fencing token of the membership, as returned by the join."),
+    FIELD(5, TEXT, member_event, address, "address", .flags = FIELD_NULL,
+          .about = "Address at which the member can be reached."),
+    FIELD(6, TEXT, member_event, zone, "zone", .flags = FIELD_NULL,
+          .about = "Zone in which the member runs."),
+    FIELD(7, UINT, member_event, weight, "weight",
+          .about = "Weight of the member, which determines its share of picks, keys and shards."),
     FIELD(8, CHOICE, member_event, health, "health", .choices = member_health_choices,
-          .about = "that counts at present"),
-    FIELD(9, BOOL, member_event, guarded, "guarded", .about = "its time is over, the guard keeps it suspect"),
+          .about = "Effective health of the member, after the `rise` and `fall` thresholds."),
+    FIELD(9, BOOL, member_event, guarded, "guarded",
+          .about = "Whether the member's TTL has expired and the mass-failure guard is keeping it suspect."),
     FIELD(10, TIME, member_event, until_ms, "until_ms",
-          .about = "until when it is on probation, ejected or half-open"),
+          .about = "Time at which the member's probation, ejection or half-open state ends."),
     FIELD(11, CHOICE, member_event, breaker, "breaker", .choices = member_breaker_choices,
-          .about = "open: it is ejected; half_open: on trial after that"),
+          .about = "State of the member's circuit breaker: `open` while it is ejected, and `half_open` while "
+                   "it receives only probes."),
 };
 static const struct record member_record = RECORD("group_member_event", member_event, member_fields);
 
@@ -32,13 +38,15 @@ struct group_told {
     bool guarded;
 };
 static const struct field group_fields[] = {
-    FIELD(1, TEXT, group_told, leader, "leader", .flags = FIELD_NULL, .about = "id of the group's leader"),
-    FIELD(2, UINT, group_told, leader_token, "leader_token", .flags = FIELD_NULL, .about = "of its term"),
-    FIELD(3, UINT, group_told, alive, "alive", .about = "how many members are"),
-    FIELD(4, UINT, group_told, suspect, "suspect", .about = "how many members are"),
-    FIELD(5, BOOL, group_told, guarded, "guarded", .about = "too many were silent at once"),
+    FIELD(1, TEXT, group_told, leader, "leader", .flags = FIELD_NULL,
+          .about = "ID of the group leader, or null if there is none."),
+    FIELD(2, UINT, group_told, leader_token, "leader_token", .flags = FIELD_NULL,
+          .about = "Fencing token of the group leader, which increases with each new leader."),
+    FIELD(3, UINT, group_told, alive, "alive", .about = "Number of alive members."),
+    FIELD(4, UINT, group_told, suspect, "suspect", .about = "Number of suspect members."),
+    FIELD(5, BOOL, group_told, guarded, "guarded", .about = "Whether the mass-failure guard is active."),
     FIELD(6, CHOICE, group_told, guard_cause, "guarded_for", .choices = guard_cause_choices,
-          .about = "too many of what"),
+          .about = "Which mass-failure guard is active: that of this group, or the one across all groups."),
 };
 static const struct record group_record = RECORD("group_event", group_told, group_fields);
 

@@ -14,20 +14,25 @@ struct heartbeat_args {     /* alone, and in a batch */
     uint64_t token, load, inflight, capacity, health;
 };
 static const struct field heartbeat_fields[] = {
-    FIELD(1, NAME, heartbeat_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
+    FIELD(1, NAME, heartbeat_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
     FIELD(2, NAME, heartbeat_args, id, "id", .flags = FIELD_REQUIRED, .max = GROUP_ID_MAX,
-          .about = "of the member"),
+          .about = "ID of the member."),
     FIELD(3, UINT, heartbeat_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "of the membership, as join gave it"),
+          .about = "Fencing token of the membership, as returned by the join."),
     FIELD(4, UINT, heartbeat_args, load, "load", .flags = FIELD_FRACTION, .max = 1000000000,
-          .about = "how busy it is, in any unit that the group agrees on"),
+          .about = "Current load, in a unit that all members of the group use. It may be a fraction such as "
+                   "0.35, and is rounded to six decimal places."),
     FIELD(5, CHOICE, heartbeat_args, health, "health", .choices = member_health_choices,
-          .about = "counts once it was said a few times in a row (the group's rise and fall)"),
+          .about = "Health that the member reports. A change takes effect after the number of consecutive "
+                   "heartbeats set by the group's `rise` or `fall`."),
     FIELD(6, UINT, heartbeat_args, inflight, "inflight", .flags = FIELD_FRACTION, .max = 1000000000,
-          .about = "requests it works on"),
+          .about = "Number of requests that the member is processing. It may be a fraction."),
     FIELD(7, UINT, heartbeat_args, capacity, "capacity", .flags = FIELD_FRACTION, .max = 1000000000,
-          .about = "requests it can work on at a time; 0: not known"),
-    FIELD(8, JSON, heartbeat_args, metrics, "metrics", .max = METRICS_MAX, .about = "anything else"),
+          .about = "Number of requests that the member can process concurrently, or 0 if unknown. It may be "
+                   "a fraction."),
+    FIELD(8, JSON, heartbeat_args, metrics, "metrics", .max = METRICS_MAX,
+          .about = "Any JSON value with further measurements, which is shown with the member."),
 };
 const struct record group_beat_record = RECORD("group_heartbeat", heartbeat_args, heartbeat_fields);
 
@@ -59,20 +64,28 @@ struct beaten {
     bool draining, leads;
 };
 static const struct field beaten_fields[] = {
-    FIELD(1, NAME, beaten, group, "group", .about = "its name"),
-    FIELD(2, NAME, beaten, id, "id", .about = "of the member"),
-    FIELD(3, UINT, beaten, token, "token", .about = "of the membership"),
+    FIELD(1, NAME, beaten, group, "group", .about = "Name of the group."),
+    FIELD(2, NAME, beaten, id, "id", .about = "ID of the member."),
+    FIELD(3, UINT, beaten, token, "token",
+          .about = "Fencing token of the membership, as returned by the join."),
     FIELD(4, CHOICE, beaten, state, "state", .choices = member_shown_choices,
-          .about = "suspect: it was silent for long, and that will be taken back"),
-    FIELD(5, REMAINING, beaten, lease, "expires_in_ms", .about = "counted from when the request was sent"),
-    FIELD(6, UINT, beaten, heartbeat_ms, "heartbeat_in_ms", .about = "when it should be heard again"),
+          .about = "Current state of the member. If it is `suspect`, this heartbeat makes it `alive` again "
+                   "shortly."),
+    FIELD(5, REMAINING, beaten, lease, "expires_in_ms",
+          .about = "Milliseconds until the membership expires without another heartbeat, counted from when "
+                   "the request was sent."),
+    FIELD(6, UINT, beaten, heartbeat_ms, "heartbeat_in_ms",
+          .about = "Milliseconds after which the member should send its next heartbeat."),
     FIELD(7, UINT, beaten, version, "version",
-          .about = "of the group: rises with each change of its members"),
-    FIELD(8, BOOL, beaten, draining, "draining", .about = "it is not to be picked any more"),
-    FIELD(9, BOOL, beaten, leads, "leads", .about = "it is the group's leader"),
-    FIELD(10, UINT, beaten, broadcasts, "broadcasts", .about = "how many it has not acknowledged"),
+          .about = "Revision of the last change to the group's members or settings."),
+    FIELD(8, BOOL, beaten, draining, "draining",
+          .about = "Whether the member is draining, so that it receives no new work."),
+    FIELD(9, BOOL, beaten, leads, "leads", .about = "Whether the member is the group leader."),
+    FIELD(10, UINT, beaten, broadcasts, "broadcasts",
+          .about = "Number of broadcasts that the member has not acknowledged."),
     FIELD(11, UINT, beaten, leader_token, "leader_token", .flags = FIELD_NULL, .level = 2,
-          .about = "of its leadership; with leads false: it is to stop, and to acknowledge that"),
+          .about = "Fencing token of the member's leadership. If it is set while `leads` is false, the "
+                   "member must stop leading and acknowledge that with this token."),
 };
 const struct record group_beaten_record = RECORD("group_heartbeat_result", beaten, beaten_fields);
 
@@ -130,7 +143,7 @@ struct heartbeats_args {
 };
 static const struct field heartbeats_fields[] = {
     FIELD(1, LIST, heartbeats_args, members, "members", .flags = FIELD_REQUIRED | FIELD_EACH,
-          .max = BATCH_MAX, .record = &group_beat_record, .about = "those that an agent speaks for"),
+          .max = BATCH_MAX, .record = &group_beat_record, .about = "The heartbeats, one for each member."),
 };
 const struct record group_beats_record = RECORD("group_heartbeats", heartbeats_args, heartbeats_fields);
 
@@ -139,10 +152,11 @@ struct heartbeat_ok {
     uint64_t expires_in_ms;
 };
 static const struct field ok_fields[] = {
-    FIELD(1, NAME, heartbeat_ok, group, "group", .about = "its name"),
-    FIELD(2, NAME, heartbeat_ok, id, "id", .about = "of the member"),
+    FIELD(1, NAME, heartbeat_ok, group, "group", .about = "Name of the group."),
+    FIELD(2, NAME, heartbeat_ok, id, "id", .about = "ID of the member."),
     FIELD(3, UINT, heartbeat_ok, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent"),
+          .about = "Milliseconds until the membership expires without another heartbeat, counted from when "
+                   "the request was sent."),
 };
 static const struct record ok_record = RECORD("group_heartbeat_ok", heartbeat_ok, ok_fields);
 
@@ -150,10 +164,11 @@ struct heartbeat_gone {
     struct slice group, id, code;
 };
 static const struct field gone_fields[] = {
-    FIELD(1, NAME, heartbeat_gone, group, "group", .about = "its name"),
-    FIELD(2, NAME, heartbeat_gone, id, "id", .about = "of the member"),
+    FIELD(1, NAME, heartbeat_gone, group, "group", .about = "Name of the group."),
+    FIELD(2, NAME, heartbeat_gone, id, "id", .about = "ID of the member."),
     FIELD(3, TEXT, heartbeat_gone, code, "code",
-          .about = "member_unknown, member_fenced (another has its place) or member_gone: join again"),
+          .about = "Why the heartbeat failed. After `member_unknown` or `member_gone`, join again. After "
+                   "`member_fenced`, stop, because another process has taken over the ID."),
 };
 static const struct record gone_record = RECORD("group_heartbeat_gone", heartbeat_gone, gone_fields);
 
@@ -162,10 +177,11 @@ struct heartbeat_refused {
 };
 static const struct field refused_fields[] = {
     FIELD(1, TEXT, heartbeat_refused, group, "group", .flags = FIELD_NULL,
-          .about = "its name, if it was given"),
+          .about = "Name of the group, or null if the item did not specify it."),
     FIELD(2, TEXT, heartbeat_refused, id, "id", .flags = FIELD_NULL,
-          .about = "of the member, if it was given"),
-    FIELD(3, TEXT, heartbeat_refused, detail, "detail", .about = "what is wrong, and where"),
+          .about = "ID of the member, or null if the item did not specify it."),
+    FIELD(3, TEXT, heartbeat_refused, detail, "detail",
+          .about = "Description of the error, including the field that caused it."),
 };
 static const struct record refused_record =
     RECORD("group_heartbeat_refused", heartbeat_refused, refused_fields);
@@ -175,13 +191,15 @@ struct heartbeats_result {
     uint64_t heartbeat_ms;
 };
 static const struct field result_fields[] = {
-    FIELD(1, LIST, heartbeats_result, ok, "ok", .record = &ok_record, .about = "those that live on"),
+    FIELD(1, LIST, heartbeats_result, ok, "ok", .record = &ok_record,
+          .about = "The members whose memberships were renewed."),
     FIELD(2, LIST, heartbeats_result, gone, "gone", .record = &gone_record,
-          .about = "those that do not, or that have another token by now"),
+          .about = "The members whose memberships have ended or have been taken over."),
     FIELD(3, UINT, heartbeats_result, heartbeat_ms, "heartbeat_in_ms",
-          .about = "when the first of them should be heard again"),
+          .about = "Milliseconds after which the next batch should be sent."),
     FIELD(4, LIST, heartbeats_result, refused, "refused", .level = 3, .record = &refused_record,
-          .about = "of which something was not understood; who it is may be, then it is in ok or gone, too"),
+          .about = "The items that contained an invalid field. If such an item identifies a member, the "
+                   "member also appears in `ok` or `gone`."),
 };
 const struct record group_beats_result_record =
     RECORD("group_heartbeats_result", heartbeats_result, result_fields);

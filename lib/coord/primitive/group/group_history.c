@@ -18,9 +18,9 @@ struct span {
 };
 static const struct field span_fields[] = {
     FIELD(1, JSON, span, percent, "percent",
-          .about = "of the time that it was up, of that in which it was up or failed; null: it was neither"),
-    FIELD(2, UINT, span, up_ms, "up_ms", .about = "alive or suspect"),
-    FIELD(3, UINT, span, down_ms, "down_ms", .about = "failed"),
+          .about = "Uptime as a percentage of uptime plus downtime, or null if both are 0."),
+    FIELD(2, UINT, span, up_ms, "up_ms", .about = "Milliseconds spent alive or suspect."),
+    FIELD(3, UINT, span, down_ms, "down_ms", .about = "Milliseconds spent in the failed state."),
 };
 static const struct record span_record = RECORD("group_availability", span, span_fields);
 
@@ -94,11 +94,13 @@ static struct span span_since(const struct member_past *past, uint64_t since_ms,
 /* --- one member --- */
 
 static const struct field move_fields[] = {
-    FIELD(1, TIME, transition, at_ms, "at", .about = "when"),
+    FIELD(1, TIME, transition, at_ms, "at", .about = "Time of the transition."),
     FIELD(2, CHOICE, transition, from, "from", .choices = member_shown_choices,
-          .about = "state before; null: it was new"),
-    FIELD(3, CHOICE, transition, to, "to", .choices = member_shown_choices, .about = "state after"),
-    FIELD(4, CHOICE, transition, reason, "reason", .choices = member_reason_choices, .about = "why"),
+          .about = "State before the transition, or null for the first join."),
+    FIELD(3, CHOICE, transition, to, "to", .choices = member_shown_choices,
+          .about = "State after the transition."),
+    FIELD(4, CHOICE, transition, reason, "reason", .choices = member_reason_choices,
+          .about = "Cause of the transition."),
 };
 static const struct record move_record = RECORD("group_transition", transition, move_fields);
 
@@ -106,10 +108,14 @@ struct day {
     uint64_t begins_ms, up_ms, down_ms, failures;
 };
 static const struct field day_fields[] = {
-    FIELD(1, TIME, day, begins_ms, "day", .flags = FIELD_WALL_TIME, .about = "its beginning, UTC"),
-    FIELD(2, UINT, day, up_ms, "up_ms", .about = "in stretches that are over"),
-    FIELD(3, UINT, day, down_ms, "down_ms", .about = "in stretches that are over"),
-    FIELD(4, UINT, day, failures, "failures", .about = "on that day"),
+    FIELD(1, TIME, day, begins_ms, "day", .flags = FIELD_WALL_TIME, .about = "Start of the day in UTC."),
+    FIELD(2, UINT, day, up_ms, "up_ms",
+          .about = "Milliseconds spent alive or suspect on that day, not counting the period that is still "
+                   "in progress."),
+    FIELD(3, UINT, day, down_ms, "down_ms",
+          .about = "Milliseconds spent in the failed state on that day, not counting the period that is "
+                   "still in progress."),
+    FIELD(4, UINT, day, failures, "failures", .about = "Number of failures on that day."),
 };
 static const struct record day_record = RECORD("group_day", day, day_fields);
 
@@ -123,29 +129,41 @@ struct past_view {
 #define WINDOW(position, member, label, phrase)                                                              \
     FIELD(position, RECORD, past_view, member, label, .record = &span_record, .about = phrase)
 static const struct field past_fields[] = {
-    FIELD(1, TEXT, past_view, id, "id", .flags = FIELD_NULL, .about = "of the member; of all of them: null"),
-    FIELD(2, CHOICE, past_view, state, "state", .choices = member_shown_choices, .about = "at present"),
-    FIELD(3, TIME, past_view, since_ms, "since", .about = "in that state"),
-    FIELD(4, TIME, past_view, first_ms, "first_joined", .about = "as long as it is known"),
-    FIELD(5, UINT, past_view, uptime_ms, "uptime_ms", .about = "without a failure until now"),
-    FIELD(6, UINT, past_view, failures, "failures", .about = "ever"),
-    FIELD(7, UINT, past_view, recoveries, "recoveries", .about = "from failures"),
+    FIELD(1, TEXT, past_view, id, "id", .flags = FIELD_NULL,
+          .about = "ID of the member, or null in the summary of all members."),
+    FIELD(2, CHOICE, past_view, state, "state", .choices = member_shown_choices,
+          .about = "Current state of the member."),
+    FIELD(3, TIME, past_view, since_ms, "since",
+          .about = "Time at which the member entered its current state."),
+    FIELD(4, TIME, past_view, first_ms, "first_joined",
+          .about = "Time of the member's earliest recorded join."),
+    FIELD(5, UINT, past_view, uptime_ms, "uptime_ms",
+          .about = "Milliseconds for which the member has been up without interruption."),
+    FIELD(6, UINT, past_view, failures, "failures", .about = "Total number of failures."),
+    FIELD(7, UINT, past_view, recoveries, "recoveries",
+          .about = "Number of times the member rejoined after a failure."),
     FIELD(8, UINT, past_view, mttf_ms, "mttf_ms", .flags = FIELD_NULL,
-          .about = "mean time to failure; null: none yet"),
+          .about = "Mean time to failure in milliseconds, or null if there has been no failure."),
     FIELD(9, UINT, past_view, mttr_ms, "mttr_ms", .flags = FIELD_NULL,
-          .about = "mean time to recovery; null: none yet"),
-    FIELD(10, UINT, past_view, longest_outage_ms, "longest_outage_ms", .about = "the present one too"),
-    FIELD(11, UINT, past_view, guarded_ms, "guarded_ms", .about = "up only because the guard kept it"),
-    FIELD(12, UINT, past_view, flaps, "flaps", .about = "failures from which it came back lately"),
-    WINDOW(13, hour, "last_1h", "availability in the last hour"),
-    WINDOW(14, day, "last_24h", "in the last 24 hours"),
-    WINDOW(15, week, "last_7d", "in the last 7 days"),
-    WINDOW(16, month, "last_30d", "in the last 30 days"),
-    WINDOW(17, ever, "ever", "since it joined first"),
+          .about = "Mean time to recovery in milliseconds, or null if there has been no recovery."),
+    FIELD(10, UINT, past_view, longest_outage_ms, "longest_outage_ms",
+          .about = "Duration of the longest outage in milliseconds, including one that is in progress."),
+    FIELD(11, UINT, past_view, guarded_ms, "guarded_ms",
+          .about = "Milliseconds that counted as uptime only because of the mass-failure guard."),
+    FIELD(12, UINT, past_view, flaps, "flaps",
+          .about = "Number of recent failures from which the member has recovered."),
+    WINDOW(13, hour, "last_1h", "Availability in the last hour."),
+    WINDOW(14, day, "last_24h", "Availability in the last 24 hours."),
+    WINDOW(15, week, "last_7d", "Availability in the last 7 days."),
+    WINDOW(16, month, "last_30d", "Availability in the last 30 days."),
+    WINDOW(17, ever, "ever", "Availability since the first join."),
     FIELD(18, LIST, past_view, transitions, "transitions", .record = &move_record,
-          .about = "the last 64, newest first (with id=)"),
-    FIELD(19, LIST, past_view, days, "days", .record = &day_record,
-          .about = "the last 90 with any, newest first (with id=)"),
+          .about =
+              "The last 64 state transitions, newest first. They are included only if the request has `id`."),
+    FIELD(
+        19, LIST, past_view, days, "days", .record = &day_record,
+        .about =
+            "The last 90 days that have data, newest first. They are included only if the request has `id`."),
 };
 static const struct record past_record = RECORD("group_member_history", past_view, past_fields);
 
@@ -250,10 +268,11 @@ struct history_args {
     struct slice group, id;
 };
 static const struct field args_fields[] = {
-    FIELD(1, NAME, history_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
+    FIELD(1, NAME, history_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
     FIELD(2, TEXT, history_args, id, "id", .max = GROUP_ID_MAX,
-          .about = "of one member, with its transitions"),
-    PAGE_LIMIT(3, "members at most"),
+          .about = "Return only this member, including its transitions and daily history."),
+    PAGE_LIMIT(3, "Maximum number of members to return."),
     PAGE_CURSOR(4, GROUP_ID_MAX),
 };
 const struct record group_history_args_record = RECORD("group_history_args", history_args, args_fields);
@@ -265,12 +284,13 @@ struct history {
     uint64_t guarded_ms;
 };
 static const struct field history_fields[] = {
-    FIELD(1, NAME, history, group, "group", .about = "its name"),
+    FIELD(1, NAME, history, group, "group", .about = "Name of the group."),
     FIELD(2, RECORD, history, all, "all", .record = &past_record,
-          .about = "the members of this page together"),
-    PAGE_ITEMS(3, "members", past_record, "by id"),
+          .about = "Summary of the members on this page."),
+    PAGE_ITEMS(3, "members", past_record, "The members, ordered by ID."),
     PAGE_END(4),
-    FIELD(5, UINT, history, guarded_ms, "guarded_ms", .about = "for which the group was guarded"),
+    FIELD(5, UINT, history, guarded_ms, "guarded_ms",
+          .about = "Total milliseconds for which the group's mass-failure guard was active."),
     PAGE_REVISION(6),
 };
 const struct record group_history_record = RECORD("group_history", history, history_fields);

@@ -1,6 +1,7 @@
 /* Members come and go: join, update, leave, drain; an operator fails one. */
 #include "base/check.h"
 #include "coord/access_later.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 
@@ -32,12 +33,15 @@ struct refused {
     uint64_t state, token, since_ms, members;
 };
 static const struct field refused_fields[] = {
-    FIELD(1, NAME, refused, group, "group", .about = "its name"),
-    FIELD(2, TEXT, refused, id, "id", .flags = FIELD_NULL, .about = "of the member"),
-    FIELD(3, CHOICE, refused, state, "state", .choices = member_shown_choices, .about = "of the member"),
-    FIELD(4, UINT, refused, token, "token", .flags = FIELD_NULL, .about = "the member's latest"),
-    FIELD(5, TIME, refused, since_ms, "since", .about = "in that state"),
-    FIELD(6, UINT, refused, members, "members", .about = "alive and suspect ones"),
+    FIELD(1, NAME, refused, group, "group", .about = "Name of the group."),
+    FIELD(2, TEXT, refused, id, "id", .flags = FIELD_NULL, .about = "ID of the member."),
+    FIELD(3, CHOICE, refused, state, "state", .choices = member_shown_choices,
+          .about = "Current state of the member."),
+    FIELD(4, UINT, refused, token, "token", .flags = FIELD_NULL,
+          .about = "Fencing token of the member's latest membership."),
+    FIELD(5, TIME, refused, since_ms, "since",
+          .about = "Time at which the member entered its current state."),
+    FIELD(6, UINT, refused, members, "members", .about = "Number of alive and suspect members in the group."),
 };
 const struct record group_refused_record = RECORD("group_refused", refused, refused_fields);
 
@@ -93,24 +97,33 @@ struct join_args {
 };
 static const struct field join_fields[] = {
     FIELD(1, NAME, join_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "its name; it makes itself"),
+          .about = "Name of the group, which is created on first use."),
     FIELD(2, NAME, join_args, id, "id", .flags = FIELD_REQUIRED, .max = GROUP_ID_MAX,
-          .about = "of the member, its own within the group"),
-    FIELD(3, TEXT, join_args, address, "address", .max = 255, .about = "where it is reached, HOST:PORT"),
-    FIELD(4, TEXT, join_args, zone, "zone", .max = 64, .about = "where it stands"),
-    FIELD(5, TEXT, join_args, version, "version", .max = 64, .about = "that it runs"),
-    FIELD(6, JSON, join_args, meta, "meta", .max = 4096, .about = "anything it wants to say"),
-    FIELD(7, TEXTS, join_args, tags, "tags", .max = 32, .about = "to find it by"),
+          .about = "ID of the member, which must be unique within the group."),
+    FIELD(3, TEXT, join_args, address, "address", .max = 255,
+          .about = "Address at which the member can be reached, usually HOST:PORT."),
+    FIELD(4, TEXT, join_args, zone, "zone", .max = 64,
+          .about = "Zone in which the member runs, such as an availability zone."),
+    FIELD(5, TEXT, join_args, version, "version", .max = 64,
+          .about = "Version of the software that the member runs."),
+    FIELD(6, JSON, join_args, meta, "meta", .max = 4096,
+          .about = "Any JSON value that describes the member."),
+    FIELD(7, TEXTS, join_args, tags, "tags", .max = 32,
+          .about = "Tags by which member lists and broadcasts can select the member."),
     FIELD(8, UINT, join_args, weight, "weight", .max = GROUP_WEIGHT_MAX, .initial = GROUP_WEIGHT_DEFAULT,
-          .about = "its share among the others; 0: none"),
+          .about = "Relative share of picks, keys and shards, as an integer. Use 50 for half the default "
+                   "share, and 0 for a standby member."),
     FIELD(9, DURATION, join_args, ttl_ms, "ttl", .shown = "ttl_ms", .min = TTL_MIN_MS,
           .max = LEASE_TTL_MAX_MS,
-          .about = "without a heartbeat for so long it is failed (the group's ttl unless given)"),
+          .about = "How long the member may go without a heartbeat before it fails. The default is the "
+                   "group's `ttl`. It cannot be changed after joining."),
     FIELD(10, UINT, join_args, token, "token",
-          .about = "its own, to change what it said of itself; without one it joins anew"),
+          .about = "Fencing token of the current membership, to update the member's details. If omitted, a "
+                   "new membership starts."),
     FIELD(11, CHOICE, join_args, on_conflict, "on_conflict", .initial = OBJECT_TAKEOVER,
           .choices = object_conflict_choices,
-          .about = "when a member of that id is alive: take its place, with a new token, or be refused"),
+          .about = "What happens if a member with this ID is alive: `takeover` replaces it, and `reject` "
+                   "fails with `member_alive`."),
 };
 const struct record group_join_record = RECORD("group_join", join_args, join_fields);
 
@@ -119,16 +132,21 @@ struct joined {
     uint64_t token, lease, state, ttl_ms, heartbeat_ms, expires_in_ms;
 };
 static const struct field joined_fields[] = {
-    FIELD(1, NAME, joined, group, "group", .about = "its name"),
-    FIELD(2, NAME, joined, id, "id", .about = "of the member"),
-    FIELD(3, UINT, joined, token, "token", .about = "of this membership: its epoch"),
+    FIELD(1, NAME, joined, group, "group", .about = "Name of the group."),
+    FIELD(2, NAME, joined, id, "id", .about = "ID of the member."),
+    FIELD(3, UINT, joined, token, "token",
+          .about = "Fencing token of the membership. Heartbeats must include it."),
     FIELD(4, CHOICE, joined, state, "state", .choices = member_shown_choices,
-          .about = "recovered: on probation after a failure"),
+          .about = "Current state of the member. `recovered` means that it is on probation after a failure."),
     FIELD(5, LEASE, joined, lease, "lease",
-          .about = "of the membership: locks, claims and keys may be attached to it"),
-    FIELD(6, UINT, joined, ttl_ms, "ttl_ms", .about = "failed after so long in silence"),
-    FIELD(7, UINT, joined, heartbeat_ms, "heartbeat_in_ms", .about = "when it should be heard again"),
-    FIELD(8, REMAINING, joined, expires_in_ms, "expires_in_ms", .about = "without one"),
+          .about = "Lease of the membership. Locks, claims and keys can be attached to it."),
+    FIELD(6, UINT, joined, ttl_ms, "ttl_ms",
+          .about = "Milliseconds without a heartbeat after which the member fails."),
+    FIELD(7, UINT, joined, heartbeat_ms, "heartbeat_in_ms",
+          .about = "Milliseconds after which the member should send its next heartbeat."),
+    FIELD(8, REMAINING, joined, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the membership expires without another heartbeat, counted from when "
+                   "the request was sent."),
 };
 const struct record group_joined_record = RECORD("group_member_joined", joined, joined_fields);
 
@@ -163,8 +181,12 @@ static void say(struct apply *apply, struct member *member, const struct join_ar
 static void update(struct group *group, struct member *member, const struct join_args *args)
 {
     if (args->ttl_ms && args->ttl_ms != member->ttl_ms) {
-        group_refuse(group, member, OUTCOME_SENSELESS,
-                     SLICE("the ttl of a membership is for good: join anew, without a token"));
+        group_refuse(
+            group, member, OUTCOME_SENSELESS,
+            slice_text(DETAIL(
+                group->apply,
+                "ttl cannot be changed after joining; to use a different ttl, join again without token",
+                "the ttl of a membership is for good: join anew, without a token")));
         return;
     }
     say(group->apply, member, args);
@@ -199,8 +221,11 @@ static void join_anew(struct group *group, struct member *member, bool known, co
     } else if (alive && !lease_is_own(group->apply, member->lease)) {
         return;
     } else if (known && member->token == group->apply->index) {
-        group_refuse(group, member, OUTCOME_SENSELESS,
-                     SLICE("a transaction lets a member join at most once"));
+        group_refuse(
+            group, member, OUTCOME_SENSELESS,
+            slice_text(DETAIL(group->apply,
+                              "a member can join only once per transaction; remove the repeated group.join",
+                              "a transaction lets a member join at most once")));
     } else if (!known && !make_room(group)) {
         group_refuse(group, NULL, OUTCOME_GROUP_FULL, slice_of(NULL, 0));
     } else {
@@ -246,13 +271,16 @@ struct leave_args {
     bool force;
 };
 #define MEMBER_FIELDS(structure)                                                                             \
-    FIELD(1, NAME, structure, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),     \
+    FIELD(1, NAME, structure, group, "group", .flags = FIELD_REQUIRED, .max = 255,                           \
+          .about = "Name of the group."),                                                                    \
         FIELD(2, NAME, structure, id, "id", .flags = FIELD_REQUIRED, .max = GROUP_ID_MAX,                    \
-              .about = "of the member")
+              .about = "ID of the member.")
 static const struct field leave_fields[] = {
     MEMBER_FIELDS(leave_args),
-    FIELD(3, UINT, leave_args, token, "token", .about = "of the membership"),
-    FIELD(4, BOOL, leave_args, force, "force", .about = "whatever its token: for operators"),
+    FIELD(3, UINT, leave_args, token, "token",
+          .about = "Fencing token of the membership, as returned by the join."),
+    FIELD(4, BOOL, leave_args, force, "force",
+          .about = "Remove the member without its token. This requires the `manage` permission."),
 };
 const struct record group_leave_record = RECORD("group_leave", leave_args, leave_fields);
 
@@ -305,8 +333,10 @@ struct drain_args {
 static const struct field drain_fields[] = {
     MEMBER_FIELDS(drain_args),
     FIELD(3, UINT, drain_args, token, "token",
-          .about = "of the membership; not needed: operators drain members too"),
-    FIELD(4, BOOL, drain_args, undo, "undo", .about = "it is to be picked again"),
+          .about =
+              "Fencing token of the membership. Without it, the request requires the `manage` permission."),
+    FIELD(4, BOOL, drain_args, undo, "undo",
+          .about = "End the drain, so that the member receives work again."),
 };
 const struct record group_drain_record = RECORD("group_drain", drain_args, drain_fields);
 
@@ -343,7 +373,8 @@ struct fail_args {
 };
 static const struct field fail_fields[] = {
     MEMBER_FIELDS(fail_args),
-    FIELD(3, UINT, fail_args, token, "token", .about = "when given: only if it is still the member's"),
+    FIELD(3, UINT, fail_args, token, "token",
+          .about = "Mark the member as failed only if this is still its fencing token."),
 };
 const struct record group_fail_record = RECORD("group_fail", fail_args, fail_fields);
 

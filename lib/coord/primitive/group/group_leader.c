@@ -170,9 +170,10 @@ struct ack_args {
     uint64_t token;
 };
 static const struct field ack_fields[] = {
-    FIELD(1, NAME, ack_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
+    FIELD(1, NAME, ack_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
     FIELD(2, UINT, ack_args, token, "token", .flags = FIELD_REQUIRED,
-          .about = "of the leadership that is over: leader_token"),
+          .about = "The `leader_token` of the leadership that has ended."),
 };
 const struct record group_leader_ack_record = RECORD("group_leader_ack", ack_args, ack_fields);
 
@@ -187,7 +188,8 @@ void group_leader_ack(struct apply *apply, const void *arguments)
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
     } else if (group.row.leader.size && args->token == group.row.leader_token) {
         group_refuse(&group, NULL, OUTCOME_SENSELESS,
-                     SLICE("nobody asked it to stop: drain the member first, or let it leave"));
+                     SLICE("token belongs to the current group leader, which has not been asked to stop; "
+                           "drain the member first, or have it leave"));
     } else {
         if (group.row.former.size && args->token == group.row.former_token) {
             if (!group_speaks_for(&group, group.row.former)) return;

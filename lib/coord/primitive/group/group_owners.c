@@ -97,11 +97,13 @@ struct owners_args {
     uint64_t n;
 };
 static const struct field args_fields[] = {
-    FIELD(1, NAME, owners_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
+    FIELD(1, NAME, owners_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
     FIELD(2, TEXT, owners_args, key, "key", .flags = FIELD_REQUIRED, .max = 480,
-          .about = "whose owners are wanted"),
+          .about = "Key whose owners are returned."),
     FIELD(3, UINT, owners_args, n, "n", .min = 1, .max = OWNERS_MAX, .initial = 1,
-          .about = "how many: the first, and those that follow when it goes"),
+          .about = "Number of owners to return: the current owner, followed by the members that would take "
+                   "over from it."),
 };
 const struct record group_owners_args_record = RECORD("group_owners_args", owners_args, args_fields);
 
@@ -110,9 +112,11 @@ struct owner {
     uint64_t token;
 };
 static const struct field owner_fields[] = {
-    FIELD(1, TEXT, owner, id, "id", .about = "of the member"),
-    FIELD(2, TEXT, owner, address, "address", .flags = FIELD_NULL, .about = "where it is reached"),
-    FIELD(3, UINT, owner, token, "token", .about = "of its membership"),
+    FIELD(1, TEXT, owner, id, "id", .about = "ID of the member."),
+    FIELD(2, TEXT, owner, address, "address", .flags = FIELD_NULL,
+          .about = "Address at which the member can be reached."),
+    FIELD(3, UINT, owner, token, "token",
+          .about = "Fencing token of the membership, as returned by the join."),
 };
 static const struct record owner_record = RECORD("group_owner", owner, owner_fields);
 
@@ -122,10 +126,12 @@ struct owners {
     uint64_t revision;
 };
 static const struct field owners_fields[] = {
-    FIELD(1, TEXT, owners, key, "key", .about = "as asked"),
-    FIELD(2, TEXTS, owners, owners, "owners", .about = "ids of the members, the first one first"),
-    FIELD(3, LIST, owners, members, "members", .record = &owner_record, .about = "the same, with addresses"),
-    FIELD(4, UINT, owners, revision, "revision", .about = "of the group: of its last transition"),
+    FIELD(1, TEXT, owners, key, "key", .about = "Key whose owners are returned."),
+    FIELD(2, TEXTS, owners, owners, "owners", .about = "IDs of the owners, starting with the current one."),
+    FIELD(3, LIST, owners, members, "members", .record = &owner_record,
+          .about = "The owners with their addresses, in the same order as `owners`."),
+    FIELD(4, UINT, owners, revision, "revision",
+          .about = "Revision of the last change to the group's members or settings."),
 };
 const struct record group_owners_record = RECORD("group_owners", owners, owners_fields);
 
@@ -140,7 +146,7 @@ void group_owners(struct apply *apply, const void *arguments)
     }
     if (!apply->heartbeats) {
         group_refuse(&group, NULL, OUTCOME_SENSELESS,
-                     SLICE("owners are told by the leader: not by a stale read"));
+                     SLICE("only the Raft leader can compute owners; omit consistency=stale"));
         return;
     }
     const struct member_list *member_list = heartbeats_members(apply->heartbeats, args->group);

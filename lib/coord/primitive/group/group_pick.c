@@ -34,17 +34,20 @@ struct pick_args {
     struct list exclude;
 };
 static const struct field args_fields[] = {
-    FIELD(1, NAME, pick_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
+    FIELD(1, NAME, pick_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
     FIELD(2, CHOICE, pick_args, policy, "policy", .initial = POLICY_TWO_CHOICES, .choices = policy_choices,
-          .about = "two_choices: the less loaded of two drawn ones; hash: the owner of key"),
-    FIELD(3, TEXT, pick_args, key, "key", .max = 480, .about = "with hash: what it is about"),
-    FIELD(4, TEXT, pick_args, zone, "zone", .max = 64, .about = "where the caller stands"),
+          .about = "Load-balancing policy. `two_choices` picks the less loaded of two random members, and "
+                   "`hash` picks the owner of `key`."),
+    FIELD(3, TEXT, pick_args, key, "key", .max = 480,
+          .about = "With `policy=hash`, the key whose owner is picked."),
+    FIELD(4, TEXT, pick_args, zone, "zone", .max = 64, .about = "Zone of the caller."),
     FIELD(5, CHOICE, pick_args, zone_rule, "zone_rule", .initial = ZONE_PREFER, .choices = zone_choices,
-          .about = "members of that zone, if there are any; or none others"),
+          .about = "Whether members in `zone` are preferred (`prefer`) or required (`only`)."),
     FIELD(6, UINT, pick_args, n, "n", .min = 1, .max = PICKS_MAX, .initial = 1,
-          .about = "how many different ones, the first choice first"),
+          .about = "Number of different members to pick."),
     FIELD(7, TEXTS, pick_args, exclude, "exclude", .max = EXCLUDED_MAX,
-          .about = "ids that were tried already"),
+          .about = "IDs of members not to pick, such as those that the caller has already tried."),
 };
 const struct record group_pick_record = RECORD("group_pick", pick_args, args_fields);
 
@@ -54,11 +57,14 @@ struct picked_one {
     bool probe;
 };
 static const struct field one_fields[] = {
-    FIELD(1, TEXT, picked_one, id, "id", .about = "of the member"),
-    FIELD(2, TEXT, picked_one, address, "address", .flags = FIELD_NULL, .about = "where it is reached"),
-    FIELD(3, TEXT, picked_one, zone, "zone", .flags = FIELD_NULL, .about = "where it stands"),
-    FIELD(4, UINT, picked_one, token, "token", .about = "of its membership"),
-    FIELD(5, BOOL, picked_one, probe, "probe", .about = "it is half-open: this is one of its probes"),
+    FIELD(1, TEXT, picked_one, id, "id", .about = "ID of the member."),
+    FIELD(2, TEXT, picked_one, address, "address", .flags = FIELD_NULL,
+          .about = "Address at which the member can be reached."),
+    FIELD(3, TEXT, picked_one, zone, "zone", .flags = FIELD_NULL, .about = "Zone in which the member runs."),
+    FIELD(4, UINT, picked_one, token, "token",
+          .about = "Fencing token of the membership, as returned by the join."),
+    FIELD(5, BOOL, picked_one, probe, "probe",
+          .about = "Whether this pick is a probe of a member whose circuit breaker is half-open."),
 };
 static const struct record one_record = RECORD("group_picked_one", picked_one, one_fields);
 
@@ -69,16 +75,24 @@ struct picked {
     struct list all;
 };
 static const struct field picked_fields[] = {
-    FIELD(1, TEXT, picked, id, "id", .about = "of the member"),
-    FIELD(2, TEXT, picked, address, "address", .flags = FIELD_NULL, .about = "where it is reached"),
-    FIELD(3, TEXT, picked, zone, "zone", .flags = FIELD_NULL, .about = "where it stands"),
-    FIELD(4, UINT, picked, token, "token", .about = "of its membership"),
-    FIELD(5, BOOL, picked, panic, "panic", .about = "too few are fit: picked among all that are up"),
-    FIELD(6, UINT, picked, candidates, "candidates", .about = "among how many"),
+    FIELD(1, TEXT, picked, id, "id", .about = "ID of the member."),
+    FIELD(2, TEXT, picked, address, "address", .flags = FIELD_NULL,
+          .about = "Address at which the member can be reached."),
+    FIELD(3, TEXT, picked, zone, "zone", .flags = FIELD_NULL, .about = "Zone in which the member runs."),
+    FIELD(4, UINT, picked, token, "token",
+          .about = "Fencing token of the membership, as returned by the join."),
+    FIELD(
+        5, BOOL, picked, panic, "panic",
+        .about =
+            "Whether too few members were eligible, so that the pick also considered members that are not."),
+    FIELD(6, UINT, picked, candidates, "candidates",
+          .about = "Number of members from which the pick was made."),
     FIELD(7, LIST, picked, all, "all", .record = &one_record,
-          .about = "with n: all of them, the first one too"),
-    FIELD(8, UINT, picked, revision, "revision", .about = "of the group: of its last transition"),
-    FIELD(9, BOOL, picked, probe, "probe", .about = "it is half-open: this is one of its probes"),
+          .about = "All picked members, starting with the first choice."),
+    FIELD(8, UINT, picked, revision, "revision",
+          .about = "Revision of the last change to the group's members or settings."),
+    FIELD(9, BOOL, picked, probe, "probe",
+          .about = "Whether this pick is a probe of a member whose circuit breaker is half-open."),
 };
 const struct record group_picked_record = RECORD("group_picked", picked, picked_fields);
 
@@ -393,10 +407,12 @@ void group_pick(struct apply *apply, const void *arguments)
     if (!group.exists) {
         group_refuse(&group, NULL, OUTCOME_GROUP_NOT_FOUND, slice_of(NULL, 0));
     } else if (!apply->heartbeats) {
-        group_refuse(&group, NULL, OUTCOME_SENSELESS, SLICE("the leader picks: not a stale read"));
-    } else if ((args->policy == POLICY_HASH) != (args->key.size > 0)) {
         group_refuse(&group, NULL, OUTCOME_SENSELESS,
-                     SLICE("the policy hash needs a key, no other takes one"));
+                     SLICE("only the Raft leader can pick members; omit consistency=stale"));
+    } else if ((args->policy == POLICY_HASH) != (args->key.size > 0)) {
+        group_refuse(
+            &group, NULL, OUTCOME_SENSELESS,
+            SLICE("policy=hash requires key, and other policies do not accept it; specify both or neither"));
     } else {
         const struct member_list *member_list = heartbeats_members(apply->heartbeats, args->group);
         bool panic = member_list && group_panics(&group.config, member_list->ends);

@@ -12,11 +12,15 @@ struct result {
     uint64_t ok, failed, slow;
 };
 static const struct field result_fields[] = {
-    FIELD(1, NAME, result, id, "id", .flags = FIELD_REQUIRED, .max = GROUP_ID_MAX, .about = "of the member"),
-    FIELD(2, UINT, result, ok, "ok", .max = CALLS_MAX, .about = "calls that went well since the last report"),
-    FIELD(3, UINT, result, failed, "failed", .max = CALLS_MAX, .about = "calls that failed"),
+    FIELD(1, NAME, result, id, "id", .flags = FIELD_REQUIRED, .max = GROUP_ID_MAX,
+          .about = "ID of the member."),
+    FIELD(2, UINT, result, ok, "ok", .max = CALLS_MAX,
+          .about = "Number of successful calls since the previous report."),
+    FIELD(3, UINT, result, failed, "failed", .max = CALLS_MAX,
+          .about = "Number of failed calls since the previous report."),
     FIELD(4, UINT, result, slow, "slow", .max = CALLS_MAX,
-          .about = "calls that were answered too late to be of use: they count as failed"),
+          .about = "Number of calls since the previous report that were too slow to be useful. They count as "
+                   "failures."),
     FIELD(5, TEXT, result, complaint, "complaint", .flags = FIELD_HIDDEN, .level = 3),
 };
 static const struct record result_record = RECORD("group_call_results", result, result_fields);
@@ -26,11 +30,14 @@ struct report_args {
     struct list results;
 };
 static const struct field report_fields[] = {
-    FIELD(1, NAME, report_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
-    FIELD(2, NAME, report_args, reporter, "reporter", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "who saw it: several must agree before a member is ejected"),
+    FIELD(1, NAME, report_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
+    FIELD(
+        2, NAME, report_args, reporter, "reporter", .flags = FIELD_REQUIRED, .max = 255,
+        .about =
+            "Name of the reporting client. Several clients must report failures before a member is ejected."),
     FIELD(3, LIST, report_args, results, "results", .flags = FIELD_REQUIRED | FIELD_EACH, .max = RESULTS_MAX,
-          .record = &result_record, .about = "one of each member that was called"),
+          .record = &result_record, .about = "One result for each member that the client called."),
 };
 const struct record group_report_record = RECORD("group_report", report_args, report_fields);
 
@@ -38,8 +45,10 @@ struct refused {
     struct slice id, detail;
 };
 static const struct field refused_fields[] = {
-    FIELD(1, TEXT, refused, id, "id", .flags = FIELD_NULL, .about = "of the member, if it was given"),
-    FIELD(2, TEXT, refused, detail, "detail", .about = "what is wrong, and where"),
+    FIELD(1, TEXT, refused, id, "id", .flags = FIELD_NULL,
+          .about = "ID of the member, or null if the item did not specify it."),
+    FIELD(2, TEXT, refused, detail, "detail",
+          .about = "Description of the error, including the field that caused it."),
 };
 static const struct record refused_record = RECORD("group_call_results_refused", refused, refused_fields);
 
@@ -49,12 +58,12 @@ struct reported {
     struct list unknown, refused;
 };
 static const struct field reported_fields[] = {
-    FIELD(1, NAME, reported, group, "group", .about = "its name"),
-    FIELD(2, UINT, reported, taken, "taken", .about = "results that count"),
+    FIELD(1, NAME, reported, group, "group", .about = "Name of the group."),
+    FIELD(2, UINT, reported, taken, "taken", .about = "Number of results that were recorded."),
     FIELD(3, TEXTS, reported, unknown, "unknown",
-          .about = "members that are neither alive nor suspect: no result of them counts"),
+          .about = "IDs of members that are neither alive nor suspect. Their results were ignored."),
     FIELD(4, LIST, reported, refused, "refused", .level = 3, .record = &refused_record,
-          .about = "results that were not understood: they do not count"),
+          .about = "The results that were ignored because they contained an invalid field."),
 };
 const struct record group_reported_record = RECORD("group_reported", reported, reported_fields);
 
@@ -77,7 +86,7 @@ void group_report(struct apply *apply, const void *arguments)
     struct group group;
     if (!apply->writable_heartbeats) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("reports are for the leader: not with consistency=stale"));
+                            SLICE("only the Raft leader can record reports; omit consistency=stale"));
         return;
     }
     group_load(&group, apply, args->group);

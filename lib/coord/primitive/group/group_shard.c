@@ -78,11 +78,14 @@ struct shard_event {
     uint64_t number, token;
 };
 static const struct field event_fields[] = {
-    FIELD(1, TEXT, shard_event, group, "group", .about = "its name"),
-    FIELD(2, UINT, shard_event, number, "number", .about = "of the shard"),
-    FIELD(3, TEXT, shard_event, owner, "owner", .flags = FIELD_NULL, .about = "id of the member that has it"),
-    FIELD(4, UINT, shard_event, token, "token", .flags = FIELD_NULL, .about = "of its ownership"),
-    FIELD(5, TEXT, shard_event, next, "next", .flags = FIELD_NULL, .about = "who is to have it"),
+    FIELD(1, TEXT, shard_event, group, "group", .about = "Name of the group."),
+    FIELD(2, UINT, shard_event, number, "number", .about = "Number of the shard, starting at 0."),
+    FIELD(3, TEXT, shard_event, owner, "owner", .flags = FIELD_NULL,
+          .about = "ID of the member that owns the shard."),
+    FIELD(4, UINT, shard_event, token, "token", .flags = FIELD_NULL,
+          .about = "Fencing token of the shard's current or most recent owner."),
+    FIELD(5, TEXT, shard_event, next, "next", .flags = FIELD_NULL,
+          .about = "ID of the member that the shard is moving to."),
 };
 const struct record group_shard_event_record = RECORD("group_shard_event", shard_event, event_fields);
 
@@ -291,14 +294,18 @@ struct shard_view {
     uint64_t number, token, state, since_ms;
 };
 static const struct field view_fields[] = {
-    FIELD(1, UINT, shard_view, number, "number", .about = "from 0"),
+    FIELD(1, UINT, shard_view, number, "number", .about = "Number of the shard, starting at 0."),
     FIELD(2, CHOICE, shard_view, state, "state", .choices = shard_choices,
-          .about = "revoking: its owner is to let go of it"),
-    FIELD(3, TEXT, shard_view, owner, "owner", .flags = FIELD_NULL, .about = "id of the member that has it"),
+          .about = "State of the shard. `revoking` means that its owner must stop working on it and "
+                   "acknowledge that."),
+    FIELD(3, TEXT, shard_view, owner, "owner", .flags = FIELD_NULL,
+          .about = "ID of the member that owns the shard."),
     FIELD(4, UINT, shard_view, token, "token", .flags = FIELD_NULL,
-          .about = "of its ownership, or the last one's"),
-    FIELD(5, TEXT, shard_view, next, "next", .flags = FIELD_NULL, .about = "who gets it then"),
-    FIELD(6, TIME, shard_view, since_ms, "since", .about = "in that state"),
+          .about = "Fencing token of the shard's current or most recent owner."),
+    FIELD(5, TEXT, shard_view, next, "next", .flags = FIELD_NULL,
+          .about = "ID of the member that the shard is moving to."),
+    FIELD(6, TIME, shard_view, since_ms, "since",
+          .about = "Time at which the shard entered its current state."),
 };
 const struct record group_shard_record = RECORD("group_shard", shard_view, view_fields);
 
@@ -316,10 +323,12 @@ struct shards_args {
     struct slice group, member, key;
 };
 static const struct field args_fields[] = {
-    FIELD(1, NAME, shards_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
+    FIELD(1, NAME, shards_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
     FIELD(2, TEXT, shards_args, member, "member", .max = GROUP_ID_MAX,
-          .about = "only those that it has or is to have"),
-    FIELD(3, TEXT, shards_args, key, "key", .max = 480, .about = "only the one in which that key lies"),
+          .about = "List only the shards that this member owns or is about to receive."),
+    FIELD(3, TEXT, shards_args, key, "key", .max = 480,
+          .about = "List only the shard that this key belongs to."),
 };
 const struct record group_shards_args_record = RECORD("group_shards_args", shards_args, args_fields);
 
@@ -329,12 +338,14 @@ struct shards {
     uint64_t free, moving, version, revision;
 };
 static const struct field shards_fields[] = {
-    FIELD(1, NAME, shards, group, "group", .about = "its name"),
-    FIELD(2, LIST, shards, shards, "shards", .record = &group_shard_record, .about = "by number"),
-    FIELD(3, UINT, shards, free, "free", .about = "how many have no owner"),
-    FIELD(4, UINT, shards, moving, "moving", .about = "how many are on the move"),
-    FIELD(5, UINT, shards, version, "version", .about = "of the last transition of the group"),
-    FIELD(6, UINT, shards, revision, "revision", .about = "of the state that was read"),
+    FIELD(1, NAME, shards, group, "group", .about = "Name of the group."),
+    FIELD(2, LIST, shards, shards, "shards", .record = &group_shard_record,
+          .about = "The shards, ordered by number."),
+    FIELD(3, UINT, shards, free, "free", .about = "Number of shards without an owner."),
+    FIELD(4, UINT, shards, moving, "moving", .about = "Number of shards that are moving to another member."),
+    FIELD(5, UINT, shards, version, "version",
+          .about = "Revision of the last change to the group's members or settings."),
+    FIELD(6, UINT, shards, revision, "revision", .about = "Revision of the state that was read."),
 };
 const struct record group_shards_record = RECORD("group_shards", shards, shards_fields);
 
@@ -375,9 +386,12 @@ struct ack_args {
     uint64_t number, token;
 };
 static const struct field ack_fields[] = {
-    FIELD(1, NAME, ack_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
-    FIELD(2, UINT, ack_args, number, "number", .flags = FIELD_REQUIRED, .about = "of the shard"),
-    FIELD(3, UINT, ack_args, token, "token", .flags = FIELD_REQUIRED, .about = "of the ownership that ends"),
+    FIELD(1, NAME, ack_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
+    FIELD(2, UINT, ack_args, number, "number", .flags = FIELD_REQUIRED,
+          .about = "Number of the shard, starting at 0."),
+    FIELD(3, UINT, ack_args, token, "token", .flags = FIELD_REQUIRED,
+          .about = "Fencing token with which the member owns the shard."),
 };
 const struct record group_shard_ack_record = RECORD("group_shard_ack", ack_args, ack_fields);
 
@@ -403,7 +417,7 @@ static void refuse_ack(struct group *group, const struct shard *shard)
     struct slice detail = {0};
     bool tells = rule_holds(group->apply, RULE_SHARD_OWNER_REPORTED) && shard->owner.size;
     if (tells)
-        detail = arena_printf(group->apply->arena, "the shard is %.*s's, by the token %llu",
+        detail = arena_printf(group->apply->arena, "the shard is owned by %.*s with token %llu",
                               SLICE_ARGS(shard->owner), (unsigned long long)shard->token);
     group_refuse(group, tells && member_get(group, shard->owner, &owner) ? &owner : NULL,
                  OUTCOME_SHARD_NOT_OWNED, detail);

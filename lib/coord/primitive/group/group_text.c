@@ -17,7 +17,7 @@ struct text {
     struct slice value;
 };
 static const struct field text_fields[] = {
-    FIELD(1, BYTES, text, value, "value", .about = "the text"),
+    FIELD(1, BYTES, text, value, "value", .about = "The exported member list."),
 };
 const struct record group_text_record = RECORD("group_text", text, text_fields);
 

@@ -13,30 +13,37 @@ struct view {
     const struct group_config *config;
 };
 static const struct field view_fields[] = {
-    FIELD(1, NAME, view, group, "group", .about = "its name"),
-    FIELD(2, UINT, view, row.counts[MEMBER_ALIVE], "alive", .about = "members"),
-    FIELD(3, UINT, view, row.counts[MEMBER_SUSPECT], "suspect", .about = "members"),
-    FIELD(4, UINT, view, row.counts[MEMBER_FAILED], "failed", .about = "members, until they are forgotten"),
-    FIELD(5, UINT, view, row.counts[MEMBER_LEFT], "left", .about = "members, until they are forgotten"),
+    FIELD(1, NAME, view, group, "group", .about = "Name of the group."),
+    FIELD(2, UINT, view, row.counts[MEMBER_ALIVE], "alive", .about = "Number of alive members."),
+    FIELD(3, UINT, view, row.counts[MEMBER_SUSPECT], "suspect", .about = "Number of suspect members."),
+    FIELD(4, UINT, view, row.counts[MEMBER_FAILED], "failed",
+          .about = "Number of failed members that are still listed."),
+    FIELD(5, UINT, view, row.counts[MEMBER_LEFT], "left",
+          .about = "Number of members that have left and are still listed."),
     FIELD(6, TEXT, view, row.leader, "leader", .flags = FIELD_NULL,
-          .about = "id of the member that leads; null: nobody, or none is wanted"),
+          .about = "ID of the group leader, or null if there is none."),
     FIELD(7, UINT, view, row.leader_token, "leader_token", .flags = FIELD_NULL,
-          .about = "rises with each leader"),
+          .about = "Fencing token of the group leader, which increases with each new leader."),
     FIELD(8, UINT, view, row.guarded, "guarded",
-          .about = "members whose time is over and that the guard keeps suspect"),
+          .about =
+              "Number of members whose TTL has expired and that the mass-failure guard is keeping suspect."),
     FIELD(9, TIME, view, row.guarded_ms, "guarded_since",
-          .about = "too many were silent at once; null: not so"),
-    FIELD(10, RECORD, view, config, "config", .record = &group_config_record, .about = "settings, as of PUT"),
-    FIELD(11, TIME, view, row.created_ms, "created", .about = "when it was first used"),
-    FIELD(12, UINT, view, row.version, "version", .about = "of the last transition"),
-    FIELD(13, UINT, view, row.revision, "revision", .about = "of the last change"),
-    FIELD(14, UINT, view, row.ejected, "ejected", .about = "members that fail their callers: not picked"),
+          .about = "Time at which the mass-failure guard became active, or null if it is not active."),
+    FIELD(10, RECORD, view, config, "config", .record = &group_config_record,
+          .about = "Settings of the group."),
+    FIELD(11, TIME, view, row.created_ms, "created", .about = "Time at which the group was created."),
+    FIELD(12, UINT, view, row.version, "version",
+          .about = "Revision of the last change to the group's members or settings."),
+    FIELD(13, UINT, view, row.revision, "revision", .about = "Revision of the last change to the group."),
+    FIELD(14, UINT, view, row.ejected, "ejected",
+          .about = "Number of members that are ejected because calls to them failed."),
     FIELD(15, UINT, view, row.half_open, "half_open",
-          .about = "members that were ejected and are on trial now"),
+          .about = "Number of members whose ejection has ended and that receive only probes."),
     FIELD(16, CHOICE, view, row.guard_cause, "guarded_for", .choices = guard_cause_choices,
-          .about = "too many of what were silent: of the group, or of all members of all groups"),
+          .about = "Which mass-failure guard is active: that of this group, or the one across all groups."),
     FIELD(17, TEXT, view, row.former, "former_leader", .flags = FIELD_NULL, .level = 2,
-          .about = "id of the member that is to stop leading before another one does; null: none"),
+          .about = "ID of the member that must stop leading before the next leader starts, or null if there "
+                   "is none."),
 };
 const struct record group_view_record = RECORD("group", view, view_fields);
 
@@ -69,7 +76,8 @@ void group_get(struct apply *apply, const void *arguments)
 
 const struct record group_list_args_record = PAGE_ARGS("group_list_args");
 
-static const struct field list_fields[] = {PAGE_FIELDS("groups", group_view_record, "by name")};
+static const struct field list_fields[] = {
+    PAGE_FIELDS("groups", group_view_record, "The groups, ordered by name.")};
 const struct record group_list_record = RECORD("groups", page, list_fields);
 
 void group_list(struct apply *apply, const void *arguments)
@@ -91,10 +99,10 @@ struct calls_view {
     uint64_t picked, ok, failed, slow;
 };
 static const struct field calls_fields[] = {
-    FIELD(1, UINT, calls_view, picked, "picked", .about = "how often it was"),
-    FIELD(2, UINT, calls_view, ok, "ok", .about = "calls that went well, as reports say"),
-    FIELD(3, UINT, calls_view, failed, "failed", .about = "calls that failed"),
-    FIELD(4, UINT, calls_view, slow, "slow", .about = "calls that were answered too late"),
+    FIELD(1, UINT, calls_view, picked, "picked", .about = "Number of times the member was picked."),
+    FIELD(2, UINT, calls_view, ok, "ok", .about = "Number of successful calls that clients reported."),
+    FIELD(3, UINT, calls_view, failed, "failed", .about = "Number of failed calls that clients reported."),
+    FIELD(4, UINT, calls_view, slow, "slow", .about = "Number of calls that clients reported as too slow."),
 };
 static const struct record calls_record = RECORD("group_member_calls", calls_view, calls_fields);
 
@@ -106,45 +114,66 @@ struct member_view {
     const struct calls_view *calls;
 };
 static const struct field member_fields[] = {
-    FIELD(1, NAME, member_view, member.id, "id", .about = "of the member"),
+    FIELD(1, NAME, member_view, member.id, "id", .about = "ID of the member."),
     FIELD(2, CHOICE, member_view, state, "state", .choices = member_shown_choices,
-          .about = "recovered: alive, on probation"),
-    FIELD(3, TEXT, member_view, member.address, "address", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(4, UINT, member_view, member.weight, "weight", .about = "as given"),
-    FIELD(5, TEXT, member_view, member.zone, "zone", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(6, TEXT, member_view, member.version, "version", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(7, TEXTS, member_view, member.tags, "tags", .about = "as given"),
-    FIELD(8, JSON, member_view, member.meta, "meta", .about = "as given"),
+          .about = "Current state of the member. `recovered` means that it is alive but on probation after a "
+                   "failure."),
+    FIELD(3, TEXT, member_view, member.address, "address", .flags = FIELD_NULL,
+          .about = "Address at which the member can be reached."),
+    FIELD(4, UINT, member_view, member.weight, "weight",
+          .about = "Weight of the member, which determines its share of picks, keys and shards."),
+    FIELD(5, TEXT, member_view, member.zone, "zone", .flags = FIELD_NULL,
+          .about = "Zone in which the member runs."),
+    FIELD(6, TEXT, member_view, member.version, "version", .flags = FIELD_NULL,
+          .about = "Version of the software that the member runs."),
+    FIELD(7, TEXTS, member_view, member.tags, "tags", .about = "Tags of the member."),
+    FIELD(8, JSON, member_view, member.meta, "meta",
+          .about = "JSON value that the member provided when it joined."),
     FIELD(9, UINT, member_view, said.load, "load", .flags = FIELD_FRACTION,
-          .about = "as its last heartbeat said"),
+          .about = "Load that the member reported in its latest heartbeat."),
     FIELD(10, CHOICE, member_view, member.health, "health", .choices = member_health_choices,
-          .about = "that counts"),
+          .about = "Effective health of the member, after the `rise` and `fall` thresholds."),
     FIELD(11, UINT, member_view, said.inflight, "inflight", .flags = FIELD_FRACTION,
-          .about = "as its last heartbeat said"),
+          .about = "Number of requests in flight that the member reported in its latest heartbeat."),
     FIELD(12, UINT, member_view, said.capacity, "capacity", .flags = FIELD_FRACTION,
-          .about = "as its last heartbeat said"),
-    FIELD(13, JSON, member_view, said.metrics, "metrics", .about = "as its last heartbeat said"),
+          .about = "Capacity that the member reported in its latest heartbeat."),
+    FIELD(13, JSON, member_view, said.metrics, "metrics",
+          .about = "Metrics that the member reported in its latest heartbeat."),
     FIELD(14, TIME, member_view, said.reported_ms, "as_of",
-          .about = "of that heartbeat; null: this leader has heard none"),
-    FIELD(15, UINT, member_view, member.token, "token", .about = "of the membership"),
-    FIELD(16, LEASE, member_view, member.lease, "lease", .about = "of the membership; null: it is over"),
-    FIELD(17, REMAINING, member_view, expires_in_ms, "expires_in_ms", .about = "without a heartbeat"),
-    FIELD(18, UINT, member_view, member.ttl_ms, "ttl_ms", .about = "as given"),
-    FIELD(19, TIME, member_view, member.joined_ms, "joined", .about = "with that token"),
-    FIELD(20, TIME, member_view, member.since_ms, "since", .about = "in that state"),
-    FIELD(21, BOOL, member_view, eligible, "eligible", .about = "may be picked and own"),
+          .about = "Time of the latest heartbeat, or null if the current Raft leader has received none."),
+    FIELD(15, UINT, member_view, member.token, "token",
+          .about = "Fencing token of the membership, as returned by the join."),
+    FIELD(16, LEASE, member_view, member.lease, "lease",
+          .about = "Lease of the membership, or null if the membership has ended."),
+    FIELD(17, REMAINING, member_view, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the membership expires without another heartbeat."),
+    FIELD(18, UINT, member_view, member.ttl_ms, "ttl_ms",
+          .about = "Milliseconds without a heartbeat after which the member fails."),
+    FIELD(19, TIME, member_view, member.joined_ms, "joined",
+          .about = "Time at which the current membership started."),
+    FIELD(20, TIME, member_view, member.since_ms, "since",
+          .about = "Time at which the member entered its current state."),
+    FIELD(21, BOOL, member_view, eligible, "eligible",
+          .about = "Whether the member can receive work: it is alive, not draining, not on probation, its "
+                   "health is not `fail`, and its circuit breaker is closed."),
     FIELD(22, BOOL, member_view, member.guarded, "guarded",
-          .about = "its time is over, the guard keeps it suspect"),
-    FIELD(23, BOOL, member_view, leads, "leads", .about = "it is the group's leader"),
-    FIELD(24, TIME, member_view, probation_ms, "probation_until", .about = "null: it is not on probation"),
-    FIELD(25, TIME, member_view, member.ejected_ms, "ejected_until", .about = "null: it is not ejected"),
-    FIELD(26, UINT, member_view, flaps, "flaps", .about = "failures from which it came back lately"),
+          .about = "Whether the member's TTL has expired and the mass-failure guard is keeping it suspect."),
+    FIELD(23, BOOL, member_view, leads, "leads", .about = "Whether the member is the group leader."),
+    FIELD(24, TIME, member_view, probation_ms, "probation_until",
+          .about = "Time at which the member's probation ends, or null if it is not on probation."),
+    FIELD(25, TIME, member_view, member.ejected_ms, "ejected_until",
+          .about = "Time at which the member's ejection ends, or null if it is not ejected."),
+    FIELD(26, UINT, member_view, flaps, "flaps",
+          .about = "Number of recent failures from which the member has recovered."),
     FIELD(27, CHOICE, member_view, breaker, "breaker", .choices = member_breaker_choices,
-          .about = "open: it is ejected; half_open: on trial after that, it gets a few probes"),
+          .about = "State of the member's circuit breaker: `open` while it is ejected, and `half_open` while "
+                   "it receives only probes."),
     FIELD(28, TIME, member_view, member.half_open_ms, "half_open_until",
-          .about = "null: it is not half-open"),
+          .about =
+              "Time at which the half-open state ends, or null if the circuit breaker is not half-open."),
     FIELD(29, RECORD, member_view, calls, "calls", .level = 3, .record = &calls_record,
-          .about = "since it joined, or the leader began; null: not known by who answers"),
+          .about = "Picks and reported calls since the member joined or the Raft leader changed. It is null "
+                   "if the responding node does not have them."),
 };
 const struct record member_view_record = RECORD("group_member", member_view, member_fields);
 
@@ -196,15 +225,19 @@ struct members_args {
     bool eligible;
 };
 static const struct field members_args_fields[] = {
-    FIELD(1, NAME, members_args, group, "group", .flags = FIELD_REQUIRED, .max = 255, .about = "its name"),
-    FIELD(2, CHOICE, members_args, state, "state", .choices = member_shown_choices, .about = "only these"),
-    FIELD(3, TEXT, members_args, zone, "zone", .max = 64, .about = "only these"),
-    FIELD(4, TEXT, members_args, tag, "tag", .max = 255, .about = "only those that have it"),
-    FIELD(5, BOOL, members_args, eligible, "eligible", .about = "only those that may be picked"),
-    PAGE_LIMIT(6, "at most that many"),
+    FIELD(1, NAME, members_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the group."),
+    FIELD(2, CHOICE, members_args, state, "state", .choices = member_shown_choices,
+          .about = "List only the members in this state."),
+    FIELD(3, TEXT, members_args, zone, "zone", .max = 64, .about = "List only the members in this zone."),
+    FIELD(4, TEXT, members_args, tag, "tag", .max = 255,
+          .about = "List only the members that have this tag."),
+    FIELD(5, BOOL, members_args, eligible, "eligible",
+          .about = "List only the members that can receive work."),
+    PAGE_LIMIT(6, "Maximum number of items to return."),
     PAGE_CURSOR(7, GROUP_ID_MAX),
     FIELD(8, CHOICE, members_args, breaker, "breaker", .choices = member_breaker_choices,
-          .about = "only these"),
+          .about = "List only the members whose circuit breaker is in this state."),
 };
 const struct record member_list_args_record = RECORD("group_members_args", members_args, members_args_fields);
 
@@ -214,10 +247,11 @@ struct members {
     uint64_t version;
 };
 static const struct field members_fields[] = {
-    FIELD(1, NAME, members, group, "group", .about = "its name"),
-    PAGE_ITEMS(2, "members", member_view_record, "by id"),
+    FIELD(1, NAME, members, group, "group", .about = "Name of the group."),
+    PAGE_ITEMS(2, "members", member_view_record, "The members, ordered by ID."),
     PAGE_END(3),
-    FIELD(4, UINT, members, version, "version", .about = "of the last transition of the group"),
+    FIELD(4, UINT, members, version, "version",
+          .about = "Revision of the last change to the group's members or settings."),
     PAGE_REVISION(5),
 };
 const struct record member_list_record = RECORD("group_members", members, members_fields);

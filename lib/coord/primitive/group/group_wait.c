@@ -11,13 +11,14 @@ struct wait_args {
 };
 static const struct field args_fields[] = {
     FIELD(1, NAME, wait_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "its name; it need not exist yet"),
+          .about = "Name of the group, which does not have to exist yet."),
     FIELD(2, UINT, wait_args, count, "count", .min = 1, .max = 1000000, .initial = 1,
-          .about = "at least that many members"),
+          .about = "Minimum number of members to wait for."),
     FIELD(3, CHOICE, wait_args, state, "state", .initial = COUNT_ALIVE, .choices = counted_choices,
-          .about = "alive, or alive and fit to be picked"),
+          .about = "Whether to count all alive members or only the eligible ones."),
     FIELD(4, DURATION, wait_args, wait_ms, "wait", .max = 600000, .initial = 60000,
-          .about = "at most that long; then the request is refused"),
+          .about =
+              "How long to wait. If there are still too few members by then, the request fails with 412."),
 };
 const struct record group_wait_args_record = RECORD("group_wait_args", wait_args, args_fields);
 
@@ -26,10 +27,11 @@ struct wait_result {
     uint64_t count, version, revision;
 };
 static const struct field result_fields[] = {
-    FIELD(1, NAME, wait_result, group, "group", .about = "its name"),
-    FIELD(2, UINT, wait_result, count, "count", .about = "how many there are now"),
-    FIELD(3, UINT, wait_result, version, "version", .about = "of the last transition of the group"),
-    FIELD(4, UINT, wait_result, revision, "revision", .about = "of the state that was read"),
+    FIELD(1, NAME, wait_result, group, "group", .about = "Name of the group."),
+    FIELD(2, UINT, wait_result, count, "count", .about = "Current number of matching members."),
+    FIELD(3, UINT, wait_result, version, "version",
+          .about = "Revision of the last change to the group's members or settings."),
+    FIELD(4, UINT, wait_result, revision, "revision", .about = "Revision of the state that was read."),
 };
 const struct record group_wait_record = RECORD("group_waited", wait_result, result_fields);
 

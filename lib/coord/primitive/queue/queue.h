@@ -563,7 +563,8 @@ void queue_apply_limits_deferred(struct apply *apply, struct slice rest); /* Han
 /* The first field of every argument table that names a queue. */
 /* Describes struct queue_name_args. */
 #define QUEUE_FIELD(structure)                                                                               \
-    FIELD(1, NAME, structure, queue, "queue", .flags = FIELD_REQUIRED, .max = 255, .about = "its name")
+    FIELD(1, NAME, structure, queue, "queue", .flags = FIELD_REQUIRED, .max = 255,                           \
+          .about = "Name of the queue.")
 extern const struct record queue_name_record;
 struct queue_name_args {
     struct slice queue;

@@ -1,6 +1,7 @@
 /* Claims: queue.claim, queue.next, queue.unclaim. Who gets what is decided in queue_dispatch.c. */
 #include "coord/primitive/queue/queue_claim.h"
 
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 
@@ -8,17 +9,19 @@
 
 #define ASK_FIELDS(first)                                                                                    \
     FIELD((first), TEXT, claim_ask, worker, "worker", .max = QUEUE_WORKER_MAX,                               \
-          .about = "who you are; who has fewer claims in flight is served first"),                           \
+          .about = "Name of the worker, which should stay the same across restarts. Workers that hold "      \
+                   "fewer tasks are served first."),                                                         \
         FIELD((first) + 1, UINT, claim_ask, max, "max", .min = 1, .max = QUEUE_CLAIM_MAX, .initial = 1,      \
-              .about = "at most that many tasks"),                                                           \
+              .about = "Maximum number of tasks to claim."),                                                 \
         FIELD((first) + 2, DURATION, claim_ask, wait_ms, "wait", .max = 600000,                              \
-              .about = "at most that long for the first task; 0: only try"),                                 \
+              .about = "How long to wait for the first task. With 0, the response is immediate."),           \
         FIELD((first) + 3, DURATION, claim_ask, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS,                      \
               .max = LEASE_TTL_MAX_MS,                                                                       \
-              .about = "of the lease that the claim gets of its own (the queue's, unless given); "           \
-                       "not with lease"),                                                                    \
+              .about =                                                                                       \
+                  "TTL of the lease that is created for this claim. The default is the queue's `lease` "     \
+                  "setting. It cannot be combined with `lease`."),                                           \
         FIELD((first) + 4, LEASE, claim_ask, lease, "lease",                                                 \
-              .about = "a lease that lives already, to attach the tasks to")
+              .about = "Existing lease to attach the claimed tasks to.")
 
 static const struct field ask_fields[] = {ASK_FIELDS(1)};
 const struct record claim_ask_record = RECORD("claim_ask", claim_ask, ask_fields);
@@ -31,22 +34,24 @@ struct item {
     bool permanent;
 };
 #define ITEM_FIELDS                                                                                          \
-    FIELD(1, TEXT, item, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 20, .about = "task"),           \
+    FIELD(1, TEXT, item, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 20,                             \
+          .about = "ID of the task."),                                                                       \
         FIELD(2, UINT, item, token, "token", .flags = FIELD_REQUIRED, .min = 1,                              \
-              .about = "as the claim gave it")
+              .about = "Fencing token from the claim.")
 static const struct field done_fields[] = {
     ITEM_FIELDS,
     FIELD(3, JSON, item, result, "result", .max = QUEUE_RESULT_MAX,
-          .about = "kept as long as the task, for whoever waits for it"),
+          .about = "Result of the task, which is kept as long as the task."),
 };
 static const struct record done_record = RECORD("queue_next_done", item, done_fields);
 static const struct field failed_fields[] = {
     ITEM_FIELDS,
     FIELD(3, TEXT, item, error, "error", .flags = FIELD_LINES, .max = QUEUE_ERROR_MAX,
-          .about = "why, for people"),
-    FIELD(4, BOOL, item, permanent, "permanent", .about = "another attempt is of no use"),
+          .about = "Human-readable description of the failure."),
+    FIELD(4, BOOL, item, permanent, "permanent",
+          .about = "Make the task dead immediately instead of retrying it."),
     FIELD(5, DURATION, item, retry_after_ms, "retry_after", .max = QUEUE_DURATION_MAX_MS,
-          .about = "until the next attempt, instead of the queue's backoff"),
+          .about = "Delay before the next attempt, which replaces the queue's backoff."),
 };
 static const struct record failed_record = RECORD("queue_next_failed", item, failed_fields);
 
@@ -58,11 +63,11 @@ struct next_args {
 static const struct field next_fields[] = {
     QUEUE_FIELD(next_args),
     FIELD(2, LIST, next_args, done, "done", .max = QUEUE_CLAIM_MAX, .record = &done_record,
-          .about = "tasks that are completed"),
+          .about = "Tasks to complete."),
     FIELD(3, LIST, next_args, failed, "failed", .max = QUEUE_CLAIM_MAX, .record = &failed_record,
-          .about = "tasks whose attempt failed"),
+          .about = "Tasks whose attempts have failed."),
     FIELD(4, RECORD, next_args, claim, "claim", .record = &claim_ask_record,
-          .about = "what is claimed then; absent: nothing"),
+          .about = "Claim to make after the tasks are finished. If omitted, no tasks are claimed."),
 };
 const struct record queue_next_record = RECORD("queue_next", next_args, next_fields);
 
@@ -73,8 +78,8 @@ struct unclaim_args {
 };
 static const struct field unclaim_fields[] = {
     QUEUE_FIELD(unclaim_args),
-    FIELD(2, UINT, unclaim_args, token, "token", .about = "of the claim"),
-    FIELD(3, LEASE, unclaim_args, lease, "lease", .about = "that its tasks are attached to"),
+    FIELD(2, UINT, unclaim_args, token, "token", .about = "Fencing token of the claim to roll back."),
+    FIELD(3, LEASE, unclaim_args, lease, "lease", .about = "Lease that the claimed tasks are attached to."),
     FIELD(4, UINT, unclaim_args, request, "request", .flags = FIELD_HIDDEN, .level = 2),
 };
 const struct record queue_unclaim_record = RECORD("queue_unclaim", unclaim_args, unclaim_fields);
@@ -82,60 +87,74 @@ const struct record queue_unclaim_record = RECORD("queue_unclaim", unclaim_args,
 /* --- what is answered --- */
 
 static const struct field input_fields[] = {
-    FIELD(1, TEXT, task_input, id, "id", .about = "of the task that was needed"),
+    FIELD(1, TEXT, task_input, id, "id", .about = "ID of the dependency."),
     FIELD(2, CHOICE, task_input, state, "state", .choices = task_state_choices,
-          .about = "null: it is forgotten"),
+          .about = "State of the dependency, or null if it has been deleted."),
     FIELD(3, JSON, task_input, result, "result",
-          .about = "null: it has none, or it does not fit in the answer; the task itself tells"),
+          .about = "Result of the dependency. It is null if there is none or if it does not fit in the "
+                   "response; in that case, read the dependency itself."),
 };
 static const struct record input_record = RECORD("task_input", task_input, input_fields);
 
 static const struct field task_fields[] = {
-    FIELD(1, TEXT, claimed_task, id, "id", .about = "of the task"),
-    FIELD(2, UINT, claimed_task, token, "token", .about = "of this attempt, for fencing"),
-    FIELD(3, JSON, claimed_task, payload, "payload", .about = "as enqueued"),
-    FIELD(4, UINT, claimed_task, attempts, "attempt", .about = "number of this attempt"),
-    FIELD(5, UINT, claimed_task, attempts, "attempts", .about = "claims of it, with this"),
-    FIELD(6, UINT, claimed_task, failures, "failures", .about = "attempts that failed"),
-    FIELD(7, UINT, claimed_task, losses, "losses", .about = "claims of it that were lost"),
-    FIELD(8, UINT, claimed_task, priority, "priority", .about = "0 is first"),
-    FIELD(9, TEXT, claimed_task, key, "key", .flags = FIELD_NULL, .about = "as enqueued"),
-    FIELD(10, TEXT, claimed_task, group, "group", .flags = FIELD_NULL, .about = "as enqueued"),
-    FIELD(11, LEASE, claimed_task, lease, "lease", .about = "that the claim is attached to"),
+    FIELD(1, TEXT, claimed_task, id, "id", .about = "ID of the task."),
+    FIELD(2, UINT, claimed_task, token, "token",
+          .about = "Fencing token of this attempt. Every request about this claim must include it."),
+    FIELD(3, JSON, claimed_task, payload, "payload", .about = "Payload of the task, as it was enqueued."),
+    FIELD(4, UINT, claimed_task, attempts, "attempt", .about = "Number of this attempt, starting at 1."),
+    FIELD(5, UINT, claimed_task, attempts, "attempts",
+          .about = "Number of times the task has been claimed, including this claim."),
+    FIELD(6, UINT, claimed_task, failures, "failures",
+          .about = "Number of attempts that a worker reported as failed."),
+    FIELD(7, UINT, claimed_task, losses, "losses",
+          .about = "Number of attempts that ended because the lease expired or the task timed out."),
+    FIELD(8, UINT, claimed_task, priority, "priority",
+          .about = "Priority of the task; 0 is the most urgent."),
+    FIELD(9, TEXT, claimed_task, key, "key", .flags = FIELD_NULL, .about = "Deduplication key of the task."),
+    FIELD(10, TEXT, claimed_task, group, "group", .flags = FIELD_NULL,
+          .about = "Task group that the task belongs to."),
+    FIELD(11, LEASE, claimed_task, lease, "lease", .about = "Lease that the claim is attached to."),
     FIELD(12, REMAINING, claimed_task, expires, "expires_in_ms",
-          .about = "counted from when the request was sent"),
-    FIELD(13, TIME, claimed_task, enqueued_ms, "enqueued_at", .about = "when it was made"),
+          .about = "Milliseconds until the claim expires unless it is renewed, counted from when the request "
+                   "was sent."),
+    FIELD(13, TIME, claimed_task, enqueued_ms, "enqueued_at",
+          .about = "Time at which the task was enqueued."),
     FIELD(14, UINT, claimed_task, timeout_ms, "timeout_ms",
-          .about = "the attempt is over then, renewed or not; 0: never"),
+          .about = "Maximum duration of this attempt in milliseconds, even if the lease is renewed, or 0 for "
+                   "no limit."),
     FIELD(15, TIME, claimed_task, deadline_ms, "deadline",
-          .about = "the task is dead then; null: it has none"),
-    FIELD(16, JSON, claimed_task, progress, "progress", .about = "that an attempt before this one left"),
+          .about =
+              "Time at which the task becomes dead if it has not finished, or null if it has no deadline."),
+    FIELD(16, JSON, claimed_task, progress, "progress",
+          .about = "Progress that an earlier attempt reported."),
     FIELD(17, TEXT, claimed_task, origin, "origin", .flags = FIELD_NULL,
-          .about = "the dead task or the schedule that it was made from"),
+          .about = "Source of the task: QUEUE/ID for a dead-letter copy, or @NAME for a schedule. It is null "
+                   "for other tasks."),
     FIELD(18, LIST, claimed_task, inputs, "inputs", .record = &input_record,
-          .about = "the tasks that it needed"),
+          .about = "The tasks that this task depends on, with their results."),
     FIELD(19, TEXT, claimed_task, error, "error", .flags = FIELD_NULL, .level = 5,
           .about = "Error reported by the previous attempt. A dead-letter copy starts with the error of the "
                    "original task."),
     FIELD(20, CHOICE, claimed_task, dead_reason, "dead_reason", .choices = dead_reason_choices, .level = 5,
-          .about = "For a dead-letter copy, why the original task died; otherwise null."),
+          .about = "For a dead-letter copy, why the original task died. It is null for other tasks."),
 };
 static const struct record task_record = RECORD("claimed_task", claimed_task, task_fields);
 
 #define CLAIM_FIELDS(first)                                                                                  \
-    FIELD((first), NAME, claimed, queue, "queue", .about = "its name"),                                      \
+    FIELD((first), NAME, claimed, queue, "queue", .about = "Name of the queue."),                            \
         FIELD((first) + 1, UINT, claimed, token, "token", .flags = FIELD_NULL,                               \
-              .about = "of all the tasks below; null: there are none"),                                      \
-        FIELD((first) + 2, LEASE, claimed, lease, "lease", .about = "that they are attached to"),            \
+              .about = "Fencing token of all the claimed tasks, or null if no task was claimed."),           \
+        FIELD((first) + 2, LEASE, claimed, lease, "lease", .about = "Lease that the claim is attached to."), \
         FIELD((first) + 3, REMAINING, claimed, expires, "expires_in_ms", .flags = FIELD_NULL,                \
-              .about = "counted from when the request was sent"),                                            \
+              .about = "Milliseconds until the claim expires unless it is renewed, counted from when the "   \
+                       "request was sent."),                                                                 \
         FIELD((first) + 4, LIST, claimed, tasks, "tasks", .record = &task_record,                            \
-              .about = "what was claimed")
+              .about = "The claimed tasks. The list is empty if no task was available.")
 static const struct field claimed_fields[] = {CLAIM_FIELDS(1)};
 const struct record queue_claimed_record = RECORD("queue_claimed", claimed, claimed_fields);
 static const struct field next_result_fields[] = {
     FIELD(1, LIST, claimed, finished, "finished", .record = &finished_record,
-          .about = "done and failed, in the order given"),
+          .about = "The outcome for each task in `done` and then in `failed`, in the order of the request."),
     CLAIM_FIELDS(2),
 };
 const struct record queue_next_result_record = RECORD("queue_next_result", claimed, next_result_fields);
@@ -179,8 +198,12 @@ const struct operation_result *queue_finished_only(struct apply *apply, const st
 static bool usable(struct apply *apply, const struct claim_ask *request)
 {
     if (request->lease && request->ttl_ms)
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("claims live as long as their lease: give either lease or ttl"));
+        apply_answer_detail(
+            apply, OUTCOME_SENSELESS, NULL, NULL,
+            slice_text(DETAIL(apply,
+                              "lease and ttl cannot be combined, because a claim lasts as long as its lease; "
+                              "specify only one of them",
+                              "claims live as long as their lease: give either lease or ttl")));
     else if (!request->lease)
         return true;
     else if (object_lease_usable(apply, request->lease)) {

@@ -1,6 +1,7 @@
 /* Queues as operators see to them: their settings; pause, resume, drain, delete. */
 #include "base/check.h"
 #include "coord/access_later.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
@@ -12,44 +13,61 @@ enum {
 };
 #define DAY (24ull * HOUR)
 
-/* X(number, type, member, name of the argument, min, max, initial, about, further initializers): one list for the row, for what GET
- * shows, for PUT and for the defaults. */
+/* X(number, type, member, name of the argument, min, max, initial, about, further initializers): one list for
+ * the row, for what GET shows, for PUT and for the defaults. */
 #define SETTINGS(X)                                                                                          \
     X(2, DURATION, lease_ms, "lease", LEASE_TTL_MIN_MS, LEASE_TTL_MAX_MS, LEASE_TTL_DEFAULT_MS,              \
-      "of a claim that names neither ttl nor lease")                                                         \
-    X(3, UINT, max_attempts, "max_attempts", 1, 1000, 10, "failures and losses after which a task is dead")  \
+      "Lease TTL of a claim that specifies neither `ttl` nor `lease`.")                                      \
+    X(3, UINT, max_attempts, "max_attempts", 1, 1000, 10,                                                    \
+      "Number of failed or lost attempts after which a task is dead.")                                       \
     X(4, UINT, max_losses, "max_losses", 1, 1000, 3,                                                         \
-      "lost claims after which a task is dead: it may be what kills its workers")                            \
+      "Number of lost attempts after which a task is dead. This limits poison tasks that crash their "       \
+      "workers.")                                                                                            \
     X(5, DURATION, backoff_ms, "backoff", 0, QUEUE_DURATION_MAX_MS, SECOND,                                  \
-      "after the first failure or loss")                                                                     \
-    X(6, DURATION, backoff_max_ms, "backoff_max", 0, QUEUE_DURATION_MAX_MS, 10 * MINUTE, "and never longer") \
-    X(7, UINT, backoff_factor, "backoff_factor", 1, 10, 2, "times as long after each one more",              \
+      "Delay before the first retry of a failed or lost task.")                                              \
+    X(6, DURATION, backoff_max_ms, "backoff_max", 0, QUEUE_DURATION_MAX_MS, 10 * MINUTE,                     \
+      "Maximum delay before a retry, not counting jitter.")                                                  \
+    X(7, UINT, backoff_factor, "backoff_factor", 1, 10, 2,                                                   \
+      "Factor by which the retry delay grows with each further attempt. It may be a fraction, such as "      \
+      "1.5.",                                                                                                \
       .flags = FIELD_FRACTION, .max_first = 10, .max_level = 5)                                              \
-    X(8, UINT, backoff_jitter, "backoff_jitter", 0, 100, 20, "percent that may be added to it")              \
+    X(8, UINT, backoff_jitter, "backoff_jitter", 0, 100, 20,                                                 \
+      "Maximum percentage that is added to a retry delay to spread out retries.")                            \
     X(9, DURATION, retain_done_ms, "retain_done", 0, QUEUE_DURATION_MAX_MS, HOUR,                            \
-      "how long done tasks are kept")                                                                        \
+      "How long done tasks and their results are kept.")                                                     \
     X(10, DURATION, retain_cancelled_ms, "retain_cancelled", 0, QUEUE_DURATION_MAX_MS, DAY,                  \
-      "how long cancelled and expired tasks are kept")                                                       \
+      "How long cancelled and expired tasks are kept.")                                                      \
     X(11, DURATION, retain_dead_ms, "retain_dead", 0, QUEUE_DURATION_MAX_MS, 14 * DAY,                       \
-      "how long dead tasks are kept")                                                                        \
-    X(12, UINT, retain_max, "retain_max", 1, 10000000, 10000, "how many are kept of each of those states")   \
-    X(13, UINT, concurrency, "concurrency", 0, 10000000, 0, "tasks claimed at once; 0: any number")          \
+      "How long dead tasks are kept.")                                                                       \
+    X(12, UINT, retain_max, "retain_max", 1, 10000000, 10000,                                                \
+      "Maximum number of tasks kept in each of the states done, cancelled and expired. Dead tasks are "      \
+      "kept up to `max_len` if that is higher.")                                                             \
+    X(13, UINT, concurrency, "concurrency", 0, 10000000, 0,                                                  \
+      "Maximum number of claimed tasks in the queue. 0 means no limit.")                                     \
     X(14, UINT, group_concurrency, "group_concurrency", 0, 1000000, 1,                                       \
-      "of one group; 1: in the order in which they were enqueued; 0: any number")                            \
-    X(15, UINT, key_concurrency, "key_concurrency", 0, 1000000, 0, "of one key; 0: any number")              \
-    X(16, UINT, rate, "rate", 0, 1000000, 0, "tasks handed out in a rate_per; 0: any number")                \
-    X(17, UINT, group_rate, "group_rate", 0, 1000000, 0, "of one group; 0: any number")                      \
-    X(18, UINT, key_rate, "key_rate", 0, 1000000, 0, "of one key; 0: any number")                            \
-    X(19, DURATION, rate_per_ms, "rate_per", SECOND, DAY, SECOND, "the time that rates are of")              \
-    X(20, UINT, rate_burst, "rate_burst", 1, 10000, 1, "tasks that may go at once, within the rates")        \
+      "Maximum number of claimed tasks per task group. 1 gives FIFO order, and 0 means no limit.")           \
+    X(15, UINT, key_concurrency, "key_concurrency", 0, 1000000, 0,                                           \
+      "Maximum number of claimed tasks per deduplication key. 0 means no limit.")                            \
+    X(16, UINT, rate, "rate", 0, 1000000, 0,                                                                 \
+      "Maximum number of tasks dispatched per `rate_per`. 0 means no limit.")                                \
+    X(17, UINT, group_rate, "group_rate", 0, 1000000, 0,                                                     \
+      "Maximum number of tasks of one task group dispatched per `rate_per`. 0 means no limit.")              \
+    X(18, UINT, key_rate, "key_rate", 0, 1000000, 0,                                                         \
+      "Maximum number of tasks with one key dispatched per `rate_per`. 0 means no limit.")                   \
+    X(19, DURATION, rate_per_ms, "rate_per", SECOND, DAY, SECOND,                                            \
+      "Period to which `rate`, `group_rate` and `key_rate` refer. Use a longer period for less than one "    \
+      "task per second.")                                                                                    \
+    X(20, UINT, rate_burst, "rate_burst", 1, 10000, 1,                                                       \
+      "Number of tasks that a rate limit allows in one burst.")                                              \
     X(21, UINT, max_len, "max_len", 1, 100000000, 10000000,                                                  \
-      "scheduled, blocked and ready tasks; more are refused")                                                \
+      "Maximum number of scheduled, blocked and ready tasks. Further tasks are rejected.")                   \
     X(22, DURATION, aging_ms, "aging", 0, DAY, 30 * SECOND,                                                  \
-      "a task that has waited so long goes before newer ones of the priority above; 0: never")               \
+      "Waiting time after which a ready task gains one priority level. 0 makes priorities strict.")          \
     X(23, DURATION, ttl_ms, "ttl", 0, QUEUE_DURATION_MAX_MS, 0,                                              \
-      "of tasks that give none: not begun so long after they were ready, they expire; 0: never")             \
+      "Default for how long a ready task may wait for its first claim before it expires. 0 means no "        \
+      "limit.")                                                                                              \
     X(24, DURATION, timeout_ms, "timeout", 0, QUEUE_DURATION_MAX_MS, 0,                                      \
-      "of tasks that give none: claimed so long, they are taken away even if their lease lives; 0: never")
+      "Default for the maximum duration of one attempt, even if its lease is renewed. 0 means no limit.")
 
 struct put_args {
     struct slice queue;
@@ -65,10 +83,13 @@ struct put_args {
           .shown = #member, .about = __VA_ARGS__),
 #define OF_DEFAULT(position, kind, member, argument, least, most, first, ...) .member = first,
 
-#define ON_FAIL "block: a failing head holds its group up until it is done or dead; skip: others go on"
+#define ON_FAIL                                                                                              \
+    "Whether a task that is waiting for a retry blocks the rest of its task group (`block`) "                \
+    "or lets later tasks run (`skip`)."
 #define DEDUP                                                                                                \
-    "until when a key is taken: live: until its task is over; waiting: until it is claimed; off: never"
-#define DEAD_LETTER "a queue that gets a copy of each dead task"
+    "Default for how long a task holds its deduplication key: until it finishes (`live`), "                  \
+    "until it is claimed (`waiting`), or not at all (`off`)."
+#define DEAD_LETTER "Name of the dead-letter queue, which receives a copy of each task that becomes dead."
 
 static const struct field config_fields[] = {
     SETTINGS(OF_ROW) FIELD(25, CHOICE, queue_config, group_on_fail, "group_on_fail",
@@ -91,9 +112,10 @@ static const struct field put_fields[] = {
           .about = DEDUP),
     FIELD(27, TEXT, put_args, config.dead_letter, "dead_letter", .max = 255, .about = DEAD_LETTER),
     FIELD(60, CHOICE, put_args, paused, "paused", .shown = "paused", .level = 3, .choices = false_or_true,
-          .about = "as by pause and resume; not given: as it is"),
+          .about = "Pause or resume the dispatch of tasks. If omitted, the current value is kept."),
     FIELD(61, CHOICE, put_args, draining, "draining", .shown = "draining", .level = 3,
-          .choices = false_or_true, .about = "as by drain and resume; not given: as it is"),
+          .choices = false_or_true,
+          .about = "Start or stop rejecting new tasks. If omitted, the current value is kept."),
     IF_MATCH_FIELD(62, put_args),
     FIELD_GIVEN(63, put_args),
 };
@@ -105,7 +127,7 @@ const struct record queue_name_record = RECORD("queue_name", queue_name_args, na
 
 static const struct field task_args_fields[] = {
     QUEUE_FIELD(queue_task_args),
-    FIELD(2, NAME, queue_task_args, id, "id", .flags = FIELD_REQUIRED, .max = 20, .about = "of the task"),
+    FIELD(2, NAME, queue_task_args, id, "id", .flags = FIELD_REQUIRED, .max = 20, .about = "ID of the task."),
 };
 const struct record queue_task_args_record = RECORD("queue_task", queue_task_args, task_args_fields);
 
@@ -117,11 +139,16 @@ static void refuse(struct apply *apply, enum outcome outcome, struct slice detai
 }
 
 /* Empty: it makes sense. */
-static struct slice senseless(const struct put_args *args)
+static struct slice senseless(const struct apply *apply, const struct put_args *args)
 {
     const struct queue_config *config = &args->config;
-    if (config->backoff_ms > config->backoff_max_ms) return SLICE("backoff is longer than backoff_max");
-    if (slice_equal(config->dead_letter, args->queue)) return SLICE("a queue cannot be its own dead_letter");
+    if (config->backoff_ms > config->backoff_max_ms)
+        return slice_text(DETAIL(apply,
+                                 "backoff is longer than backoff_max; lower backoff or raise backoff_max",
+                                 "backoff is longer than backoff_max"));
+    if (slice_equal(config->dead_letter, args->queue))
+        return slice_text(DETAIL(apply, "a queue cannot be its own dead_letter; name a different queue",
+                                 "a queue cannot be its own dead_letter"));
     return (struct slice){0};
 }
 
@@ -179,7 +206,7 @@ static void take_dead_letter_caller(struct queue *queue, struct slice dead_lette
 
 static void put(struct apply *apply, const struct put_args *args, bool names_dead_letter)
 {
-    struct slice wrong = senseless(args);
+    struct slice wrong = senseless(apply, args);
     struct queue queue;
     queue_load(&queue, apply, args->queue);
     bool is_new = !queue.exists, ages = args->config.aging_ms != queue.config.aging_ms;
@@ -188,9 +215,13 @@ static void put(struct apply *apply, const struct put_args *args, bool names_dea
     if (wrong.size) {
         refuse(apply, OUTCOME_SENSELESS, wrong);
     } else if (ages && queue.row.counts[TASK_READY] > AGAIN_MAX) {
-        refuse(
-            apply, OUTCOME_QUEUE_NOT_EMPTY,
-            arena_printf(apply->arena, "aging can be changed while at most %d tasks are ready", AGAIN_MAX));
+        refuse(apply, OUTCOME_QUEUE_NOT_EMPTY,
+               arena_printf(apply->arena,
+                            DETAIL(apply,
+                                   "aging can only be changed while at most %d tasks are ready; retry when "
+                                   "the backlog is smaller",
+                                   "aging can be changed while at most %d tasks are ready"),
+                            AGAIN_MAX));
     } else {
         if (names_dead_letter) take_dead_letter_caller(&queue, args->config.dead_letter);
         set(&queue, args);
@@ -272,7 +303,8 @@ struct delete_args {
 };
 static const struct field delete_fields[] = {
     QUEUE_FIELD(delete_args),
-    FIELD(2, BOOL, delete_args, force, "force", .about = "true: its tasks that are not over are cancelled"),
+    FIELD(2, BOOL, delete_args, force, "force",
+          .about = "Cancel unfinished tasks, so that a queue that is not empty can be deleted."),
 };
 const struct record queue_delete_record = RECORD("queue_delete", delete_args, delete_fields);
 
@@ -281,8 +313,8 @@ struct deleted {
     uint64_t tasks;
 };
 static const struct field deleted_fields[] = {
-    FIELD(1, NAME, deleted, queue, "queue", .about = "its name"),
-    FIELD(2, UINT, deleted, tasks, "tasks", .about = "that went with it"),
+    FIELD(1, NAME, deleted, queue, "queue", .about = "Name of the queue."),
+    FIELD(2, UINT, deleted, tasks, "tasks", .about = "Number of tasks that were deleted with the queue."),
 };
 const struct record queue_deleted_record = RECORD("queue_deleted", deleted, deleted_fields);
 
@@ -295,7 +327,9 @@ static struct slice tied(struct queue *queue)
     while (task_scan_next(&scan, &task))
         if (task.dependants || task.parents)
             return arena_printf(queue->apply->arena,
-                                "task %llu depends on others, or they on it: purge the queue first",
+                                DETAIL(queue->apply,
+                                       "task %llu has dependencies or dependent tasks; purge the queue first",
+                                       "task %llu depends on others, or they on it: purge the queue first"),
                                 (unsigned long long)task.id);
     return (struct slice){0};
 }
@@ -335,8 +369,12 @@ void queue_delete(struct apply *apply, const void *arguments)
     }
     struct slice why =
         count > QUEUE_MANY_MAX
-            ? arena_printf(apply->arena, "it has %llu tasks, and at most %d can go with it: purge it first",
-                           (unsigned long long)count, QUEUE_MANY_MAX)
+            ? arena_printf(
+                  apply->arena,
+                  DETAIL(apply,
+                         "the queue has %llu tasks, but at most %d can be deleted with it; purge it first",
+                         "it has %llu tasks, and at most %d can go with it: purge it first"),
+                  (unsigned long long)count, QUEUE_MANY_MAX)
             : tied(&queue);
     if (why.size) {
         refuse(apply, OUTCOME_QUEUE_NOT_EMPTY, why);

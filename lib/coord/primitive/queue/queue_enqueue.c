@@ -1,6 +1,7 @@
 /* Making tasks, one or many, and what their keys are unique for. */
 #include "base/check.h"
 #include "coord/access.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
@@ -9,11 +10,13 @@ enum { AFTER_TOGETHER_MAX = 10000 };
 /* --- what is answered --- */
 
 static const struct field enqueued_fields[] = {
-    FIELD(1, TEXT, enqueued, id, "id", .about = "of the task"),
-    FIELD(2, TEXT, enqueued, queue, "queue", .about = "as given"),
-    FIELD(3, CHOICE, enqueued, state, "state", .choices = task_state_choices, .about = "it is in"),
+    FIELD(1, TEXT, enqueued, id, "id", .about = "ID of the task."),
+    FIELD(2, TEXT, enqueued, queue, "queue", .about = "Name of the queue."),
+    FIELD(3, CHOICE, enqueued, state, "state", .choices = task_state_choices,
+          .about = "State of the task after the request."),
     FIELD(4, BOOL, enqueued, deduplicated, "deduplicated",
-          .about = "true: a live task with that key was there already, this is it"),
+          .about = "Whether an unfinished task with the same key already existed. If so, `id` is the ID of "
+                   "that task."),
 };
 const struct record queue_enqueued_record = RECORD("task_enqueued", enqueued, enqueued_fields);
 
@@ -22,7 +25,7 @@ struct enqueued_many {
 };
 static const struct field enqueued_many_fields[] = {
     FIELD(1, LIST, enqueued_many, tasks, "tasks", .record = &queue_enqueued_record,
-          .about = "in the order of the request"),
+          .about = "The enqueued tasks, in the order of the request."),
 };
 const struct record queue_enqueued_many_record =
     RECORD("tasks_enqueued", enqueued_many, enqueued_many_fields);
@@ -33,14 +36,19 @@ struct queue_refusal {
     uint64_t len, max_len, state;
 };
 static const struct field refused_fields[] = {
-    FIELD(1, TEXT, queue_refusal, queue, "queue", .about = "as given"),
-    FIELD(2, BOOL, queue_refusal, paused, "paused", .about = "it hands out nothing"),
-    FIELD(3, BOOL, queue_refusal, draining, "draining", .about = "it takes nothing"),
-    FIELD(4, UINT, queue_refusal, len, "len", .about = "tasks scheduled, blocked and ready"),
-    FIELD(5, UINT, queue_refusal, max_len, "max_len", .flags = FIELD_NULL, .about = "its limit for them"),
+    FIELD(1, TEXT, queue_refusal, queue, "queue", .about = "Name of the queue."),
+    FIELD(2, BOOL, queue_refusal, paused, "paused",
+          .about = "Whether the queue is paused, so that it dispatches no tasks."),
+    FIELD(3, BOOL, queue_refusal, draining, "draining",
+          .about = "Whether the queue is draining, so that it rejects new tasks."),
+    FIELD(4, UINT, queue_refusal, len, "len",
+          .about = "Number of scheduled, blocked and ready tasks in the queue."),
+    FIELD(5, UINT, queue_refusal, max_len, "max_len", .flags = FIELD_NULL,
+          .about = "Maximum number of scheduled, blocked and ready tasks in the queue."),
     FIELD(6, TEXT, queue_refusal, id, "id", .flags = FIELD_NULL,
-          .about = "of the live task that has the key"),
-    FIELD(7, CHOICE, queue_refusal, state, "state", .choices = task_state_choices, .about = "of that task"),
+          .about = "ID of the unfinished task that has the same key, if there is one."),
+    FIELD(7, CHOICE, queue_refusal, state, "state", .choices = task_state_choices,
+          .about = "State of the task that has the same key."),
 };
 const struct record queue_refused_record = RECORD("queue_refused", queue_refusal, refused_fields);
 
@@ -168,8 +176,8 @@ static enum outcome answer_duplicate(struct queue *queue, const struct task_spec
     made->state = owner->state;
     if (spec->duplicate == DUPLICATE_REJECT) return OUTCOME_TASK_DUPLICATE;
     if (spec->duplicate == DUPLICATE_REPLACE && would_be_late(queue, spec, owner)) {
-        *detail =
-            SLICE("the deadline is over before the task that is there may be claimed: give its time, too");
+        *detail = SLICE("deadline would pass before the existing task with this key can be claimed; use a "
+                        "longer deadline, or also set delay or not_before");
         return OUTCOME_SENSELESS;
     }
     if (spec->duplicate == DUPLICATE_REPLACE && owner->state != TASK_CLAIMED) replace(queue, spec, owner);
@@ -209,7 +217,13 @@ static bool read_parents(struct apply *apply, struct list after, struct list *pa
         uint64_t id = task_id_of(texts[i]);
         struct task task;
         if (!task_get(apply, id, &task) || !may_need(apply, &task)) {
-            *detail = arena_printf(apply->arena, "after: there is no task \"%.*s\"", SLICE_ARGS(texts[i]));
+            *detail = arena_printf(
+                apply->arena,
+                DETAIL(
+                    apply,
+                    "after: there is no task \"%.*s\"; it may have been deleted after its retention period",
+                    "after: there is no task \"%.*s\""),
+                SLICE_ARGS(texts[i]));
             return false;
         }
         if (!stands_before(ids, parents->count, id)) ids[parents->count++] = id;
@@ -320,42 +334,49 @@ struct enqueue_args {
 };
 static const struct field one_fields[] = {
     FIELD(1, NAME, enqueue_args, queue, "queue", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "its name; it makes itself"),
+          .about = "Name of the queue, which is created on first use."),
     FIELD(2, JSON, enqueue_args, spec.payload, "payload", .max = QUEUE_PAYLOAD_MAX,
-          .about = "what is to be done, for the worker"),
+          .about = "Any JSON value that describes the work. The worker receives it unchanged."),
     FIELD(3, UINT, enqueue_args, priority, "priority", .max = QUEUE_PRIORITY_MAX,
           .initial = QUEUE_PRIORITY_DEFAULT,
-          .about = "0 first; the longer a task waits, the earlier it comes"),
+          .about = "Priority of the task; 0 is the most urgent. A waiting task gains priority according to "
+                   "the queue's `aging`."),
     FIELD(4, DURATION, enqueue_args, spec.delay_ms, "delay", .max = QUEUE_DURATION_MAX_MS,
-          .about = "before it may be claimed; not with not_before"),
+          .about = "Delay before the task can be claimed. It cannot be combined with `not_before`."),
     FIELD(5, TIME, enqueue_args, spec.not_before_ms, "not_before", .flags = FIELD_WALL_TIME,
-          .about = "when it may be claimed at the earliest; not with delay"),
+          .about = "Earliest time at which the task can be claimed. It cannot be combined with `delay`."),
     FIELD(6, TEXT, enqueue_args, spec.key, "key", .max = QUEUE_KEY_MAX,
-          .about = "what it is about: of the tasks with the same key, only one lives, see dedup"),
+          .about = "Deduplication key. While a task holds the key, enqueuing another task with that key "
+                   "creates no new task."),
     FIELD(7, TEXT, enqueue_args, spec.group, "group", .max = QUEUE_KEY_MAX,
-          .about = "tasks of a group run in order, one at a time, unless the queue says otherwise"),
+          .about = "Task group. By default, the tasks of a group run one at a time, in FIFO order."),
     FIELD(8, TEXTS, enqueue_args, spec.after, "after", .max = QUEUE_AFTER_MAX,
-          .about = "ids of tasks, of any queue, that must be done before; in an array of tasks \"#1\" is "
-                   "its first one, for those behind it"),
+          .about = "IDs of tasks, in any queue, that must be done before this task can run. In a batch, `#1` "
+                   "refers to the first task of the batch, which must come before this one."),
     FIELD(9, CHOICE, enqueue_args, spec.on_dep_fail, "on_dep_fail", .choices = dep_fail_choices,
-          .about = "when one of those is dead, cancelled or expired: cancel (unless given), run "
-                   "nevertheless, or hold it until that one is redriven and done"),
+          .about = "What happens if a dependency is dead, cancelled or expired: `cancel` this task (the "
+                   "default), `run` it anyway, or `hold` it until the dead dependency is redriven and done."),
     FIELD(10, DURATION, enqueue_args, spec.ttl_ms, "ttl", .max = QUEUE_DURATION_MAX_MS,
-          .about = "it expires when it is not claimed that long after it is ready; 0: as the queue says"),
+          .about = "How long the task may wait for its first claim after it becomes ready, before it "
+                   "expires. 0 selects the queue's setting."),
     FIELD(11, DURATION, enqueue_args, spec.timeout_ms, "timeout", .max = QUEUE_DURATION_MAX_MS,
-          .about = "an attempt that takes longer is lost, its lease renewed or not; 0: as the queue says"),
+          .about = "Maximum duration of one attempt, even if the worker renews its lease. 0 selects the "
+                   "queue's setting."),
     FIELD(12, DURATION, enqueue_args, spec.deadline_ms, "deadline", .max = QUEUE_DURATION_MAX_MS,
-          .about = "it is dead when it is not over by then, counted from now; 0: none"),
-    FIELD(13, UINT, enqueue_args, spec.max_attempts, "max_attempts", .max = 1000000,
-          .about = "failed and lost ones before it is dead; 0: as the queue says"),
+          .about = "Duration from now after which the task becomes dead if it has not finished. 0 means no "
+                   "deadline."),
+    FIELD(
+        13, UINT, enqueue_args, spec.max_attempts, "max_attempts", .max = 1000000,
+        .about =
+            "Number of failed or lost attempts after which the task is dead. 0 selects the queue's setting."),
     FIELD(14, UINT, enqueue_args, spec.max_losses, "max_losses", .max = 1000000,
-          .about = "lost attempts before it is dead; 0: as the queue says"),
+          .about = "Number of lost attempts after which the task is dead. 0 selects the queue's setting."),
     FIELD(15, CHOICE, enqueue_args, spec.dedup, "dedup", .choices = dedup_choices,
-          .about = "until when it has its key for itself: live, until it is over; waiting, until it is "
-                   "claimed; as the queue says unless given"),
+          .about = "How long the task holds its key: until it finishes (`live`), until it is claimed "
+                   "(`waiting`), or not at all (`off`). The default is the queue's setting."),
     FIELD(16, CHOICE, enqueue_args, spec.duplicate, "duplicate", .choices = duplicate_choices,
-          .about = "when another has the key: answer that one (unless given), reject this one, or replace "
-                   "what that one is to do if it is not claimed yet"),
+          .about = "What happens if another task holds the key: return that task (`existing`, the default), "
+                   "fail (`reject`), or overwrite its payload and options unless it is claimed (`replace`)."),
 };
 const struct record queue_enqueue_record = RECORD("queue_enqueue", enqueue_args, one_fields);
 /* One of many: without the queue. */
@@ -368,9 +389,9 @@ struct enqueue_many_args {
 };
 static const struct field many_fields[] = {
     FIELD(1, NAME, enqueue_many_args, queue, "queue", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "its name; it makes itself"),
+          .about = "Name of the queue, which is created on first use."),
     FIELD(2, LIST, enqueue_many_args, tasks, "tasks", .flags = FIELD_REQUIRED, .max = QUEUE_MANY_MAX,
-          .record = &item_record, .about = "all of them are made, or none"),
+          .record = &item_record, .about = "The tasks to enqueue. Either all of them are enqueued, or none."),
 };
 const struct record queue_enqueue_many_record = RECORD("queue_enqueue_many", enqueue_many_args, many_fields);
 
@@ -378,13 +399,23 @@ static const char *senseless(const struct apply *apply, const struct task_spec *
 {
     uint64_t wait_ms = spec->delay_ms;
     if (spec->not_before_ms > wall_time_ms(apply)) wait_ms = spec->not_before_ms - wall_time_ms(apply);
-    if (spec->delay_ms && spec->not_before_ms) return "give either delay or not_before";
-    if (wait_ms > QUEUE_DURATION_MAX_MS) return "not_before is more than 366 days away";
+    if (spec->delay_ms && spec->not_before_ms)
+        return DETAIL(apply, "delay and not_before cannot be combined; specify only one of them",
+                      "give either delay or not_before");
+    if (wait_ms > QUEUE_DURATION_MAX_MS)
+        return DETAIL(apply, "not_before must be at most 366 days in the future",
+                      "not_before is more than 366 days away");
     if (spec->deadline_ms && wait_ms >= spec->deadline_ms)
-        return "its deadline is over before it may be claimed";
+        return DETAIL(
+            apply,
+            "deadline would pass before the task can be claimed; use a longer deadline or an earlier start",
+            "its deadline is over before it may be claimed");
     if (!spec->key.size && (spec->dedup || spec->duplicate))
-        return "dedup and duplicate are about a key: give one";
-    if (spec->dedup == DEDUP_OFF && spec->duplicate) return "with dedup off there are no duplicates";
+        return DETAIL(apply, "dedup and duplicate require a key; set key, or omit them",
+                      "dedup and duplicate are about a key: give one");
+    if (spec->dedup == DEDUP_OFF && spec->duplicate)
+        return DETAIL(apply, "duplicate has no effect with dedup=off; omit one of them",
+                      "with dedup off there are no duplicates");
     return NULL;
 }
 
@@ -457,7 +488,18 @@ static bool add_all(struct queue *queue, const struct enqueue_many_args *args, s
 
 static struct slice naming(struct apply *apply, size_t which, struct slice detail)
 {
-    return arena_printf(apply->arena, "#%zu of the tasks: %.*s", which + 1, SLICE_ARGS(detail));
+    return arena_printf(apply->arena,
+                        DETAIL(apply, "task #%zu of the batch: %.*s", "#%zu of the tasks: %.*s"), which + 1,
+                        SLICE_ARGS(detail));
+}
+
+static const char *rejection_text(const struct apply *apply, enum outcome outcome)
+{
+    if (outcome == OUTCOME_QUEUE_FULL) return "the queue is full; retry later, or raise its max_len";
+    if (outcome == OUTCOME_QUEUE_DRAINING)
+        return DETAIL(apply, "the queue is draining and accepts no new tasks until it is resumed",
+                      "the queue drains: it takes no more tasks");
+    return DETAIL(apply, "an unfinished task already has this key", "a live task has that key");
 }
 
 static void refuse_all(struct apply *apply, const struct enqueue_many_args *args, enum outcome outcome,
@@ -474,11 +516,16 @@ static bool makes_sense(struct apply *apply, const struct enqueue_many_args *arg
 {
     const struct enqueue_args *items = args->tasks.items;
     size_t needed = 0;
-    if (!args->tasks.count) refuse_senseless(apply, SLICE("tasks is empty"));
+    if (!args->tasks.count)
+        refuse_senseless(
+            apply, slice_text(DETAIL(apply, "tasks is empty; specify at least one task", "tasks is empty")));
     for (size_t i = 0; i < args->tasks.count; i++) {
         const char *why = senseless(apply, &items[i].spec);
         needed += items[i].spec.after.count;
-        if (needed > AFTER_TOGETHER_MAX) why = "after has more than 10,000 ids, of all tasks together";
+        if (needed > AFTER_TOGETHER_MAX)
+            why = DETAIL(apply,
+                         "the after lists of the batch have more than 10,000 IDs in total; split the batch",
+                         "after has more than 10,000 ids, of all tasks together");
         if (!why) continue;
         refuse_senseless(apply, naming(apply, i, slice_text(why)));
         return false;
@@ -512,7 +559,7 @@ void queue_enqueue_many(struct apply *apply, const void *arguments)
     queue_load(&queue, apply, args->queue);
     if (!add_all(&queue, args, made, &outcome, &detail, &which)) {
         take_back(apply, &before);
-        if (!detail.size) detail = slice_text(outcome_facts(outcome)->title);
+        if (!detail.size) detail = slice_text(rejection_text(apply, outcome));
         refuse_all(apply, args, outcome, &made[which], naming(apply, which, detail));
         return;
     }

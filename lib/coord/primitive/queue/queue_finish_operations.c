@@ -2,6 +2,7 @@
  * it.
  */
 #include "base/check.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/primitive/queue/queue.h"
 
 /* --- what is answered --- */
@@ -12,20 +13,25 @@ struct told {
     bool cancel_requested;
 };
 static const struct field told_fields[] = {
-    FIELD(1, TEXT, told, id, "id", .about = "of the task"),
-    FIELD(2, TEXT, told, queue, "queue", .about = "whose it is"),
-    FIELD(3, CHOICE, told, state, "state", .choices = task_state_choices, .about = "now"),
-    FIELD(4, UINT, told, attempts, "attempts", .about = "how many times it was claimed"),
-    FIELD(5, UINT, told, failures, "failures", .about = "attempts that failed"),
-    FIELD(6, UINT, told, losses, "losses", .about = "attempts whose lease ended, or that took too long"),
-    FIELD(7, UINT, told, releases, "releases", .about = "attempts given back"),
+    FIELD(1, TEXT, told, id, "id", .about = "ID of the task."),
+    FIELD(2, TEXT, told, queue, "queue", .about = "Name of the queue."),
+    FIELD(3, CHOICE, told, state, "state", .choices = task_state_choices,
+          .about = "Current state of the task."),
+    FIELD(4, UINT, told, attempts, "attempts", .about = "Number of times the task has been claimed."),
+    FIELD(5, UINT, told, failures, "failures",
+          .about = "Number of attempts that a worker reported as failed."),
+    FIELD(6, UINT, told, losses, "losses",
+          .about = "Number of attempts that ended because the lease expired or the task timed out."),
+    FIELD(7, UINT, told, releases, "releases",
+          .about = "Number of attempts that ended without counting against the task's retry budget."),
     FIELD(8, TIME, told, not_before_ms, "not_before", .flags = FIELD_WALL_TIME,
-          .about = "of a scheduled one: when it becomes ready"),
+          .about = "Time at which a scheduled task becomes ready."),
     FIELD(9, CHOICE, told, dead_reason, "dead_reason", .choices = dead_reason_choices,
-          .about = "of a dead one"),
+          .about = "Why the task is dead."),
     FIELD(10, BOOL, told, cancel_requested, "cancel_requested",
-          .about = "of a claimed one: somebody wants it to stop"),
-    FIELD(11, TEXT, told, cancel_reason, "cancel_reason", .flags = FIELD_NULL, .about = "as given"),
+          .about = "Whether a client has asked to cancel the task, so that its worker should stop."),
+    FIELD(11, TEXT, told, cancel_reason, "cancel_reason", .flags = FIELD_NULL,
+          .about = "Reason for the cancellation."),
 };
 const struct record queue_told_record = RECORD("task_told", told, told_fields);
 
@@ -47,10 +53,12 @@ static void tell(struct apply *apply, const struct task *task)
 }
 
 static const struct field finished_fields[] = {
-    FIELD(1, TEXT, finished, id, "id", .about = "as given"),
-    FIELD(2, TEXT, finished, code, "code", .about = "done, failed, or why not: claim_lost"),
+    FIELD(1, TEXT, finished, id, "id", .about = "ID of the task."),
+    FIELD(2, TEXT, finished, code, "code",
+          .about = "`done` or `failed` on success. Otherwise an error code, such as `claim_lost` or "
+                   "`task_not_found`."),
     FIELD(3, CHOICE, finished, state, "state", .choices = task_state_choices,
-          .about = "of the task now; null: it is not in this queue"),
+          .about = "Current state of the task, or null if it is not in this queue."),
 };
 const struct record finished_record = RECORD("task_finished", finished, finished_fields);
 
@@ -59,14 +67,16 @@ struct claim_refused {
     uint64_t state, attempt, since_ms;
 };
 static const struct field refused_fields[] = {
-    FIELD(1, TEXT, claim_refused, queue, "queue", .about = "as given"),
-    FIELD(2, TEXT, claim_refused, id, "id", .about = "as given"),
+    FIELD(1, TEXT, claim_refused, queue, "queue", .about = "Name of the queue."),
+    FIELD(2, TEXT, claim_refused, id, "id", .about = "ID of the task."),
     FIELD(3, CHOICE, claim_refused, state, "state", .choices = task_state_choices,
-          .about = "of the task now; null: it is not in this queue"),
+          .about = "Current state of the task, or null if it is not in this queue."),
     FIELD(4, UINT, claim_refused, attempt, "attempt", .flags = FIELD_NULL,
-          .about = "the present or the last one"),
-    FIELD(5, TEXT, claim_refused, worker, "worker", .flags = FIELD_NULL, .about = "of that attempt"),
-    FIELD(6, TIME, claim_refused, since_ms, "since", .about = "of the state"),
+          .about = "Number of the current or most recent attempt."),
+    FIELD(5, TEXT, claim_refused, worker, "worker", .flags = FIELD_NULL,
+          .about = "Name of the worker of the current or most recent attempt."),
+    FIELD(6, TIME, claim_refused, since_ms, "since",
+          .about = "Time at which the task entered its current state."),
 };
 const struct record claim_refused_record = RECORD("claim_refused", claim_refused, refused_fields);
 
@@ -98,11 +108,11 @@ struct claim_args {
 };
 #define CLAIM_FIELDS(structure)                                                                              \
     FIELD(1, NAME, structure, claim.queue, "queue", .flags = FIELD_REQUIRED, .max = 255,                     \
-          .about = "its name"),                                                                              \
+          .about = "Name of the queue."),                                                                    \
         FIELD(2, NAME, structure, claim.id, "id", .flags = FIELD_REQUIRED, .max = 20,                        \
-              .about = "of the task"),                                                                       \
+              .about = "ID of the task."),                                                                   \
         FIELD(3, UINT, structure, claim.token, "token", .flags = FIELD_REQUIRED, .min = 1,                   \
-              .about = "of the claim")
+              .about = "Fencing token from the claim.")
 
 /* Loads the queue and the task of a claim. False: it is answered why not. */
 static bool claim_load(struct apply *apply, const struct claim_args *args, struct queue *queue,
@@ -130,8 +140,10 @@ struct complete_args {
 };
 static const struct field complete_fields[] = {
     CLAIM_FIELDS(complete_args),
-    FIELD(4, JSON, complete_args, result, "result", .max = QUEUE_RESULT_MAX,
-          .about = "for who waits for it, and for the tasks that need this one"),
+    FIELD(
+        4, JSON, complete_args, result, "result", .max = QUEUE_RESULT_MAX,
+        .about =
+            "Result of the task. Clients that read the task and tasks that depend on it receive this value."),
 };
 const struct record queue_complete_record = RECORD("task_complete", complete_args, complete_fields);
 
@@ -161,11 +173,11 @@ struct fail_args {
 static const struct field fail_fields[] = {
     CLAIM_FIELDS(fail_args),
     FIELD(4, TEXT, fail_args, failing.error, "error", .flags = FIELD_LINES, .max = QUEUE_ERROR_MAX,
-          .about = "what went wrong, for people"),
+          .about = "Human-readable description of the failure."),
     FIELD(5, BOOL, fail_args, failing.permanent, "permanent",
-          .about = "true: trying again is no use, the task is dead"),
+          .about = "Make the task dead immediately instead of retrying it."),
     FIELD(6, DURATION, fail_args, failing.retry_after_ms, "retry_after", .max = QUEUE_DURATION_MAX_MS,
-          .about = "when to try again; 0: as the queue's backoff says"),
+          .about = "Delay before the next attempt, which replaces the queue's backoff."),
 };
 const struct record queue_fail_record = RECORD("task_fail", fail_args, fail_fields);
 
@@ -175,8 +187,12 @@ void queue_fail(struct apply *apply, const void *arguments)
     struct queue queue;
     struct task task;
     if (args->failing.permanent && args->failing.retry_after_ms) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("what failed for good is not tried again: give permanent or retry_after"));
+        apply_answer_detail(
+            apply, OUTCOME_SENSELESS, NULL, NULL,
+            slice_text(DETAIL(apply,
+                              "permanent and retry_after cannot be combined, because a permanent failure is "
+                              "not retried; specify only one of them",
+                              "what failed for good is not tried again: give permanent or retry_after")));
         return;
     }
     if (!claim_load(apply, &args->claim, &queue, &task)) return;
@@ -193,7 +209,7 @@ struct release_args {
 static const struct field release_fields[] = {
     CLAIM_FIELDS(release_args),
     FIELD(4, DURATION, release_args, delay_ms, "delay", .max = QUEUE_DURATION_MAX_MS,
-          .about = "before it may be claimed again"),
+          .about = "Delay before the task can be claimed again."),
 };
 const struct record queue_release_record = RECORD("task_release", release_args, release_fields);
 
@@ -216,7 +232,8 @@ struct progress_args {
 static const struct field progress_fields[] = {
     CLAIM_FIELDS(progress_args),
     FIELD(4, JSON, progress_args, progress, "progress", .flags = FIELD_REQUIRED, .max = QUEUE_PROGRESS_MAX,
-          .about = "how far it is: for who looks, and for the next attempt if this one is lost"),
+          .about = "Any JSON value that describes the progress. Clients can read it, and the next attempt "
+                   "receives it."),
 };
 const struct record queue_progress_record = RECORD("task_progress", progress_args, progress_fields);
 
@@ -248,13 +265,17 @@ struct extended {
     bool cancel_requested;
 };
 static const struct field extended_fields[] = {
-    FIELD(1, TEXT, extended, id, "id", .about = "of the task"),
-    FIELD(2, LEASE, extended, lease, "lease", .about = "that was renewed, with all that is attached to it"),
-    FIELD(3, UINT, extended, ttl_ms, "ttl_ms", .about = "of the lease"),
+    FIELD(1, TEXT, extended, id, "id", .about = "ID of the task."),
+    FIELD(2, LEASE, extended, lease, "lease",
+          .about = "Lease that was renewed, together with everything that is attached to it."),
+    FIELD(3, UINT, extended, ttl_ms, "ttl_ms", .about = "TTL of the lease in milliseconds."),
     FIELD(4, UINT, extended, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent"),
-    FIELD(5, BOOL, extended, cancel_requested, "cancel_requested", .about = "somebody wants it to stop"),
-    FIELD(6, TEXT, extended, cancel_reason, "cancel_reason", .flags = FIELD_NULL, .about = "as given"),
+          .about = "Milliseconds until the claim expires unless it is renewed, counted from when the request "
+                   "was sent."),
+    FIELD(5, BOOL, extended, cancel_requested, "cancel_requested",
+          .about = "Whether a client has asked to cancel the task, so that its worker should stop."),
+    FIELD(6, TEXT, extended, cancel_reason, "cancel_reason", .flags = FIELD_NULL,
+          .about = "Reason for the cancellation."),
 };
 const struct record queue_extended_record = RECORD("task_extended", extended, extended_fields);
 
@@ -275,7 +296,8 @@ void queue_extended(struct apply *apply, const void *arguments, const struct ren
     CHECK(count == 1);
     if (!claim_load(apply, &args->claim, &queue, &task)) return; /* lost while the round went on */
     if (!renewals[0].renewed || !lease_get(apply, renewals[0].lease, &lease)) {
-        refuse(&queue, args->claim.id, OUTCOME_CLAIM_LOST, SLICE("the lease of the claim is over"));
+        refuse(&queue, args->claim.id, OUTCOME_CLAIM_LOST,
+               SLICE("the lease of the claim has expired; stop working on the task"));
         return;
     }
     struct extended *extended = arena_alloc(apply->arena, sizeof *extended);
@@ -296,11 +318,13 @@ struct cancel_args {
 };
 static const struct field cancel_fields[] = {
     QUEUE_FIELD(cancel_args),
-    FIELD(2, NAME, cancel_args, id, "id", .flags = FIELD_REQUIRED, .max = 20, .about = "of the task"),
-    FIELD(3, TEXT, cancel_args, reason, "reason", .max = 255, .about = "why, for its worker and for people"),
+    FIELD(2, NAME, cancel_args, id, "id", .flags = FIELD_REQUIRED, .max = 20, .about = "ID of the task."),
+    FIELD(3, TEXT, cancel_args, reason, "reason", .max = 255,
+          .about = "Reason for the cancellation, which the worker and other clients can read."),
     FIELD(4, DURATION, cancel_args, grace_ms, "grace", .max = QUEUE_DURATION_MAX_MS,
           .initial = QUEUE_GRACE_MS,
-          .about = "how long the worker of a claimed one has to stop by itself; 0: none"),
+          .about = "How long the worker of a claimed task has to stop before it loses the claim. With 0, it "
+                   "loses the claim immediately."),
 };
 const struct record queue_cancel_record = RECORD("task_cancel", cancel_args, cancel_fields);
 

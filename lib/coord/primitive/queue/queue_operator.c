@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "coord/access_later.h"
 #include "coord/budget.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_redrive.h"
 
@@ -12,17 +13,20 @@ struct many_args {
     bool dry_run, force;
 };
 #define COMMON_FIELDS                                                                                        \
-    FIELD(3, TEXT, many_args, group, "group", .max = QUEUE_KEY_MAX, .about = "only tasks of it"),            \
+    FIELD(3, TEXT, many_args, group, "group", .max = QUEUE_KEY_MAX,                                          \
+          .about = "Select only the tasks of this task group."),                                             \
         FIELD(4, UINT, many_args, limit, "limit", .min = 1, .max = QUEUE_MANY_MAX,                           \
-              .initial = QUEUE_MANY_MAX, .about = "at most that many tasks"),                                \
-        FIELD(5, TEXT, many_args, cursor, "cursor", .max = 60, .about = "of the answer before")
+              .initial = QUEUE_MANY_MAX, .about = "Maximum number of tasks to process in this request."),    \
+        FIELD(5, TEXT, many_args, cursor, "cursor", .max = 60,                                               \
+              .about = "Cursor from the previous response, to continue where that request stopped.")
 
 static const struct field purge_fields[] = {
     QUEUE_FIELD(many_args),
     FIELD(2, CHOICE, many_args, state, "state", .choices = task_state_choices,
-          .about = "only tasks in it; absent: all that nobody has claimed"),
+          .about =
+              "Purge only the tasks in this state. If omitted, all tasks except claimed ones are purged."),
     COMMON_FIELDS,
-    FIELD(6, BOOL, many_args, dry_run, "dry_run", .about = "true: they are only counted"),
+    FIELD(6, BOOL, many_args, dry_run, "dry_run", .about = "Count the selected tasks without deleting them."),
 };
 const struct record queue_purge_record = RECORD("queue_purge", many_args, purge_fields);
 
@@ -31,12 +35,16 @@ static const char *const redriven_choices[] = {"dead", "scheduled", NULL};
 static const struct field redrive_fields[] = {
     QUEUE_FIELD(many_args),
     FIELD(2, TEXT, many_args, id, "id", .max = 20,
-          .about = "of one task, dead or waiting for another attempt; absent: all of that state"),
+          .about = "ID of a single task to redrive: a dead task, a dead-letter copy, or a task that is "
+                   "waiting for its next attempt."),
     COMMON_FIELDS,
     FIELD(6, CHOICE, many_args, which, "state", .choices = redriven_choices, .level = 3,
-          .about = "dead (unless given), or scheduled: those that wait for another attempt are tried now"),
+          .about = "Redrive only within this queue: `dead` retries dead tasks, and `scheduled` retries tasks "
+                   "that are waiting for their backoff immediately. If omitted, dead tasks are retried and "
+                   "dead-letter copies return to their source queues."),
     FIELD(7, BOOL, many_args, force, "force", .level = 5,
-          .about = "Also redrive dead tasks whose dead-letter copy has already been completed by a worker."),
+          .about = "Also redrive tasks whose work may be done already, such as a dead task whose dead-letter "
+                   "copy has been completed."),
 };
 const struct record queue_redrive_record = RECORD("queue_redrive", many_args, redrive_fields);
 
@@ -46,21 +54,22 @@ struct many_result {
     bool more;
 };
 #define RESULT_FIELDS(text, phrase, phrase_kept)                                                             \
-    FIELD(1, NAME, many_result, queue, "queue", .about = "its name"),                                        \
+    FIELD(1, NAME, many_result, queue, "queue", .about = "Name of the queue."),                              \
         FIELD(2, UINT, many_result, count, text, .about = phrase),                                           \
         FIELD(3, UINT, many_result, kept, "kept", .about = phrase_kept),                                     \
         FIELD(4, BOOL, many_result, more, "more",                                                            \
-              .about = "true: not all were looked at; go on with the cursor"),                               \
+              .about = "Whether tasks remain to be inspected. If so, repeat the request with `cursor`."),    \
         FIELD(5, TEXT, many_result, cursor, "cursor", .flags = FIELD_NULL,                                   \
-              .about = "for the next request; null at the end")
+              .about = "Cursor for the next request, or null if all tasks have been processed.")
 static const struct field purged_fields[] = {
-    RESULT_FIELDS("purged", "tasks that went",
-                  "tasks that stay, cancelled or over, since others still need them"),
+    RESULT_FIELDS("purged", "Number of tasks that were deleted.",
+                  "Number of selected tasks that were not deleted because of dependencies between tasks."),
 };
 const struct record queue_purged_record = RECORD("queue_purged", many_result, purged_fields);
 static const struct field redriven_fields[] = {
-    RESULT_FIELDS("redriven", "tasks that are ready again, or wait again for what they need",
-                  "tasks that stay dead: a live one has their key, or what they need has failed"),
+    RESULT_FIELDS("redriven", "Number of tasks that were redriven.",
+                  "Number of tasks that could not be redriven, for example because another task holds their "
+                  "key, a dependency has failed, or their dead-letter copy is claimed or completed."),
 };
 const struct record queue_redriven_record = RECORD("queue_redriven", many_result, redriven_fields);
 
@@ -150,7 +159,11 @@ void queue_purge(struct apply *apply, const void *arguments)
         return;
     }
     if (!task_scan_begin(&scan, apply, args->queue, args->state, args->cursor)) {
-        refuse(apply, OUTCOME_SENSELESS, "the cursor is not of such a purge");
+        refuse(apply, OUTCOME_SENSELESS,
+               DETAIL(apply,
+                      "cursor is not valid for this purge; pass the cursor of the previous response, with "
+                      "the same state",
+                      "the cursor is not of such a purge"));
         return;
     }
     struct many_result *result = result_of(apply, args);
@@ -260,7 +273,11 @@ static bool redrive_one(struct redrive *redrive, const struct many_args *args, s
         return false;
     }
     if (task_is_terminal(task.state) && task.state != TASK_DEAD) {
-        refuse(apply, OUTCOME_TASK_OVER, "only tasks that are dead can be redriven");
+        refuse(apply, OUTCOME_TASK_OVER,
+               DETAIL(apply,
+                      "the task is done, cancelled or expired, and only dead tasks can be redriven; enqueue "
+                      "a new task instead",
+                      "only tasks that are dead can be redriven"));
         return false;
     }
     if (rule_holds(apply, RULE_DEAD_LETTERS_LINKED)) source = dead_letter_source(redrive, &task);
@@ -347,13 +364,17 @@ void queue_redrive(struct apply *apply, const void *arguments)
         return;
     }
     if (args->id.size && args->which) {
-        refuse(apply, OUTCOME_SENSELESS, "give either id or state");
+        refuse(apply, OUTCOME_SENSELESS, "id and state cannot be combined; specify only one of them");
         return;
     }
     bool with_copies = !args->which && dead_letter_is_target(&queue);
     enum task_state state = args->which == REDRIVE_SCHEDULED ? TASK_SCHEDULED : TASK_DEAD;
     if (!task_scan_begin(&scan, apply, args->queue, with_copies ? 0 : state, args->cursor)) {
-        refuse(apply, OUTCOME_SENSELESS, "the cursor is not of such a redrive");
+        refuse(apply, OUTCOME_SENSELESS,
+               DETAIL(apply,
+                      "cursor is not valid for this redrive; pass the cursor of the previous response, with "
+                      "the same state",
+                      "the cursor is not of such a redrive"));
         return;
     }
     if (args->id.size) {

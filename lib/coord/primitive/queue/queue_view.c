@@ -10,15 +10,21 @@ enum { MINUTE_MS = 60000 };
 /* --- what happened lately --- */
 
 static const struct field window_fields[] = {
-    FIELD(1, UINT, queue_window, enqueued, "enqueued", .about = "tasks made"),
-    FIELD(2, UINT, queue_window, claimed, "claimed", .about = "tasks handed out"),
-    FIELD(3, UINT, queue_window, done, "done", .about = "tasks done"),
-    FIELD(4, UINT, queue_window, failed, "failed", .about = "claims that failed"),
-    FIELD(5, UINT, queue_window, lost, "lost", .about = "claims that were lost"),
-    FIELD(6, UINT, queue_window, wait_ms, "wait_ms", .about = "from ready to claimed, on average"),
-    FIELD(7, UINT, queue_window, wait_max_ms, "wait_max_ms", .about = "from ready to claimed, at most"),
-    FIELD(8, UINT, queue_window, run_ms, "run_ms", .about = "from claimed to done, on average"),
-    FIELD(9, UINT, queue_window, run_max_ms, "run_max_ms", .about = "from claimed to done, at most"),
+    FIELD(1, UINT, queue_window, enqueued, "enqueued", .about = "Number of tasks that were enqueued."),
+    FIELD(2, UINT, queue_window, claimed, "claimed",
+          .about = "Number of times a task was dispatched to a worker."),
+    FIELD(3, UINT, queue_window, done, "done", .about = "Number of tasks that were completed."),
+    FIELD(4, UINT, queue_window, failed, "failed", .about = "Number of attempts that failed."),
+    FIELD(5, UINT, queue_window, lost, "lost",
+          .about = "Number of attempts that ended because the lease expired or the task timed out."),
+    FIELD(6, UINT, queue_window, wait_ms, "wait_ms",
+          .about = "Average time in milliseconds from becoming ready to being claimed."),
+    FIELD(7, UINT, queue_window, wait_max_ms, "wait_max_ms",
+          .about = "Longest time in milliseconds from becoming ready to being claimed."),
+    FIELD(8, UINT, queue_window, run_ms, "run_ms",
+          .about = "Average time in milliseconds from being claimed to being completed."),
+    FIELD(9, UINT, queue_window, run_max_ms, "run_max_ms",
+          .about = "Longest time in milliseconds from being claimed to being completed."),
 };
 static const struct record window_record = RECORD("queue_window", queue_window, window_fields);
 
@@ -26,9 +32,11 @@ struct rates {
     const struct queue_window *one, *five, *fifteen;
 };
 static const struct field rate_fields[] = {
-    FIELD(1, RECORD, rates, one, "1m", .record = &window_record, .about = "in the last minute"),
-    FIELD(2, RECORD, rates, five, "5m", .record = &window_record, .about = "in the last 5 minutes"),
-    FIELD(3, RECORD, rates, fifteen, "15m", .record = &window_record, .about = "in the last 15 minutes"),
+    FIELD(1, RECORD, rates, one, "1m", .record = &window_record, .about = "Statistics for the last minute."),
+    FIELD(2, RECORD, rates, five, "5m", .record = &window_record,
+          .about = "Statistics for the last 5 minutes."),
+    FIELD(3, RECORD, rates, fifteen, "15m", .record = &window_record,
+          .about = "Statistics for the last 15 minutes."),
 };
 static const struct record rates_record = RECORD("queue_rates", rates, rate_fields);
 
@@ -88,15 +96,17 @@ static const struct rates *rates_of(struct queue *queue)
 /* --- a queue --- */
 
 static const struct field total_fields[] = {
-    FIELD(1, UINT, queue_row, enqueued, "enqueued", .about = "tasks made"),
+    FIELD(1, UINT, queue_row, enqueued, "enqueued", .about = "Number of tasks that were enqueued."),
     FIELD(2, UINT, queue_row, deduplicated, "deduplicated",
-          .about = "tasks not made: a live one had their key"),
-    FIELD(3, UINT, queue_row, claimed, "claimed", .about = "tasks handed out"),
-    FIELD(4, UINT, queue_row, done, "done", .about = "tasks done"),
-    FIELD(5, UINT, queue_row, failed, "failed", .about = "claims that failed"),
-    FIELD(6, UINT, queue_row, lost, "lost", .about = "claims that were lost"),
-    FIELD(7, UINT, queue_row, released, "released", .about = "claims that were given back"),
-    FIELD(8, UINT, queue_row, dead, "dead", .about = "tasks that died"),
+          .about = "Number of tasks that were not created because another task held their key."),
+    FIELD(3, UINT, queue_row, claimed, "claimed",
+          .about = "Number of times a task was dispatched to a worker."),
+    FIELD(4, UINT, queue_row, done, "done", .about = "Number of tasks that were completed."),
+    FIELD(5, UINT, queue_row, failed, "failed", .about = "Number of attempts that failed."),
+    FIELD(6, UINT, queue_row, lost, "lost",
+          .about = "Number of attempts that ended because the lease expired or the task timed out."),
+    FIELD(7, UINT, queue_row, released, "released", .about = "Number of attempts that were released."),
+    FIELD(8, UINT, queue_row, dead, "dead", .about = "Number of times a task became dead."),
 };
 static const struct record totals_record = RECORD("queue_totals", queue_row, total_fields);
 
@@ -112,33 +122,42 @@ struct queue_view {
 #define COUNT(position, state, text, phrase)                                                                 \
     FIELD(position, UINT, queue_view, row.counts[state], text, .about = phrase)
 #define FIGURES                                                                                              \
-    FIELD(1, NAME, queue_view, name, "queue", .about = "its name"),                                          \
-        COUNT(2, TASK_SCHEDULED, "scheduled", "tasks that wait for their time"),                             \
-        COUNT(3, TASK_BLOCKED, "blocked", "tasks that wait for others to be done"),                          \
-        COUNT(4, TASK_READY, "ready", "tasks that wait for a worker, or for room in their group"),           \
-        COUNT(5, TASK_CLAIMED, "claimed", "tasks that a worker has"),                                        \
-        COUNT(6, TASK_DONE, "done", "tasks done and kept"), COUNT(7, TASK_DEAD, "dead", "tasks given up"),   \
-        COUNT(8, TASK_CANCELLED, "cancelled", "tasks cancelled and kept"),                                   \
-        COUNT(9, TASK_EXPIRED, "expired", "tasks that nobody began in time"),                                \
+    FIELD(1, NAME, queue_view, name, "queue", .about = "Name of the queue."),                                \
+        COUNT(2, TASK_SCHEDULED, "scheduled",                                                                \
+              "Number of tasks that are waiting for their start time or for a retry."),                      \
+        COUNT(3, TASK_BLOCKED, "blocked", "Number of tasks that are waiting for their dependencies."),       \
+        COUNT(4, TASK_READY, "ready",                                                                        \
+              "Number of tasks that are waiting for a worker, or for a concurrency or rate limit."),         \
+        COUNT(5, TASK_CLAIMED, "claimed", "Number of tasks that workers currently hold."),                   \
+        COUNT(6, TASK_DONE, "done", "Number of done tasks that are still retained."),                        \
+        COUNT(7, TASK_DEAD, "dead", "Number of dead tasks that are still retained."),                        \
+        COUNT(8, TASK_CANCELLED, "cancelled", "Number of cancelled tasks that are still retained."),         \
+        COUNT(9, TASK_EXPIRED, "expired", "Number of expired tasks that are still retained."),               \
         FIELD(10, UINT, queue_view, oldest_ready_ms, "oldest_ready_ms",                                      \
-              .about = "how long the first of the ready tasks has been ready"),                              \
+              .about = "How many milliseconds the oldest ready task has been ready."),                       \
         FIELD(11, UINT, queue_view, oldest_claimed_ms, "oldest_claimed_ms",                                  \
-              .about = "how long ago the first of the claims was made"),                                     \
-        FIELD(12, BOOL, queue_view, row.paused, "paused", .about = "true: it hands nothing out"),            \
-        FIELD(13, BOOL, queue_view, row.draining, "draining", .about = "true: it takes no more tasks"),      \
-        FIELD(14, UINT, queue_view, row.waiters, "waiting_claims", .about = "that wait for a task"),         \
+              .about = "Age of the oldest current claim in milliseconds."),                                  \
+        FIELD(12, BOOL, queue_view, row.paused, "paused",                                                    \
+              .about = "Whether the queue is paused, so that it dispatches no tasks."),                      \
+        FIELD(13, BOOL, queue_view, row.draining, "draining",                                                \
+              .about = "Whether the queue is draining, so that it rejects new tasks."),                      \
+        FIELD(14, UINT, queue_view, row.waiters, "waiting_claims",                                           \
+              .about = "Number of claim requests that are waiting for a task."),                             \
         FIELD(15, UINT, queue_view, length, "length",                                                        \
-              .about = "scheduled, blocked and ready tasks: what max_len is a limit of")
+              .about = "Number of scheduled, blocked and ready tasks, which `max_len` limits.")
 
 #define CREATED                                                                                              \
-    FIELD(19, TIME, queue_view, row.created_ms, "created", .about = "of its first use"),                     \
-        FIELD(20, UINT, queue_view, row.revision, "revision", .about = "of its last change")
+    FIELD(19, TIME, queue_view, row.created_ms, "created", .about = "Time at which the queue was created."), \
+        FIELD(20, UINT, queue_view, row.revision, "revision",                                                \
+              .about = "Revision of the last change to the queue.")
 static const struct field view_fields[] = {
     FIGURES,
-    FIELD(16, RECORD, queue_view, totals, "totals", .record = &totals_record, .about = "since it was made"),
-    FIELD(17, RECORD, queue_view, rates, "rates", .record = &rates_record, .about = "what happened lately"),
+    FIELD(16, RECORD, queue_view, totals, "totals", .record = &totals_record,
+          .about = "Totals since the queue was created."),
+    FIELD(17, RECORD, queue_view, rates, "rates", .record = &rates_record,
+          .about = "Statistics for the last 1, 5 and 15 minutes."),
     FIELD(18, RECORD, queue_view, shown_config, "config", .record = &queue_config_record,
-          .about = "its settings; 0 of a limit: none"),
+          .about = "Settings of the queue."),
     CREATED,
 };
 const struct record queue_view_record = RECORD("queue", queue_view, view_fields);
@@ -198,7 +217,7 @@ struct worker_args {
 static const struct field worker_args_fields[] = {
     QUEUE_FIELD(worker_args),
     PAGE_PREFIX(2),
-    PAGE_LIMIT(3, "at most that many"),
+    PAGE_LIMIT(3, "Maximum number of items to return."),
     PAGE_CURSOR(4, 255),
 };
 const struct record worker_list_args_record = RECORD("worker_list_args", worker_args, worker_args_fields);
@@ -208,7 +227,7 @@ const struct record queue_list_args_record = {"queue_list_args", sizeof(struct w
 
 static const struct field item_fields[] = {FIGURES, CREATED};
 static const struct record item_record = RECORD("queue_item", queue_view, item_fields);
-static const struct field list_fields[] = {PAGE_FIELDS("queues", item_record, "in the order of their names")};
+static const struct field list_fields[] = {PAGE_FIELDS("queues", item_record, "The items, ordered by name.")};
 const struct record queue_list_record = RECORD("queues", page, list_fields);
 
 void queue_list(struct apply *apply, const void *arguments)
@@ -229,19 +248,24 @@ struct worker_view {
     struct worker_row row;
 };
 static const struct field worker_fields[] = {
-    FIELD(1, TEXT, worker_view, worker, "worker", .about = "as it calls itself"),
-    FIELD(2, UINT, worker_view, row.claimed, "claimed", .about = "tasks that it has now"),
-    FIELD(3, UINT, worker_view, row.attempts, "attempts", .about = "tasks handed out to it"),
-    FIELD(4, UINT, worker_view, row.done, "done", .about = "of them done"),
-    FIELD(5, UINT, worker_view, row.failed, "failed", .about = "of them failed"),
-    FIELD(6, UINT, worker_view, row.lost, "lost", .about = "of them lost"),
-    FIELD(7, UINT, worker_view, row.released, "released", .about = "of them given back"),
-    FIELD(8, UINT, worker_view, row.run_ms, "run_ms", .about = "of all its claims that ended"),
-    FIELD(9, TIME, worker_view, row.last_ms, "last", .about = "when it was last heard of"),
+    FIELD(1, TEXT, worker_view, worker, "worker", .about = "Name that the worker gave in its claims."),
+    FIELD(2, UINT, worker_view, row.claimed, "claimed",
+          .about = "Number of tasks that the worker currently holds."),
+    FIELD(3, UINT, worker_view, row.attempts, "attempts",
+          .about = "Number of times a task was dispatched to the worker."),
+    FIELD(4, UINT, worker_view, row.done, "done", .about = "Number of tasks that were completed."),
+    FIELD(5, UINT, worker_view, row.failed, "failed", .about = "Number of attempts that failed."),
+    FIELD(6, UINT, worker_view, row.lost, "lost",
+          .about = "Number of attempts that ended because the lease expired or the task timed out."),
+    FIELD(7, UINT, worker_view, row.released, "released", .about = "Number of attempts that were released."),
+    FIELD(8, UINT, worker_view, row.run_ms, "run_ms",
+          .about = "Total duration in milliseconds of the worker's attempts that have ended."),
+    FIELD(9, TIME, worker_view, row.last_ms, "last",
+          .about = "Time at which the worker last claimed a task or ended an attempt."),
 };
 static const struct record worker_record = RECORD("queue_worker", worker_view, worker_fields);
 static const struct field workers_fields[] = {
-    PAGE_FIELDS("workers", worker_record, "in the order of their names")};
+    PAGE_FIELDS("workers", worker_record, "The items, ordered by name.")};
 const struct record worker_list_record = RECORD("queue_workers", page, workers_fields);
 
 void queue_list_workers(struct apply *apply, const void *arguments)

@@ -1,6 +1,7 @@
 /* What is shown of tasks. */
 #include "base/check.h"
 #include "coord/budget.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/page.h"
 #include "coord/primitive/queue/queue.h"
@@ -78,69 +79,91 @@ struct task_view {
 };
 
 static const struct field attempt_fields[] = {
-    FIELD(1, UINT, attempt, attempt, "attempt", .about = "1 is the first"),
-    FIELD(2, TEXT, attempt, worker, "worker", .about = "who had it"),
-    FIELD(3, UINT, attempt, token, "token", .about = "of the claim"),
-    FIELD(4, TIME, attempt, since_ms, "since", .about = "of the claim"),
-    FIELD(5, TIME, attempt, ended_ms, "ended", .about = "of its end"),
-    FIELD(6, CHOICE, attempt, end, "end", .choices = attempt_end_choices, .about = "how it ended"),
-    FIELD(7, TEXT, attempt, error, "error", .flags = FIELD_NULL, .about = "as the worker said"),
+    FIELD(1, UINT, attempt, attempt, "attempt", .about = "Number of the attempt, starting at 1."),
+    FIELD(2, TEXT, attempt, worker, "worker", .about = "Name of the worker that made the attempt."),
+    FIELD(3, UINT, attempt, token, "token", .about = "Fencing token of the attempt."),
+    FIELD(4, TIME, attempt, since_ms, "since", .about = "Time at which the attempt started."),
+    FIELD(5, TIME, attempt, ended_ms, "ended", .about = "Time at which the attempt ended."),
+    FIELD(6, CHOICE, attempt, end, "end", .choices = attempt_end_choices, .about = "How the attempt ended."),
+    FIELD(7, TEXT, attempt, error, "error", .flags = FIELD_NULL, .about = "Error that the worker reported."),
 };
 static const struct record attempt_record = RECORD("queue_attempt", attempt, attempt_fields);
 
 enum { ITEM_FIELDS = 20 /* of these, in lists */ };
 static const struct field task_fields[] = {
-    FIELD(1, TEXT, task_view, id, "id", .about = "of the task"),
-    FIELD(2, NAME, task_view, task.queue, "queue", .about = "that it is in"),
+    FIELD(1, TEXT, task_view, id, "id", .about = "ID of the task."),
+    FIELD(2, NAME, task_view, task.queue, "queue", .about = "Name of the queue."),
     FIELD(3, CHOICE, task_view, task.state, "state", .choices = task_state_choices,
-          .about = "in which it is"),
-    FIELD(4, JSON, task_view, payload, "payload", .about = "as given"),
-    FIELD(5, UINT, task_view, task.priority, "priority", .about = "0 goes first"),
-    FIELD(6, TEXT, task_view, task.key, "key", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(7, TEXT, task_view, task.group, "group", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(8, UINT, task_view, task.attempts, "attempts", .about = "claims so far"),
-    FIELD(9, UINT, task_view, task.failures, "failures", .about = "of them that failed"),
-    FIELD(10, UINT, task_view, task.losses, "losses", .about = "of them that were lost"),
-    FIELD(11, UINT, task_view, task.releases, "releases", .about = "of them that were given back"),
+          .about = "Current state of the task."),
+    FIELD(4, JSON, task_view, payload, "payload", .about = "Payload of the task, as it was enqueued."),
+    FIELD(5, UINT, task_view, task.priority, "priority",
+          .about = "Priority of the task; 0 is the most urgent."),
+    FIELD(6, TEXT, task_view, task.key, "key", .flags = FIELD_NULL,
+          .about = "Deduplication key of the task."),
+    FIELD(7, TEXT, task_view, task.group, "group", .flags = FIELD_NULL,
+          .about = "Task group that the task belongs to."),
+    FIELD(8, UINT, task_view, task.attempts, "attempts",
+          .about = "Number of times the task has been claimed."),
+    FIELD(9, UINT, task_view, task.failures, "failures",
+          .about = "Number of attempts that a worker reported as failed."),
+    FIELD(10, UINT, task_view, task.losses, "losses",
+          .about = "Number of attempts that ended because the lease expired or the task timed out."),
+    FIELD(11, UINT, task_view, task.releases, "releases",
+          .about = "Number of attempts that ended without counting against the task's retry budget."),
     FIELD(12, TEXT, task_view, task.worker, "worker", .flags = FIELD_NULL,
-          .about = "who has it, or had it last"),
+          .about = "Name of the worker that holds the task or held it last."),
     FIELD(13, TEXT, task_view, task.error, "error", .flags = FIELD_NULL,
-          .about = "of the last attempt that failed"),
+          .about = "Error reported by the most recent attempt. A dead-letter copy starts with the error of "
+                   "the original task."),
     FIELD(14, CHOICE, task_view, task.dead_reason, "dead_reason", .choices = dead_reason_choices,
-          .about = "why it was given up"),
+          .about = "Why the task is dead. For a dead-letter copy that has not died itself, why the original "
+                   "task died."),
     FIELD(15, BOOL, task_view, cancel_requested, "cancel_requested",
-          .about = "true: its worker is asked to stop"),
-    FIELD(16, TEXT, task_view, task.cancel_reason, "cancel_reason", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(17, TIME, task_view, task.enqueued_ms, "enqueued_at", .about = "when it was made"),
-    FIELD(18, TIME, task_view, task.since_ms, "since", .about = "when it entered its state"),
+          .about = "Whether a client has asked to cancel the task, so that its worker should stop."),
+    FIELD(16, TEXT, task_view, task.cancel_reason, "cancel_reason", .flags = FIELD_NULL,
+          .about = "Reason for the cancellation."),
+    FIELD(17, TIME, task_view, task.enqueued_ms, "enqueued_at",
+          .about = "Time at which the task was enqueued."),
+    FIELD(18, TIME, task_view, task.since_ms, "since",
+          .about = "Time at which the task entered its current state."),
     FIELD(19, TIME, task_view, not_before, "not_before", .flags = FIELD_WALL_TIME,
-          .about = "until when it is scheduled"),
-    FIELD(20, UINT, task_view, token, "token", .flags = FIELD_NULL, .about = "of its present claim"),
-    FIELD(21, LEASE, task_view, lease, "lease", .about = "that its claim is attached to"),
+          .about = "Time at which a scheduled task becomes ready."),
+    FIELD(20, UINT, task_view, token, "token", .flags = FIELD_NULL,
+          .about = "Fencing token of the current claim, or null if the task is not claimed."),
+    FIELD(21, LEASE, task_view, lease, "lease", .about = "Lease that the current claim is attached to."),
     FIELD(22, REMAINING, task_view, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,
-          .about = "of its claim, without a renewal"),
-    FIELD(23, JSON, task_view, result, "result", .about = "as its worker gave it"),
-    FIELD(24, JSON, task_view, task.progress, "progress", .about = "as the last worker said"),
+          .about = "Milliseconds until the current claim expires unless it is renewed."),
+    FIELD(23, JSON, task_view, result, "result",
+          .about = "Result that the worker reported when it completed the task."),
+    FIELD(24, JSON, task_view, task.progress, "progress",
+          .about = "Progress that a worker reported most recently."),
     FIELD(25, UINT, task_view, max_attempts, "max_attempts",
-          .about = "failures and losses after which it is dead"),
-    FIELD(26, UINT, task_view, max_losses, "max_losses", .about = "losses after which it is dead"),
-    FIELD(27, TEXTS, task_view, after, "after", .about = "tasks that it needs done, as given"),
-    FIELD(28, UINT, task_view, task.needs, "needs", .about = "of them that are not over"),
+          .about = "Number of failed or lost attempts after which the task is dead."),
+    FIELD(26, UINT, task_view, max_losses, "max_losses",
+          .about = "Number of lost attempts after which the task is dead."),
+    FIELD(27, TEXTS, task_view, after, "after", .about = "IDs of the tasks that this task depends on."),
+    FIELD(28, UINT, task_view, task.needs, "needs",
+          .about = "Number of dependencies that this task is still waiting for."),
     FIELD(29, CHOICE, task_view, task.on_dep_fail, "on_dep_fail", .choices = dep_fail_choices,
-          .about = "what happens to it when one of them is not done"),
-    FIELD(30, UINT, task_view, task.dependants, "dependants", .about = "tasks not over that need it"),
+          .about = "What happens to this task if a dependency is dead, cancelled or expired."),
+    FIELD(30, UINT, task_view, task.dependants, "dependants",
+          .about = "Number of unfinished tasks that depend on this task."),
     FIELD(31, TEXT, task_view, origin, "origin", .flags = FIELD_NULL,
-          .about = "where it comes from: a dead letter's queue and id, or @ and a schedule"),
+          .about = "Source of the task: QUEUE/ID for a dead-letter copy, or @NAME for a schedule. It is null "
+                   "for other tasks."),
     FIELD(32, TIME, task_view, task.expires_ms, "expires",
-          .about = "when it expires unless it was claimed once"),
-    FIELD(33, TIME, task_view, task.deadline_ms, "deadline", .about = "when it is given up"),
+          .about = "Time at which the task expires if it has never been claimed."),
+    FIELD(33, TIME, task_view, task.deadline_ms, "deadline",
+          .about = "Time at which the task becomes dead if it has not finished."),
     FIELD(34, UINT, task_view, task.timeout_ms, "timeout_ms",
-          .about = "after which a claim is taken away; 0: never"),
+          .about = "Maximum duration of one attempt in milliseconds, or 0 for no limit."),
     FIELD(35, LIST, task_view, task.history, "history", .record = &attempt_record,
-          .about = "the last 8 claims that are over, newest first"),
-    FIELD(36, UINT, task_view, revision, "revision", .about = "of the state that was read"),
+          .about = "The last 8 attempts that have ended, newest first. A dead-letter copy starts with the "
+                   "history of the original task."),
+    FIELD(36, UINT, task_view, revision, "revision", .about = "Revision of the state that was read."),
     FIELD(37, TEXT, task_view, by, "by", .flags = FIELD_NULL, .level = 3,
-          .about = "identity of who has it; null: access control was off"),
+          .about =
+              "Identity that holds the claim, or null if the task is not claimed or access control was off."),
 };
 const struct record task_view_record = RECORD("task", task_view, task_fields);
 
@@ -185,9 +208,11 @@ struct get_args {
 };
 static const struct field get_fields[] = {
     QUEUE_FIELD(get_args),
-    FIELD(2, NAME, get_args, id, "id", .flags = FIELD_REQUIRED, .max = 20, .about = "of the task"),
-    FIELD(3, DURATION, get_args, wait_ms, "wait", .max = 10 * 60 * 1000,
-          .about = "for it to be over, so long; then the answer is 304"),
+    FIELD(2, NAME, get_args, id, "id", .flags = FIELD_REQUIRED, .max = 20, .about = "ID of the task."),
+    FIELD(
+        3, DURATION, get_args, wait_ms, "wait", .max = 10 * 60 * 1000,
+        .about =
+            "How long to wait for the task to finish. If it has not finished by then, the response is 304."),
 };
 const struct record task_get_record = RECORD("task_get", get_args, get_fields);
 
@@ -225,11 +250,13 @@ struct list_args {
 static const struct field list_args_fields[] = {
     QUEUE_FIELD(list_args),
     FIELD(2, CHOICE, list_args, state, "state", .choices = task_state_choices,
-          .about = "only those in it; absent: all, by state"),
-    FIELD(3, TEXT, list_args, group, "group", .max = QUEUE_KEY_MAX, .about = "only those of it"),
-    FIELD(4, TEXT, list_args, key, "key", .max = QUEUE_KEY_MAX, .about = "only those of it"),
-    FIELD(5, BOOL, list_args, payload, "payload", .about = "true: with their payloads"),
-    PAGE_LIMIT(6, "at most that many; fewer when they are large"),
+          .about = "List only the tasks in this state."),
+    FIELD(3, TEXT, list_args, group, "group", .max = QUEUE_KEY_MAX,
+          .about = "List only the tasks of this task group."),
+    FIELD(4, TEXT, list_args, key, "key", .max = QUEUE_KEY_MAX,
+          .about = "List only the tasks with this deduplication key."),
+    FIELD(5, BOOL, list_args, payload, "payload", .about = "Include the payload of each task."),
+    PAGE_LIMIT(6, "Maximum number of tasks to return. A page has fewer if the tasks are large."),
     PAGE_CURSOR(7, 60),
 };
 const struct record task_list_args_record = RECORD("task_list_args", list_args, list_args_fields);
@@ -238,7 +265,8 @@ static const struct record item_record = {"task_item", sizeof(struct task_view),
 
 static const struct field page_fields[] = {
     PAGE_FIELDS("tasks", item_record,
-                "of each state in the order in which they entered it; payload null unless asked for")};
+                "The tasks, ordered within the page by state and then by when they entered it. Payloads are "
+                "null unless requested.")};
 const struct record task_list_record = RECORD("tasks", page, page_fields);
 
 static bool wanted(const struct list_args *args, const struct task *task)
@@ -405,7 +433,11 @@ void queue_list_tasks(struct apply *apply, const void *arguments)
         fill_by_id(page, &queue, args);
         apply_answer(apply, OUTCOME_OK, &task_list_record, page);
     } else if (!task_scan_begin(&scan, apply, args->queue, args->state, args->page.cursor)) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, SLICE("the cursor is not of such a list"));
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            slice_text(DETAIL(apply,
+                                              "cursor is not valid for this list; pass the cursor of the "
+                                              "previous page, with the same state",
+                                              "the cursor is not of such a list")));
     } else {
         fill(page, &scan, args);
         apply_answer(apply, OUTCOME_OK, &task_list_record, page);

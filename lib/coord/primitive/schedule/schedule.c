@@ -2,6 +2,7 @@
 #include "coord/primitive/schedule/schedule.h"
 
 #include "coord/access_later.h"
+#include "coord/legacy/level_1_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
@@ -9,37 +10,52 @@
 
 static const struct field config_fields[] = {
     FIELD(1, NAME, schedule_config, schedule, "schedule", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "the schedule's name"),
+          .about = "Name of the schedule."),
     FIELD(2, NAME, schedule_config, queue, "queue", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "in which its tasks are made"),
+          .about = "Queue in which the schedule creates its tasks."),
     FIELD(3, CRON, schedule_config, cron, "cron",
-          .about = "minute hour day month weekday, a second before them if wanted, or @hourly and its like"),
+          .about = "Cron pattern: five fields (minute, hour, day, month, weekday), six fields with the "
+                   "second first, or a name such as `@hourly`. Specify either this or `every`."),
     FIELD(4, DURATION, schedule_config, every_ms, "every", .shown = "every_ms", .min = SCHEDULE_EVERY_MIN_MS,
           .max = SCHEDULE_DURATION_MAX_MS,
-          .about = "instead of cron: so often, counted from start or from the making of the schedule"),
+          .about = "Interval between runs, counted from `start` or from the creation of the schedule. "
+                   "Specify either this or `cron`."),
     FIELD(5, ZONE, schedule_config, time_zone, "time_zone",
-          .about = "whose clock cron means: a name such as Europe/Berlin, or a POSIX rule"),
-    FIELD(6, JSON, schedule_config, payload, "payload", .max = SCHEDULE_PAYLOAD_MAX, .about = "of its tasks"),
+          .about = "Time zone in which `cron` is evaluated: a name such as Europe/Berlin, an offset such as "
+                   "UTC+1, or a POSIX rule. The default is UTC."),
+    FIELD(6, JSON, schedule_config, payload, "payload", .max = SCHEDULE_PAYLOAD_MAX,
+          .about = "Payload of the tasks that the schedule creates."),
     FIELD(7, UINT, schedule_config, priority, "priority", .max = QUEUE_PRIORITY_MAX,
-          .initial = QUEUE_PRIORITY_DEFAULT, .about = "of its tasks; 0 is first"),
-    FIELD(8, TEXT, schedule_config, key, "key", .max = QUEUE_KEY_MAX, .about = "of its tasks"),
-    FIELD(9, TEXT, schedule_config, group, "group", .max = QUEUE_KEY_MAX, .about = "of its tasks"),
+          .initial = QUEUE_PRIORITY_DEFAULT, .about = "Priority of the tasks; 0 is the most urgent."),
+    FIELD(8, TEXT, schedule_config, key, "key", .max = QUEUE_KEY_MAX,
+          .about = "Deduplication key of the tasks."),
+    FIELD(9, TEXT, schedule_config, group, "group", .max = QUEUE_KEY_MAX,
+          .about = "Task group of the tasks."),
     FIELD(10, DURATION, schedule_config, ttl_ms, "ttl", .shown = "ttl_ms", .max = SCHEDULE_DURATION_MAX_MS,
-          .about = "of its tasks: what nobody has taken by then expires"),
+          .about = "How long each task may wait for its first claim before it expires. 0 selects the queue's "
+                   "setting."),
     FIELD(11, DURATION, schedule_config, timeout_ms, "timeout", .shown = "timeout_ms",
-          .max = SCHEDULE_DURATION_MAX_MS, .about = "of its tasks: how long one attempt may run"),
+          .max = SCHEDULE_DURATION_MAX_MS,
+          .about = "Maximum duration of one attempt of each task. 0 selects the queue's setting."),
     FIELD(12, CHOICE, schedule_config, overlap, "overlap", .choices = overlap_choices,
-          .initial = OVERLAP_SKIP, .about = "what to do while a task of before is not over"),
+          .initial = OVERLAP_SKIP,
+          .about = "What happens when a run is due while a task of an earlier run has not finished."),
     FIELD(13, CHOICE, schedule_config, misfire, "misfire", .choices = misfire_choices,
-          .initial = MISFIRE_ONCE, .about = "what to do about times that were missed"),
-    FIELD(14, UINT, schedule_config, misfire_max, "misfire_max", .min = 1, .max = SCHEDULE_MISFIRES_MAX,
-          .initial = 100, .about = "with misfire all: the newest so many are made up for"),
+          .initial = MISFIRE_ONCE,
+          .about = "What happens to runs that were missed, for example while the cluster had no quorum."),
+    FIELD(
+        14, UINT, schedule_config, misfire_max, "misfire_max", .min = 1, .max = SCHEDULE_MISFIRES_MAX,
+        .initial = 100,
+        .about =
+            "With `misfire=all`, the maximum number of missed runs to catch up on. The newest ones are run."),
     FIELD(15, DURATION, schedule_config, jitter_ms, "jitter", .shown = "jitter_ms", .max = 24 * 3600 * 1000,
-          .about = "puts each firing off by up to that, always by the same"),
+          .about = "Maximum delay that is added to each run. The delay is derived from the schedule's name "
+                   "and the scheduled time."),
     FIELD(16, TIME, schedule_config, start_ms, "start", .flags = FIELD_WALL_TIME,
-          .about = "nothing fires before"),
-    FIELD(17, TIME, schedule_config, end_ms, "end", .flags = FIELD_WALL_TIME, .about = "nothing fires after"),
-    FIELD(18, BOOL, schedule_config, paused, "paused", .about = "nothing fires"),
+          .about = "Time before which the schedule does not run."),
+    FIELD(17, TIME, schedule_config, end_ms, "end", .flags = FIELD_WALL_TIME,
+          .about = "Time after which the schedule does not run."),
+    FIELD(18, BOOL, schedule_config, paused, "paused", .about = "Whether the schedule is paused."),
     IF_MATCH_FIELD(62, schedule_config),
     FIELD_GIVEN(63, schedule_config),
 };
@@ -49,16 +65,23 @@ static const struct record patch_record = RECORD("schedule_patch", schedule_conf
 /* --- put --- */
 
 /* Of what the edge has let through: why it makes no sense. NULL: it does. */
-static const char *nonsense(const struct schedule_config *config)
+static const char *nonsense(const struct apply *apply, const struct schedule_config *config)
 {
     struct cron cron;
     struct zone zone;
     const char *why;
-    if (!config->cron.size == !config->every_ms) return "give either cron or every";
-    if (config->cron.size && !cron_parse(config->cron, &cron, &why)) return "cron is malformed";
-    if (!zone_of(config->time_zone, &zone)) return "time_zone is malformed";
+    if (!config->cron.size == !config->every_ms)
+        return DETAIL(apply, "specify exactly one of cron and every", "give either cron or every");
+    if (config->cron.size && !cron_parse(config->cron, &cron, &why))
+        return DETAIL(apply, "cron is not a valid pattern; use five fields, such as 30 2 * * *",
+                      "cron is malformed");
+    if (!zone_of(config->time_zone, &zone))
+        return DETAIL(apply, "time_zone is not a valid time zone; use a name such as Europe/Berlin",
+                      "time_zone is malformed");
     if (config->every_ms && config->jitter_ms >= config->every_ms) return "jitter must be less than every";
-    if (config->end_ms && config->end_ms < config->start_ms) return "end is before start";
+    if (config->end_ms && config->end_ms < config->start_ms)
+        return DETAIL(apply, "end is before start; set a later end or an earlier start",
+                      "end is before start");
     return NULL;
 }
 
@@ -134,7 +157,7 @@ static void put(struct apply *apply, const void *arguments)
     *config = *(const struct schedule_config *)arguments;
     uint64_t if_match = config->if_match;
     config->if_match = 0;
-    const char *why = nonsense(config);
+    const char *why = nonsense(apply, config);
     if (why) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
         return;
@@ -232,12 +255,14 @@ struct run_result {
     bool deduplicated;
 };
 static const struct field run_fields[] = {
-    FIELD(1, NAME, run_result, schedule, "schedule", .about = "the schedule's name"),
-    FIELD(2, TEXT, run_result, id, "id", .about = "of the task"),
-    FIELD(3, NAME, run_result, queue, "queue", .about = "in which it was made"),
-    FIELD(4, CHOICE, run_result, state, "state", .choices = task_state_choices, .about = "of the task"),
+    FIELD(1, NAME, run_result, schedule, "schedule", .about = "Name of the schedule."),
+    FIELD(2, TEXT, run_result, id, "id", .about = "ID of the task."),
+    FIELD(3, NAME, run_result, queue, "queue", .about = "Queue in which the schedule creates its tasks."),
+    FIELD(4, CHOICE, run_result, state, "state", .choices = task_state_choices,
+          .about = "State of the task."),
     FIELD(5, BOOL, run_result, deduplicated, "deduplicated",
-          .about = "a live task had the key already: this is it"),
+          .about = "Whether an unfinished task with the same key already existed. If so, `id` is the ID of "
+                   "that task."),
 };
 static const struct record run_record = RECORD("schedule_ran", run_result, run_fields);
 
@@ -279,7 +304,11 @@ static const struct operation operations[] = {
                 .shown = &schedule_view_record,
                 .apply = put,
                 .plain = "next",
-                .about = "Makes a schedule, or sets all of it anew: what is not given gets its default."},
+                .about = "Creates a schedule or replaces all of its settings.",
+                .description =
+                    "Settings that the request omits are reset to their defaults. The caller needs the `use` "
+                    "permission on the queue, and the schedule runs with the caller's permissions.",
+                .outcomes = "ok created senseless too_many_schedules precondition_failed"},
     [OP_GET] = {.code = 171,
                 .name = "schedule.get",
                 .may = MAY_READ,
@@ -292,7 +321,8 @@ static const struct operation operations[] = {
                 .apply = schedule_get,
                 .object = "/schedules/{schedule}",
                 .plain = "next",
-                .about = "A schedule: its settings, its next time, its last runs."},
+                .about = "Returns a schedule's settings, next time and recent runs.",
+                .outcomes = "ok schedule_not_found"},
     [OP_DELETE] = {.code = 172,
                    .name = "schedule.delete",
                    .may = MAY_MANAGE,
@@ -302,7 +332,9 @@ static const struct operation operations[] = {
                    .kind = OPERATION_COMMAND,
                    .args = &schedule_name_record,
                    .apply = delete_one,
-                   .about = "Takes a schedule away; tasks that it has made stay."},
+                   .about = "Deletes a schedule.",
+                   .description = "Tasks that the schedule has already created stay in their queue.",
+                   .outcomes = "nothing schedule_not_found"},
     [OP_LIST] = {.code = 173,
                  .name = "schedule.list",
                  .may = MAY_LIST,
@@ -315,7 +347,8 @@ static const struct operation operations[] = {
                  .apply = schedule_list,
                  .object = "/schedules/{prefix}*",
                  .plain = "schedules: schedule next",
-                 .about = "Schedules by the prefix of their names, with their next times."},
+                 .about = "Lists schedules by name prefix, with their next times.",
+                 .outcomes = "ok"},
     [OP_RUN] = {.code = 174,
                 .name = "schedule.run",
                 .may = MAY_USE,
@@ -328,8 +361,9 @@ static const struct operation operations[] = {
                 .result = &run_record,
                 .apply = run,
                 .plain = "id",
-                .about = "Makes a task of the schedule now, paused or not, whatever of it runs; its times "
-                         "stay as they are."},
+                .about = "Creates a task from a schedule immediately.",
+                .description = "It ignores `paused` and `overlap`, and does not change the scheduled times.",
+                .outcomes = "created ok schedule_not_found queue_full queue_draining"},
     [OP_PAUSE] = {.code = 175,
                   .name = "schedule.pause",
                   .may = MAY_MANAGE,
@@ -341,28 +375,30 @@ static const struct operation operations[] = {
                   .result = &schedule_view_record,
                   .apply = pause,
                   .plain = "next",
-                  .about = "Nothing fires until it is resumed."},
-    [OP_RESUME] =
-        {.code = 176,
-         .name = "schedule.resume",
-         .may = MAY_MANAGE,
-         .on = "/schedules/{schedule}",
-         .method = "POST",
-         .path = "/v1/schedules/{schedule}/resume",
-         .kind = OPERATION_COMMAND,
-         .args = &schedule_name_record,
-         .result = &schedule_view_record,
-         .apply = resume,
-         .plain = "next",
-         .about =
-             "Goes on with the next firing that is to come: what a pause has left out is not made up for."},
+                  .about = "Pauses a schedule.",
+                  .outcomes = "ok schedule_not_found"},
+    [OP_RESUME] = {.code = 176,
+                   .name = "schedule.resume",
+                   .may = MAY_MANAGE,
+                   .on = "/schedules/{schedule}",
+                   .method = "POST",
+                   .path = "/v1/schedules/{schedule}/resume",
+                   .kind = OPERATION_COMMAND,
+                   .args = &schedule_name_record,
+                   .result = &schedule_view_record,
+                   .apply = resume,
+                   .plain = "next",
+                   .about = "Resumes a paused schedule.",
+                   .description = "The schedule continues with its next future time. It does not catch up on "
+                                  "runs that fell within the pause.",
+                   .outcomes = "ok schedule_not_found"},
     [OP_ZONES] = {.code = 177,
                   .name = "schedule.zones",
                   .kind = OPERATION_COMMAND,
                   .level = 3,
                   .args = &schedule_zones_record,
                   .apply = schedule_set_zones,
-                  .about = "Sets what a newer tzdata says of the time zones of schedules."},
+                  .about = "Updates the time zone rules of schedules from a newer tzdata package."},
     {.code = 179,
      .name = "schedule.patch",
      .may = MAY_MANAGE,
@@ -377,7 +413,10 @@ static const struct operation operations[] = {
      .shown = &schedule_view_record,
      .apply = patch,
      .plain = "next",
-     .about = "Changes some settings of a schedule: what is not given stays, null means the default."},
+     .about = "Changes some settings of an existing schedule.",
+     .description = "Settings that the request omits keep their values, and null resets a setting to its "
+                    "default. Setting `cron` clears `every`, and setting `every` clears `cron`.",
+     .outcomes = "ok schedule_not_found senseless precondition_failed"},
 };
 const struct operation *const operation_schedule_zones = &operations[OP_ZONES];
 

@@ -13,17 +13,20 @@ const char *const run_outcome_choices[] = {
 /* --- the row --- */
 
 static const struct field run_fields[] = {
-    FIELD(1, TIME, run, nominal_ms, "nominal", .about = "the time"),
-    FIELD(2, TIME, run, at_ms, "at", .about = "of the entry"),
-    FIELD(3, CHOICE, run, outcome, "outcome", .choices = run_outcome_choices, .about = "what it came to"),
-    FIELD(4, UINT, run, task, "task", .about = "that was made"),
-    FIELD(5, UINT, run, count, "count", .about = "of nominal times"),
-    FIELD(6, TEXT, run, detail, "detail", .about = "of a refusal"),
+    FIELD(1, TIME, run, nominal_ms, "nominal",
+          .about = "Scheduled time of the run, without jitter, or null for a manual run."),
+    FIELD(2, TIME, run, at_ms, "at", .about = "Time at which the run was processed."),
+    FIELD(3, CHOICE, run, outcome, "outcome", .choices = run_outcome_choices, .about = "Outcome of the run."),
+    FIELD(4, UINT, run, task, "task", .about = "ID of the task, or null if the run created none."),
+    FIELD(5, UINT, run, count, "count",
+          .about = "Number of scheduled times that this item covers. It exceeds 1 only for missed runs that "
+                   "were skipped together."),
+    FIELD(6, TEXT, run, detail, "detail", .about = "Why the queue or access control rejected the task."),
 };
 static const struct record run_record = RECORD("schedule_row_run", run, run_fields);
 
 static const struct field task_fields[] = {
-    FIELD(1, UINT, schedule_task, id, "id", .about = "of a task"),
+    FIELD(1, UINT, schedule_task, id, "id", .about = "ID of a task that the schedule created."),
 };
 static const struct record task_record = RECORD("schedule_row_task", schedule_task, task_fields);
 

@@ -4,7 +4,7 @@
 
 static const struct field name_fields[] = {
     FIELD(1, NAME, schedule_name_args, schedule, "schedule", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "the schedule's name"),
+          .about = "Name of the schedule."),
 };
 const struct record schedule_name_record = RECORD("schedule_name", schedule_name_args, name_fields);
 
@@ -16,13 +16,16 @@ struct run_view {
 };
 static const struct field run_fields[] = {
     FIELD(1, TIME, run_view, run.nominal_ms, "nominal", .flags = FIELD_WALL_TIME,
-          .about = "the time that the schedule names; null: asked for by run"),
-    FIELD(2, TIME, run_view, run.at_ms, "fired", .flags = FIELD_WALL_TIME, .about = "when that was done"),
+          .about = "Scheduled time of the run, without jitter, or null for a manual run."),
+    FIELD(2, TIME, run_view, run.at_ms, "fired", .flags = FIELD_WALL_TIME,
+          .about = "Time at which the run was processed."),
     FIELD(3, CHOICE, run_view, run.outcome, "outcome", .choices = run_outcome_choices,
-          .about = "what it came to"),
-    FIELD(4, TEXT, run_view, task, "task", .flags = FIELD_NULL, .about = "its id; null: none was made"),
+          .about = "Outcome of the run."),
+    FIELD(4, TEXT, run_view, task, "task", .flags = FIELD_NULL,
+          .about = "ID of the task, or null if the run created none."),
     FIELD(5, UINT, run_view, run.count, "count",
-          .about = "how many nominal times were skipped together, else 1"),
+          .about = "Number of scheduled times that this item covers. It exceeds 1 only for missed runs that "
+                   "were skipped together."),
     FIELD(6, TEXT, run_view, run.detail, "detail", .flags = FIELD_NULL,
           .about = "Why the queue or access control rejected the task."),
 };
@@ -47,15 +50,16 @@ static struct list view_runs(const struct schedule *schedule)
 /* --- a schedule --- */
 
 static const struct field counts_fields[] = {
-    FIELD(1, UINT, schedule_row, fired, "fired", .about = "nominal times that made a task"),
-    FIELD(2, UINT, schedule_row, manual, "manual", .about = "tasks made by run"),
+    FIELD(1, UINT, schedule_row, fired, "fired", .about = "Number of scheduled runs that created a task."),
+    FIELD(2, UINT, schedule_row, manual, "manual", .about = "Number of tasks that `schedule.run` created."),
     FIELD(3, UINT, schedule_row, skipped_overlap, "skipped_overlap",
-          .about = "because a task of before was not over"),
+          .about = "Number of runs that were skipped because an earlier task had not finished."),
     FIELD(4, UINT, schedule_row, skipped_misfire, "skipped_misfire",
-          .about = "because they were missed; of one outage 1,000 at most are counted"),
-    FIELD(5, UINT, schedule_row, deduplicated, "deduplicated", .about = "because a live task had the key"),
+          .about = "Number of missed runs that were skipped. At most 1,000 are counted per outage."),
+    FIELD(5, UINT, schedule_row, deduplicated, "deduplicated",
+          .about = "Number of runs that created no task because another task held the key."),
     FIELD(6, UINT, schedule_row, refused, "refused",
-          .about = "Runs that the queue or access control rejected."),
+          .about = "Number of runs that the queue or access control rejected."),
 };
 static const struct record counts_record = RECORD("schedule_counts", schedule_row, counts_fields);
 
@@ -68,41 +72,54 @@ struct view {
     struct list runs;
 };
 static const struct field view_fields[] = {
-    FIELD(1, NAME, view, config.schedule, "schedule", .about = "its name"),
-    FIELD(2, NAME, view, config.queue, "queue", .about = "in which its tasks are made"),
-    FIELD(3, CRON, view, config.cron, "cron", .flags = FIELD_NULL, .about = "null: it has every"),
-    FIELD(4, UINT, view, config.every_ms, "every_ms", .flags = FIELD_NULL, .about = "null: it has cron"),
-    FIELD(5, ZONE, view, config.time_zone, "time_zone", .about = "as given"),
-    FIELD(6, TEXT, view, time_zone_rule, "time_zone_rule", .about = "the POSIX rule that it stands for"),
-    FIELD(7, JSON, view, config.payload, "payload", .about = "of its tasks"),
-    FIELD(8, UINT, view, config.priority, "priority", .about = "of its tasks"),
-    FIELD(9, TEXT, view, config.key, "key", .flags = FIELD_NULL, .about = "of its tasks"),
-    FIELD(10, TEXT, view, config.group, "group", .flags = FIELD_NULL, .about = "of its tasks"),
+    FIELD(1, NAME, view, config.schedule, "schedule", .about = "Name of the schedule."),
+    FIELD(2, NAME, view, config.queue, "queue", .about = "Queue in which the schedule creates its tasks."),
+    FIELD(3, CRON, view, config.cron, "cron", .flags = FIELD_NULL,
+          .about = "Cron pattern, or null if the schedule uses `every`."),
+    FIELD(4, UINT, view, config.every_ms, "every_ms", .flags = FIELD_NULL,
+          .about = "Interval between runs in milliseconds, or null if the schedule uses `cron`."),
+    FIELD(5, ZONE, view, config.time_zone, "time_zone",
+          .about = "Time zone in which the cron pattern is evaluated."),
+    FIELD(6, TEXT, view, time_zone_rule, "time_zone_rule",
+          .about = "POSIX rule that describes the yearly clock changes of the time zone."),
+    FIELD(7, JSON, view, config.payload, "payload",
+          .about = "Payload of the tasks that the schedule creates."),
+    FIELD(8, UINT, view, config.priority, "priority",
+          .about = "Priority of the tasks; 0 is the most urgent."),
+    FIELD(9, TEXT, view, config.key, "key", .flags = FIELD_NULL, .about = "Deduplication key of the tasks."),
+    FIELD(10, TEXT, view, config.group, "group", .flags = FIELD_NULL, .about = "Task group of the tasks."),
     FIELD(11, UINT, view, config.ttl_ms, "ttl_ms", .flags = FIELD_NULL,
-          .about = "of its tasks; null: the queue's"),
+          .about = "TTL of the tasks in milliseconds, or null if the queue's setting applies."),
     FIELD(12, UINT, view, config.timeout_ms, "timeout_ms", .flags = FIELD_NULL,
-          .about = "of its tasks; null: the queue's"),
+          .about =
+              "Maximum duration of one attempt in milliseconds, or null if the queue's setting applies."),
     FIELD(13, CHOICE, view, config.overlap, "overlap", .choices = overlap_choices,
-          .about = "what happens when a task of before is not over"),
+          .about = "What happens when a run is due while a task of an earlier run has not finished."),
     FIELD(14, CHOICE, view, config.misfire, "misfire", .choices = misfire_choices,
-          .about = "what happens to times that were missed"),
-    FIELD(15, UINT, view, config.misfire_max, "misfire_max",
-          .about = "of missed times that are made up for, with misfire all"),
-    FIELD(16, UINT, view, config.jitter_ms, "jitter_ms", .about = "a firing is put off by at most that"),
+          .about = "What happens to runs that were missed, for example while the cluster had no quorum."),
+    FIELD(
+        15, UINT, view, config.misfire_max, "misfire_max",
+        .about =
+            "With `misfire=all`, the maximum number of missed runs to catch up on. The newest ones are run."),
+    FIELD(16, UINT, view, config.jitter_ms, "jitter_ms",
+          .about = "Maximum delay in milliseconds that is added to each run."),
     FIELD(17, TIME, view, config.start_ms, "start", .flags = FIELD_WALL_TIME,
-          .about = "nothing before; null: at once"),
+          .about = "Time before which the schedule does not run."),
     FIELD(18, TIME, view, config.end_ms, "end", .flags = FIELD_WALL_TIME,
-          .about = "nothing after; null: never"),
-    FIELD(19, BOOL, view, config.paused, "paused", .about = "nothing fires"),
-    FIELD(20, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
-          .about = "the next nominal time; null: paused, or there are no more"),
-    FIELD(21, RECORD, view, counts, "counts", .record = &counts_record, .about = "ever"),
-    FIELD(22, LIST, view, runs, "runs", .record = &run_record, .about = "the last 20, newest first"),
-    FIELD(23, TIME, view, row.created_ms, "created", .about = "when it was made"),
-    FIELD(24, UINT, view, row.revision, "revision", .about = "of its last change"),
+          .about = "Time after which the schedule does not run."),
+    FIELD(19, BOOL, view, config.paused, "paused", .about = "Whether the schedule is paused."),
+    FIELD(
+        20, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
+        .about =
+            "Next scheduled time, without jitter. It is null if the schedule is paused or has no more runs."),
+    FIELD(21, RECORD, view, counts, "counts", .record = &counts_record,
+          .about = "Number of runs by outcome since the schedule was created."),
+    FIELD(22, LIST, view, runs, "runs", .record = &run_record, .about = "The last 20 runs, newest first."),
+    FIELD(23, TIME, view, row.created_ms, "created", .about = "Time at which the schedule was created."),
+    FIELD(24, UINT, view, row.revision, "revision", .about = "Revision of the last change to the schedule."),
     FIELD(30, TEXT, view, row.by, "by", .flags = FIELD_NULL, .level = 5,
           .about =
-              "The identity that last set the schedule, and with whose rights it fires; null if unknown."),
+              "Identity that last set the schedule, and with whose permissions it runs, or null if unknown."),
 };
 const struct record schedule_view_record = RECORD("schedule", view, view_fields);
 
@@ -140,23 +157,28 @@ void schedule_get(struct apply *apply, const void *arguments)
 const struct record schedule_list_args_record = PAGE_ARGS("schedule_list_args");
 
 static const struct field item_fields[] = {
-    FIELD(1, NAME, view, config.schedule, "schedule", .about = "its name"),
-    FIELD(2, NAME, view, config.queue, "queue", .about = "in which its tasks are made"),
-    FIELD(3, CRON, view, config.cron, "cron", .flags = FIELD_NULL, .about = "null: it has every"),
-    FIELD(4, UINT, view, config.every_ms, "every_ms", .flags = FIELD_NULL, .about = "null: it has cron"),
-    FIELD(5, ZONE, view, config.time_zone, "time_zone", .about = "as given"),
-    FIELD(6, BOOL, view, config.paused, "paused", .about = "nothing fires"),
-    FIELD(7, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
-          .about = "nominal time; null: paused, or there are no more"),
+    FIELD(1, NAME, view, config.schedule, "schedule", .about = "Name of the schedule."),
+    FIELD(2, NAME, view, config.queue, "queue", .about = "Queue in which the schedule creates its tasks."),
+    FIELD(3, CRON, view, config.cron, "cron", .flags = FIELD_NULL,
+          .about = "Cron pattern, or null if the schedule uses `every`."),
+    FIELD(4, UINT, view, config.every_ms, "every_ms", .flags = FIELD_NULL,
+          .about = "Interval between runs in milliseconds, or null if the schedule uses `cron`."),
+    FIELD(5, ZONE, view, config.time_zone, "time_zone",
+          .about = "Time zone in which the cron pattern is evaluated."),
+    FIELD(6, BOOL, view, config.paused, "paused", .about = "Whether the schedule is paused."),
+    FIELD(
+        7, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
+        .about =
+            "Next scheduled time, without jitter. It is null if the schedule is paused or has no more runs."),
     FIELD(8, TIME, view, last.at_ms, "last", .flags = FIELD_WALL_TIME,
-          .about = "time of the last run; null: none yet"),
+          .about = "Time of the most recent run, or null if there has been none."),
     FIELD(9, CHOICE, view, last.outcome, "last_outcome", .choices = run_outcome_choices,
-          .about = "of the last run"),
-    FIELD(10, UINT, view, row.revision, "revision", .about = "of its last change"),
+          .about = "Outcome of the most recent run."),
+    FIELD(10, UINT, view, row.revision, "revision", .about = "Revision of the last change to the schedule."),
 };
 static const struct record item_record = RECORD("schedule_item", view, item_fields);
 static const struct field list_fields[] = {
-    PAGE_FIELDS("schedules", item_record, "in the order of their names")};
+    PAGE_FIELDS("schedules", item_record, "The items, ordered by name.")};
 const struct record schedule_list_record = RECORD("schedules", page, list_fields);
 
 void schedule_list(struct apply *apply, const void *arguments)
@@ -176,13 +198,18 @@ void schedule_list(struct apply *apply, const void *arguments)
 /* --- events; codes are for ever --- */
 
 static const struct field changed_fields[] = {
-    FIELD(1, NAME, view, config.queue, "queue", .about = "in which its tasks are made"),
-    FIELD(2, CRON, view, config.cron, "cron", .flags = FIELD_NULL, .about = "null: it has every"),
-    FIELD(3, UINT, view, config.every_ms, "every_ms", .flags = FIELD_NULL, .about = "null: it has cron"),
-    FIELD(4, ZONE, view, config.time_zone, "time_zone", .about = "as given"),
-    FIELD(5, BOOL, view, config.paused, "paused", .about = "nothing fires"),
-    FIELD(6, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
-          .about = "nominal time; null: paused, removed, or there are no more"),
+    FIELD(1, NAME, view, config.queue, "queue", .about = "Queue in which the schedule creates its tasks."),
+    FIELD(2, CRON, view, config.cron, "cron", .flags = FIELD_NULL,
+          .about = "Cron pattern, or null if the schedule uses `every`."),
+    FIELD(3, UINT, view, config.every_ms, "every_ms", .flags = FIELD_NULL,
+          .about = "Interval between runs in milliseconds, or null if the schedule uses `cron`."),
+    FIELD(4, ZONE, view, config.time_zone, "time_zone",
+          .about = "Time zone in which the cron pattern is evaluated."),
+    FIELD(5, BOOL, view, config.paused, "paused", .about = "Whether the schedule is paused."),
+    FIELD(
+        6, TIME, view, row.next_ms, "next", .flags = FIELD_WALL_TIME,
+        .about =
+            "Next scheduled time, without jitter. It is null if the schedule is paused or has no more runs."),
 };
 static const struct record changed_record = RECORD("schedule_changed", view, changed_fields);
 

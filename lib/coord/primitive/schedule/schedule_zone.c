@@ -7,13 +7,15 @@
 enum { BATCH_MAX = 250 /* the number of schedules compared per call */ };
 
 static const struct field zone_fields[] = {
-    FIELD(1, NAME, schedule_zone, schedule, "schedule", .about = "its name"),
-    FIELD(2, ZONE, schedule_zone, time_zone, "time_zone", .about = "its rules"),
+    FIELD(1, NAME, schedule_zone, schedule, "schedule", .about = "Name of the schedule."),
+    FIELD(2, ZONE, schedule_zone, time_zone, "time_zone",
+          .about = "New rules for the time zone of the schedule."),
 };
 static const struct record zone_record = RECORD("schedule_zone", schedule_zone, zone_fields);
 static const struct field zones_fields[] = {
-    FIELD(1, TEXT, schedule_zones_args, version, "version", .about = "of tzdata"),
-    FIELD(2, LIST, schedule_zones_args, items, "items", .record = &zone_record, .about = "what changes"),
+    FIELD(1, TEXT, schedule_zones_args, version, "version", .about = "Version of the tzdata package."),
+    FIELD(2, LIST, schedule_zones_args, items, "items", .record = &zone_record,
+          .about = "The schedules whose time zone rules change."),
 };
 const struct record schedule_zones_record = RECORD("schedule_zones", schedule_zones_args, zones_fields);
 
