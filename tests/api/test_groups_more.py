@@ -1,4 +1,4 @@
-"""Groups over HTTP: picks, owners, shards, reports, broadcasts, every refusal, the guide's lines."""
+"""Groups over HTTP: picks, owners, shards, reports, broadcasts and every refusal."""
 
 import itertools
 import threading
