@@ -233,6 +233,15 @@ static void check_edges(struct checking *checking, const struct task *task)
     CHECK(task->state != TASK_BLOCKED || task->needs);
 }
 
+/* A copy that can still be processed belongs to a dead task, so the work is never available in both queues. */
+static void check_copy(struct checking *checking, const struct task *copy)
+{
+    struct task original;
+    if (task_is_terminal(copy->state) && copy->state != TASK_DEAD) return;
+    if (!task_get(&checking->apply, copy->original, &original)) return;
+    CHECK(original.state == TASK_DEAD && original.copy == copy->id && !original.copy_completed);
+}
+
 static void check_tasks(struct checking *checking)
 {
     struct key from = key_of(KEY_TASK);
@@ -246,6 +255,7 @@ static void check_tasks(struct checking *checking)
         check_place(checking, &task);
         check_claim(checking, &task);
         check_edges(checking, &task);
+        check_copy(checking, &task);
         CHECK(!task.timer_ms || !task_is_terminal(task.state)); /* 6 */
         CHECK(task.timer_ms || task.day_timer_ms || task.state != TASK_SCHEDULED);
         CHECK(task.day_timer_ms ==
