@@ -47,6 +47,8 @@ def check(document, schema, value, where):
         check(document, part, value, where)
     kinds = schema.get("type", [])
     kinds = [kinds] if isinstance(kinds, str) else kinds
+    if "number" in kinds and type(value) in (int, float):
+        return
     names = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer", type(None): "null"}
     assert not kinds or names[type(value)] in kinds, f"{where}: {value!r} is not {kinds}"
     if "enum" in schema:
@@ -99,7 +101,7 @@ class Maker:
             return self.text(schema)
         if kind == "boolean":
             return self.random.random() < 0.5
-        if kind == "integer":
+        if kind in ("integer", "number"):
             top = min(schema["maximum"], schema["minimum"] + self.random.choice((0, 1, 5, 1 << 53)))
             return self.random.randrange(schema["minimum"], top + 1)
         if kind == "null":
@@ -377,11 +379,12 @@ def wrong_values(api, schema):
     schema = resolve(api.document, schema)
     choices = schema.get("oneOf", [schema])
     kinds = {c.get("type") for c in choices if c.get("type")}
+    kinds |= {"integer"} if "number" in kinds else set()
     for value, kind in ((True, "boolean"), (7, "integer"), ("text", "string"), ([7], "array"), ({"x": 1}, "object"), (1.5, "number")):
         as_text = kind in ("integer", "number") and "string" in kinds  # 7 is read as "7"
         if kinds and kind not in kinds and not as_text:
             yield value
-    integers = [choice for choice in choices if choice.get("type") == "integer"]
+    integers = [choice for choice in choices if choice.get("type") in ("integer", "number")]
     for value in [choice[limit] + step for choice in integers for limit, step in (("minimum", -1), ("maximum", 1))]:
         if not any(choice["minimum"] <= value <= choice["maximum"] for choice in integers):
             yield value

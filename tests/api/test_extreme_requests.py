@@ -86,7 +86,7 @@ class LargestMaker(Maker):
         schema = resolve(self.document, schema)
         if name in self.known or "enum" in schema or self.random.random() < 0.2:
             return super().value(schema, name)
-        if schema.get("type") == "integer":
+        if schema.get("type") in ("integer", "number"):
             return schema["maximum"]
         if schema.get("type") == "array" and "oneOf" not in resolve(self.document, schema["items"]):
             first = self.value(schema["items"])

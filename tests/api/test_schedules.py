@@ -96,7 +96,7 @@ def test_a_name_with_a_slash(client, name):
     ("queue=q&cron=0%200%2030%202%20*", "cron", "names a day that never occurs"),
     ("queue=q&cron=@daily&time_zone=Mars/Olympus", "time_zone", "Europe/Berlin"),
     ("queue=q&cron=@daily&time_zone=", "time_zone", "must be a time zone"),
-    ("queue=q&cron=0%200%20L-31%20*%20*", "cron", "L (the last)"),
+    ("queue=q&cron=0%200%20L-31%20*%20*", "cron", "L (the last day)"),
     ("queue=q&every=999ms", "every", "must be from 1000 ms"),
     ("queue=q&every=soon", "every", "must be a duration"),
     ("queue=q&every=1h&overlap=maybe", "overlap", "allow, skip, queue_one, cancel_running"),

@@ -128,7 +128,7 @@ def another(schema, now):
     """A value that a setting may have and has not; durations and times as numbers."""
     choices = [each for each in schema.get("oneOf", [schema]) if each.get("type") != "null"]
     schema = choices[0]
-    number = next((one for one in choices if one.get("type") == "integer"), None)
+    number = next((one for one in choices if one.get("type") in ("integer", "number")), None)
     if number:
         return next(n for n in (number["minimum"] + 20000, number["maximum"]) if n != now and n <= number["maximum"])
     if "enum" in schema:

@@ -24,6 +24,8 @@ MENDED = {"/paths//v1/wait/get/responses/304", "/paths//v1/groups/{group}/wait/g
 # A guard may be by an election; then, and only then, it has no lock.
 MENDED |= {'/paths//v1/guards/{prefix}/put/x-required/"lock"', '/components/schemas/op.guard.put/required/"lock"',
            "/components/schemas/guard/properties/lock/type: 'string' became ['string', 'null']"}
+# These fields accept fractions. An integer is still returned as an integer.
+FRACTIONS = re.compile("load|inflight|capacity|backoff_factor")
 
 
 def named(items):
@@ -43,6 +45,8 @@ def lost(old, new, where=""):
         kept = {key: item for key, item in named(old).items()  # one that has grown is there, too
                 if key in named(new) or not any(isinstance(each, dict) and not lost(item, each, where) for each in new)}
         return lost(kept, named(new), where)
+    if (old, new) == ("integer", "number") and FRACTIONS.search(where):
+        return []
     return [] if old == new else [f"{where}: {old!r} became {new!r}"]
 
 

@@ -4,6 +4,7 @@
  * That is why this file does not use record_json, which also prints the fields of later levels. */
 #include "base/base64.h"
 #include "coord/primitive/journal.h"
+#include "coord/codec/fraction.h"
 #include "coord/codec/record_field.h"
 #include "coord/calendar/zone.h"
 
@@ -50,6 +51,8 @@ static void write_number(struct json *json, const struct field *field, uint64_t 
         write_choice(json, field->choices, number);
     else if (field->type == FIELD_TIME && number)
         json_time(json, number);
+    else if (field->flags & FIELD_FRACTION)
+        fraction_json(json, number);
     else if (field->flags & FIELD_SIGNED)
         json_int(json, (int64_t)number);
     else
