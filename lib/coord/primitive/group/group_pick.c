@@ -10,8 +10,6 @@
 #include "coord/codec/fraction.h"
 #include "coord/primitive/group/heartbeats.h"
 
-#include <float.h>
-
 enum { PICKS_MAX = 100, EXCLUDED_MAX = 32, DRAWS_MAX = 32 };
 #define TURN (1ull << 32) /* of a member that weighs 1 */
 
@@ -230,13 +228,15 @@ static const struct member_status *probe_of(const struct apply *apply, const str
 
 /* --- which --- */
 
+static const double load_max = 1e300; /* Higher than the load of any member that has a weight. */
+
 static double load_of(const struct seat *seat, uint64_t picks)
 {
     const struct member_status *status = seat->status;
     uint64_t reported = status->capacity || status->inflight ? status->inflight : status->load;
     double load = (double)(fraction_millionths(reported) + picks * FRACTION_ONE);
     double capacity = (double)fraction_millionths(status->capacity ? status->capacity : 1);
-    return seat->weight ? load / (capacity * (double)seat->weight) : DBL_MAX;
+    return seat->weight ? load / (capacity * (double)seat->weight) : load_max;
 }
 
 /* What was picked since it said its load is on its way to it: else all would go to one until it heartbeats.
@@ -244,7 +244,7 @@ static double load_of(const struct seat *seat, uint64_t picks)
 static size_t least_loaded(struct field_of *among)
 {
     size_t start = (size_t)(roll(among) % among->count), best = start;
-    double least = DBL_MAX;
+    double least = load_max;
     for (size_t i = 0; i < among->count; i++) {
         size_t at = (start + i) % among->count;
         double load = load_of(&among->seats[at], among->seats[at].status->picks);
