@@ -23,6 +23,7 @@ struct call {
     const void *guard; /* COMMAND: a struct guarded_args that wraps `operation` and `args`, or NULL */
     const struct caller *caller; /* who sent the request (coord/access.h) */
     uint64_t arrived_ms;         /* the CLOCK_BOOTTIME at which the API thread read the request */
+    uint64_t ttls_from_ms;       /* the remaining TTLs in the result count from this time or a later one */
     uint64_t wait_ms;            /* how long the call may wait for a grant or a change; 0: it does not wait */
     uint64_t number;             /* identifies the call in notices; unique in this process, from 1 */
     /* COMMAND: the size of a body above 64 KiB if the call does not wait, else 0. Other calls may overtake

@@ -3,7 +3,7 @@
 #include "api/metrics/figures.h"
 #include "coord/primitive/lock/lock.h"
 
-enum { REASONS = END_CLIENT_GONE, STEP = 1000 };
+enum { REASONS = END_MAX_HOLD, STEP = 1000 };
 
 struct locks {
     uint64_t held;     /* as of the last time that all were read */

@@ -432,7 +432,8 @@ void schema_output_object(struct json *json, const struct record *record, bool a
     json_key(json, "required");
     json_open(json, '[');
     for (size_t i = 0; i < record->field_count; i++)
-        if (!(record->fields[i].flags & FIELD_HIDDEN)) json_text(json, slice_text(record->fields[i].name));
+        if (!(record->fields[i].flags & (FIELD_HIDDEN | FIELD_CAPS)))
+            json_text(json, slice_text(record->fields[i].name));
     json_close(json, ']');
     json_key(json, "properties");
     json_open(json, '{');

@@ -41,6 +41,8 @@ struct held *held_new(struct call *call)
     held->undo_args = record_copy(held->undo->args, args, &held->arena, NULL, NULL);
     held->token = record_number(call->shape, call->result, "token");
     held->arrived_ms = call->arrived_ms;
+    uint64_t left_ms = record_number(call->shape, call->result, "max_hold_left_ms");
+    held->max_hold_until_ms = left_ms ? call->ttls_from_ms + left_ms : UINT64_MAX;
     held->request.scope_count = 1;
     *scope = (struct watch_scope){arena_copy(&held->arena, request->scopes[0].path), false};
     struct slice *ends = arena_alloc(&held->arena, request->ends.count * sizeof *ends);

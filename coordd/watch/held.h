@@ -22,6 +22,7 @@ struct held {
     const void *undo_args;
     uint64_t token;
     uint64_t arrived_ms;        /* when the node received the request */
+    uint64_t max_hold_until_ms; /* the earliest time at which max_hold may end the grant, or UINT64_MAX */
     uint64_t reported_until_ms; /* the end of the session that the last keepalive was based on */
 };
 

@@ -16,10 +16,11 @@ static void add_keepalive(const struct watches *watches, struct held *held, uint
     const struct watches_view *view = &watches->view;
     uint64_t now_ms = view->latest_ms > view->now_ms ? view->latest_ms : view->now_ms;
     uint64_t until_ms = watches->session_until_ms, from_ms = now_ms + KEEPALIVE_MARGIN_MS;
+    if (held->max_hold_until_ms < until_ms) until_ms = held->max_hold_until_ms;
     uint64_t elapsed_ms = now_ms > held->arrived_ms ? now_ms - held->arrived_ms : 0;
     uint64_t expires_in_ms = until_ms > from_ms ? until_ms - from_ms : 0;
     stream_keepalive(revision, expires_in_ms, elapsed_ms, form, text);
-    held->reported_until_ms = until_ms;
+    held->reported_until_ms = watches->session_until_ms;
 }
 
 static bool sends_keepalives(const struct watches *watches)

@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 
-const char *const end_reason_choices[] = {"released",    "expired", "revoked",    "broken", "transferred",
-                                          "client_gone", "timeout", "downgraded", NULL};
+const char *const end_reason_choices[] = {"released",    "expired", "revoked",    "broken",   "transferred",
+                                          "client_gone", "timeout", "downgraded", "max_hold", NULL};
 
 const struct operation *operation_by_code(uint64_t code)
 {

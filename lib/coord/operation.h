@@ -151,7 +151,8 @@ enum end_reason {
     END_TRANSFERRED,
     END_CLIENT_GONE,
     END_TIMEOUT,
-    END_DOWNGRADED
+    END_DOWNGRADED,
+    END_MAX_HOLD
 };
 extern const char *const end_reason_choices[]; /* The names for FIELD_CHOICE, in the same order. */
 

@@ -82,6 +82,7 @@
     X(TOKEN_NOT_FOUND, 70, 404, "token_not_found", false, "no such token")                                   \
     X(TOKEN_EXISTS, 71, 409, "token_exists", false, "there is a token of that name")                         \
     X(ACCESS_BEGINS, 72, 503, "access_begins", true, "access control has just begun; nothing was changed")   \
+    X(LEADER_NOT_FOUND, 73, 404, "leader_not_found", false, "the election has no leader")                    \
     X(ISSUER_NOT_FOUND, 78, 404, "issuer_not_found", false, "no such issuer")                                \
     X(ISSUER_CONFLICT, 79, 409, "issuer_conflict", false, "conflicts with another issuer or a token")        \
     X(ALREADY_DONE, 82, 409, "already_done", false, "it is not to be done again")                            \

@@ -187,6 +187,7 @@ extern const char *const fault_names[FAULT_KINDS];
     X(HOLD_GRANTED)                                                                                          \
     X(HOLD_DEADLINE_PASSED)                                                                                  \
     X(HOLD_NODE_DIED_SILENTLY)                                                                               \
+    X(MAX_HOLD_REACHED)                                                                                      \
     X(HOLD_LOST)                                                                                             \
     X(HOLD_ENDED_BY_API)                                                                                     \
     X(INITIAL_STATE_TOLD)                                                                                    \

@@ -72,12 +72,12 @@ struct lease_walk {
     const uint64_t *remaining_ttls_ms;
 };
 
-/* Returns the lease unchanged, so that the response keeps the ID until its TTL is known. */
+/* The response keeps the lease ID until its TTL is known. */
 static uint64_t collect_lease(void *context, uint64_t lease)
 {
     struct lease_walk *walk = context;
     walk->leases[walk->count++] = lease;
-    return lease;
+    return RECORD_KEEP;
 }
 
 static uint64_t put_remaining_ttl(void *context, uint64_t lease)
@@ -166,6 +166,7 @@ static bool resolve_here(struct pending *pending, struct call *call, const struc
 {
     struct lease_walk walk = {.pending = pending, .changes = changes};
     const void *result = call->result;
+    call->ttls_from_ms = changes ? call->arrived_ms : pending->now_ms;
     call->result = record_copy(call->shape, result, &call->arena, put_local_ttl, &walk);
     if (!walk.unknown) return true;
     walk.leases = arena_alloc(&call->arena, walk.count * sizeof *walk.leases);

@@ -347,7 +347,7 @@ static void copy_field(const struct field *field, void *place, const struct copy
         uint64_t lease;
         memcpy(&lease, place, sizeof lease);
         uint64_t left = lease && copying->remaining ? copying->remaining(copying->context, lease) : 0;
-        memcpy(place, &left, sizeof left);
+        if (left != RECORD_KEEP) memcpy(place, &left, sizeof left);
     } else if (field->type == FIELD_RECORD) {
         void *nested;
         memcpy(&nested, place, sizeof nested);
@@ -364,10 +364,27 @@ static void copy_field(const struct field *field, void *place, const struct copy
     }
 }
 
+static void copy_cap(const struct record *record, const struct field *cap, void *data,
+                     const struct copying *copying)
+{
+    uint64_t lease = number_at(cap, data);
+    uint64_t left = lease ? copying->remaining(copying->context, lease) : RECORD_KEEP;
+    if (left == RECORD_KEEP) return;
+    const struct field *capped = record_field(record, SLICE("expires_in_ms"));
+    if (left < number_at(capped, data)) memcpy((char *)data + capped->offset, &left, sizeof left);
+    if (!left) left = 1;
+    memcpy((char *)data + cap->offset, &left, sizeof left);
+}
+
 static void copy_fields(const struct record *record, void *data, const struct copying *copying)
 {
-    for (size_t i = 0; i < record->field_count; i++)
-        copy_field(&record->fields[i], (char *)data + record->fields[i].offset, copying);
+    for (size_t i = 0; i < record->field_count; i++) {
+        const struct field *field = &record->fields[i];
+        if ((field->flags & FIELD_CAPS) && copying->remaining)
+            copy_cap(record, field, data, copying);
+        else
+            copy_field(field, (char *)data + field->offset, copying);
+    }
 }
 
 void *record_copy(const struct record *record, const void *data, struct arena *arena,

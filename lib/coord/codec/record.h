@@ -58,6 +58,7 @@ enum field_type {
 
 extern const char *const false_or_true[];
 #define RECORD_UNKNOWN UINT64_MAX
+#define RECORD_KEEP (UINT64_MAX - 1)      /* From a record_remaining: leave the lease ID in the field. */
 #define FIELD_TIME_MAX 253402300799999ull /* the end of the year 9999, the limit of RFC 3339 */
 /* Error messages for an invalid value. Each one follows the name of the field. */
 #define FIELD_UINT_WANTED "must be an integer from 0 to 2^53 - 1"
@@ -97,6 +98,9 @@ enum field_flag {
     /* BYTES in a result, with FIELD_NULL: the output is null exactly if the record's last field, a hidden
      * BOOL, is true. An empty value is output as "". */
     FIELD_OMISSIBLE = 32768,
+    /* REMAINING: record_copy lowers the record's earlier field "expires_in_ms" to this lease's remaining
+     * time. The field itself becomes at least 1. Without a lease it stays 0, and is omitted from JSON. */
+    FIELD_CAPS = 2048,
     FIELD_EITHER = 1024, /* NAME: exactly one of the fields with this flag must be set */
     FIELD_SIGNED = 512   /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
 };

@@ -118,6 +118,7 @@ void record_json_members(const struct record *record, const void *data, struct j
     for (size_t i = 0; i < record->field_count; i++) {
         const struct field *field = &record->fields[i];
         if (field->flags & FIELD_HIDDEN) continue;
+        if ((field->flags & FIELD_CAPS) && !number_at(field, data)) continue;
         json_key(json, field->name);
         if (is_number(field))
             json_number(field, number_at(field, data), json);

@@ -7,6 +7,7 @@
 #include "coord/level.h"
 #include "coordd/watch/watch.h"
 #include "tests/sim/judges/believers.h"
+#include "tests/sim/judges/judge_max_hold.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/world/schemes.h"
 
@@ -20,6 +21,7 @@ struct holder {
     uint64_t next_ms;                /* asks then, or lets go */
     uint64_t written_ms, elapsed_ms; /* of the last keepalive; before the first one, of the request */
     uint64_t deadline_ms;            /* UINT64_MAX: there was no keepalive yet */
+    uint64_t token;                  /* of its grant */
     uint64_t session;                /* the lease to which its grant is attached */
     bool expects_keepalive, held;
     bool stopped; /* its deadline has passed, but it has not closed the connection yet */
@@ -58,6 +60,8 @@ static void take_keepalive(struct holder *holder, struct slice line)
     holder->elapsed_ms = elapsed_ms;
     holder->deadline_ms = holder->written_ms + number_after(line, "\"expires_in_ms\":");
     judge_promise(holder->session, holder->deadline_ms);
+    if (holder->deadline_ms > holder->written_ms)
+        judge_max_hold_keepalive(holder->listener.asked, holder->token, holder->deadline_ms);
 }
 
 /* There for long, elsewhere for a short time. */
@@ -81,6 +85,7 @@ static void take_line(struct listener *listener, struct slice line)
     if (strcmp(type, "held") != 0) return;
     mark(MARK_HOLD_GRANTED);
     holder->held = true;
+    holder->token = token_in(line);
     holder->session = ledger_asked(listener->asked->number)->session;
     holder->next_ms = world.now_ms + draw(hold_ms(listener));
 }

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "coord/level.h"
+#include "tests/sim/judges/judge_max_hold.h"
 #include "tests/sim/judges/kept.h"
 
 #include <stdio.h>
@@ -160,7 +161,7 @@ void believers_told(unsigned who, const struct call *call, uint64_t sent_ms)
 {
     struct asked *asked = ledger_asked(call->number);
     struct believing believing = {who, 0};
-    (void)sent_ms;
+    if (call->shape && outcome_facts(call->outcome)->status < 300) judge_max_hold_response(call, sent_ms);
     if (asked) asked->told = true;
     kept_renewal(call);
     if (call->operation->kind == OPERATION_COMMAND && call->shape &&

@@ -13,6 +13,7 @@
 #include "coord/primitive/simple_object.h"
 #include "coord/primitive/txn.h"
 #include "tests/sim/judges/believers.h"
+#include "tests/sim/judges/judge_max_hold.h"
 #include "tests/sim/judges/kept.h"
 #include "tests/sim/judges/queue_model.h"
 #include "tests/sim/world/schemes.h"
@@ -355,6 +356,8 @@ static void lock_event(const struct apply *apply, const struct command *command,
     } else if (code > LOCK_ENDED) {
         unsigned reason = code - LOCK_ENDED;
         end(apply, ledger_thing(event->path), of_event(event, "token"), is_ordered(command, reason));
+        if (reason == END_MAX_HOLD)
+            judge_max_hold_ended(ledger_grant(ledger_thing(event->path), of_event(event, "token")));
     }
 }
 
@@ -368,6 +371,7 @@ static void election_event(const struct apply *apply, const struct command *comm
     } else if (event->kind->code == ELECTION_ENDED) {
         uint64_t reason = of_event(event, "reason");
         end(apply, ledger_thing(event->path), of_event(event, "token"), is_ordered(command, reason));
+        if (reason == ELECTION_END_MAX_HOLD) judge_max_hold_ended(ledger_thing(event->path)->newest);
     }
 }
 

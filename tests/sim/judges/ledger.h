@@ -41,6 +41,7 @@ struct grant {
     bool told;                       /* somebody was, perhaps by the answer to a later request */
     bool over, ordered;              /* ordered: somebody asked for its end, or its time had come */
     uint64_t over_index;
+    uint64_t promised_ms, max_hold_ended_ms; /* See judge_max_hold.c. */
     struct grant *next_held, *previous_held;
 };
 

@@ -167,6 +167,7 @@ struct renew_result {
     struct slice name;
     uint64_t token, lease, expires_in_ms, candidates;
     const struct yield_request *yield;
+    uint64_t max_hold_timer;
 };
 static const struct field renew_fields[] = {
     FIELD(1, NAME, renew_result, name, "name", .about = "of the election"),
@@ -177,6 +178,7 @@ static const struct field renew_fields[] = {
     FIELD(5, UINT, renew_result, candidates, "candidates", .about = "how many wait"),
     FIELD(6, RECORD, renew_result, yield, "yield", .level = 3, .record = &lease_yield_record,
           .about = "a request to resign"),
+    MAX_HOLD_LEFT_FIELD(7, renew_result, max_hold_timer),
 };
 static const struct record renew_record = RECORD("election_renew", renew_result, renew_fields);
 
@@ -199,7 +201,7 @@ static void renewed(struct apply *apply, const void *arguments, const struct ren
     struct lease_row lease;
     CHECK(count == 1);
     election_load(&election, apply, args->name);
-    if (!renewals[0].renewed || !lease_get(apply, renewals[0].lease, &lease)) {
+    if (!renewals[0].renewed || !lease_get(apply, renewals[0].lease, &lease) || !election.row.leader) {
         election_refuse(&election, OUTCOME_LEASE_OVER, 0);
         return;
     }
@@ -209,7 +211,8 @@ static void renewed(struct apply *apply, const void *arguments, const struct ren
                                     lease.id,
                                     lease.ttl_ms,
                                     election.row.candidates,
-                                    election_yield_of(&election)};
+                                    election_yield_of(&election),
+                                    election.row.leader->max_hold_timer};
     apply_answer(apply, OUTCOME_OK, &renew_record, result);
 }
 
@@ -485,6 +488,25 @@ static const struct operation operations[] = {
      .refusal = &election_held_record,
      .apply = election_yield,
      .about = "Asks the leader to resign: it is told when it renews."},
+    {.code = 93,
+     .name = "election.leader",
+     .may = MAY_READ,
+     .on = "/elections/{name}",
+     .method = "GET",
+     .path = "/v1/elections/{name}/leader",
+     .kind = OPERATION_QUERY,
+     .flags = OPERATION_RAW,
+     .level = 5,
+     .args = &election_name_record,
+     .result = &election_leader_value_record,
+     .apply = election_leader_value,
+     .object = "/elections/{name}",
+     .type = "text/plain; charset=utf-8",
+     .about = "Returns only the value of the current leader, as plain text.",
+     .description =
+         "A string is returned without quotes, and any other value as JSON. The body is empty if the leader "
+         "has no value. The header `Coord-Token` contains the fencing token of the term.",
+     .outcomes = "ok leader_not_found"},
 };
 
 const struct operation *const operation_election_campaign = &operations[OP_CAMPAIGN];

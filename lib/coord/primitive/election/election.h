@@ -10,8 +10,8 @@
  * A place is the 9-byte sort key of a candidate. It consists of 255 minus the priority, and the index of
  * the entry that queued the candidate.
  *
- * Leases have these attachments: (name 0 't') for the term, (name 0 'c' place) for a candidate and (name 0
- * 'p') for a remembered place. The tag of a wait is (name 0 'c' place).
+ * Leases have these attachments: (name 0 't') for the term, (name 0 'c' place) for a candidate, (name 0 'p')
+ * for a remembered place and (name 0 'm') for the timer of max_hold. The tag of a wait is (name 0 'c' place).
  *
  * Invariants:
  *
@@ -28,7 +28,7 @@
 #define COORDD_COORD_PRIMITIVE_ELECTION_H
 
 #include "coord/event.h"
-#include "coord/primitive/lease/lease.h"
+#include "coord/primitive/lease/max_hold.h"
 #include "coord/primitive/object.h"
 #include "coord/primitive/waiters.h"
 #include "coord/grant_delivery.h"
@@ -48,6 +48,7 @@ enum {
     ELECTION_TAG_TERM = 't',      /* the current leadership term */
     ELECTION_TAG_CANDIDATE = 'c', /* a candidate, followed by its place in the queue */
     ELECTION_TAG_PLACE = 'p',     /* the remembered place of a candidate that has left */
+    ELECTION_TAG_MAX_HOLD = 'm',  /* the timer that limits the current term */
     ELECTION_TAG_PIN = 'g'        /* keeps a lease alive within one entry, while one wait replaces another */
 };
 
@@ -60,6 +61,7 @@ struct term {
     uint64_t priority; /* It is also 0 for a term that began below level 3. */
     /* The leader's identity, if a connection holds the term. Otherwise the lease stores the identity. */
     struct slice by;
+    uint64_t max_hold_ms, max_hold_timer; /* Both are 0 if the term has no limit (max_hold.h). */
 };
 static inline bool election_tracks_delivery(const struct term *term)
 {
@@ -85,7 +87,7 @@ struct election_row {
 /* A request to become the leader. A candidate's row stores the same struct. */
 struct candidacy {
     struct slice candidate, value;
-    uint64_t priority;
+    uint64_t priority, max_hold_ms;
     uint64_t lease, ttl_ms; /* If lease is 0, winning creates an implicit lease with this TTL. */
     uint64_t since_ms;      /* The time of the entry that brought the request. */
     uint64_t arrived;       /* The index of that entry, which is part of the candidate's place. */
@@ -186,7 +188,9 @@ enum election_event {
     ELECTION_EVENTS = ELECTION_YIELD
 };
 extern const struct event_kind election_events[ELECTION_EVENTS];
-/* The names that elections use for the values of enum end_reason. */
+/* The names that elections use for the values of enum end_reason. They lack the reasons that cannot end a
+ * term, so END_MAX_HOLD is stored as ELECTION_END_MAX_HOLD. */
+enum { ELECTION_END_MAX_HOLD = END_CLIENT_GONE + 1 };
 extern const char *const election_reason_choices[];
 struct election_name_args {
     struct slice name;
@@ -197,7 +201,7 @@ struct election_token_args {
 };
 extern const struct record election_name_record, election_token_record, election_list_args_record;
 extern const struct record election_held_record, election_term_record, election_view_record,
-    election_list_record, election_check_record;
+    election_list_record, election_check_record, election_leader_value_record;
 /* Returns the details of an error response, as a struct of election_held_record. */
 const void *election_facts(struct election *election, uint64_t position);
 /* Returns the same details, and how the term with this token ended. */
@@ -208,6 +212,7 @@ const void *election_term(struct election *election, uint64_t waited_ms);
  * otherwise. */
 void election_emit(struct election *election, enum election_event event, const struct term_past *past);
 void election_get(struct apply *apply, const void *args);
+void election_leader_value(struct apply *apply, const void *args);
 void election_list(struct apply *apply, const void *args);
 void election_check_token(struct apply *apply, const void *args);
 struct slice election_path(struct apply *apply, struct slice tag);

@@ -8,7 +8,7 @@
 
 struct campaign_args {
     struct slice name, candidate, value;
-    uint64_t ttl_ms, lease, wait_ms, priority, on_conflict;
+    uint64_t ttl_ms, lease, wait_ms, priority, on_conflict, max_hold_ms;
     bool preempt, on_session /* Set by election.take. */;
 };
 
@@ -29,7 +29,8 @@ struct campaign_args {
               .about = "takeover: a leader of the same name is this candidate before it died, and gives "    \
                        "way; reject: it is one like others"),                                                \
         FIELD(9, BOOL, campaign_args, preempt, "preempt", .level = 3,                                        \
-              .about = "a leader of lower priority gives way, if no candidate that waits comes first")
+              .about = "a leader of lower priority gives way, if no candidate that waits comes first"),      \
+        FIELD(10, DURATION, campaign_args, max_hold_ms, MAX_HOLD_ARGUMENT)
 
 static const struct field campaign_fields[] = {
     CANDIDATE_FIELDS,
@@ -46,6 +47,7 @@ static struct candidacy candidacy_of(const struct apply *apply, const struct cam
     return (struct candidacy){.candidate = args->candidate,
                               .value = args->value,
                               .priority = args->priority,
+                              .max_hold_ms = args->max_hold_ms,
                               .lease = args->lease,
                               .ttl_ms = args->ttl_ms ? args->ttl_ms : LEASE_TTL_DEFAULT_MS,
                               .since_ms = apply->time_ms,
@@ -150,6 +152,7 @@ static void record_delivery(struct election *election, uint64_t priority)
 /* Handles a campaign by the lease that already leads. The term continues with the new priority and value. */
 static void campaign_of_leader(struct election *election, const struct candidacy *candidacy)
 {
+    if (!max_hold_agrees(election->apply, candidacy->max_hold_ms, election->row.leader->max_hold_ms)) return;
     record_delivery(election, candidacy->priority);
     if (candidacy->value.size) election_proclaim_value(election, candidacy->value);
     apply_answer(election->apply, OUTCOME_OK, &election_term_record, election_term(election, 0));

@@ -14,6 +14,11 @@ static struct slice term_what(struct election *election)
     return object_tag(election->apply, election->name, ELECTION_TAG_TERM, slice_of(NULL, 0));
 }
 
+static struct slice max_hold_tag(struct election *election)
+{
+    return object_tag(election->apply, election->name, ELECTION_TAG_MAX_HOLD, slice_of(NULL, 0));
+}
+
 bool election_has_elected(const struct election *election)
 {
     return election->row.token >= election->apply->index;
@@ -30,6 +35,7 @@ void election_elect(struct election *election, const struct candidacy *candidacy
                           .candidate = candidacy->candidate,
                           .value = candidacy->value,
                           .priority = candidacy->priority,
+                          .max_hold_ms = candidacy->max_hold_ms,
                           .request = candidacy->answer_index == apply->index ? 0 : candidacy->answer_index};
     grant_delivery_add(apply, &term->delivery, DELIVERY_ACQUIRED);
     if (candidacy->on_session) {
@@ -40,6 +46,10 @@ void election_elect(struct election *election, const struct candidacy *candidacy
         term->lease =
             lease_start_for(apply, candidacy->answer_index, candidacy->ttl_ms, candidacy->candidate);
     lease_attach(apply, term->lease, ELECTION_CODE, term_what(election));
+    bool implicit = !candidacy->lease && !candidacy->on_session;
+    term->max_hold_timer = max_hold_start(apply, term->max_hold_ms, implicit ? term->lease : 0);
+    if (term->max_hold_timer)
+        lease_attach(apply, term->max_hold_timer, ELECTION_CODE, max_hold_tag(election));
     election->row.leader = term;
     election->row.token = term->token;
     election->changed = true;
@@ -67,7 +77,7 @@ void election_end_term(struct election *election, enum end_reason reason, struct
     struct term_past past = {.token = term->token,
                              .since_ms = term->since_ms,
                              .ended_ms = election->apply->time_ms,
-                             .reason = reason,
+                             .reason = reason == END_MAX_HOLD ? (uint64_t)ELECTION_END_MAX_HOLD : reason,
                              .candidate = term->candidate,
                              .detail = detail};
     election_emit(election, ELECTION_ENDED, &past);
@@ -76,6 +86,8 @@ void election_end_term(struct election *election, enum end_reason reason, struct
     election->row.yield = (struct yield_request){0};
     election->changed = true;
     lease_detach(election->apply, term->lease, ELECTION_CODE, term_what(election));
+    if (term->max_hold_timer)
+        lease_detach(election->apply, term->max_hold_timer, ELECTION_CODE, max_hold_tag(election));
 }
 
 static struct slice candidate_what(struct election *election, const struct candidacy *candidacy)
@@ -174,6 +186,9 @@ void election_lease_ended(struct apply *apply, uint64_t lease, struct slice tag,
     if (kind == ELECTION_TAG_TERM) {
         CHECK(election.row.leader && election.row.leader->lease == lease);
         election_end_term(&election, reason, slice_of(NULL, 0));
+    } else if (kind == ELECTION_TAG_MAX_HOLD) {
+        CHECK(election.row.leader && election.row.leader->max_hold_timer == lease);
+        election_end_term(&election, END_MAX_HOLD, slice_of(NULL, 0));
     } else {
         CHECK(kind == ELECTION_TAG_CANDIDATE && election_at(&election, place, &candidacy));
         leave(&election, &candidacy, candidacy.lease == lease ? OUTCOME_LEASE_OVER : OUTCOME_SESSION_OVER);

@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include "coord/primitive/election/election.h"
 
-const char *const election_reason_choices[] = {"resigned",    "expired",     "revoked", "broken",
-                                               "transferred", "client_gone", NULL};
+const char *const election_reason_choices[] = {"resigned",    "expired",     "revoked",  "broken",
+                                               "transferred", "client_gone", "max_hold", NULL};
 
 static const struct field term_fields[] = {
     FIELD(1, UINT, term, token, "token"),
@@ -18,6 +18,8 @@ static const struct field term_fields[] = {
     FIELD(10, UINT, term, delivery.last, "last", .level = 2),
     FIELD(11, UINT, term, priority, "priority", .level = 3),
     FIELD(12, TEXT, term, by, "by", .level = 3),
+    FIELD(13, UINT, term, max_hold_ms, "max_hold_ms", .level = 5),
+    FIELD(14, UINT, term, max_hold_timer, "max_hold_timer", .level = 5),
 };
 static const struct record term_record = RECORD("term_row", term, term_fields);
 
@@ -56,6 +58,7 @@ static const struct field candidacy_fields[] = {
     FIELD(9, UINT, candidacy, origin, "origin"),
     FIELD(10, UINT, candidacy, until_ms, "until_ms", .level = 2),
     FIELD(11, BOOL, candidacy, on_session, "on_session", .level = 3),
+    FIELD(12, UINT, candidacy, max_hold_ms, "max_hold_ms", .level = 5),
 };
 const struct record election_candidacy_record = RECORD("candidate_row", candidacy, candidacy_fields);
 
@@ -191,6 +194,8 @@ static void check_leader(struct election *election)
     CHECK(election->row.history.count == 0 || past[0].token < leader->token);
     struct slice what = object_tag(election->apply, election->name, ELECTION_TAG_TERM, slice_of(NULL, 0));
     CHECK(election_attached(election->apply, leader->lease, what));
+    what = object_tag(election->apply, election->name, ELECTION_TAG_MAX_HOLD, slice_of(NULL, 0));
+    CHECK(election_attached(election->apply, leader->max_hold_timer, what) == (leader->max_hold_ms != 0));
 }
 
 static void check_candidates(struct election *election)

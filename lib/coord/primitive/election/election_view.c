@@ -1,5 +1,6 @@
 /* What is said of elections: terms, refusals, views, lists, events. */
 #include "base/check.h"
+#include "base/json_read.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/page.h"
 
@@ -36,6 +37,7 @@ static const struct field term_fields[] = {
     FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms",
           .about = "counted from when the request was sent; after a wait, from the answer"),
     FIELD(7, UINT, leadership, waited_ms, "waited_ms", .about = "in the queue"),
+    MAX_HOLD_LEFT_FIELD(8, leadership, term.max_hold_timer),
 };
 const struct record election_term_record = RECORD("election_term", leadership, term_fields);
 
@@ -48,6 +50,7 @@ static const struct field leader_fields[] = {
     FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
     FIELD(7, TEXT, leadership, by, "by", .flags = FIELD_NULL, .level = 3,
           .about = "its identity; null: access control was off"),
+    MAX_HOLD_LEFT_FIELD(8, leadership, term.max_hold_timer),
 };
 static const struct record leader_record = RECORD("election_leader", leadership, leader_fields);
 
@@ -58,6 +61,7 @@ static const struct field check_fields[] = {
     FIELD(4, TEXT, leadership, term.candidate, "candidate", .about = "who leads"),
     FIELD(5, LEASE, leadership, term.lease, "lease", .about = "that the term is attached to"),
     FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
+    MAX_HOLD_LEFT_FIELD(7, leadership, term.max_hold_timer),
 };
 const struct record election_check_record = RECORD("election_check", leadership, check_fields);
 
@@ -89,6 +93,37 @@ void election_check_token(struct apply *apply, const void *arguments)
         apply_answer_detail(apply, OUTCOME_FENCED, &election_held_record,
                             election_facts_of_token(&election, args->token),
                             SLICE("the token is not of the election's present term of office"));
+}
+
+/* --- the leader's value alone --- */
+
+struct leader_value {
+    struct slice value;
+    uint64_t token;
+};
+static const struct field leader_value_fields[] = {
+    FIELD(1, BYTES, leader_value, value, "value",
+          .about = "The leader's value: the text of a string, or the JSON of any other value."),
+    FIELD(2, UINT, leader_value, token, "token", .about = "Fencing token of the leadership term."),
+};
+const struct record election_leader_value_record =
+    RECORD("election_leader_value", leader_value, leader_value_fields);
+
+void election_leader_value(struct apply *apply, const void *arguments)
+{
+    const struct election_name_args *args = arguments;
+    struct election election;
+    election_load(&election, apply, args->name);
+    const struct term *leader = election.row.leader;
+    if (!leader) {
+        apply_answer(apply, OUTCOME_LEADER_NOT_FOUND, NULL, NULL);
+        return;
+    }
+    struct leader_value *result = arena_alloc(apply->arena, sizeof *result);
+    *result = (struct leader_value){leader->value, leader->token};
+    if (slice_starts_with(leader->value, SLICE("\"")))
+        result->value = json_unquote(leader->value, apply->arena);
+    apply_answer(apply, OUTCOME_OK, &election_leader_value_record, result);
 }
 
 /* --- an election --- */

@@ -26,6 +26,7 @@ static const struct field row_fields[] = {
     FIELD(7, JSON, lease_row, meta, "meta"),
     FIELD(8, UINT, lease_row, left_ms, "left_ms", .level = 3),
     FIELD(9, TEXT, lease_row, by, "by", .level = 3),
+    FIELD(10, UINT, lease_row, max_hold_timer, "max_hold_timer", .level = 5),
 };
 static const struct record row_record = RECORD("lease_row", lease_row, row_fields);
 
@@ -188,6 +189,15 @@ void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
     struct key key = lease_key(lease);
     CHECK(left_ms && lease_get(apply, lease, &row));
     row.left_ms = left_ms;
+    row_put(apply, key_slice(&key), &row_record, &row);
+}
+
+void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t timer)
+{
+    struct lease_row row;
+    struct key key = lease_key(lease);
+    CHECK(lease_get(apply, lease, &row));
+    row.max_hold_timer = timer;
     row_put(apply, key_slice(&key), &row_record, &row);
 }
 

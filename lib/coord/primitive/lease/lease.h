@@ -21,7 +21,7 @@ enum {
 enum lease_kind {
     LEASE_NAMED = 1, /* Created by POST /v1/leases. */
     LEASE_OWN,       /* Created for one grant whose request named no lease; it ends with the grant. */
-    LEASE_DELAY,     /* Keeps new holders out of a lock after an expiry; it is never renewed. */
+    LEASE_DELAY,     /* A timer that is never renewed, for a lock delay or for max_hold. */
     LEASE_SESSION,   /* Represents a node process. The waits of the node's clients are attached to it. */
     LEASE_MEMBER,    /* Represents a group member, whose heartbeats renew it. */
 };
@@ -33,6 +33,7 @@ struct lease_row {
     struct slice owner, meta;
     struct slice by;  /* The owning identity. If empty, access control was off and any caller may use it. */
     uint64_t left_ms; /* The remaining time at its last checkpoint (step 7); 0 means the full TTL. */
+    uint64_t max_hold_timer; /* For a LEASE_OWN lease, the timer of its grant (max_hold.h), or 0. */
 };
 
 /* Creates a lease that belongs to the current caller, and notifies the lease clock. */
@@ -56,6 +57,7 @@ bool lease_was_made_for(struct apply *apply, uint64_t lease, uint64_t request);
 void lease_touch(struct apply *apply, uint64_t lease);
 /* Stores the remaining time of a lease that has not been renewed for a while (step 7). */
 void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms);
+void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t timer);
 /* Gives every lease its full TTL again when a new cluster starts from these rows, because the old cluster
  * may have confirmed renewals that the rows do not reflect. The caller must keep nothing else in the
  * arena. */
@@ -144,7 +146,7 @@ bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row);
 
 /* --- lease_renew.c --- */
 struct lease_result {
-    uint64_t lease, ttl_ms, expires_in_ms, waiters;
+    uint64_t lease, ttl_ms, expires_in_ms, waiters, max_hold_timer;
     struct slice owner, meta;
     struct list yield; /* struct asked_hold */
 };
@@ -162,7 +164,7 @@ void lease_check(struct rows *rows, struct arena *arena);
 /* Returns the error for a lease that does not exist: OUTCOME_LEASE_OVER if the ID may once have existed,
  * and otherwise OUTCOME_LEASE_NOT_FOUND. */
 enum outcome lease_missing(const struct apply *apply, uint64_t lease);
-/* Whether clients may name the lease. They cannot name a lock delay or a node's session. */
+/* Whether clients may name the lease. They cannot name a timer or a node's session. */
 bool lease_is_client_visible(const struct lease_row *row);
 /* Calls `each` for at most `max` attachments of the lease, in key order. */
 void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,

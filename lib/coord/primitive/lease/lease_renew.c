@@ -2,6 +2,7 @@
 #include "coord/primitive/lease/lease.h"
 
 #include "base/check.h"
+#include "coord/primitive/lease/max_hold.h"
 
 enum { HOLDS_MAX = 100 /* looked at of one lease */, HOLDS_MANY_MAX = 5000 /* of several */ };
 
@@ -34,6 +35,7 @@ static const struct field lease_result_fields[] = {
     FIELD(6, JSON, lease_result, meta, "meta", .about = "as given"),
     FIELD(7, LIST, lease_result, yield, "yield", .record = &asked_hold_record,
           .about = "what of its first 100 holds somebody asks it to give up"),
+    MAX_HOLD_LEFT_FIELD(8, lease_result, max_hold_timer),
 };
 const struct record lease_renewed_record = RECORD("lease", lease_result, lease_result_fields);
 
@@ -43,6 +45,7 @@ struct lease_result *lease_result_of(struct apply *apply, const struct lease_row
     *result = (struct lease_result){.lease = row->id,
                                     .ttl_ms = row->ttl_ms,
                                     .expires_in_ms = row->ttl_ms,
+                                    .max_hold_timer = max_hold_timer_of(apply, row),
                                     .owner = row->owner,
                                     .meta = row->meta};
     return result;
@@ -100,6 +103,7 @@ const struct record lease_renew_many_record = RECORD("lease_renew_many", renew_m
 struct renewed_item {
     uint64_t lease, expires_in_ms;
     struct list yield; /* struct asked_hold */
+    uint64_t max_hold_timer;
 };
 static const struct field renewed_item_fields[] = {
     FIELD(1, LEASE, renewed_item, lease, "lease", .about = "its id"),
@@ -107,6 +111,7 @@ static const struct field renewed_item_fields[] = {
           .about = "counted from when the request was sent"),
     FIELD(3, LIST, renewed_item, yield, "yield", .level = 3, .record = &asked_hold_record,
           .about = "what of its first 100 holds somebody asks it to give up (of 5,000 of all these leases)"),
+    MAX_HOLD_LEFT_FIELD(4, renewed_item, max_hold_timer),
 };
 static const struct record renewed_item_record = RECORD("renewed_lease", renewed_item, renewed_item_fields);
 
@@ -166,7 +171,8 @@ void lease_renewed_many(struct apply *apply, const void *arguments, const struct
         looks.yield = (struct list){0};
         lease_each_attachment(apply, lease, looks.left < HOLDS_MAX ? looks.left : HOLDS_MAX, look_for_yield,
                               &looks);
-        alive[result->renewed.count++] = (struct renewed_item){lease, row.ttl_ms, looks.yield};
+        alive[result->renewed.count++] =
+            (struct renewed_item){lease, row.ttl_ms, looks.yield, max_hold_timer_of(apply, &row)};
     }
     apply_answer(apply, OUTCOME_OK, &lease_renewed_many_record, result);
 }

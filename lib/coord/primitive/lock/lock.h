@@ -14,8 +14,8 @@
  * request.
  *
  * Leases have these attachments: (name 0 'h' token) for a hold, (name 0 'w' place) for a waiter, (name 0
- * 'p' place) for a remembered place and (name 0 'd') for the lock delay. The tag of a wait is (name 0 'w'
- * place).
+ * 'p' place) for a remembered place, (name 0 'd') for the lock delay and (name 0 'm' token) for the timer of
+ * max_hold. The tag of a wait is (name 0 'w' place).
  *
  * Invariants:
  *
@@ -50,11 +50,12 @@ enum {
 
 /* The kinds of tags (object.h) that locks use in attachments, waits and timers. The letters are stored. */
 enum {
-    LOCK_TAG_HOLDER = 'h', /* a hold, followed by its token */
-    LOCK_TAG_WAITER = 'w', /* a waiter, followed by its place in the queue */
-    LOCK_TAG_PLACE = 'p',  /* the remembered place of a waiter that has left, followed by that place */
-    LOCK_TAG_DELAY = 'd',  /* the lock delay */
-    LOCK_TAG_PIN = 'g'     /* keeps a lease alive within one entry, while one wait replaces another */
+    LOCK_TAG_HOLDER = 'h',   /* a hold, followed by its token */
+    LOCK_TAG_WAITER = 'w',   /* a waiter, followed by its place in the queue */
+    LOCK_TAG_PLACE = 'p',    /* the remembered place of a waiter that has left, followed by that place */
+    LOCK_TAG_DELAY = 'd',    /* the lock delay */
+    LOCK_TAG_MAX_HOLD = 'm', /* the timer that limits a hold, followed by the hold's token */
+    LOCK_TAG_PIN = 'g'       /* keeps a lease alive within one entry, while one wait replaces another */
 };
 
 enum lock_mode { LOCK_EXCLUSIVE = 1, LOCK_SHARED, LOCK_SEMAPHORE };
@@ -99,6 +100,8 @@ struct lock_request {
     bool left;         /* The client has disconnected; only the place is remembered (lock_place.c). */
     /* The request replaces a dead holder with the same owner. This is not stored for a waiter. */
     bool takes_over;
+    /* The timer that the locks of a multi-lock grant share, or 0. This is not stored either. */
+    uint64_t max_hold_timer;
 };
 LOCK_ATTRIBUTES_COME_FIRST(lock_request);
 
@@ -123,6 +126,7 @@ struct holder_row {
     uint64_t now; /* In the row of a replaced token, this is the hold's current token. */
     /* The holder's identity, if a connection holds the lock. Otherwise the lease stores the identity. */
     struct slice by;
+    uint64_t max_hold_timer; /* The lease that ends the hold after max_hold (max_hold.h), or 0. */
 };
 LOCK_ATTRIBUTES_COME_FIRST(holder_row);
 
@@ -216,6 +220,9 @@ void lock_delete_hold(struct lock *lock, const struct holder_row *holder);
  * increments the hold count. Returns true if the hold was still a provisional grant (offer.h). The caller
  * must then settle the offer, after it has made this call for every lock of the offer. */
 bool lock_record_delivery(struct lock *lock, struct holder_row *holder, bool again);
+/* Stores the meta and the delay, if it gives them, of another request of the lease that has the hold. */
+void lock_update_attributes(struct lock *lock, struct holder_row *holder,
+                            const struct lock_attributes *given);
 /* Rolls back what the request of entry `request` was granted under `token`, because its client never
  * received the response. That may be the hold, an upgrade or a reentrant acquisition. Other requests of
  * the lease that were notified keep the hold.
@@ -264,7 +271,7 @@ enum lock_event {
     LOCK_YIELD = 5,      /* The holders were asked to yield the lock. */
     LOCK_ENDED = 16      /* The enum end_reason is added to this value. */
 };
-enum { LOCK_EVENTS = 11 };
+enum { LOCK_EVENTS = 12 };
 extern const struct event_kind lock_events[LOCK_EVENTS];
 /* `holder` is NULL for LOCK_DELAY_OVER. */
 void lock_emit(struct lock *lock, enum lock_event kind, const struct holder_row *holder);

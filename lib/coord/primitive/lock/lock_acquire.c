@@ -204,6 +204,7 @@ static bool serve_from_hold(struct lock *lock, const struct lock_request *reques
     uint64_t count = holder->count;
     bool anew = lock_record_delivery(lock, holder, reentrant);
     if (anew) offer_settle(lock->apply, holder->request);
+    lock_update_attributes(lock, holder, &request->attributes);
     if (less && !reentrant) {
         lock->row.used -= holder->permits - request->permits;
         lock->row.mode = holder->mode = request->mode;
@@ -363,6 +364,8 @@ static void acquire_again(struct lock *lock, struct lock_request *request, const
     struct holder_row holder, former;
     struct lock_request waiter;
     bool holds = lock_held_by(lock, args->lease, &holder), wait = args->wait_ms > 0;
+    if (holds && !max_hold_agrees(lock->apply, args->attributes.max_hold_ms, holder.attributes.max_hold_ms))
+        return;
     if (holds && holder.many && turn_down_offer(lock, &holder))
         holds = lock_held_by(lock, args->lease, &holder);
     if (holds && serve_from_hold(lock, request, &holder, args->reentrant)) return;
@@ -450,8 +453,8 @@ void lock_take(struct apply *apply, const void *arguments)
 void lock_hold(struct arena *arena, const void *arguments, struct watch_request *request)
 {
     const struct acquire_args *args = arguments;
-    static const char *const ends[] = {"released",    "expired",     "revoked", "broken",
-                                       "transferred", "client_gone", NULL};
+    static const char *const ends[] = {"released",    "expired",     "revoked",  "broken",
+                                       "transferred", "client_gone", "max_hold", NULL};
     watch_scope_add(request, arena, "/locks/", args->name, false);
     watch_holds(request, arena, "lock.take", args, ends);
 }

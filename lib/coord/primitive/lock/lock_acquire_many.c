@@ -93,6 +93,26 @@ static const struct holds *holds_of(struct apply *apply, struct lock *locks, con
     return holds;
 }
 
+/* Finds the max_hold timer that a response about these holds reports, or 0. A response can report only one.
+ * Returns false after an error response. */
+static bool common_timer(struct apply *apply, const struct holds *holds, const struct lock_request *request,
+                         uint64_t *timer)
+{
+    *timer = 0;
+    for (size_t i = 0; i < holds->wanted; i++) {
+        const struct holder_row *holder = &holds->items[i].holder;
+        if (!max_hold_agrees(apply, request->attributes.max_hold_ms, holder->attributes.max_hold_ms))
+            return false;
+        if (!*timer) *timer = holder->max_hold_timer;
+        if (!holder->max_hold_timer || holder->max_hold_timer == *timer) continue;
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            SLICE("names lists locks that this lease acquired separately, each with its own "
+                                  "max_hold; request them separately"));
+        return false;
+    }
+    return true;
+}
+
 /* The same answer again when they are what it asks for, else a refusal. True: answered. */
 static bool served_from_holds(struct apply *apply, struct lock *locks, const struct lock_many *many)
 {
@@ -104,13 +124,17 @@ static bool served_from_holds(struct apply *apply, struct lock *locks, const str
                             SLICE("ask for the others only, or release what it holds first"));
         return true;
     }
+    uint64_t timer;
+    if (!common_timer(apply, holds, many->request, &timer)) return true;
     for (size_t i = 0; i < holds->wanted; i++) {
         struct held held = holds->items[i];
         items[i] = (struct lock_granted_item){held.lock->name, held.holder.token};
         lock_record_delivery(held.lock, &held.holder, false);
+        lock_update_attributes(held.lock, &held.holder, &many->request->attributes);
+        lock_save(held.lock);
     }
     for (size_t i = 0; i < holds->wanted; i++) offer_settle(apply, holds->items[i].holder.request);
-    lock_many_answer(apply, many, many->request->lease, items, holds->wanted);
+    lock_many_answer(apply, many, many->request->lease, timer, items, holds->wanted);
     return true;
 }
 

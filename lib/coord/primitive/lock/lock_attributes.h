@@ -10,6 +10,7 @@
 #define COORDD_COORD_PRIMITIVE_LOCK_ATTRIBUTES_H
 
 #include "coord/codec/record.h"
+#include "coord/primitive/lease/max_hold.h"
 
 /* The attributes of level 1. These numbers and names apply to rows. The argument tables were released with
  * other numbers, so they list these three attributes themselves. Do not add to this list. */
@@ -22,10 +23,10 @@
  * and stores it in both rows. Every table ends with this list, so number its lines from 40 upward. For
  * example:
  *
- *     X(40, TEXT, struct slice, purpose, "purpose", .level = 5, .max = 255, .about = "Why it is held.")
+ *     X(41, TEXT, struct slice, purpose, "purpose", .level = 5, .max = 255, .about = "Why it is held.")
  *
  * README.md has the remaining steps. */
-#define LOCK_ADDED_ATTRIBUTES(X)
+#define LOCK_ADDED_ATTRIBUTES(X) X(40, DURATION, uint64_t, max_hold_ms, MAX_HOLD_ARGUMENT)
 
 #define LOCK_ATTRIBUTES(X) LOCK_ORIGINAL_ATTRIBUTES(X) LOCK_ADDED_ATTRIBUTES(X)
 

@@ -74,6 +74,7 @@ const struct event_kind lock_events[LOCK_EVENTS] = {
     {(int)LOCK_ENDED + END_BROKEN, "broken", &ended_record, NULL},
     {(int)LOCK_ENDED + END_TRANSFERRED, "transferred", &ended_record, NULL},
     {(int)LOCK_ENDED + END_CLIENT_GONE, "client_gone", &ended_record, NULL},
+    {(int)LOCK_ENDED + END_MAX_HOLD, "max_hold", &ended_record, NULL},
 };
 
 static void tell(struct lock *lock, unsigned kind, const void *data)

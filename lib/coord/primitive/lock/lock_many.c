@@ -124,7 +124,7 @@ const struct record lock_granted_item_record = RECORD("lock_token_of", lock_gran
 struct many_grant {
     struct list locks;
     struct slice owner;
-    uint64_t token, lease, mode, expires_in_ms, waited_ms;
+    uint64_t token, lease, mode, expires_in_ms, waited_ms, max_hold_timer;
 };
 static const struct field grant_fields[] = {
     FIELD(1, LIST, many_grant, locks, "locks", .record = &lock_granted_item_record,
@@ -136,6 +136,7 @@ static const struct field grant_fields[] = {
     FIELD(6, REMAINING, many_grant, expires_in_ms, "expires_in_ms",
           .about = "counted from when the request was sent; after a wait, from the answer"),
     FIELD(7, UINT, many_grant, waited_ms, "waited_ms", .about = "in the queues"),
+    MAX_HOLD_LEFT_FIELD(8, many_grant, max_hold_timer),
 };
 const struct record lock_many_grant_record = RECORD("lock_many_grant", many_grant, grant_fields);
 
@@ -171,7 +172,7 @@ void lock_many_advance(struct apply *apply, const struct lock_many *many)
 }
 
 void lock_many_answer(struct apply *apply, const struct lock_many *many, uint64_t lease,
-                      struct lock_granted_item *items, size_t count)
+                      uint64_t max_hold_timer, struct lock_granted_item *items, size_t count)
 {
     const struct lock_request *request = many->request;
     if (!request->answer_index) return;
@@ -182,6 +183,7 @@ void lock_many_answer(struct apply *apply, const struct lock_many *many, uint64_
                                  .lease = lease,
                                  .mode = request->mode,
                                  .expires_in_ms = lease,
+                                 .max_hold_timer = max_hold_timer,
                                  .waited_ms = apply->time_ms - request->since_ms};
     bool anew = items[0].token == apply->index;
     offer_grant(apply, request->answer_index, request->origin, request->lease ? 0 : request->ttl_ms,
@@ -198,11 +200,13 @@ void lock_many_grant(struct apply *apply, struct lock *locks, const struct lock_
     if (!request.lease)
         request.lease =
             lease_start_for(apply, request.answer_index, request.ttl_ms, request.attributes.owner);
+    request.max_hold_timer =
+        max_hold_start(apply, request.attributes.max_hold_ms, many->request->lease ? 0 : request.lease);
     for (size_t i = chosen.from; i < chosen.to; i++) {
         lock_grant(&locks[i], &request);
         items[i - chosen.from] = (struct lock_granted_item){locks[i].name, apply->index};
     }
-    lock_many_answer(apply, many, request.lease, items, chosen.to - chosen.from);
+    lock_many_answer(apply, many, request.lease, request.max_hold_timer, items, chosen.to - chosen.from);
 }
 
 void lock_many_deferred(struct apply *apply, uint64_t arrived)

@@ -30,7 +30,7 @@ struct lock_granted_item {
 extern const struct record lock_granted_item_record;
 /* Responds to the request, if a client is listening. */
 void lock_many_answer(struct apply *apply, const struct lock_many *many, uint64_t lease,
-                      struct lock_granted_item *items, size_t count);
+                      uint64_t max_hold_timer, struct lock_granted_item *items, size_t count);
 /* Returns the error details (lock_facts) of the first lock that blocks the request. */
 const void *lock_many_in_the_way(struct apply *apply, const struct lock_many *many, uint64_t position);
 

@@ -47,6 +47,9 @@ void lock_attach_holder(struct lock *lock, const struct holder_row *holder)
     struct slice token = lock_token_bytes(lock->apply, holder->token);
     lease_attach(lock->apply, holder->lease, LOCK_CODE,
                  object_tag(lock->apply, lock->name, LOCK_TAG_HOLDER, token));
+    if (holder->max_hold_timer)
+        lease_attach(lock->apply, holder->max_hold_timer, LOCK_CODE,
+                     object_tag(lock->apply, lock->name, LOCK_TAG_MAX_HOLD, token));
 }
 
 void lock_detach_holder(struct lock *lock, const struct holder_row *holder)
@@ -54,6 +57,9 @@ void lock_detach_holder(struct lock *lock, const struct holder_row *holder)
     struct slice token = lock_token_bytes(lock->apply, holder->token);
     lease_detach(lock->apply, holder->lease, LOCK_CODE,
                  object_tag(lock->apply, lock->name, LOCK_TAG_HOLDER, token));
+    if (holder->max_hold_timer)
+        lease_detach(lock->apply, holder->max_hold_timer, LOCK_CODE,
+                     object_tag(lock->apply, lock->name, LOCK_TAG_MAX_HOLD, token));
 }
 
 /* One for several locks is answered by whoever grants them. */
@@ -79,6 +85,7 @@ void lock_grant(struct lock *lock, const struct lock_request *request)
                                      .permits = request->permits,
                                      .since_ms = apply->time_ms,
                                      .count = 1,
+                                     .max_hold_timer = request->max_hold_timer,
                                      .attributes = request->attributes};
     grant_delivery_add(apply, &holder.delivery, DELIVERY_ACQUIRED);
     if (request->upgrades) {
@@ -98,6 +105,11 @@ void lock_grant(struct lock *lock, const struct lock_request *request)
     if (!holder.lease)
         holder.lease =
             lease_start_for(apply, request->answer_index, request->ttl_ms, request->attributes.owner);
+    if (!holder.max_hold_timer) {
+        bool implicit = !request->lease && !request->on_session;
+        holder.max_hold_timer =
+            max_hold_start(apply, holder.attributes.max_hold_ms, implicit ? holder.lease : 0);
+    }
     lock->row.token = holder.token;
     lock->row.mode = holder.mode;
     lock->row.limit = request->limit;
@@ -197,7 +209,7 @@ static void begin_delay(struct lock *lock, uint64_t delay_ms)
 uint64_t lock_delay_ms(const struct lock *lock, const struct holder_row *holder, enum end_reason reason)
 {
     bool cut = reason == END_CLIENT_GONE && rule_holds(lock->apply, RULE_DELAY_ON_DISCONNECT);
-    return reason == END_EXPIRED || cut ? holder->attributes.delay_ms : 0;
+    return reason == END_EXPIRED || reason == END_MAX_HOLD || cut ? holder->attributes.delay_ms : 0;
 }
 
 void lock_end_holder(struct lock *lock, const struct holder_row *holder, enum end_reason reason,
@@ -302,9 +314,9 @@ void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enu
         lock.row.delay = 0;
         lock.changed = true;
         lock_emit(&lock, LOCK_DELAY_OVER, NULL);
-    } else if (kind == LOCK_TAG_HOLDER) {
+    } else if (kind == LOCK_TAG_HOLDER || kind == LOCK_TAG_MAX_HOLD) {
         CHECK(take_u64be(&rest, &token) && lock_holder(&lock, token, &holder));
-        lock_end_holder(&lock, &holder, reason, slice_of(NULL, 0));
+        lock_end_holder(&lock, &holder, kind == LOCK_TAG_HOLDER ? reason : END_MAX_HOLD, slice_of(NULL, 0));
     } else {
         CHECK(lock_waiter_at(&lock, rest, &waiter));
         if (kind == LOCK_TAG_PLACE) {

@@ -24,7 +24,7 @@ const struct yield_request *lock_asked(struct apply *apply, struct slice tag)
 
 struct renew_result {
     struct slice name;
-    uint64_t token, lease, expires_in_ms, waiters, waiter_priority;
+    uint64_t token, lease, expires_in_ms, waiters, waiter_priority, max_hold_timer;
     const struct yield_request *yield;
 };
 static const struct field renew_fields[] = {
@@ -37,6 +37,7 @@ static const struct field renew_fields[] = {
     FIELD(6, UINT, renew_result, waiter_priority, "waiter_priority", .about = "of the first of them"),
     FIELD(7, RECORD, renew_result, yield, "yield", .record = &lease_yield_record,
           .about = "a request to give it up"),
+    MAX_HOLD_LEFT_FIELD(8, renew_result, max_hold_timer),
 };
 const struct record lock_renewed_record = RECORD("lock_renew", renew_result, renew_fields);
 
@@ -62,9 +63,11 @@ void lock_renewed(struct apply *apply, const void *arguments, const struct renew
     const struct lock_token_args *args = arguments;
     struct lock lock;
     struct lease_row lease;
+    struct holder_row holder;
     CHECK(count == 1);
     lock_load(&lock, apply, args->name);
-    if (!renewals[0].renewed || !lease_get(apply, renewals[0].lease, &lease)) {
+    if (!renewals[0].renewed || !lease_get(apply, renewals[0].lease, &lease) ||
+        !lock_holder(&lock, args->token, &holder)) {
         apply_answer(apply, OUTCOME_LEASE_OVER, &lock_held_record, lock_facts(&lock, 0));
         return;
     }
@@ -76,6 +79,7 @@ void lock_renewed(struct apply *apply, const void *arguments, const struct renew
                                     .token = args->token,
                                     .lease = lease.id,
                                     .expires_in_ms = lease.ttl_ms,
+                                    .max_hold_timer = holder.max_hold_timer,
                                     .waiters = lock.row.waiters,
                                     .waiter_priority = first.priority,
                                     .yield = lock_yield_of(&lock)};

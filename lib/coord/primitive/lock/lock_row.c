@@ -52,6 +52,7 @@ static const struct field holder_fields[] = {
     FIELD(16, UINT, holder_row, delivery.heard, "heard", .level = 2),
     FIELD(17, UINT, holder_row, delivery.last, "last", .level = 2),
     FIELD(18, TEXT, holder_row, by, "by", .level = 3),
+    FIELD(19, UINT, holder_row, max_hold_timer, "max_hold_timer", .level = 5),
     LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
 static const struct record holder_record = RECORD("holder_row", holder_row, holder_fields);
@@ -313,6 +314,7 @@ static void check_holders(struct lock *lock)
     for (uint64_t last = 0; lock_next_holder(lock, last, &holder); last = holder.token) {
         CHECK(holder.mode == lock->row.mode && holder.token <= lock->row.token && holder.count >= 1);
         CHECK(lease_get(lock->apply, holder.lease, &lease));
+        CHECK(lease_get(lock->apply, holder.max_hold_timer, &lease) == (holder.attributes.max_hold_ms != 0));
         CHECK(!lock_tracks_delivery(&holder) || holder.count == grant_delivery_count(&holder.delivery));
         count++;
         used += holder.permits;

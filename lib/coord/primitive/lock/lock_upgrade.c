@@ -67,6 +67,20 @@ void lock_replace(struct lock *lock, const struct lock_request *request, const s
     holder->count = old->count + request->reentrant;
     if (!holder->attributes.owner.size) holder->attributes.owner = old->attributes.owner;
     if (!holder->attributes.meta.size) holder->attributes.meta = old->attributes.meta;
+    holder->attributes.max_hold_ms = old->attributes.max_hold_ms;
+    holder->max_hold_timer = old->max_hold_timer;
+}
+
+void lock_update_attributes(struct lock *lock, struct holder_row *holder, const struct lock_attributes *given)
+{
+    bool meta = given->meta.size && !slice_equal(given->meta, holder->attributes.meta);
+    /* A nested request must not weaken the protection of the outer one. */
+    uint64_t least_ms = holder->count > 1 ? holder->attributes.delay_ms : 1;
+    bool delay = given->delay_ms >= least_ms && given->delay_ms != holder->attributes.delay_ms;
+    if (!rule_holds(lock->apply, RULE_HOLD_META_UPDATED)) return;
+    if (meta) holder->attributes.meta = given->meta;
+    if (delay) holder->attributes.delay_ms = given->delay_ms;
+    if (meta || delay) lock_put_holder(lock, holder);
 }
 
 void lock_delete_hold(struct lock *lock, const struct holder_row *holder)

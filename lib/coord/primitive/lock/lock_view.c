@@ -38,6 +38,7 @@ static const struct field grant_fields[] = {
     FIELD(8, REMAINING, hold, expires_in_ms, "expires_in_ms",
           .about = "counted from when the request was sent; after a wait, from the answer"),
     FIELD(9, UINT, hold, waited_ms, "waited_ms", .about = "in the queue"),
+    MAX_HOLD_LEFT_FIELD(10, hold, row.max_hold_timer),
 };
 const struct record lock_grant_record = RECORD("lock_grant", hold, grant_fields);
 
@@ -48,6 +49,7 @@ static const struct field by_fields[] = {
     FIELD(4, REMAINING, hold, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
     FIELD(5, TEXT, hold, by, "by", .flags = FIELD_NULL, .level = 3,
           .about = "its identity; null: access control was off"),
+    MAX_HOLD_LEFT_FIELD(6, hold, row.max_hold_timer),
 };
 static const struct record by_record = RECORD("lock_held_by", hold, by_fields);
 
@@ -59,6 +61,7 @@ static const struct field check_fields[] = {
     FIELD(5, TEXT, hold, row.attributes.owner, "owner", .about = "of the holder"),
     FIELD(6, LEASE, hold, row.lease, "lease", .about = "of the holder"),
     FIELD(7, REMAINING, hold, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
+    MAX_HOLD_LEFT_FIELD(8, hold, row.max_hold_timer),
 };
 const struct record lock_check_record = RECORD("lock_check", hold, check_fields);
 
@@ -74,6 +77,7 @@ static const struct field holder_fields[] = {
     FIELD(9, JSON, hold, row.attributes.meta, "meta", .about = "as given"),
     FIELD(10, TEXT, hold, by, "by", .flags = FIELD_NULL, .level = 3,
           .about = "its identity; null: access control was off"),
+    MAX_HOLD_LEFT_FIELD(11, hold, row.max_hold_timer),
 };
 static const struct record holder_record = RECORD("lock_holder", hold, holder_fields);
 
