@@ -111,6 +111,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(DEAD_LETTERS_LINKED, 5, "a dead-letter copy has its task's error, and both are redriven as one")       \
     X(RUN_DETAIL_REWORDED, 5, "a run that a draining queue rejects stores a clearer detail")                 \
     X(HOLD_META_UPDATED, 5, "acquiring a held lock again replaces the meta and delay that it gives")         \
+    X(GRANT_DETAILS_REWORDED, 5, "errors of locks and elections have their current wording")                 \
     X(RIGHTS_DELEGATED, 5, "a caller grants only rights that it has, and for no longer than it has them")    \
     X(JWT_NAMES_RESERVED, 5, "the name of a new access token cannot start with jwt:")                        \
     X(RIGHTS_RECHECKED, 5, "waits, offers, on_expire, schedules, dead letters, members recheck rights")      \

@@ -87,7 +87,7 @@ static void one_entry_elects_one_leader_of_an_election(void **state)
     struct coord_world *world = *state;
     refused(world, THEN(CAMPAIGN("db", "n1") "," BREAK("db") "," CAMPAIGN("db", "n2")),
             "\"position\":2,\"refused\":[{\"op\":\"election.campaign\",\"status\":422");
-    SAYS("one transaction elects at most one leader of an election");
+    SAYS("can elect only one leader");
     elect(world, "{\"name\":\"db\",\"candidate\":\"n1\"}"); /* 9 */
     wait_in_queue(world, "{\"name\":\"db\",\"candidate\":\"n2\",\"wait\":\"1m\"}");
     wait_in_queue(world, "{\"name\":\"db\",\"candidate\":\"n3\",\"wait\":\"1m\"}");

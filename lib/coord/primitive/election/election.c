@@ -60,9 +60,10 @@ struct resign_result {
     uint64_t token, candidates;
 };
 static const struct field resign_fields[] = {
-    FIELD(1, NAME, resign_result, name, "name", .about = "of the election"),
-    FIELD(2, UINT, resign_result, token, "token", .about = "of the term that ended"),
-    FIELD(3, UINT, resign_result, candidates, "candidates", .about = "how many waited for it"),
+    FIELD(1, NAME, resign_result, name, "name", .about = "Name of the election."),
+    FIELD(2, UINT, resign_result, token, "token", .about = "Fencing token of the term that ended."),
+    FIELD(3, UINT, resign_result, candidates, "candidates",
+          .about = "Number of candidates that were waiting when the term ended."),
 };
 static const struct record resign_record = RECORD("election_resign", resign_result, resign_fields);
 
@@ -91,9 +92,9 @@ struct resign_args {
 };
 static const struct field resign_args_fields[] = {
     FIELD(1, NAME, resign_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "of the election"),
+          .about = "Name of the election."),
     FIELD(2, UINT, resign_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "of the term of office"),
+          .about = "Fencing token of the leadership term."),
     FIELD(3, UINT, resign_args, request, "request", .flags = FIELD_HIDDEN, .level = 2),
     FIELD(4, CHOICE, resign_args, reason, "reason", .flags = FIELD_HIDDEN, .level = 3,
           .choices = end_reason_choices),
@@ -143,11 +144,11 @@ struct proclaim_args {
 };
 static const struct field proclaim_fields[] = {
     FIELD(1, NAME, proclaim_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "of the election"),
+          .about = "Name of the election."),
     FIELD(2, UINT, proclaim_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "of the term of office"),
+          .about = "Fencing token of the leadership term."),
     FIELD(3, JSON, proclaim_args, value, "value", .flags = FIELD_REQUIRED, .max = ELECTION_VALUE_MAX,
-          .about = "what everybody shall know of the leader from now on"),
+          .about = "New value to publish: any JSON value, such as the leader's address."),
 };
 static const struct record proclaim_record = RECORD("election_proclaim", proclaim_args, proclaim_fields);
 
@@ -170,14 +171,15 @@ struct renew_result {
     uint64_t max_hold_timer;
 };
 static const struct field renew_fields[] = {
-    FIELD(1, NAME, renew_result, name, "name", .about = "of the election"),
-    FIELD(2, UINT, renew_result, token, "token", .about = "of the term of office"),
-    FIELD(3, LEASE, renew_result, lease, "lease", .about = "that was renewed"),
+    FIELD(1, NAME, renew_result, name, "name", .about = "Name of the election."),
+    FIELD(2, UINT, renew_result, token, "token", .about = "Fencing token of the leadership term."),
+    FIELD(3, LEASE, renew_result, lease, "lease", .about = "Lease that was renewed."),
     FIELD(4, UINT, renew_result, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent"),
-    FIELD(5, UINT, renew_result, candidates, "candidates", .about = "how many wait"),
+          .about = "Milliseconds for which the leader may rely on the term, counted from when the renewal "
+                   "was sent."),
+    FIELD(5, UINT, renew_result, candidates, "candidates", .about = "Number of waiting candidates."),
     FIELD(6, RECORD, renew_result, yield, "yield", .level = 3, .record = &lease_yield_record,
-          .about = "a request to resign"),
+          .about = "Pending request to resign, or null."),
     MAX_HOLD_LEFT_FIELD(7, renew_result, max_hold_timer),
 };
 static const struct record renew_record = RECORD("election_renew", renew_result, renew_fields);
@@ -189,7 +191,9 @@ static void renews(struct apply *apply, const void *arguments)
     struct lease_row lease;
     if (!leads(&election, apply, args->name, args->token)) return;
     if (lease_get(apply, election.row.leader->lease, &lease) && lease.kind == LEASE_SESSION)
-        election_senseless(apply, "a connection holds the term, as long as it is open");
+        election_senseless(
+            apply,
+            "token belongs to a hold stream, which needs no renewal; keep its connection open instead");
     else
         apply_renews(apply, election.row.leader->lease);
 }
@@ -224,11 +228,12 @@ struct transfer_args {
 };
 static const struct field transfer_fields[] = {
     FIELD(1, NAME, transfer_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "of the election"),
+          .about = "Name of the election."),
     FIELD(2, UINT, transfer_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "of the term of office"),
+          .about = "Fencing token of the leadership term."),
     FIELD(3, TEXT, transfer_args, to, "to", .flags = FIELD_REQUIRED, .min = 1, .max = 255,
-          .about = "a candidate that waits (the first of that name), or the lease of one"),
+          .about = "Next leader: the name or the lease ID of a waiting candidate. If several have that name, "
+                   "the first in the queue is chosen."),
 };
 static const struct record transfer_record = RECORD("election_transfer", transfer_args, transfer_fields);
 
@@ -256,7 +261,11 @@ static void transfer(struct apply *apply, const void *arguments)
     if (!find_candidate(&election, args->to, &heir)) {
         election_refuse(&election, OUTCOME_CANDIDATE_NOT_FOUND, 0);
     } else if (election_has_elected(&election)) {
-        election_senseless(apply, "one transaction elects at most one leader of an election");
+        election_senseless(
+            apply,
+            grant_detail(
+                apply, "a transaction can elect only one leader in each election; split it into two requests",
+                "one transaction elects at most one leader of an election"));
     } else {
         election_end_term(&election, END_TRANSFERRED, slice_of(NULL, 0));
         election_elect(&election, &heir);
@@ -272,8 +281,10 @@ struct break_args {
     struct slice name, reason;
 };
 static const struct field break_fields[] = {
-    FIELD(1, NAME, break_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the election"),
-    FIELD(2, TEXT, break_args, reason, "reason", .max = 255, .about = "why, for the history"),
+    FIELD(1, NAME, break_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the election."),
+    FIELD(2, TEXT, break_args, reason, "reason", .max = 255,
+          .about = "Explanation to record in the election's history."),
 };
 static const struct record break_record = RECORD("election_break", break_args, break_fields);
 
@@ -282,9 +293,9 @@ struct broken {
     uint64_t token;
 };
 static const struct field broken_fields[] = {
-    FIELD(1, NAME, broken, name, "name", .about = "of the election"),
-    FIELD(2, TEXT, broken, candidate, "candidate", .about = "who led"),
-    FIELD(3, UINT, broken, token, "token", .about = "of the term that ended"),
+    FIELD(1, NAME, broken, name, "name", .about = "Name of the election."),
+    FIELD(2, TEXT, broken, candidate, "candidate", .about = "Name of the former leader."),
+    FIELD(3, UINT, broken, token, "token", .about = "Fencing token of the term that ended."),
 };
 static const struct record broken_record = RECORD("election_broken", broken, broken_fields);
 
@@ -336,7 +347,12 @@ static const struct operation operations[] = {
                      .refusal = &election_held_record,
                      .apply = election_campaign,
                      .undo = "election.resign",
-                     .about = "Stands for election: leads, or waits in the queue of candidates."},
+                     .about = "Campaigns for leadership, optionally waiting to be elected.",
+                     .description = "The term lasts until the leader resigns, its lease ends or its "
+                                    "`max_hold` has passed. If the named lease already leads, the response "
+                                    "is 200, and the term continues with the new `priority` and `value`.",
+                     .outcomes = "created ok election_held too_many_waiters senseless wait_broken_off "
+                                 "session_over lease_not_found lease_over lease_full"},
     {.code = 81,
      .name = "election.resign",
      .may = MAY_USE,
@@ -348,7 +364,9 @@ static const struct operation operations[] = {
      .result = &resign_record,
      .refusal = &election_held_record,
      .apply = resign,
-     .about = "Ends the own term of office; the next candidate leads."},
+     .about = "Ends the caller's leadership term, so that the next candidate is elected.",
+     .description = "Repeating the request succeeds while the term is in the election's history.",
+     .outcomes = "ok not_leader"},
     {.code = 82,
      .name = "election.proclaim",
      .may = MAY_USE,
@@ -361,7 +379,9 @@ static const struct operation operations[] = {
      .result = &election_term_record,
      .refusal = &election_held_record,
      .apply = proclaim,
-     .about = "Changes the leader's value, within its term of office."},
+     .about = "Changes the value that the leader publishes.",
+     .description = "The term and its fencing token stay the same.",
+     .outcomes = "ok not_leader"},
     {.code = 83,
      .name = "election.renew",
      .may = MAY_USE,
@@ -374,7 +394,10 @@ static const struct operation operations[] = {
      .refusal = &election_held_record,
      .renews = renews,
      .renewed = renewed,
-     .about = "Renews the lease that the term of office is attached to."},
+     .about = "Renews the lease that a leadership term is attached to.",
+     .description = "This also extends everything else that is attached to the lease. It does not extend "
+                    "`max_hold`. A term that belongs to an `election.hold` stream cannot be renewed.",
+     .outcomes = "ok not_leader lease_over senseless"},
     {.code = 84,
      .name = "election.transfer",
      .may = MAY_USE,
@@ -386,7 +409,8 @@ static const struct operation operations[] = {
      .result = &election_term_record,
      .refusal = &election_held_record,
      .apply = transfer,
-     .about = "Hands the office to a candidate that waits, with a new token."},
+     .about = "Transfers leadership to a waiting candidate, with a new fencing token.",
+     .outcomes = "ok not_leader candidate_not_found senseless"},
     {.code = 85,
      .name = "election.break",
      .may = MAY_MANAGE,
@@ -398,7 +422,10 @@ static const struct operation operations[] = {
      .result = &broken_record,
      .refusal = &election_held_record,
      .apply = break_term,
-     .about = "Ends the term of whoever leads: for operators."},
+     .about = "Ends the current leadership term, without the consent of the leader.",
+     .description = "The next candidate is elected immediately. The former leader may keep working until its "
+                    "next renewal fails, so only fencing tokens protect a resource in the meantime.",
+     .outcomes = "ok nobody_leads"},
     {.code = 86,
      .name = "election.check",
      .may = MAY_READ,
@@ -411,7 +438,10 @@ static const struct operation operations[] = {
      .refusal = &election_held_record,
      .apply = election_check_token,
      .object = "/elections/{name}",
-     .about = "Is this token of the present term? What a fenced resource asks."},
+     .about = "Checks whether a fencing token belongs to the current leadership term.",
+     .description = "The term can end right after the response. To make a write in coordd depend on the "
+                    "token atomically, send the header `Coord-Fence` with the write.",
+     .outcomes = "ok fenced"},
     {.code = 87,
      .name = "election.get",
      .may = MAY_READ,
@@ -423,7 +453,9 @@ static const struct operation operations[] = {
      .result = &election_view_record,
      .apply = election_get,
      .object = "/elections/{name}",
-     .about = "An election: leader, candidates, history. In one never held nobody leads."},
+     .about = "Returns the leader, waiting candidates and recent history of an election.",
+     .description = "An election that has never been used is reported without a leader.",
+     .outcomes = "ok"},
     {.code = 88,
      .name = "election.list",
      .may = MAY_LIST,
@@ -436,7 +468,8 @@ static const struct operation operations[] = {
      .apply = election_list,
      .object = "/elections/{prefix}*",
      .plain = "elections: name leader.token leader.candidate leader.expires_in_ms",
-     .about = "Elections by the prefix of their names, with their leaders."},
+     .about = "Lists elections and their leaders in name order.",
+     .outcomes = "ok"},
     {.code = 89,
      .name = "election.observe",
      .may = MAY_READ,
@@ -447,7 +480,10 @@ static const struct operation operations[] = {
      .args = &election_name_record,
      .refusal = &watch_refused_record,
      .watch = observe,
-     .about = "A stream of leaders: the present one, then every change, with tokens that only rise."},
+     .about = "Streams the current leader of an election, and then every change.",
+     .description = "The events are `elected`, `proclaimed` and `ended`. Fencing tokens never decrease "
+                    "within the stream.",
+     .outcomes = "ok"},
     {.code = 90,
      .name = "election.hold",
      .may = MAY_USE,
@@ -460,8 +496,11 @@ static const struct operation operations[] = {
      .args = &election_hold_record,
      .refusal = &election_held_record,
      .watch = election_hold,
-     .about = "Campaigns, and leads while the connection is open. The leader must stop when the "
-              "expires_in_ms of the last keepalive event has passed."},
+     .about = "Campaigns for leadership and leads while the response stream stays open.",
+     .description =
+         "The first event, `held`, contains the fencing token. An open stream does not prove that the term "
+         "continues: the leader must stop when the `expires_in_ms` of the last `keepalive` event has passed.",
+     .outcomes = "ok election_held too_many_waiters session_over"},
     {.code = 91,
      .name = "election.take",
      .may = MAY_USE,
@@ -474,7 +513,8 @@ static const struct operation operations[] = {
      .refusal = &election_held_record,
      .apply = election_take,
      .undo = "election.resign",
-     .about = "Stands for election for a connection: the term ends with the session of its node."},
+     .about = "Campaigns for a hold stream, attached to the session of the stream's node.",
+     .outcomes = "created election_held too_many_waiters senseless session_over"},
     {.code = 92,
      .name = "election.yield",
      .may = MAY_USE,
@@ -487,7 +527,10 @@ static const struct operation operations[] = {
      .result = &election_yielding_record,
      .refusal = &election_held_record,
      .apply = election_yield,
-     .about = "Asks the leader to resign: it is told when it renews."},
+     .about = "Asks the leader to resign.",
+     .description = "The leader sees the request when it renews, or as an event on its hold stream, and may "
+                    "ignore it. It stays pending until the term ends.",
+     .outcomes = "ok nobody_leads"},
     {.code = 93,
      .name = "election.leader",
      .may = MAY_READ,

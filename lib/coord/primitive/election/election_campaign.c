@@ -14,30 +14,35 @@ struct campaign_args {
 
 #define CANDIDATE_FIELDS                                                                                     \
     FIELD(1, NAME, campaign_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,                         \
-          .about = "of the election"),                                                                       \
+          .about = "Name of the election."),                                                                 \
         FIELD(2, TEXT, campaign_args, candidate, "candidate", .flags = FIELD_REQUIRED, .min = 1, .max = 255, \
-              .about = "who you are"),                                                                       \
+              .about = "Name of the candidate, such as its host name."),                                     \
         FIELD(3, JSON, campaign_args, value, "value", .max = ELECTION_VALUE_MAX,                             \
-              .about = "what everybody shall know of you when you lead, an address for example")
+              .about = "Value to publish while this candidate leads: any JSON value, such as its address.")
 #define QUEUEING_FIELDS                                                                                      \
     FIELD(6, UINT, campaign_args, priority, "priority", .max = ELECTION_PRIORITY_MAX,                        \
-          .about = "higher is elected before lower; a leader is displaced only by who preempts"),            \
+          .about = "Priority in the queue. Candidates with a higher number are elected first, but displace " \
+                   "a leader only with `preempt`."),                                                         \
         FIELD(7, DURATION, campaign_args, wait_ms, "wait", .max = 600000,                                    \
-              .about = "at most that long in the queue; 0: only try"),                                       \
+              .about = "How long to wait if another candidate leads. With 0, the request fails immediately " \
+                       "instead."),                                                                          \
         FIELD(8, CHOICE, campaign_args, on_conflict, "on_conflict", .level = 3,                              \
               .choices = object_conflict_choices, .initial = OBJECT_REJECT,                                  \
-              .about = "takeover: a leader of the same name is this candidate before it died, and gives "    \
-                       "way; reject: it is one like others"),                                                \
+              .about =                                                                                       \
+                  "What to do if the leader has the same `candidate` name. `takeover` assumes that it has "  \
+                  "crashed and replaces it immediately; `reject` treats it like any other leader."),         \
         FIELD(9, BOOL, campaign_args, preempt, "preempt", .level = 3,                                        \
-              .about = "a leader of lower priority gives way, if no candidate that waits comes first"),      \
+              .about = "Whether to displace a leader of lower priority immediately. It has no effect if a "  \
+                       "waiting candidate is ahead of this one."),                                           \
         FIELD(10, DURATION, campaign_args, max_hold_ms, MAX_HOLD_ARGUMENT)
 
 static const struct field campaign_fields[] = {
     CANDIDATE_FIELDS,
     FIELD(4, DURATION, campaign_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_TTL_MAX_MS,
-          .about = "of the lease that the term gets of its own (30s unless given); not with lease"),
+          .about = "TTL of the implicit lease that is created for the term (default: 30s). It cannot be "
+                   "combined with `lease`."),
     FIELD(5, LEASE, campaign_args, lease, "lease",
-          .about = "a lease that lives already, to attach the candidacy and the term to"),
+          .about = "Existing lease to attach the candidacy and the term to, instead of an implicit lease."),
     QUEUEING_FIELDS,
 };
 const struct record election_campaign_record = RECORD("election_campaign", campaign_args, campaign_fields);
@@ -65,7 +70,12 @@ static bool can_wait(struct election *election, const struct candidacy *candidac
 {
     struct apply *apply = election->apply;
     if (apply->in_txn)
-        election_senseless(apply, "a transaction does not wait, and somebody else leads");
+        election_senseless(
+            apply,
+            grant_detail(
+                apply,
+                "another candidate leads, and a transaction does not wait; campaign in a separate request",
+                "a transaction does not wait, and somebody else leads"));
     else if (!waiter_has_session(apply, election_waiter(candidacy)))
         apply_answer(apply, OUTCOME_SESSION_OVER, NULL, NULL);
     else if (election->row.candidates >= ELECTION_CANDIDATES_MAX)
@@ -119,7 +129,12 @@ static void campaign_as_new(struct election *election, struct candidacy *candida
     bool displaced = displaces(election, candidacy);
     bool next = displaced || (!election->row.leader && is_first(election, candidacy));
     if (next && election_has_elected(election)) {
-        election_senseless(election->apply, "one transaction elects at most one leader of an election");
+        election_senseless(
+            election->apply,
+            grant_detail(
+                election->apply,
+                "a transaction can elect only one leader in each election; split it into two requests",
+                "one transaction elects at most one leader of an election"));
     } else if (next) {
         if (displaced) end_displaced_term(election, candidacy);
         election_elect(election, candidacy);
@@ -216,7 +231,11 @@ static void campaign_by_lease(struct election *election, struct candidacy *candi
     }
     if ((leads && !slice_equal(leader->candidate, candidacy->candidate)) ||
         (waits && !slice_equal(before.candidate, candidacy->candidate)))
-        election_senseless(election->apply, "the lease is that of another candidate of this election");
+        election_senseless(election->apply,
+                           grant_detail(election->apply,
+                                        "lease already campaigns in this election under another candidate "
+                                        "name; use that name or a different lease",
+                                        "the lease is that of another candidate of this election"));
     else if (leads)
         campaign_of_leader(election, candidacy);
     else if (waits && displaces(election, candidacy))
@@ -235,7 +254,11 @@ void election_campaign(struct apply *apply, const void *arguments)
     struct election election;
     struct candidacy candidacy = candidacy_of(apply, args);
     if (args->lease && args->ttl_ms) {
-        election_senseless(apply, "a term of office lives as long as its lease: give either lease or ttl");
+        election_senseless(
+            apply, grant_detail(apply,
+                                "lease and ttl cannot be combined, because the grant lasts as long as the "
+                                "lease; omit one of them",
+                                "a term of office lives as long as its lease: give either lease or ttl"));
         return;
     }
     if (args->lease && !object_lease_usable(apply, args->lease)) return;

@@ -6,15 +6,15 @@
 
 static const struct field name_fields[] = {
     FIELD(1, NAME, election_name_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "of the election"),
+          .about = "Name of the election."),
 };
 const struct record election_name_record = RECORD("election_name", election_name_args, name_fields);
 
 static const struct field token_fields[] = {
     FIELD(1, NAME, election_token_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "of the election"),
+          .about = "Name of the election."),
     FIELD(2, UINT, election_token_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "of the term of office"),
+          .about = "Fencing token of the leadership term."),
 };
 const struct record election_token_record = RECORD("election_token", election_token_args, token_fields);
 
@@ -28,39 +28,45 @@ struct leadership {
     struct slice by;
 };
 static const struct field term_fields[] = {
-    FIELD(1, NAME, leadership, name, "name", .about = "of the election"),
+    FIELD(1, NAME, leadership, name, "name", .about = "Name of the election."),
     FIELD(2, UINT, leadership, term.token, "token",
-          .about = "of the term of office: a fencing token, larger than that of every earlier term"),
-    FIELD(3, LEASE, leadership, term.lease, "lease", .about = "that the term is attached to"),
-    FIELD(4, TEXT, leadership, term.candidate, "candidate", .about = "who leads"),
-    FIELD(5, JSON, leadership, term.value, "value", .about = "that it proclaims"),
+          .about = "Fencing token of the leadership term. It is higher than that of every earlier term of "
+                   "this election."),
+    FIELD(3, LEASE, leadership, term.lease, "lease", .about = "Lease that the term is attached to."),
+    FIELD(4, TEXT, leadership, term.candidate, "candidate", .about = "Name of the leader."),
+    FIELD(5, JSON, leadership, term.value, "value", .about = "Value that the leader publishes, or null."),
     FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent; after a wait, from the answer"),
-    FIELD(7, UINT, leadership, waited_ms, "waited_ms", .about = "in the queue"),
+          .about = "Milliseconds for which the leader may rely on the term without a renewal, counted from "
+                   "when the request was sent. After a wait, renew once and count from that renewal."),
+    FIELD(7, UINT, leadership, waited_ms, "waited_ms",
+          .about = "Milliseconds that the request waited in the queue."),
     MAX_HOLD_LEFT_FIELD(8, leadership, term.max_hold_timer),
 };
 const struct record election_term_record = RECORD("election_term", leadership, term_fields);
 
 static const struct field leader_fields[] = {
-    FIELD(1, TEXT, leadership, term.candidate, "candidate", .about = "who leads"),
-    FIELD(2, JSON, leadership, term.value, "value", .about = "that it proclaims"),
-    FIELD(3, UINT, leadership, term.token, "token", .about = "of its term of office"),
-    FIELD(4, TIME, leadership, term.since_ms, "since", .about = "of its election"),
-    FIELD(5, LEASE, leadership, term.lease, "lease", .about = "that its term is attached to"),
-    FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
+    FIELD(1, TEXT, leadership, term.candidate, "candidate", .about = "Name of the leader."),
+    FIELD(2, JSON, leadership, term.value, "value", .about = "Value that the leader publishes, or null."),
+    FIELD(3, UINT, leadership, term.token, "token", .about = "Fencing token of the leadership term."),
+    FIELD(4, TIME, leadership, term.since_ms, "since", .about = "Time at which the term began."),
+    FIELD(5, LEASE, leadership, term.lease, "lease", .about = "Lease that the term is attached to."),
+    FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the term ends if it is not renewed."),
     FIELD(7, TEXT, leadership, by, "by", .flags = FIELD_NULL, .level = 3,
-          .about = "its identity; null: access control was off"),
+          .about = "Identity of the access token that won the term; null if access control was off."),
     MAX_HOLD_LEFT_FIELD(8, leadership, term.max_hold_timer),
 };
 static const struct record leader_record = RECORD("election_leader", leadership, leader_fields);
 
 static const struct field check_fields[] = {
-    FIELD(1, NAME, leadership, name, "name", .about = "of the election"),
-    FIELD(2, UINT, leadership, term.token, "token", .about = "as asked"),
-    FIELD(3, BOOL, leadership, current, "current", .about = "true: it is of the present term"),
-    FIELD(4, TEXT, leadership, term.candidate, "candidate", .about = "who leads"),
-    FIELD(5, LEASE, leadership, term.lease, "lease", .about = "that the term is attached to"),
-    FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
+    FIELD(1, NAME, leadership, name, "name", .about = "Name of the election."),
+    FIELD(2, UINT, leadership, term.token, "token", .about = "Fencing token that was checked."),
+    FIELD(3, BOOL, leadership, current, "current",
+          .about = "Always true, because a stale token fails with `fenced`."),
+    FIELD(4, TEXT, leadership, term.candidate, "candidate", .about = "Name of the leader."),
+    FIELD(5, LEASE, leadership, term.lease, "lease", .about = "Lease that the term is attached to."),
+    FIELD(6, REMAINING, leadership, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the term ends if it is not renewed."),
     MAX_HOLD_LEFT_FIELD(7, leadership, term.max_hold_timer),
 };
 const struct record election_check_record = RECORD("election_check", leadership, check_fields);
@@ -90,9 +96,11 @@ void election_check_token(struct apply *apply, const void *arguments)
     if (election.row.leader && election.row.leader->token == args->token)
         apply_answer(apply, OUTCOME_OK, &election_check_record, leader_of(&election));
     else
-        apply_answer_detail(apply, OUTCOME_FENCED, &election_held_record,
-                            election_facts_of_token(&election, args->token),
-                            SLICE("the token is not of the election's present term of office"));
+        apply_answer_detail(
+            apply, OUTCOME_FENCED, &election_held_record, election_facts_of_token(&election, args->token),
+            slice_text(grant_detail(
+                apply, "token does not belong to the election's current term; stop acting as the leader",
+                "the token is not of the election's present term of office")));
 }
 
 /* --- the leader's value alone --- */
@@ -139,24 +147,29 @@ struct view {
 };
 
 static const struct field past_fields[] = {
-    FIELD(1, TEXT, term_past, candidate, "candidate", .about = "who led"),
-    FIELD(2, UINT, term_past, token, "token", .about = "of the term"),
-    FIELD(3, TIME, term_past, since_ms, "since", .about = "of the election"),
-    FIELD(4, TIME, term_past, ended_ms, "ended", .about = "of the term's end"),
+    FIELD(1, TEXT, term_past, candidate, "candidate", .about = "Name of the former leader."),
+    FIELD(2, UINT, term_past, token, "token", .about = "Fencing token of the leadership term."),
+    FIELD(3, TIME, term_past, since_ms, "since", .about = "Time at which the term began."),
+    FIELD(4, TIME, term_past, ended_ms, "ended", .about = "Time at which the term ended."),
     FIELD(5, CHOICE, term_past, reason, "reason", .choices = election_reason_choices,
-          .about = "why it ended"),
-    FIELD(6, TEXT, term_past, detail, "detail", .flags = FIELD_NULL, .about = "what was said of it"),
+          .about = "Why the term ended."),
+    FIELD(6, TEXT, term_past, detail, "detail", .flags = FIELD_NULL,
+          .about = "Reason that an operator gave for breaking the term, or the candidate that preempted it; "
+                   "otherwise null."),
 };
 static const struct record past_record = RECORD("election_past", term_past, past_fields);
 
 static const struct field held_fields[] = {
-    FIELD(1, NAME, view, name, "name", .about = "of the election"),
-    FIELD(2, RECORD, view, leader, "leader", .record = &leader_record, .about = "null: none"),
-    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL, .about = "of the latest term"),
-    FIELD(4, UINT, view, row.candidates, "candidates", .about = "how many wait"),
-    FIELD(5, UINT, view, position, "position", .flags = FIELD_NULL, .about = "in the queue, of this lease"),
+    FIELD(1, NAME, view, name, "name", .about = "Name of the election."),
+    FIELD(2, RECORD, view, leader, "leader", .record = &leader_record,
+          .about = "Current leader, or null if there is none."),
+    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL,
+          .about = "Fencing token of the latest term, or null if there has been none."),
+    FIELD(4, UINT, view, row.candidates, "candidates", .about = "Number of waiting candidates."),
+    FIELD(5, UINT, view, position, "position", .flags = FIELD_NULL,
+          .about = "Position of the request's lease in the queue, starting at 1; null if it is not waiting."),
     FIELD(6, RECORD, view, ended, "ended", .level = 3, .record = &past_record,
-          .about = "how the term of that token ended, if it is one of the last 16"),
+          .about = "How the term with the given token ended, if it is among the election's last 16 terms."),
 };
 const struct record election_held_record = RECORD("election_held", view, held_fields);
 
@@ -190,27 +203,32 @@ struct candidate {
     uint64_t position, waited_ms;
 };
 static const struct field candidate_fields[] = {
-    FIELD(1, TEXT, candidate, row.candidate, "candidate", .about = "its name"),
-    FIELD(2, UINT, candidate, position, "position", .about = "1 is next"),
-    FIELD(3, UINT, candidate, waited_ms, "waited_ms", .about = "so far"),
-    FIELD(4, UINT, candidate, row.priority, "priority", .about = "higher goes first"),
-    FIELD(5, LEASE, candidate, row.lease, "lease", .about = "that it named"),
-    FIELD(6, JSON, candidate, row.value, "value", .level = 3, .about = "that it will proclaim"),
+    FIELD(1, TEXT, candidate, row.candidate, "candidate", .about = "Name of the candidate."),
+    FIELD(2, UINT, candidate, position, "position", .about = "Position in the queue, starting at 1."),
+    FIELD(3, UINT, candidate, waited_ms, "waited_ms",
+          .about = "Milliseconds that the candidate has waited so far."),
+    FIELD(4, UINT, candidate, row.priority, "priority",
+          .about = "Priority in the queue. Candidates with a higher number are elected first."),
+    FIELD(5, LEASE, candidate, row.lease, "lease", .about = "Lease that the campaign named, or null."),
+    FIELD(6, JSON, candidate, row.value, "value", .level = 3,
+          .about = "Value that the candidate will publish if it is elected, or null."),
 };
 static const struct record candidate_record = RECORD("election_candidate", candidate, candidate_fields);
 
 static const struct field view_fields[] = {
-    FIELD(1, NAME, view, name, "name", .about = "of the election"),
-    FIELD(2, RECORD, view, leader, "leader", .record = &leader_record, .about = "null: nobody leads"),
-    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL, .about = "of the latest term"),
+    FIELD(1, NAME, view, name, "name", .about = "Name of the election."),
+    FIELD(2, RECORD, view, leader, "leader", .record = &leader_record,
+          .about = "Current leader, or null if there is none."),
+    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL,
+          .about = "Fencing token of the latest term, or null if there has been none."),
     FIELD(4, LIST, view, candidates, "candidates", .record = &candidate_record,
-          .about = "that wait, in order: the first 1,000"),
-    FIELD(5, UINT, view, row.candidates, "candidate_count", .about = "all that wait"),
+          .about = "Waiting candidates in queue order. At most 1,000 are listed."),
+    FIELD(5, UINT, view, row.candidates, "candidate_count", .about = "Total number of waiting candidates."),
     FIELD(6, LIST, view, row.history, "history", .record = &past_record,
-          .about = "the last 16 terms that ended, newest first"),
-    FIELD(7, UINT, view, row.revision, "revision", .about = "of its last change"),
+          .about = "The last 16 terms that have ended, newest first."),
+    FIELD(7, UINT, view, row.revision, "revision", .about = "Revision at which the election last changed."),
     FIELD(8, RECORD, view, yield, "yield", .level = 3, .record = &lease_yield_record,
-          .about = "a request that the leader resign"),
+          .about = "Pending request that the leader resign, or null."),
 };
 const struct record election_view_record = RECORD("election", view, view_fields);
 
@@ -248,15 +266,16 @@ void election_get(struct apply *apply, const void *arguments)
 const struct record election_list_args_record = PAGE_ARGS("election_list_args");
 
 static const struct field item_fields[] = {
-    FIELD(1, NAME, view, name, "name", .about = "of the election"),
-    FIELD(2, RECORD, view, leader, "leader", .record = &leader_record, .about = "null: nobody leads"),
-    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL, .about = "of the latest term"),
-    FIELD(4, UINT, view, row.candidates, "candidates", .about = "how many wait"),
-    FIELD(5, UINT, view, row.revision, "revision", .about = "of its last change"),
+    FIELD(1, NAME, view, name, "name", .about = "Name of the election."),
+    FIELD(2, RECORD, view, leader, "leader", .record = &leader_record,
+          .about = "Current leader, or null if there is none."),
+    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL,
+          .about = "Fencing token of the latest term, or null if there has been none."),
+    FIELD(4, UINT, view, row.candidates, "candidates", .about = "Number of waiting candidates."),
+    FIELD(5, UINT, view, row.revision, "revision", .about = "Revision at which the election last changed."),
 };
 static const struct record item_record = RECORD("election_item", view, item_fields);
-static const struct field list_fields[] = {
-    PAGE_FIELDS("elections", item_record, "in the order of their names")};
+static const struct field list_fields[] = {PAGE_FIELDS("elections", item_record, "Elections in name order.")};
 const struct record election_list_record = RECORD("elections", page, list_fields);
 
 void election_list(struct apply *apply, const void *arguments)
@@ -295,16 +314,16 @@ uint64_t election_waiters(struct apply *apply, struct slice tag)
 /* --- events; codes are for ever --- */
 
 static const struct field elected_fields[] = {
-    FIELD(1, TEXT, term, candidate, "candidate", .about = "who leads now"),
-    FIELD(2, JSON, term, value, "value", .about = "that it proclaims"),
-    FIELD(3, UINT, term, token, "token", .about = "of its term of office"),
-    FIELD(4, LEASE, term, lease, "lease", .about = "that the term is attached to"),
+    FIELD(1, TEXT, term, candidate, "candidate", .about = "Name of the new leader."),
+    FIELD(2, JSON, term, value, "value", .about = "Value that the leader publishes, or null."),
+    FIELD(3, UINT, term, token, "token", .about = "Fencing token of the leadership term."),
+    FIELD(4, LEASE, term, lease, "lease", .about = "Lease that the term is attached to."),
 };
 static const struct record elected_record = RECORD("election_elected", term, elected_fields);
 static const struct field proclaimed_fields[] = {
-    FIELD(1, TEXT, term, candidate, "candidate", .about = "who leads"),
-    FIELD(2, JSON, term, value, "value", .about = "that it proclaims now"),
-    FIELD(3, UINT, term, token, "token", .about = "of its term of office"),
+    FIELD(1, TEXT, term, candidate, "candidate", .about = "Name of the leader."),
+    FIELD(2, JSON, term, value, "value", .about = "New value that the leader publishes."),
+    FIELD(3, UINT, term, token, "token", .about = "Fencing token of the leadership term."),
 };
 static const struct record proclaimed_record = RECORD("election_proclaimed", term, proclaimed_fields);
 static const struct record ended_record = RECORD("election_ended", term_past, past_fields);

@@ -26,9 +26,11 @@ struct yield_args {
     struct slice name, owner, reason;
 };
 static const struct field args_fields[] = {
-    FIELD(1, NAME, yield_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the election"),
-    FIELD(2, TEXT, yield_args, owner, "owner", .max = 255, .about = "who asks"),
-    FIELD(3, TEXT, yield_args, reason, "reason", .max = 255, .about = "why"),
+    FIELD(1, NAME, yield_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the election."),
+    FIELD(2, TEXT, yield_args, owner, "owner", .max = 255,
+          .about = "Label of the client that asks the leader to resign."),
+    FIELD(3, TEXT, yield_args, reason, "reason", .max = 255, .about = "Explanation to show to the leader."),
 };
 const struct record election_yield_record = RECORD("election_yield", yield_args, args_fields);
 
@@ -37,10 +39,11 @@ struct yielding {
     uint64_t token, candidates;
 };
 static const struct field yielding_fields[] = {
-    FIELD(1, NAME, yielding, name, "name", .about = "of the election"),
-    FIELD(2, TEXT, yielding, candidate, "candidate", .about = "who leads, and is told with its next renewal"),
-    FIELD(3, UINT, yielding, token, "token", .about = "of its term of office"),
-    FIELD(4, UINT, yielding, candidates, "candidates", .about = "how many wait"),
+    FIELD(1, NAME, yielding, name, "name", .about = "Name of the election."),
+    FIELD(2, TEXT, yielding, candidate, "candidate",
+          .about = "Name of the leader, which sees the request at its next renewal."),
+    FIELD(3, UINT, yielding, token, "token", .about = "Fencing token of the leadership term."),
+    FIELD(4, UINT, yielding, candidates, "candidates", .about = "Number of waiting candidates."),
 };
 const struct record election_yielding_record = RECORD("election_yielding", yielding, yielding_fields);
 
@@ -49,9 +52,11 @@ struct yield_event {
     struct slice owner, reason;
 };
 static const struct field event_fields[] = {
-    FIELD(1, UINT, yield_event, token, "token", .about = "of the term of office"),
-    FIELD(2, TEXT, yield_event, owner, "owner", .about = "who asks"),
-    FIELD(3, TEXT, yield_event, reason, "reason", .flags = FIELD_NULL, .about = "as given"),
+    FIELD(1, UINT, yield_event, token, "token", .about = "Fencing token of the leadership term."),
+    FIELD(2, TEXT, yield_event, owner, "owner",
+          .about = "Label of the client that asks the leader to resign."),
+    FIELD(3, TEXT, yield_event, reason, "reason", .flags = FIELD_NULL,
+          .about = "Reason that the requesting client gave, or null."),
 };
 const struct record election_yield_event_record = RECORD("election_yield_asked", yield_event, event_fields);
 

@@ -37,23 +37,24 @@ struct told {
     struct slice owner;
 };
 static const struct field granted_fields[] = {
-    FIELD(1, LEASE, told, lease, "lease", .about = "its id"),
-    FIELD(2, TEXT, told, owner, "owner", .about = "as given"),
-    FIELD(3, UINT, told, ttl_ms, "ttl_ms", .about = "as given"),
+    FIELD(1, LEASE, told, lease, "lease", .about = "ID of the lease."),
+    FIELD(2, TEXT, told, owner, "owner", .about = "Owner label of the lease."),
+    FIELD(3, UINT, told, ttl_ms, "ttl_ms", .about = "TTL of the lease in milliseconds."),
 };
 static const struct record granted_record = RECORD("lease_granted", told, granted_fields);
 static const struct field ended_fields[] = {
-    FIELD(1, LEASE, told, lease, "lease", .about = "its id"),
-    FIELD(2, TEXT, told, owner, "owner", .about = "as given"),
-    FIELD(4, CHOICE, told, reason, "reason", .choices = end_reason_choices, .about = "why"),
+    FIELD(1, LEASE, told, lease, "lease", .about = "ID of the lease."),
+    FIELD(2, TEXT, told, owner, "owner", .about = "Owner label of the lease."),
+    FIELD(4, CHOICE, told, reason, "reason", .choices = end_reason_choices, .about = "Why the lease ended."),
 };
 static const struct record ended_record = RECORD("lease_ended", told, ended_fields);
 
 static const struct field done_fields[] = {
-    FIELD(1, LEASE, lease_done, lease, "lease", .about = "its id"),
-    FIELD(2, TEXT, lease_done, owner, "owner", .about = "as given"),
+    FIELD(1, LEASE, lease_done, lease, "lease", .about = "ID of the lease."),
+    FIELD(2, TEXT, lease_done, owner, "owner", .about = "Owner label of the lease."),
     FIELD(3, TEXT, lease_done, refused, "refused", .flags = FIELD_NULL,
-          .about = "which operation was refused, and why: nothing was done; null: all was"),
+          .about = "Null if the actions ran. Otherwise none of them took effect, and this contains the error "
+                   "code, preceded by the operation that failed if there was one."),
 };
 static const struct record done_record = RECORD("lease_on_expire", lease_done, done_fields);
 
@@ -331,7 +332,8 @@ bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct le
     struct slice found, value;
     if (!rows_seek(rows, key_slice(&key), &found, &value)) return false;
     if (!record_decode(&row_record, row, arena_copy(arena, value), arena))
-        fatal("the state is damaged: a row of a lease cannot be read; restore this node from the others");
+        fatal(
+            "the state is damaged: a lease record cannot be decoded; restore this node from the other nodes");
     return true;
 }
 

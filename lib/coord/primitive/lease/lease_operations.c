@@ -35,23 +35,28 @@ struct create_args {
 static const struct field create_fields[] = {
     FIELD(1, DURATION, create_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_KEYS_TTL_MAX_MS,
           .max_first = LEASE_TTL_MAX_MS, .max_level = 3, .initial = LEASE_TTL_DEFAULT_MS,
-          .about = "ends this long after the last renewal; of more than a day it may hold keys only"),
-    FIELD(2, TEXT, create_args, owner, "owner", .max = 255, .about = "who holds it, for people"),
-    FIELD(3, JSON, create_args, meta, "meta", .max = 4096, .about = "anything the holder wants to say"),
+          .about = "Time after the last renewal at which the lease expires. If it exceeds 24 hours, only "
+                   "keys can be attached to the lease."),
+    FIELD(2, TEXT, create_args, owner, "owner", .max = 255,
+          .about = "Label that shows other clients who uses the lease, such as a host name."),
+    FIELD(3, JSON, create_args, meta, "meta", .max = 4096, .about = "Any JSON value to show with the lease."),
     FIELD(4, OPERATIONS, create_args, on_expire, "on_expire", .level = 3, .max = TXN_OPERATIONS_MAX,
           .among = primitives,
-          .about = "done together when it expires, as in a transaction; not when it is given back"),
+          .about = "Operations to run as one transaction when the lease expires. They do not run if the "
+                   "lease is revoked, or if its creator has lost the permissions for them."),
 };
 static const struct record create_record = RECORD("lease_create", create_args, create_fields);
 
 /* The answer to a create may be given again, to a retry: then less is left. */
 static const struct field made_fields[] = {
-    FIELD(1, LEASE, lease_result, lease, "lease", .about = "its id"),
-    FIELD(2, TEXT, lease_result, owner, "owner", .about = "as given"),
-    FIELD(3, UINT, lease_result, ttl_ms, "ttl_ms", .about = "as given"),
-    FIELD(4, REMAINING, lease_result, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
-    FIELD(5, UINT, lease_result, waiters, "waiters", .about = "none yet"),
-    FIELD(6, JSON, lease_result, meta, "meta", .about = "as given"),
+    FIELD(1, LEASE, lease_result, lease, "lease", .about = "ID of the lease."),
+    FIELD(2, TEXT, lease_result, owner, "owner", .about = "Owner label of the lease."),
+    FIELD(3, UINT, lease_result, ttl_ms, "ttl_ms", .about = "TTL of the lease in milliseconds."),
+    FIELD(4, REMAINING, lease_result, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the lease expires if it is not renewed."),
+    FIELD(5, UINT, lease_result, waiters, "waiters", .about = "Always 0, because a new lease holds nothing."),
+    FIELD(6, JSON, lease_result, meta, "meta",
+          .about = "JSON value that was given as `meta` when the lease was created."),
 };
 static const struct record made_record = RECORD("lease_made", lease_result, made_fields);
 
@@ -69,7 +74,7 @@ static void create(struct apply *apply, const void *arguments)
 }
 
 static const struct field id_fields[] = {
-    FIELD(1, LEASE, lease_id_args, id, "id", .flags = FIELD_REQUIRED, .about = "the lease"),
+    FIELD(1, LEASE, lease_id_args, id, "id", .flags = FIELD_REQUIRED, .about = "ID of the lease."),
 };
 const struct record lease_id_record = RECORD("lease_id", lease_id_args, id_fields);
 
@@ -113,7 +118,7 @@ struct hold_item {
     struct slice path;
 };
 static const struct field hold_item_fields[] = {
-    FIELD(1, TEXT, hold_item, path, "path", .about = "what is attached to the lease"),
+    FIELD(1, TEXT, hold_item, path, "path", .about = "Path of the attached object."),
 };
 static const struct record hold_item_record = RECORD("lease_hold", hold_item, hold_item_fields);
 
@@ -123,16 +128,19 @@ struct lease_view {
     struct list holds, on_expire;
 };
 static const struct field lease_view_fields[] = {
-    FIELD(1, LEASE, lease_view, lease, "lease", .about = "its id"),
-    FIELD(2, TEXT, lease_view, owner, "owner", .about = "as given"),
+    FIELD(1, LEASE, lease_view, lease, "lease", .about = "ID of the lease."),
+    FIELD(2, TEXT, lease_view, owner, "owner", .about = "Owner label of the lease."),
     FIELD(3, CHOICE, lease_view, kind, "kind", .choices = lease_kind_choices,
-          .about = "named by a client, or made for one grant"),
-    FIELD(4, UINT, lease_view, ttl_ms, "ttl_ms", .about = "as given"),
-    FIELD(5, REMAINING, lease_view, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
-    FIELD(6, TIME, lease_view, created_ms, "created", .about = "when it was made"),
-    FIELD(7, JSON, lease_view, meta, "meta", .about = "as given"),
+          .about = "`named` if a client created the lease, `own` for the implicit lease of one grant, or "
+                   "`member` for a group member's lease."),
+    FIELD(4, UINT, lease_view, ttl_ms, "ttl_ms", .about = "TTL of the lease in milliseconds."),
+    FIELD(5, REMAINING, lease_view, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the lease expires if it is not renewed."),
+    FIELD(6, TIME, lease_view, created_ms, "created", .about = "Time at which the lease was created."),
+    FIELD(7, JSON, lease_view, meta, "meta",
+          .about = "JSON value that was given as `meta` when the lease was created."),
     FIELD(8, LIST, lease_view, holds, "holds", .record = &hold_item_record,
-          .about = "what is attached to it, the first 100"),
+          .about = "Objects that are attached to the lease. At most 100 are listed."),
     FIELD(9, TEXT, lease_view, by, "by", .flags = FIELD_NULL, .level = 5,
           .about = "The identity that owns the lease; null if access control was off when it was created."),
     FIELD(10, LIST, lease_view, on_expire, "on_expire", .record = &lease_action_record, .level = 5,
@@ -186,10 +194,11 @@ struct list_args {
     uint64_t limit, cursor;
 };
 static const struct field list_fields[] = {
-    FIELD(1, TEXT, list_args, prefix, "prefix", .max = 255, .about = "of the owner"),
+    FIELD(1, TEXT, list_args, prefix, "prefix", .max = 255,
+          .about = "Lists only leases whose `owner` starts with this string."),
     FIELD(2, UINT, list_args, limit, "limit", .min = 1, .max = 1000, .initial = 100,
-          .about = "at most that many"),
-    FIELD(3, LEASE, list_args, cursor, "cursor", .about = "of the page before"),
+          .about = "Maximum number of leases to return."),
+    FIELD(3, LEASE, list_args, cursor, "cursor", .about = "The `cursor` of the previous page."),
 };
 static const struct record list_record = RECORD("lease_list", list_args, list_fields);
 
@@ -199,9 +208,10 @@ struct list_result {
 };
 static const struct field list_result_fields[] = {
     FIELD(1, LIST, list_result, leases, "leases", .record = &lease_view_record,
-          .about = "in the order of their making"),
-    FIELD(2, LEASE, list_result, cursor, "cursor", .about = "for the next page; null at the end"),
-    FIELD(3, UINT, list_result, revision, "revision", .about = "of the state that was read"),
+          .about = "Leases, oldest first."),
+    FIELD(2, LEASE, list_result, cursor, "cursor",
+          .about = "Cursor for the next page, or null on the last page."),
+    FIELD(3, UINT, list_result, revision, "revision", .about = "Revision at which the list was read."),
 };
 static const struct record list_result_record = RECORD("leases", list_result, list_result_fields);
 
@@ -386,7 +396,10 @@ static const struct operation operations[] = {
                    .args = &create_record,
                    .result = &made_record,
                    .apply = create,
-                   .about = "Makes a lease: it ends, with all that is attached to it, unless it is renewed."},
+                   .about = "Creates a lease, which expires unless it is renewed.",
+                   .description = "Pass the lease as `lease` to attach locks, leadership terms, keys and "
+                                  "task claims to it. They all end when the lease ends.",
+                   .outcomes = "created senseless"},
     [OP_RENEW] = {.code = 2,
                   .name = "lease.renew",
                   .may = MAY_OWN,
@@ -397,18 +410,24 @@ static const struct operation operations[] = {
                   .result = &lease_renewed_record,
                   .renews = lease_renews,
                   .renewed = lease_renewed,
-                  .about = "Renews a lease for its full time."},
-    [OP_RENEW_MANY] = {.code = 3,
-                       .name = "lease.renew_many",
-                       .may = MAY_OWN,
-                       .method = "POST",
-                       .path = "/v1/leases/renew",
-                       .kind = OPERATION_RENEWAL,
-                       .args = &lease_renew_many_record,
-                       .result = &lease_renewed_many_record,
-                       .renews = lease_renews_many,
-                       .renewed = lease_renewed_many,
-                       .about = "Renews up to 10,000 leases at once."},
+                  .about = "Renews a lease for its full TTL.",
+                  .description = "Renewing does not extend the `max_hold` of an attached grant. Only the "
+                                 "renewal of a grant's implicit lease reports that limit.",
+                  .outcomes = "ok lease_not_found lease_over"},
+    [OP_RENEW_MANY] =
+        {.code = 3,
+         .name = "lease.renew_many",
+         .may = MAY_OWN,
+         .method = "POST",
+         .path = "/v1/leases/renew",
+         .kind = OPERATION_RENEWAL,
+         .args = &lease_renew_many_record,
+         .result = &lease_renewed_many_record,
+         .renews = lease_renews_many,
+         .renewed = lease_renewed_many,
+         .about = "Renews many leases in one request.",
+         .description = "A lease that has ended does not fail the request, so check `gone` in the response.",
+         .outcomes = "ok"},
     [OP_GET] = {.code = 4,
                 .name = "lease.get",
                 .may = MAY_READ,
@@ -420,7 +439,8 @@ static const struct operation operations[] = {
                 .result = &lease_view_record,
                 .apply = get,
                 .object = "/leases/{id}",
-                .about = "A lease and what is attached to it."},
+                .about = "Returns a lease and the objects that are attached to it.",
+                .outcomes = "ok lease_not_found lease_over"},
     [OP_LIST] = {.code = 5,
                  .name = "lease.list",
                  .may = MAY_LIST,
@@ -432,7 +452,8 @@ static const struct operation operations[] = {
                  .result = &list_result_record,
                  .apply = list,
                  .object = "/leases/*",
-                 .about = "The leases, oldest first."},
+                 .about = "Lists leases, oldest first.",
+                 .outcomes = "ok"},
     [OP_REVOKE] = {.code = 6,
                    .name = "lease.revoke",
                    .may = MAY_OWN,
@@ -442,13 +463,15 @@ static const struct operation operations[] = {
                    .flags = OPERATION_AUDITED,
                    .args = &lease_id_record,
                    .apply = revoke,
-                   .about = "Ends a lease and releases all that is attached to it."},
+                   .about = "Ends a lease and releases everything that is attached to it.",
+                   .description = "The `on_expire` operations of the lease do not run.",
+                   .outcomes = "nothing lease_not_found lease_over"},
     [OP_EXPIRE] = {.code = 7,
                    .name = "lease.expire",
                    .kind = OPERATION_COMMAND,
                    .args = &expire_record,
                    .apply = expire,
-                   .about = "Ends leases whose time is over, as the leader of a term decided."},
+                   .about = "Ends the leases that the Raft leader has found to be expired."},
     [OP_SESSION] =
         {.code = 8,
          .name = "lease.session",
@@ -456,22 +479,22 @@ static const struct operation operations[] = {
          .args = &session_record,
          .result = &session_result_record,
          .apply = open_session,
-         .about =
-             "Opens the session of a node process and ends the one before, unless that one holds a grant."},
+         .about = "Opens the session of a node process, and ends the previous one unless it holds a grant."},
     [OP_SILENT] = {.code = 9,
                    .name = "lease.silent",
                    .kind = OPERATION_COMMAND,
                    .level = 3,
                    .args = &silent_record,
                    .apply = silent,
-                   .about = "Writes down what leases have left that were not renewed for a while."},
+                   .about =
+                       "Checkpoints the remaining time of leases that have not been renewed for a while."},
     [OP_HEARD] = {.code = 10,
                   .name = "lease.heard",
                   .kind = OPERATION_COMMAND,
                   .level = 3,
                   .args = &heard_record,
                   .apply = heard,
-                  .about = "Gives such leases their full time again, once they are renewed."},
+                  .about = "Restores the full TTL of checkpointed leases that have been renewed."},
 };
 const struct operation *const operation_lease_create = &operations[OP_CREATE];
 const struct operation *const operation_lease_get = &operations[OP_GET];

@@ -7,9 +7,10 @@
 enum { HOLDS_MAX = 100 /* looked at of one lease */, HOLDS_MANY_MAX = 5000 /* of several */ };
 
 static const struct field yield_fields[] = {
-    FIELD(1, TEXT, yield_request, owner, "owner", .about = "who asks"),
-    FIELD(2, TEXT, yield_request, reason, "reason", .flags = FIELD_NULL, .about = "as given"),
-    FIELD(3, TIME, yield_request, since_ms, "since", .about = "of the request"),
+    FIELD(1, TEXT, yield_request, owner, "owner", .about = "Label of the client that made the request."),
+    FIELD(2, TEXT, yield_request, reason, "reason", .flags = FIELD_NULL,
+          .about = "Reason that the requesting client gave, or null."),
+    FIELD(3, TIME, yield_request, since_ms, "since", .about = "Time of the request."),
 };
 const struct record lease_yield_record = RECORD("yield_request", yield_request, yield_fields);
 
@@ -19,22 +20,28 @@ struct asked_hold {
     const struct yield_request *yield;
 };
 static const struct field asked_hold_fields[] = {
-    FIELD(1, TEXT, asked_hold, path, "path", .about = "of the hold"),
-    FIELD(2, RECORD, asked_hold, yield, "yield", .record = &lease_yield_record, .about = "the request"),
+    FIELD(1, TEXT, asked_hold, path, "path",
+          .about = "Path of the object that the lease is asked to give up."),
+    FIELD(2, RECORD, asked_hold, yield, "yield", .record = &lease_yield_record,
+          .about = "The request to give the object up."),
 };
 static const struct record asked_hold_record = RECORD("yield_asked", asked_hold, asked_hold_fields);
 
 static const struct field lease_result_fields[] = {
-    FIELD(1, LEASE, lease_result, lease, "lease", .about = "its id"),
-    FIELD(2, TEXT, lease_result, owner, "owner", .about = "as given"),
-    FIELD(3, UINT, lease_result, ttl_ms, "ttl_ms", .about = "as given"),
+    FIELD(1, LEASE, lease_result, lease, "lease", .about = "ID of the lease."),
+    FIELD(2, TEXT, lease_result, owner, "owner", .about = "Owner label of the lease."),
+    FIELD(3, UINT, lease_result, ttl_ms, "ttl_ms", .about = "TTL of the lease in milliseconds."),
     FIELD(4, UINT, lease_result, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent"),
+          .about = "Milliseconds for which the client may rely on the lease, counted from when the renewal "
+                   "was sent."),
     FIELD(5, UINT, lease_result, waiters, "waiters",
-          .about = "how many wait for what it holds (its first 100 holds)"),
-    FIELD(6, JSON, lease_result, meta, "meta", .about = "as given"),
+          .about = "Number of requests that wait for objects that this lease holds. Only its first 100 "
+                   "attachments are counted."),
+    FIELD(6, JSON, lease_result, meta, "meta",
+          .about = "JSON value that was given as `meta` when the lease was created."),
     FIELD(7, LIST, lease_result, yield, "yield", .record = &asked_hold_record,
-          .about = "what of its first 100 holds somebody asks it to give up"),
+          .about = "Pending requests to give up objects that this lease holds. Only its first 100 "
+                   "attachments are checked."),
     MAX_HOLD_LEFT_FIELD(8, lease_result, max_hold_timer),
 };
 const struct record lease_renewed_record = RECORD("lease", lease_result, lease_result_fields);
@@ -96,7 +103,7 @@ struct renew_many_args {
 
 static const struct field renew_many_fields[] = {
     FIELD(1, LEASES, renew_many_args, ids, "ids", .flags = FIELD_REQUIRED | FIELD_EACH,
-          .max = LEASE_BATCH_MAX, .about = "the leases"),
+          .max = LEASE_BATCH_MAX, .about = "IDs of the leases to renew."),
 };
 const struct record lease_renew_many_record = RECORD("lease_renew_many", renew_many_args, renew_many_fields);
 
@@ -106,11 +113,13 @@ struct renewed_item {
     uint64_t max_hold_timer;
 };
 static const struct field renewed_item_fields[] = {
-    FIELD(1, LEASE, renewed_item, lease, "lease", .about = "its id"),
+    FIELD(1, LEASE, renewed_item, lease, "lease", .about = "ID of the lease."),
     FIELD(2, UINT, renewed_item, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent"),
+          .about = "Milliseconds for which the client may rely on the lease, counted from when the renewal "
+                   "was sent."),
     FIELD(3, LIST, renewed_item, yield, "yield", .level = 3, .record = &asked_hold_record,
-          .about = "what of its first 100 holds somebody asks it to give up (of 5,000 of all these leases)"),
+          .about = "Pending requests to give up objects that this lease holds. At most 100 attachments per "
+                   "lease and 5,000 per request are checked."),
     MAX_HOLD_LEFT_FIELD(4, renewed_item, max_hold_timer),
 };
 static const struct record renewed_item_record = RECORD("renewed_lease", renewed_item, renewed_item_fields);
@@ -120,9 +129,10 @@ struct renew_many_result {
 };
 static const struct field renew_many_result_fields[] = {
     FIELD(1, LIST, renew_many_result, renewed, "renewed", .record = &renewed_item_record,
-          .about = "those that live on"),
+          .about = "Leases that were renewed."),
     FIELD(2, LEASES, renew_many_result, gone, "gone",
-          .about = "those that are over; L0: what is no id of a lease"),
+          .about = "Leases that were not renewed, because they have ended or belong to another identity. An "
+                   "invalid ID appears as `L0`."),
 };
 const struct record lease_renewed_many_record =
     RECORD("renewed_leases", renew_many_result, renew_many_result_fields);

@@ -12,8 +12,10 @@ struct release_args {
     uint64_t reason;  /* CLIENT_GONE: by the node that had the client; 0: released */
 };
 static const struct field release_args_fields[] = {
-    FIELD(1, NAME, release_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the lock"),
-    FIELD(2, UINT, release_args, token, "token", .flags = FIELD_REQUIRED, .min = 1, .about = "of the grant"),
+    FIELD(1, NAME, release_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the lock."),
+    FIELD(2, UINT, release_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
+          .about = "Fencing token of the hold."),
     FIELD(3, UINT, release_args, request, "request", .flags = FIELD_HIDDEN, .level = 2),
     FIELD(4, CHOICE, release_args, reason, "reason", .flags = FIELD_HIDDEN, .level = 2,
           .choices = end_reason_choices),
@@ -27,11 +29,12 @@ struct release_result {
     bool released;
 };
 static const struct field release_fields[] = {
-    FIELD(1, NAME, release_result, name, "name", .about = "of the lock"),
-    FIELD(2, UINT, release_result, token, "token", .about = "of the grant"),
+    FIELD(1, NAME, release_result, name, "name", .about = "Name of the lock."),
+    FIELD(2, UINT, release_result, token, "token", .about = "Fencing token of the hold."),
     FIELD(3, BOOL, release_result, released, "released",
-          .about = "false: it was taken several times and is still held"),
-    FIELD(4, UINT, release_result, count, "count", .about = "how often it is still taken (reentrant)"),
+          .about = "Whether the hold has ended. It is false if a reentrant hold needs further releases."),
+    FIELD(4, UINT, release_result, count, "count",
+          .about = "Number of further releases that a reentrant hold needs."),
 };
 static const struct record release_record = RECORD("lock_release", release_result, release_fields);
 
@@ -102,35 +105,48 @@ static bool lock_is_current(struct apply *apply, struct slice name, uint64_t tok
 enum { OP_ACQUIRE, OP_ACQUIRE_MANY };
 
 static const struct operation operations[] = {
-    [OP_ACQUIRE] = {.code = 40,
-                    .name = "lock.acquire",
-                    .may = MAY_USE,
-                    .on = "/locks/{name}",
-                    .method = "POST",
-                    .path = "/v1/locks/{name}/acquire",
-                    .kind = OPERATION_COMMAND,
-                    .flags = OPERATION_GROWS | OPERATION_WAITS,
-                    .args = &lock_acquire_record,
-                    .result = &lock_grant_record,
-                    .refusal = &lock_held_record,
-                    .apply = lock_acquire,
-                    .queues = lock_acquire_queues,
-                    .undo = "lock.release",
-                    .about = "Takes a lock, or waits for it in its queue."},
-    [OP_ACQUIRE_MANY] = {.code = 48,
-                         .name = "lock.acquire_many",
-                         .may = MAY_USE,
-                         .on = "/locks/{names}",
-                         .method = "POST",
-                         .path = "/v1/locks/acquire",
-                         .kind = OPERATION_COMMAND,
-                         .flags = OPERATION_GROWS | OPERATION_WAITS,
-                         .args = &lock_many_record,
-                         .result = &lock_many_grant_record,
-                         .refusal = &lock_held_record,
-                         .apply = lock_acquire_many,
-                         .undo = "lock.release_many",
-                         .about = "Takes all of several locks or none, or the first that is free."},
+    [OP_ACQUIRE] =
+        {.code = 40,
+         .name = "lock.acquire",
+         .may = MAY_USE,
+         .on = "/locks/{name}",
+         .method = "POST",
+         .path = "/v1/locks/{name}/acquire",
+         .kind = OPERATION_COMMAND,
+         .flags = OPERATION_GROWS | OPERATION_WAITS,
+         .args = &lock_acquire_record,
+         .result = &lock_grant_record,
+         .refusal = &lock_held_record,
+         .apply = lock_acquire,
+         .queues = lock_acquire_queues,
+         .undo = "lock.release",
+         .about = "Acquires a lock, optionally waiting for it.",
+         .description =
+             "The hold lasts until it is released, its lease ends or its `max_hold` has passed. If the named "
+             "lease already holds the lock, the response is 200 and describes the existing hold. A request "
+             "for a stronger mode or more permits upgrades that hold and returns a new token.",
+         .outcomes =
+             "created ok lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit "
+             "too_many_waiters senseless wait_broken_off session_over lease_not_found lease_over lease_full"},
+    [OP_ACQUIRE_MANY] =
+        {.code = 48,
+         .name = "lock.acquire_many",
+         .may = MAY_USE,
+         .on = "/locks/{names}",
+         .method = "POST",
+         .path = "/v1/locks/acquire",
+         .kind = OPERATION_COMMAND,
+         .flags = OPERATION_GROWS | OPERATION_WAITS,
+         .args = &lock_many_record,
+         .result = &lock_many_grant_record,
+         .refusal = &lock_held_record,
+         .apply = lock_acquire_many,
+         .undo = "lock.release_many",
+         .about = "Acquires several locks atomically, or the first of them that is available.",
+         .description = "The locks share one fencing token and one lease. The request holds none of them "
+                        "while it waits. Release them together with `lock.release_many`.",
+         .outcomes = "created ok lock_held partly_held deadlock mode_conflict too_many_waiters senseless "
+                     "wait_broken_off session_over lease_not_found lease_over lease_full"},
     {.code = 49,
      .name = "lock.release_many",
      .may = MAY_OWN,
@@ -140,7 +156,9 @@ static const struct operation operations[] = {
      .args = &lock_release_many_args_record,
      .result = &lock_released_many_record,
      .apply = lock_release_many,
-     .about = "Gives back all that one request was granted."},
+     .about = "Releases all locks that were granted together under one token.",
+     .description = "The request also succeeds if none of the locks is still held; `names` is then empty.",
+     .outcomes = "ok"},
     {.code = 41,
      .name = "lock.release",
      .may = MAY_USE,
@@ -152,7 +170,10 @@ static const struct operation operations[] = {
      .result = &release_record,
      .refusal = &lock_held_record,
      .apply = release,
-     .about = "Gives a lock back; the next in the queue gets it."},
+     .about = "Releases a lock, which then goes to the next waiter.",
+     .description = "A reentrant hold ends after as many releases as acquisitions. Repeating the final "
+                    "release succeeds while the hold is in the lock's history.",
+     .outcomes = "ok stale_token"},
     {.code = 42,
      .name = "lock.renew",
      .may = MAY_USE,
@@ -165,7 +186,10 @@ static const struct operation operations[] = {
      .refusal = &lock_held_record,
      .renews = lock_renews,
      .renewed = lock_renewed,
-     .about = "Renews the lease that a hold is attached to."},
+     .about = "Renews the lease that a hold is attached to.",
+     .description = "This also extends everything else that is attached to the lease. It does not extend "
+                    "`max_hold`. A hold that belongs to a `lock.hold` stream cannot be renewed.",
+     .outcomes = "ok stale_token lease_over senseless"},
     {.code = 43,
      .name = "lock.transfer",
      .may = MAY_USE,
@@ -177,7 +201,11 @@ static const struct operation operations[] = {
      .result = &lock_grant_record,
      .refusal = &lock_held_record,
      .apply = lock_transfer,
-     .about = "Hands a lock to one who waits for it, or to a lease, with a new token."},
+     .about = "Transfers a hold to a waiter or to another lease, with a new fencing token.",
+     .description = "The recipient bypasses the queue, and the old token becomes stale. A waiter gets the "
+                    "hold that it requested. A lease that was not waiting inherits the mode, permits and "
+                    "`delay`, but not `max_hold`.",
+     .outcomes = "ok stale_token waiter_not_found mode_conflict deadlock senseless lease_full"},
     {.code = 44,
      .name = "lock.break",
      .may = MAY_MANAGE,
@@ -189,7 +217,11 @@ static const struct operation operations[] = {
      .result = &lock_broken_record,
      .refusal = &lock_held_record,
      .apply = lock_break,
-     .about = "Takes a lock away from its holders: for operators."},
+     .about = "Ends all holds of a lock, without the consent of its holders.",
+     .description = "It also ends a lock delay, and the next waiter gets the lock immediately. The former "
+                    "holders may keep working until their next renewal fails, so only fencing tokens protect "
+                    "a resource in the meantime.",
+     .outcomes = "ok lock_not_held"},
     {.code = 50,
      .name = "lock.yield",
      .may = MAY_USE,
@@ -201,7 +233,10 @@ static const struct operation operations[] = {
      .result = &lock_yielding_record,
      .refusal = &lock_held_record,
      .apply = lock_yield,
-     .about = "Asks the holders of a lock to give it up: they are told when they renew."},
+     .about = "Asks the holders of a lock to release it.",
+     .description = "Holders see the request when they renew, or as an event on their hold stream, and may "
+                    "ignore it. It stays pending until the lock has no holder.",
+     .outcomes = "ok lock_not_held"},
     {.code = 51,
      .name = "lock.hold",
      .may = MAY_USE,
@@ -213,8 +248,12 @@ static const struct operation operations[] = {
      .args = &lock_hold_record,
      .refusal = &lock_held_record,
      .watch = lock_hold,
-     .about = "Acquires a lock, or waits for it, and holds it while the connection is open. The holder must "
-              "stop when the expires_in_ms of the last keepalive event has passed."},
+     .about = "Acquires a lock and holds it while the response stream stays open.",
+     .description = "The first event, `held`, contains the fencing token. An open stream does not prove that "
+                    "the lock is still held: the holder must stop when the `expires_in_ms` of the last "
+                    "`keepalive` event has passed.",
+     .outcomes = "ok lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit too_many_waiters "
+                 "senseless session_over"},
     {.code = 52,
      .name = "lock.take",
      .may = MAY_USE,
@@ -226,7 +265,9 @@ static const struct operation operations[] = {
      .refusal = &lock_held_record,
      .apply = lock_take,
      .undo = "lock.release",
-     .about = "Takes a lock for a connection: it ends with the session of its node."},
+     .about = "Acquires a lock for a hold stream, attached to the session of the stream's node.",
+     .outcomes = "created lock_held deadlock mode_conflict limit_mismatch permits_exceed_limit "
+                 "too_many_waiters senseless session_over"},
     {.code = 45,
      .name = "lock.check",
      .may = MAY_READ,
@@ -239,7 +280,10 @@ static const struct operation operations[] = {
      .refusal = &lock_held_record,
      .apply = lock_check_token,
      .object = "/locks/{name}",
-     .about = "Is this token current? What a fenced resource asks."},
+     .about = "Checks whether a fencing token belongs to a current hold of the lock.",
+     .description = "The hold can end right after the response. To make a write in coordd depend on the "
+                    "token atomically, send the header `Coord-Fence` with the write.",
+     .outcomes = "ok fenced"},
     {.code = 46,
      .name = "lock.get",
      .may = MAY_READ,
@@ -251,7 +295,9 @@ static const struct operation operations[] = {
      .result = &lock_view_record,
      .apply = lock_get,
      .object = "/locks/{name}",
-     .about = "A lock: holders, waiters, history. One never used is free."},
+     .about = "Returns the holders, waiters and recent history of a lock.",
+     .description = "A lock that has never been used is reported as free.",
+     .outcomes = "ok"},
     {.code = 47,
      .name = "lock.list",
      .may = MAY_LIST,
@@ -264,7 +310,8 @@ static const struct operation operations[] = {
      .apply = lock_list,
      .object = "/locks/{prefix}*",
      .plain = "locks: name holder.token holder.owner holder.expires_in_ms",
-     .about = "Locks by the prefix of their names."},
+     .about = "Lists locks in name order.",
+     .outcomes = "ok"},
 };
 const struct operation *const operation_lock_acquire = &operations[OP_ACQUIRE];
 const struct operation *const operation_lock_acquire_many = &operations[OP_ACQUIRE_MANY];

@@ -20,38 +20,43 @@ struct acquire_args {
 LOCK_ATTRIBUTES_COME_FIRST(acquire_args);
 
 #define LOCK                                                                                                 \
-    FIELD(1, NAME, acquire_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the lock")
+    FIELD(1, NAME, acquire_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,                          \
+          .about = "Name of the lock.")
 #define HOW(delay_about)                                                                                     \
     LOCK_OWNER_ARGUMENT(4),                                                                                  \
         FIELD(5, DURATION, acquire_args, wait_ms, "wait", .max = 600000,                                     \
-              .about = "at most that long in the queue; 0: only try"),                                       \
+              .about = "How long to wait in the queue if the lock is not available. With 0, the request "    \
+                       "fails immediately instead."),                                                        \
         FIELD(6, CHOICE, acquire_args, mode, "mode", .choices = lock_mode_choices,                           \
               .initial = LOCK_EXCLUSIVE,                                                                     \
-              .about = "alone, with other readers, or so many permits of a limit"),                          \
+              .about = "How to hold the lock: alone (`exclusive`), together with other readers (`shared`), " \
+                       "or as permits of a `semaphore`."),                                                   \
         FIELD(7, UINT, acquire_args, permits, "permits", .min = 1, .max = 1000000,                           \
-              .about = "of a semaphore (1 unless given)"),                                                   \
+              .about = "Number of semaphore permits to acquire (default: 1)."),                              \
         FIELD(8, UINT, acquire_args, limit, "limit", .min = 1, .max = 1000000,                               \
-              .about = "of a semaphore: all its permits"),                                                   \
+              .about = "Total number of permits of the semaphore. It is required with `mode=semaphore`."),   \
         FIELD(9, UINT, acquire_args, priority, "priority", .max = LOCK_PRIORITY_MAX,                         \
-              .about = "higher waits before lower"),                                                         \
+              .about = "Priority in the queue. Waiters with a higher number are served first."),             \
         FIELD(10, DURATION, lock_attributes, delay_ms, "delay", .max = LOCK_DELAY_MAX_MS,                    \
               .about = delay_about),                                                                         \
         LOCK_META_ARGUMENT(11)
 #define ON_CONFLICT                                                                                          \
     FIELD(13, CHOICE, acquire_args, on_conflict, "on_conflict", .level = 3,                                  \
           .choices = object_conflict_choices, .initial = OBJECT_REJECT,                                      \
-          .about = "takeover: a holder of the same owner is this one before it died, and gives way; "        \
-                   "reject: it is one like others")
+          .about = "What to do if a holder has the same `owner`. `takeover` assumes that it has crashed "    \
+                   "and replaces it immediately; `reject` treats it like any other holder.")
 
 static const struct field acquire_fields[] = {
     LOCK,
     FIELD(2, DURATION, acquire_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_TTL_MAX_MS,
-          .about = "of the lease that the lock gets of its own (30s unless given); not with lease"),
+          .about = "TTL of the implicit lease that is created for the hold (default: 30s). It cannot be "
+                   "combined with `lease`."),
     FIELD(3, LEASE, acquire_args, lease, "lease",
-          .about = "a lease that lives already, to attach the lock to"),
-    HOW("after an expiry of this hold nobody gets the lock for that long"),
+          .about = "Existing lease to attach the hold to, instead of an implicit lease."),
+    HOW("Lock delay: how long the lock stays unavailable after this hold expires or reaches `max_hold`."),
     FIELD(12, BOOL, acquire_args, reentrant, "reentrant",
-          .about = "the same lease may take it again; it is free after as many releases"),
+          .about = "Whether acquiring a lock that the lease already holds increments the hold count. Each "
+                   "acquisition then needs its own release. It requires `lease`."),
     ON_CONFLICT,
     LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
@@ -72,13 +77,21 @@ static bool sensible(struct apply *apply, const struct acquire_args *args)
     const char *why = NULL;
     bool semaphore = args->mode == LOCK_SEMAPHORE;
     if (args->lease && args->ttl_ms)
-        why = "a lock lives as long as its lease: give either lease or ttl";
+        why = grant_detail(apply,
+                           "lease and ttl cannot be combined, because the grant lasts as long as the lease; "
+                           "omit one of them",
+                           "a lock lives as long as its lease: give either lease or ttl");
     else if (semaphore && !args->limit)
-        why = "a semaphore needs a limit";
+        why = grant_detail(apply,
+                           "limit is required with mode=semaphore; set it to the total number of permits",
+                           "a semaphore needs a limit");
     else if (!semaphore && (args->limit || args->permits))
-        why = "only a semaphore has permits and a limit";
+        why = grant_detail(apply,
+                           "permits and limit apply only to a semaphore; omit them or set mode=semaphore",
+                           "only a semaphore has permits and a limit");
     else if (args->reentrant && !args->lease)
-        why = "only a lease that is named can take a lock again";
+        why = grant_detail(apply, "reentrant requires lease; create a lease and pass its ID",
+                           "only a lease that is named can take a lock again");
     if (why)
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
     else if (semaphore && args->permits > args->limit)
@@ -145,7 +158,10 @@ static bool granted_now(struct lock *lock, const struct lock_request *request,
         lock_refuse_second_grant(lock);
     else
         apply_answer_detail(lock->apply, OUTCOME_SENSELESS, &lock_held_record, lock_facts(lock, 0),
-                            SLICE("a transaction does not wait"));
+                            slice_text(grant_detail(lock->apply,
+                                                    "the lock is not available, and a transaction does not "
+                                                    "wait; acquire the lock in a separate request",
+                                                    "a transaction does not wait")));
     return false;
 }
 
@@ -230,8 +246,11 @@ static void refuse_second_upgrade(struct lock *lock, const struct lock_request *
         (struct lock_cycle_step){first->lease, request->lease, first->attributes.owner, lock->name, false};
     apply_answer_detail(lock->apply, OUTCOME_DEADLOCK, &lock_held_record,
                         lock_facts_of_cycle(lock, (struct list){steps, 2}),
-                        SLICE("another holder waits for its upgrade already; each would wait for the "
-                              "other: release and take it anew"));
+                        slice_text(grant_detail(lock->apply,
+                                                "another holder is already waiting to upgrade, so each would "
+                                                "wait for the other; release the lock and acquire it again",
+                                                "another holder waits for its upgrade already; each would "
+                                                "wait for the other: release and take it anew")));
 }
 
 static void upgrade(struct lock *lock, struct lock_request *request, const struct holder_row *holder,
@@ -404,8 +423,11 @@ void lock_acquire(struct apply *apply, const void *arguments)
     struct lock_request request = request_of(apply, args);
     if (!sensible(apply, args) || (args->lease && !object_lease_usable(apply, args->lease))) return;
     if (request.takes_over && !request.attributes.owner.size) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
-                            SLICE("on_conflict=takeover needs an owner: the one that the dead holder gave"));
+        apply_answer_detail(
+            apply, OUTCOME_SENSELESS, NULL, NULL,
+            slice_text(grant_detail(
+                apply, "on_conflict=takeover requires owner; pass the owner of the hold to replace",
+                "on_conflict=takeover needs an owner: the one that the dead holder gave")));
         return;
     }
     if (args->lease) lease_touch(apply, args->lease);
@@ -433,7 +455,9 @@ bool lock_acquire_queues(struct apply *apply, const void *arguments)
 /* --- hold: the connection is the lease --- */
 
 static const struct field hold_fields[] = {
-    LOCK, HOW("when the connection is cut, or its node is lost, nobody gets the lock for that long"),
+    LOCK,
+    HOW("Lock delay: how long the lock stays unavailable after the connection closes, its node fails or "
+        "`max_hold` is reached."),
     ON_CONFLICT, LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
 const struct record lock_hold_record = RECORD("lock_hold", acquire_args, hold_fields);

@@ -17,33 +17,45 @@ LOCK_ATTRIBUTES_COME_FIRST(acquire_args);
 static const char *const modes[] = {"exclusive", "shared", NULL};
 static const struct field acquire_fields[] = {
     FIELD(1, TEXTS, acquire_args, names, "names", .flags = FIELD_REQUIRED, .max = LOCK_MANY_MAX,
-          .about = "of the locks"),
+          .about = "Names of the locks."),
     FIELD(2, DURATION, acquire_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_TTL_MAX_MS,
-          .about = "of the one lease that they get (30s unless given); not with lease"),
+          .about = "TTL of the implicit lease that the holds share (default: 30s). It cannot be combined "
+                   "with `lease`."),
     FIELD(3, LEASE, acquire_args, lease, "lease",
-          .about = "a lease that lives already, to attach the locks to"),
+          .about = "Existing lease to attach the holds to, instead of an implicit lease."),
     LOCK_OWNER_ARGUMENT(4),
     FIELD(5, DURATION, acquire_args, wait_ms, "wait", .max = 600000,
-          .about = "at most that long in the queues; 0: only try"),
+          .about = "How long to wait if the locks are not available. With 0, the request fails immediately "
+                   "instead."),
     FIELD(6, CHOICE, acquire_args, mode, "mode", .choices = modes, .initial = LOCK_EXCLUSIVE,
-          .about = "of all of them"),
+          .about = "Mode in which to hold each of the locks."),
     FIELD(7, UINT, acquire_args, priority, "priority", .max = LOCK_PRIORITY_MAX,
-          .about = "higher waits before lower"),
-    FIELD(8, BOOL, acquire_args, any, "any", .about = "true: only one of them, the first that is free"),
+          .about = "Priority in the queue. Waiters with a higher number are served first."),
+    FIELD(8, BOOL, acquire_args, any, "any",
+          .about = "Whether to acquire only the first available lock in `names` instead of all of them."),
     LOCK_META_ARGUMENT(9),
     LOCK_ADDED_ATTRIBUTES(LOCK_ATTRIBUTE_FIELD) /* from 40 */
 };
 const struct record lock_many_record = RECORD("lock_acquire_many", acquire_args, acquire_fields);
 
-static const char *senseless(const struct acquire_args *args)
+static const char *senseless(const struct apply *apply, const struct acquire_args *args)
 {
     const struct slice *names = args->names.items;
-    if (args->lease && args->ttl_ms) return "a lock lives as long as its lease: give either lease or ttl";
-    if (!args->names.count) return "names is empty";
+    if (args->lease && args->ttl_ms)
+        return grant_detail(apply,
+                            "lease and ttl cannot be combined, because the grant lasts as long as the lease; "
+                            "omit one of them",
+                            "a lock lives as long as its lease: give either lease or ttl");
+    if (!args->names.count)
+        return grant_detail(apply, "names is empty; list at least one lock", "names is empty");
     for (size_t i = 0; i < args->names.count; i++) {
-        if (!names[i].size || names[i].size > 255) return "a name has 1 to 255 bytes";
+        if (!names[i].size || names[i].size > 255)
+            return grant_detail(apply, "each item of names must have 1 to 255 bytes",
+                                "a name has 1 to 255 bytes");
         for (size_t k = 0; k < i; k++)
-            if (slice_equal(names[i], names[k])) return "a name stands twice in names";
+            if (slice_equal(names[i], names[k]))
+                return grant_detail(apply, "names contains a duplicate; list each lock once",
+                                    "a name stands twice in names");
     }
     return NULL;
 }
@@ -120,8 +132,12 @@ static bool served_from_holds(struct apply *apply, struct lock *locks, const str
     struct lock_granted_item *items = arena_alloc(apply->arena, holds->wanted * sizeof *items);
     if (!holds->count) return false;
     if (holds->enough < holds->wanted) {
-        apply_answer_detail(apply, OUTCOME_PARTLY_HELD, &lock_held_record, lock_facts(holds->last, 0),
-                            SLICE("ask for the others only, or release what it holds first"));
+        apply_answer_detail(
+            apply, OUTCOME_PARTLY_HELD, &lock_held_record, lock_facts(holds->last, 0),
+            slice_text(grant_detail(apply,
+                                    "the lease already holds some of the locks in names; request only the "
+                                    "others, or release those first",
+                                    "ask for the others only, or release what it holds first")));
         return true;
     }
     uint64_t timer;
@@ -333,7 +349,7 @@ static void acquire(struct apply *apply, struct lock_many *many, bool wait, bool
 void lock_acquire_many(struct apply *apply, const void *arguments)
 {
     const struct acquire_args *args = arguments;
-    const char *why = senseless(args);
+    const char *why = senseless(apply, args);
     if (why) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, slice_text(why));
         return;
@@ -359,9 +375,9 @@ struct release_args {
 };
 static const struct field release_args_fields[] = {
     FIELD(1, LEASE, release_args, lease, "lease", .flags = FIELD_REQUIRED,
-          .about = "that the holds are attached to"),
+          .about = "Lease that the holds are attached to."),
     FIELD(2, UINT, release_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "of their grant"),
+          .about = "Fencing token of the holds."),
     FIELD(3, UINT, release_args, request, "request", .flags = FIELD_HIDDEN, .level = 2),
     FIELD(4, CHOICE, release_args, reason, "reason", .flags = FIELD_HIDDEN, .level = 2,
           .choices = end_reason_choices),
@@ -376,8 +392,8 @@ struct released {
     uint64_t token;
 };
 static const struct field released_fields[] = {
-    FIELD(1, TEXTS, released, names, "names", .about = "of the locks that were held"),
-    FIELD(2, UINT, released, token, "token", .about = "of their grant"),
+    FIELD(1, TEXTS, released, names, "names", .about = "Names of the locks that were released."),
+    FIELD(2, UINT, released, token, "token", .about = "Fencing token of the holds."),
 };
 const struct record lock_released_many_record = RECORD("locks_released", released, released_fields);
 

@@ -46,9 +46,12 @@ struct lock_attributes {
 
 /* The original attributes as arguments. */
 #define LOCK_OWNER_ARGUMENT(number)                                                                          \
-    FIELD(number, TEXT, lock_attributes, owner, "owner", .max = 255, .about = "who you are, for people")
+    FIELD(number, TEXT, lock_attributes, owner, "owner", .max = 255,                                         \
+          .about = "Label that shows other clients who holds or waits for the lock, such as a host name. "   \
+                   "With `lease`, it defaults to the owner of the lease.")
 #define LOCK_META_ARGUMENT(number)                                                                           \
     FIELD(number, JSON, lock_attributes, meta, "meta", .max = 4096,                                          \
-          .about = "anything the holder wants to say")
+          .about = "Any JSON value to show with the hold. Acquiring the lock again with the same lease "     \
+                   "replaces it.")
 
 #endif

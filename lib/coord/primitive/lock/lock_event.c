@@ -10,23 +10,25 @@ struct held_event {
     uint64_t token, mode, permits, lease, waited_ms, replaces, count;
 };
 static const struct field acquired_fields[] = {
-    FIELD(1, UINT, held_event, token, "token", .about = "of the grant"),
-    FIELD(2, TEXT, held_event, owner, "owner", .about = "as it said"),
-    FIELD(3, CHOICE, held_event, mode, "mode", .choices = lock_mode_choices, .about = "of the hold"),
-    FIELD(4, UINT, held_event, permits, "permits", .about = "of the semaphore"),
-    FIELD(5, LEASE, held_event, lease, "lease", .about = "that it is attached to"),
-    FIELD(6, UINT, held_event, waited_ms, "waited_ms", .about = "in the queue"),
+    FIELD(1, UINT, held_event, token, "token", .about = "Fencing token of the hold."),
+    FIELD(2, TEXT, held_event, owner, "owner", .about = "Owner label of the request."),
+    FIELD(3, CHOICE, held_event, mode, "mode", .choices = lock_mode_choices, .about = "Mode of the hold."),
+    FIELD(4, UINT, held_event, permits, "permits", .about = "Number of permits that the hold has."),
+    FIELD(5, LEASE, held_event, lease, "lease", .about = "Lease that the hold is attached to."),
+    FIELD(6, UINT, held_event, waited_ms, "waited_ms",
+          .about = "Milliseconds that the request waited in the queue."),
     FIELD(7, UINT, held_event, replaces, "replaces", .flags = FIELD_NULL,
-          .about = "the token of the hold that this one took the place of (an upgrade)"),
+          .about = "Previous fencing token of the hold if this grant is an upgrade; otherwise null."),
 };
 static const struct record acquired_record = RECORD("lock_acquired", held_event, acquired_fields);
 
 static const struct field changed_fields[] = {
-    FIELD(1, UINT, held_event, token, "token", .about = "of the grant"),
-    FIELD(2, TEXT, held_event, owner, "owner", .about = "as it said"),
-    FIELD(3, CHOICE, held_event, mode, "mode", .choices = lock_mode_choices, .about = "of the hold"),
-    FIELD(4, UINT, held_event, permits, "permits", .about = "of the semaphore"),
-    FIELD(8, UINT, held_event, count, "count", .about = "how often it is taken (reentrant)"),
+    FIELD(1, UINT, held_event, token, "token", .about = "Fencing token of the hold."),
+    FIELD(2, TEXT, held_event, owner, "owner", .about = "Owner label of the request."),
+    FIELD(3, CHOICE, held_event, mode, "mode", .choices = lock_mode_choices, .about = "Mode of the hold."),
+    FIELD(4, UINT, held_event, permits, "permits", .about = "Number of permits that the hold has."),
+    FIELD(8, UINT, held_event, count, "count",
+          .about = "Hold count, which exceeds 1 after reentrant acquisitions."),
 };
 static const struct record changed_record = RECORD("lock_changed", held_event, changed_fields);
 
@@ -35,19 +37,19 @@ struct ended_event {
     uint64_t token, lease, held_ms, delay_ms;
 };
 static const struct field ended_fields[] = {
-    FIELD(1, UINT, ended_event, token, "token", .about = "of the grant"),
-    FIELD(2, TEXT, ended_event, owner, "owner", .about = "as it said"),
-    FIELD(3, LEASE, ended_event, lease, "lease", .about = "that it was attached to"),
-    FIELD(4, UINT, ended_event, held_ms, "held_ms", .about = "by the cluster's clock"),
+    FIELD(1, UINT, ended_event, token, "token", .about = "Fencing token of the hold."),
+    FIELD(2, TEXT, ended_event, owner, "owner", .about = "Owner label of the request."),
+    FIELD(3, LEASE, ended_event, lease, "lease", .about = "Lease that the hold was attached to."),
+    FIELD(4, UINT, ended_event, held_ms, "held_ms", .about = "Milliseconds that the hold lasted."),
     FIELD(5, TEXT, ended_event, detail, "detail", .flags = FIELD_NULL,
-          .about = "what was said of it (broken)"),
+          .about = "Reason that the operator gave for breaking the lock; otherwise null."),
     FIELD(6, UINT, ended_event, delay_ms, "delay_ms",
-          .about = "for that long nobody gets the lock (expired, client_gone)"),
+          .about = "Length of the lock delay that begins now, in milliseconds, or 0 if there is none."),
 };
 static const struct record ended_record = RECORD("lock_ended", ended_event, ended_fields);
 
 static const struct field nothing_fields[] = {
-    FIELD(1, UINT, held_event, token, "token", .about = "the highest one granted"),
+    FIELD(1, UINT, held_event, token, "token", .about = "Highest fencing token that the lock has granted."),
 };
 static const struct record nothing_record = RECORD("lock_delay_over", held_event, nothing_fields);
 
@@ -56,9 +58,10 @@ struct yield_event {
     struct slice owner, reason;
 };
 static const struct field yield_fields[] = {
-    FIELD(1, UINT, yield_event, token, "token", .about = "the highest one granted"),
-    FIELD(2, TEXT, yield_event, owner, "owner", .about = "who asks"),
-    FIELD(3, TEXT, yield_event, reason, "reason", .flags = FIELD_NULL, .about = "as given"),
+    FIELD(1, UINT, yield_event, token, "token", .about = "Highest fencing token that the lock has granted."),
+    FIELD(2, TEXT, yield_event, owner, "owner", .about = "Label of the client that asks for the lock."),
+    FIELD(3, TEXT, yield_event, reason, "reason", .flags = FIELD_NULL,
+          .about = "Reason that the requesting client gave, or null."),
 };
 static const struct record yield_record = RECORD("lock_yield_asked", yield_event, yield_fields);
 

@@ -116,8 +116,8 @@ void lock_many_wake(struct lock *lock, const struct lock_request *waiter)
 /* --- granting and ending --- */
 
 static const struct field item_fields[] = {
-    FIELD(1, NAME, lock_granted_item, name, "name", .about = "of the lock"),
-    FIELD(2, UINT, lock_granted_item, token, "token", .about = "fencing token of the hold"),
+    FIELD(1, NAME, lock_granted_item, name, "name", .about = "Name of the lock."),
+    FIELD(2, UINT, lock_granted_item, token, "token", .about = "Fencing token of the hold."),
 };
 const struct record lock_granted_item_record = RECORD("lock_token_of", lock_granted_item, item_fields);
 
@@ -128,14 +128,17 @@ struct many_grant {
 };
 static const struct field grant_fields[] = {
     FIELD(1, LIST, many_grant, locks, "locks", .record = &lock_granted_item_record,
-          .about = "what was granted, in the order asked for"),
-    FIELD(2, UINT, many_grant, token, "token", .about = "of this grant: the same for all of them"),
-    FIELD(3, LEASE, many_grant, lease, "lease", .about = "that the holds are attached to"),
-    FIELD(4, TEXT, many_grant, owner, "owner", .about = "as given"),
-    FIELD(5, CHOICE, many_grant, mode, "mode", .choices = lock_mode_choices, .about = "as given"),
+          .about = "Locks that were granted, in the order of the request."),
+    FIELD(2, UINT, many_grant, token, "token",
+          .about = "Fencing token of the grant. Locks that are granted together have the same token."),
+    FIELD(3, LEASE, many_grant, lease, "lease", .about = "Lease that the holds are attached to."),
+    FIELD(4, TEXT, many_grant, owner, "owner", .about = "Owner label of the hold."),
+    FIELD(5, CHOICE, many_grant, mode, "mode", .choices = lock_mode_choices, .about = "Mode of the hold."),
     FIELD(6, REMAINING, many_grant, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent; after a wait, from the answer"),
-    FIELD(7, UINT, many_grant, waited_ms, "waited_ms", .about = "in the queues"),
+          .about = "Milliseconds for which the holder may rely on the grant without a renewal, counted from "
+                   "when the request was sent. After a wait, renew once and count from that renewal."),
+    FIELD(7, UINT, many_grant, waited_ms, "waited_ms",
+          .about = "Milliseconds that the request waited in the queues."),
     MAX_HOLD_LEFT_FIELD(8, many_grant, max_hold_timer),
 };
 const struct record lock_many_grant_record = RECORD("lock_many_grant", many_grant, grant_fields);

@@ -11,12 +11,13 @@ struct transfer_args {
     uint64_t token;
 };
 static const struct field transfer_fields[] = {
-    FIELD(1, NAME, transfer_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the lock"),
-    FIELD(2, UINT, transfer_args, token, "token", .flags = FIELD_REQUIRED, .min = 1, .about = "of the grant"),
-    FIELD(
-        3, TEXT, transfer_args, to, "to", .flags = FIELD_REQUIRED, .min = 1, .max = 255,
-        .about =
-            "the owner of a waiter (the first of that name that waits for this lock alone), or a lease's id"),
+    FIELD(1, NAME, transfer_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the lock."),
+    FIELD(2, UINT, transfer_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
+          .about = "Fencing token of the hold."),
+    FIELD(3, TEXT, transfer_args, to, "to", .flags = FIELD_REQUIRED, .min = 1, .max = 255,
+          .about = "Recipient: a lease ID, or the `owner` of a waiter. Of the waiters with that owner, the "
+                   "first that waits for only this lock is chosen."),
 };
 const struct record lock_transfer_record = RECORD("lock_transfer", transfer_args, transfer_fields);
 
@@ -81,8 +82,12 @@ void lock_transfer(struct apply *apply, const void *arguments)
         return;
     } else if (!lock_fits(&lock, &request, &holder) ||
                (request.lease && lock_held_by(&lock, request.lease, &other))) {
-        apply_answer_detail(apply, OUTCOME_MODE_CONFLICT, &lock_held_record, lock_facts(&lock, 0),
-                            SLICE("the one it should go to does not fit beside the other holders"));
+        apply_answer_detail(
+            apply, OUTCOME_MODE_CONFLICT, &lock_held_record, lock_facts(&lock, 0),
+            slice_text(grant_detail(apply,
+                                    "the recipient in to already holds the lock, or its request is "
+                                    "incompatible with the other holders; choose a different recipient",
+                                    "the one it should go to does not fit beside the other holders")));
     } else if (lock_closes_cycle(apply, &request, &(struct loaded_locks){&lock, 1, &request}, &cycle)) {
         apply_answer(apply, OUTCOME_DEADLOCK, &lock_held_record, lock_facts_of_cycle(&lock, cycle));
     } else if (!lock_may_grant(&lock)) {
@@ -104,8 +109,10 @@ struct break_args {
     struct slice name, reason;
 };
 static const struct field break_fields[] = {
-    FIELD(1, NAME, break_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the lock"),
-    FIELD(2, TEXT, break_args, reason, "reason", .max = 255, .about = "why, for the history"),
+    FIELD(1, NAME, break_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the lock."),
+    FIELD(2, TEXT, break_args, reason, "reason", .max = 255,
+          .about = "Explanation to record in the lock's history."),
 };
 const struct record lock_break_record = RECORD("lock_break", break_args, break_fields);
 
@@ -114,8 +121,8 @@ struct broken {
     uint64_t ended;
 };
 static const struct field broken_fields[] = {
-    FIELD(1, NAME, broken, name, "name", .about = "of the lock"),
-    FIELD(2, UINT, broken, ended, "ended", .about = "how many held it"),
+    FIELD(1, NAME, broken, name, "name", .about = "Name of the lock."),
+    FIELD(2, UINT, broken, ended, "ended", .about = "Number of holds that were ended."),
 };
 const struct record lock_broken_record = RECORD("lock_broken", broken, broken_fields);
 
@@ -155,9 +162,11 @@ struct yield_args {
     struct slice name, owner, reason;
 };
 static const struct field yield_args_fields[] = {
-    FIELD(1, NAME, yield_args, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the lock"),
-    FIELD(2, TEXT, yield_args, owner, "owner", .max = 255, .about = "who asks"),
-    FIELD(3, TEXT, yield_args, reason, "reason", .max = 255, .about = "why"),
+    FIELD(1, NAME, yield_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "Name of the lock."),
+    FIELD(2, TEXT, yield_args, owner, "owner", .max = 255,
+          .about = "Label of the client that asks for the lock."),
+    FIELD(3, TEXT, yield_args, reason, "reason", .max = 255, .about = "Explanation to show to the holders."),
 };
 const struct record lock_yield_record = RECORD("lock_yield", yield_args, yield_args_fields);
 
@@ -166,9 +175,10 @@ struct yielding {
     uint64_t holders, waiters;
 };
 static const struct field yielding_fields[] = {
-    FIELD(1, NAME, yielding, name, "name", .about = "of the lock"),
-    FIELD(2, UINT, yielding, holders, "holders", .about = "who are told with their next renewal"),
-    FIELD(3, UINT, yielding, waiters, "waiters", .about = "how many wait"),
+    FIELD(1, NAME, yielding, name, "name", .about = "Name of the lock."),
+    FIELD(2, UINT, yielding, holders, "holders",
+          .about = "Number of holders, which see the request at their next renewal."),
+    FIELD(3, UINT, yielding, waiters, "waiters", .about = "Number of waiters."),
 };
 const struct record lock_yielding_record = RECORD("lock_yielding", yielding, yielding_fields);
 

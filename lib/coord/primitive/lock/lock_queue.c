@@ -29,8 +29,11 @@ bool lock_may_grant(const struct lock *lock)
 
 void lock_refuse_second_grant(struct lock *lock)
 {
-    apply_answer_detail(lock->apply, OUTCOME_SENSELESS, &lock_held_record, lock_facts(lock, 0),
-                        SLICE("a transaction grants a lock at most once"));
+    apply_answer_detail(
+        lock->apply, OUTCOME_SENSELESS, &lock_held_record, lock_facts(lock, 0),
+        slice_text(grant_detail(lock->apply,
+                                "a transaction can grant each lock only once; split it into two requests",
+                                "a transaction grants a lock at most once")));
 }
 
 /* Nobody waits whose place is before that of the request. */

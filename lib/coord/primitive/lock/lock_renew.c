@@ -28,15 +28,17 @@ struct renew_result {
     const struct yield_request *yield;
 };
 static const struct field renew_fields[] = {
-    FIELD(1, NAME, renew_result, name, "name", .about = "of the lock"),
-    FIELD(2, UINT, renew_result, token, "token", .about = "of the grant"),
-    FIELD(3, LEASE, renew_result, lease, "lease", .about = "that was renewed"),
+    FIELD(1, NAME, renew_result, name, "name", .about = "Name of the lock."),
+    FIELD(2, UINT, renew_result, token, "token", .about = "Fencing token of the hold."),
+    FIELD(3, LEASE, renew_result, lease, "lease", .about = "Lease that was renewed."),
     FIELD(4, UINT, renew_result, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent"),
-    FIELD(5, UINT, renew_result, waiters, "waiters", .about = "how many wait for the lock"),
-    FIELD(6, UINT, renew_result, waiter_priority, "waiter_priority", .about = "of the first of them"),
+          .about = "Milliseconds for which the holder may rely on the hold, counted from when the renewal "
+                   "was sent."),
+    FIELD(5, UINT, renew_result, waiters, "waiters", .about = "Number of waiters."),
+    FIELD(6, UINT, renew_result, waiter_priority, "waiter_priority",
+          .about = "Priority of the first waiter, or 0 if there is none."),
     FIELD(7, RECORD, renew_result, yield, "yield", .record = &lease_yield_record,
-          .about = "a request to give it up"),
+          .about = "Pending request to release the lock, or null."),
     MAX_HOLD_LEFT_FIELD(8, renew_result, max_hold_timer),
 };
 const struct record lock_renewed_record = RECORD("lock_renew", renew_result, renew_fields);
@@ -50,8 +52,10 @@ void lock_renews(struct apply *apply, const void *arguments)
     struct lease_row lease;
     bool held = lock_holder(&lock, args->token, &holder);
     if (held && lease_get(apply, holder.lease, &lease) && lease.kind == LEASE_SESSION)
-        apply_answer_detail(apply, OUTCOME_SENSELESS, &lock_held_record, lock_facts(&lock, 0),
-                            SLICE("a connection holds it, as long as it is open"));
+        apply_answer_detail(
+            apply, OUTCOME_SENSELESS, &lock_held_record, lock_facts(&lock, 0),
+            SLICE(
+                "token belongs to a hold stream, which needs no renewal; keep its connection open instead"));
     else if (held && lease_is_own(apply, holder.lease))
         apply_renews(apply, holder.lease);
     else if (!held)

@@ -6,14 +6,14 @@
 #include "coord/primitive/page.h"
 
 #define NAME_FIELD(structure)                                                                                \
-    FIELD(1, NAME, structure, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the lock")
+    FIELD(1, NAME, structure, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "Name of the lock.")
 
 static const struct field name_fields[] = {NAME_FIELD(lock_token_args)};
 const struct record lock_name_record = RECORD("lock_name", lock_token_args, name_fields);
 static const struct field token_fields[] = {
     NAME_FIELD(lock_token_args),
     FIELD(2, UINT, lock_token_args, token, "token", .flags = FIELD_REQUIRED, .min = 1,
-          .about = "of the grant"),
+          .about = "Fencing token of the hold."),
 };
 const struct record lock_token_record = RECORD("lock_token", lock_token_args, token_fields);
 
@@ -27,56 +27,65 @@ struct hold {
     struct slice by;
 };
 static const struct field grant_fields[] = {
-    FIELD(1, NAME, hold, name, "name", .about = "of the lock"),
+    FIELD(1, NAME, hold, name, "name", .about = "Name of the lock."),
     FIELD(2, UINT, hold, row.token, "token",
-          .about = "fencing token: larger than that of every earlier grant"),
-    FIELD(3, LEASE, hold, row.lease, "lease", .about = "that the hold is attached to"),
-    FIELD(4, TEXT, hold, row.attributes.owner, "owner", .about = "as given"),
-    FIELD(5, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices, .about = "as given"),
-    FIELD(6, UINT, hold, row.permits, "permits", .about = "as given"),
-    FIELD(7, UINT, hold, row.count, "count", .about = "how often this lease took it (reentrant)"),
+          .about = "Fencing token of the hold. It is higher than that of every earlier grant of this lock."),
+    FIELD(3, LEASE, hold, row.lease, "lease", .about = "Lease that the hold is attached to."),
+    FIELD(4, TEXT, hold, row.attributes.owner, "owner", .about = "Owner label of the hold."),
+    FIELD(5, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices, .about = "Mode of the hold."),
+    FIELD(6, UINT, hold, row.permits, "permits", .about = "Number of permits that the hold has."),
+    FIELD(7, UINT, hold, row.count, "count",
+          .about = "Hold count, which exceeds 1 after reentrant acquisitions."),
     FIELD(8, REMAINING, hold, expires_in_ms, "expires_in_ms",
-          .about = "counted from when the request was sent; after a wait, from the answer"),
-    FIELD(9, UINT, hold, waited_ms, "waited_ms", .about = "in the queue"),
+          .about = "Milliseconds for which the holder may rely on the grant without a renewal, counted from "
+                   "when the request was sent. After a wait, renew once and count from that renewal."),
+    FIELD(9, UINT, hold, waited_ms, "waited_ms",
+          .about = "Milliseconds that the request waited in the queue."),
     MAX_HOLD_LEFT_FIELD(10, hold, row.max_hold_timer),
 };
 const struct record lock_grant_record = RECORD("lock_grant", hold, grant_fields);
 
 static const struct field by_fields[] = {
-    FIELD(1, TEXT, hold, row.attributes.owner, "owner", .about = "as it said"),
-    FIELD(2, UINT, hold, row.token, "token", .about = "of its grant"),
-    FIELD(3, TIME, hold, row.since_ms, "since", .about = "of its grant"),
-    FIELD(4, REMAINING, hold, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
+    FIELD(1, TEXT, hold, row.attributes.owner, "owner", .about = "Owner label of the request."),
+    FIELD(2, UINT, hold, row.token, "token", .about = "Fencing token of the hold."),
+    FIELD(3, TIME, hold, row.since_ms, "since", .about = "Time at which the lock was granted."),
+    FIELD(4, REMAINING, hold, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the hold ends if it is not renewed."),
     FIELD(5, TEXT, hold, by, "by", .flags = FIELD_NULL, .level = 3,
-          .about = "its identity; null: access control was off"),
+          .about = "Identity of the access token that obtained the grant; null if access control was off."),
     MAX_HOLD_LEFT_FIELD(6, hold, row.max_hold_timer),
 };
 static const struct record by_record = RECORD("lock_held_by", hold, by_fields);
 
 static const struct field check_fields[] = {
-    FIELD(1, NAME, hold, name, "name", .about = "of the lock"),
-    FIELD(2, UINT, hold, row.token, "token", .about = "as asked"),
-    FIELD(3, BOOL, hold, current, "current", .about = "true: a holder has it now"),
-    FIELD(4, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices, .about = "in which it is held"),
-    FIELD(5, TEXT, hold, row.attributes.owner, "owner", .about = "of the holder"),
-    FIELD(6, LEASE, hold, row.lease, "lease", .about = "of the holder"),
-    FIELD(7, REMAINING, hold, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
+    FIELD(1, NAME, hold, name, "name", .about = "Name of the lock."),
+    FIELD(2, UINT, hold, row.token, "token", .about = "Fencing token that was checked."),
+    FIELD(3, BOOL, hold, current, "current",
+          .about = "Always true, because a stale token fails with `fenced`."),
+    FIELD(4, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices,
+          .about = "Mode in which the lock is held, or null if it has no holder."),
+    FIELD(5, TEXT, hold, row.attributes.owner, "owner", .about = "Owner label of the hold."),
+    FIELD(6, LEASE, hold, row.lease, "lease", .about = "Lease that the hold is attached to."),
+    FIELD(7, REMAINING, hold, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the hold ends if it is not renewed."),
     MAX_HOLD_LEFT_FIELD(8, hold, row.max_hold_timer),
 };
 const struct record lock_check_record = RECORD("lock_check", hold, check_fields);
 
 static const struct field holder_fields[] = {
-    FIELD(1, TEXT, hold, row.attributes.owner, "owner", .about = "as it said"),
-    FIELD(2, UINT, hold, row.token, "token", .about = "of its grant"),
-    FIELD(3, LEASE, hold, row.lease, "lease", .about = "that it is attached to"),
-    FIELD(4, TIME, hold, row.since_ms, "since", .about = "of its grant"),
-    FIELD(5, REMAINING, hold, expires_in_ms, "expires_in_ms", .about = "without a renewal"),
-    FIELD(6, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices, .about = "in which it holds"),
-    FIELD(7, UINT, hold, row.permits, "permits", .about = "of the semaphore"),
-    FIELD(8, UINT, hold, row.count, "count", .about = "how often taken (reentrant)"),
-    FIELD(9, JSON, hold, row.attributes.meta, "meta", .about = "as given"),
+    FIELD(1, TEXT, hold, row.attributes.owner, "owner", .about = "Owner label of the request."),
+    FIELD(2, UINT, hold, row.token, "token", .about = "Fencing token of the hold."),
+    FIELD(3, LEASE, hold, row.lease, "lease", .about = "Lease that the hold is attached to."),
+    FIELD(4, TIME, hold, row.since_ms, "since", .about = "Time at which the lock was granted."),
+    FIELD(5, REMAINING, hold, expires_in_ms, "expires_in_ms",
+          .about = "Milliseconds until the hold ends if it is not renewed."),
+    FIELD(6, CHOICE, hold, row.mode, "mode", .choices = lock_mode_choices, .about = "Mode of the hold."),
+    FIELD(7, UINT, hold, row.permits, "permits", .about = "Number of permits that the hold has."),
+    FIELD(8, UINT, hold, row.count, "count",
+          .about = "Hold count, which exceeds 1 after reentrant acquisitions."),
+    FIELD(9, JSON, hold, row.attributes.meta, "meta", .about = "JSON value that the request gave as `meta`."),
     FIELD(10, TEXT, hold, by, "by", .flags = FIELD_NULL, .level = 3,
-          .about = "its identity; null: access control was off"),
+          .about = "Identity of the access token that obtained the grant; null if access control was off."),
     MAX_HOLD_LEFT_FIELD(11, hold, row.max_hold_timer),
 };
 static const struct record holder_record = RECORD("lock_holder", hold, holder_fields);
@@ -143,40 +152,48 @@ struct view {
 
 static const struct field step_fields[] = {
     FIELD(1, LEASE, lock_cycle_step, lease, "lease",
-          .about = "that waits; null: a request for several locks"),
-    FIELD(2, TEXT, lock_cycle_step, owner, "owner", .about = "as it said"),
+          .about = "Lease that waits; null for a multi-lock request that named no lease."),
+    FIELD(2, TEXT, lock_cycle_step, owner, "owner", .about = "Owner label of the request."),
     FIELD(3, NAME, lock_cycle_step, waits_for, "waits_for",
-          .about = "the lock; empty, as the owner: you may not read it"),
-    FIELD(4, LEASE, lock_cycle_step, held_by, "held_by", .about = "the next in the circle"),
+          .about = "Lock that the lease waits for. This field and `owner` are empty if the caller may not "
+                   "read that lock."),
+    FIELD(4, LEASE, lock_cycle_step, held_by, "held_by",
+          .about = "Lease that blocks this one, which is the next step of the cycle."),
     FIELD(5, BOOL, lock_cycle_step, queued, "queued",
-          .about = "true: the next one does not hold it, but is before this one in its queue"),
+          .about = "Whether the blocking lease is ahead in the lock's queue instead of holding the lock."),
 };
 static const struct record step_record = RECORD("lock_cycle_step", lock_cycle_step, step_fields);
 
 static const struct field past_fields[] = {
-    FIELD(1, TEXT, lock_past, owner, "owner", .about = "as it said"),
-    FIELD(2, UINT, lock_past, token, "token", .about = "of its grant"),
-    FIELD(3, CHOICE, lock_past, mode, "mode", .choices = lock_mode_choices, .about = "in which it held"),
-    FIELD(4, TIME, lock_past, since_ms, "since", .about = "of its grant"),
-    FIELD(5, TIME, lock_past, ended_ms, "ended", .about = "of its end"),
-    FIELD(6, CHOICE, lock_past, reason, "reason", .choices = end_reason_choices, .about = "why it ended"),
-    FIELD(7, TEXT, lock_past, detail, "detail", .flags = FIELD_NULL, .about = "what was said of it"),
+    FIELD(1, TEXT, lock_past, owner, "owner", .about = "Owner label of the request."),
+    FIELD(2, UINT, lock_past, token, "token", .about = "Fencing token of the hold."),
+    FIELD(3, CHOICE, lock_past, mode, "mode", .choices = lock_mode_choices, .about = "Mode of the hold."),
+    FIELD(4, TIME, lock_past, since_ms, "since", .about = "Time at which the lock was granted."),
+    FIELD(5, TIME, lock_past, ended_ms, "ended", .about = "Time at which the hold ended."),
+    FIELD(6, CHOICE, lock_past, reason, "reason", .choices = end_reason_choices,
+          .about = "Why the hold ended."),
+    FIELD(7, TEXT, lock_past, detail, "detail", .flags = FIELD_NULL,
+          .about = "Reason that the operator gave for breaking the lock; otherwise null."),
 };
 static const struct record past_record = RECORD("lock_past", lock_past, past_fields);
 
 static const struct field held_fields[] = {
-    FIELD(1, NAME, view, name, "name", .about = "of the lock"),
-    FIELD(2, CHOICE, view, row.mode, "mode", .choices = lock_mode_choices, .about = "in which it is held"),
-    FIELD(3, RECORD, view, holder, "holder", .record = &by_record, .about = "the first of its holders"),
-    FIELD(4, UINT, view, row.token, "token", .flags = FIELD_NULL, .about = "the highest one granted"),
-    FIELD(5, UINT, view, row.waiters, "waiters", .about = "how many wait"),
-    FIELD(6, UINT, view, position, "position", .flags = FIELD_NULL, .about = "in the queue, of this lease"),
+    FIELD(1, NAME, view, name, "name", .about = "Name of the lock."),
+    FIELD(2, CHOICE, view, row.mode, "mode", .choices = lock_mode_choices,
+          .about = "Mode in which the lock is held, or null if it has no holder."),
+    FIELD(3, RECORD, view, holder, "holder", .record = &by_record,
+          .about = "Oldest current hold, or null if the lock has no holder."),
+    FIELD(4, UINT, view, row.token, "token", .flags = FIELD_NULL,
+          .about = "Highest fencing token that the lock has granted."),
+    FIELD(5, UINT, view, row.waiters, "waiters", .about = "Number of waiters."),
+    FIELD(6, UINT, view, position, "position", .flags = FIELD_NULL,
+          .about = "Position of the request's lease in the queue, starting at 1; null if it is not waiting."),
     FIELD(7, REMAINING, view, row.delay, "delayed_ms", .flags = FIELD_NULL,
-          .about = "of the lock-delay after an expiry"),
+          .about = "Remaining milliseconds of the lock delay, or null if there is none."),
     FIELD(8, LIST, view, cycle, "cycle", .record = &step_record,
-          .about = "of a deadlock: who waits for whom"),
+          .about = "For a deadlock, the steps of the cycle of leases that wait for each other."),
     FIELD(9, RECORD, view, ended, "ended", .level = 3, .record = &past_record,
-          .about = "how the hold of that token ended, if it is one of the last 8"),
+          .about = "How the hold with the given token ended, if it is among the lock's last 8 holds."),
 };
 const struct record lock_held_record = RECORD("lock_held", view, held_fields);
 
@@ -234,35 +251,43 @@ struct waiter_view {
     uint64_t position, waited_ms, locks;
 };
 static const struct field waiter_fields[] = {
-    FIELD(1, TEXT, waiter_view, row.attributes.owner, "owner", .about = "as it said"),
-    FIELD(2, UINT, waiter_view, position, "position", .about = "1 is next"),
-    FIELD(3, UINT, waiter_view, waited_ms, "waited_ms", .about = "so far"),
-    FIELD(4, CHOICE, waiter_view, row.mode, "mode", .choices = lock_mode_choices,
-          .about = "that it asked for"),
-    FIELD(5, UINT, waiter_view, row.permits, "permits", .about = "that it asked for"),
-    FIELD(6, UINT, waiter_view, row.priority, "priority", .about = "higher goes first"),
-    FIELD(7, LEASE, waiter_view, row.lease, "lease", .about = "that it named"),
-    FIELD(8, JSON, waiter_view, row.attributes.meta, "meta", .about = "as given"),
-    FIELD(9, UINT, waiter_view, locks, "locks", .about = "how many it waits for at once"),
+    FIELD(1, TEXT, waiter_view, row.attributes.owner, "owner", .about = "Owner label of the request."),
+    FIELD(2, UINT, waiter_view, position, "position", .about = "Position in the queue, starting at 1."),
+    FIELD(3, UINT, waiter_view, waited_ms, "waited_ms",
+          .about = "Milliseconds that the request has waited so far."),
+    FIELD(4, CHOICE, waiter_view, row.mode, "mode", .choices = lock_mode_choices, .about = "Requested mode."),
+    FIELD(5, UINT, waiter_view, row.permits, "permits", .about = "Requested number of permits."),
+    FIELD(6, UINT, waiter_view, row.priority, "priority",
+          .about = "Priority in the queue. Waiters with a higher number are served first."),
+    FIELD(7, LEASE, waiter_view, row.lease, "lease", .about = "Lease that the request named, or null."),
+    FIELD(8, JSON, waiter_view, row.attributes.meta, "meta",
+          .about = "JSON value that the request gave as `meta`."),
+    FIELD(9, UINT, waiter_view, locks, "locks", .about = "Number of locks that the request waits for."),
 };
 static const struct record waiter_record = RECORD("lock_waiter", waiter_view, waiter_fields);
 
 static const struct field view_fields[] = {
-    FIELD(1, NAME, view, name, "name", .about = "of the lock"),
-    FIELD(2, CHOICE, view, row.mode, "mode", .choices = lock_mode_choices, .about = "null: nobody holds it"),
-    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL, .about = "the highest one granted"),
-    FIELD(4, UINT, view, row.limit, "limit", .flags = FIELD_NULL, .about = "of the semaphore in use"),
-    FIELD(5, UINT, view, row.used, "used", .about = "permits"),
-    FIELD(6, LIST, view, holders, "holders", .record = &holder_record, .about = "the first 1,000"),
-    FIELD(7, LIST, view, waiters, "waiters", .record = &waiter_record, .about = "the first 1,000, in order"),
-    FIELD(8, UINT, view, row.waiters, "waiter_count", .about = "all of them"),
+    FIELD(1, NAME, view, name, "name", .about = "Name of the lock."),
+    FIELD(2, CHOICE, view, row.mode, "mode", .choices = lock_mode_choices,
+          .about = "Mode in which the lock is held, or null if it has no holder."),
+    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL,
+          .about = "Highest fencing token that the lock has granted."),
+    FIELD(4, UINT, view, row.limit, "limit", .flags = FIELD_NULL,
+          .about = "Limit of the semaphore, or null if the lock is not in use as one."),
+    FIELD(5, UINT, view, row.used, "used",
+          .about = "Number of permits that are held. An exclusive or shared hold counts as one."),
+    FIELD(6, LIST, view, holders, "holders", .record = &holder_record,
+          .about = "Current holds, oldest first. At most 1,000 are listed."),
+    FIELD(7, LIST, view, waiters, "waiters", .record = &waiter_record,
+          .about = "Waiters in queue order. At most 1,000 are listed."),
+    FIELD(8, UINT, view, row.waiters, "waiter_count", .about = "Total number of waiters."),
     FIELD(9, LIST, view, history, "history", .record = &past_record,
-          .about = "the last 8 holders, newest first"),
+          .about = "The last 8 holds that have ended, newest first."),
     FIELD(10, REMAINING, view, row.delay, "delayed_ms", .flags = FIELD_NULL,
-          .about = "of the lock-delay after an expiry"),
-    FIELD(11, UINT, view, row.revision, "revision", .about = "of its last change"),
+          .about = "Remaining milliseconds of the lock delay, or null if there is none."),
+    FIELD(11, UINT, view, row.revision, "revision", .about = "Revision at which the lock last changed."),
     FIELD(12, RECORD, view, yield, "yield", .record = &lease_yield_record,
-          .about = "a request that the holders give it up"),
+          .about = "Pending request that the holders release the lock, or null."),
 };
 const struct record lock_view_record = RECORD("lock_view", view, view_fields);
 
@@ -323,28 +348,32 @@ struct list_args {
 };
 static const struct field list_args_fields[] = {
     PAGE_PREFIX(1),
-    FIELD(2, BOOL, list_args, held, "held", .about = "true: only those somebody holds"),
-    PAGE_LIMIT(3, "at most that many"),
+    FIELD(2, BOOL, list_args, held, "held", .about = "Whether to list only locks that have a holder."),
+    PAGE_LIMIT(3, "Maximum number of locks to return."),
     PAGE_CURSOR(4, 255),
     FIELD(5, TEXT, list_args, owner, "owner", .level = 3, .max = 255,
-          .about = "only those that this owner holds (is among the first 1,000 holders)"),
+          .about =
+              "Lists only locks that this owner holds. The first 1,000 holders of each lock are searched."),
     FIELD(6, DURATION, list_args, older_ms, "older_than", .level = 3,
-          .about = "only those that somebody, or that owner, holds for longer than that"),
+          .about = "Lists only locks with a hold that is older than this. With `owner`, it must be that "
+                   "owner's hold."),
 };
 const struct record lock_list_args_record = RECORD("lock_list_args", list_args, list_args_fields);
 
 static const struct field item_fields[] = {
-    FIELD(1, NAME, view, name, "name", .about = "of the lock"),
-    FIELD(2, CHOICE, view, row.mode, "mode", .choices = lock_mode_choices, .about = "null: nobody holds it"),
-    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL, .about = "the highest one granted"),
-    FIELD(4, UINT, view, row.holders, "holders", .about = "how many hold it"),
-    FIELD(5, UINT, view, row.waiters, "waiters", .about = "how many wait"),
-    FIELD(6, UINT, view, row.revision, "revision", .about = "of its last change"),
+    FIELD(1, NAME, view, name, "name", .about = "Name of the lock."),
+    FIELD(2, CHOICE, view, row.mode, "mode", .choices = lock_mode_choices,
+          .about = "Mode in which the lock is held, or null if it has no holder."),
+    FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL,
+          .about = "Highest fencing token that the lock has granted."),
+    FIELD(4, UINT, view, row.holders, "holders", .about = "Number of holders."),
+    FIELD(5, UINT, view, row.waiters, "waiters", .about = "Number of waiters."),
+    FIELD(6, UINT, view, row.revision, "revision", .about = "Revision at which the lock last changed."),
     FIELD(7, RECORD, view, holder, "holder", .level = 3, .record = &by_record,
-          .about = "who holds it for the longest time, or the owner that was asked for"),
+          .about = "Oldest hold that matches the filters, or null if the lock has no holder."),
 };
 static const struct record item_record = RECORD("lock_item", view, item_fields);
-static const struct field list_fields[] = {PAGE_FIELDS("locks", item_record, "in the order of their names")};
+static const struct field list_fields[] = {PAGE_FIELDS("locks", item_record, "Locks in name order.")};
 const struct record lock_list_record = RECORD("locks", page, list_fields);
 
 /* The holder that the list asks for; they come in the order of their grants. */
