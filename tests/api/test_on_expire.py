@@ -54,3 +54,9 @@ def test_reading_a_large_on_expire_counts_against_the_budget_of_a_transaction(no
         assert (status, problem.get("code")) == (422, "budget_exceeded")
     finally:
         node.request("DELETE", f"/v1/leases/{lease}")
+
+
+def test_a_failure_is_logged(node, client, name):
+    make(client, {**lease({"op": "lock.release", "name": name, "token": 1}), "owner": name})
+    line = until(lambda: next((line for line in node.log_text().splitlines() if name in line), None), "the warning")
+    assert "on_expire" in line and "lock.release: stale_token" in line

@@ -123,9 +123,29 @@ static void log_action(struct audit *audit, struct call *call, const struct oper
     log_pairs(LOG_INFO, ACTION_MESSAGE, line.pairs, line.count);
 }
 
+/* No client is left to receive these errors. Many leases can expire in one entry, so it gets one line. */
+static void warn_of_failed_actions(const struct event *events, struct arena *arena)
+{
+    const struct event *first = NULL;
+    uint64_t count = 0;
+    for (const struct event *event = events; event; event = event->next) {
+        if (event->primitive != &lease_primitive || event->kind->code != LEASE_ON_EXPIRE) continue;
+        if (((const struct lease_done *)event->data)->refused.size && !count++) first = event;
+    }
+    if (!first) return;
+    const struct lease_done *done = first->data;
+    struct line line = {.count = 1, .arena = arena};
+    add_text(&line, "path", first->path);
+    add_text(&line, "owner", done->owner);
+    add_text(&line, "error", done->refused);
+    add(&line, "leases", log_number(count));
+    log_pairs(LOG_WARN, "the on_expire operations of an expired lease failed", line.pairs, line.count);
+}
+
 void audit_on_expire(const struct command *command, const struct event *events, struct arena *arena)
 {
     if (command->operation != operation_lease_expire) return;
+    warn_of_failed_actions(events, arena);
     for (const struct event *event = events; event; event = event->next) {
         const struct journal_entry *entry = event->data;
         if (event->primitive != &journal_primitive || entry->kind != JOURNAL_ACTION) continue;
