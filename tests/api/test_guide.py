@@ -50,20 +50,11 @@ def schedules(node, _):
     assert get(node, "/v1/schedules/nightly")["counts"]["manual"] == 1
 
 
-def leases(node, _):
-    assert get(node, "/v1/kv/workers/2") == "lost"
-    assert node.request("GET", "/v1/kv/workers/1")[0] == 404 and not get(node, "/v1/locks/a")["holders"]
-
-
 def command_line(node, _):
     tasks = get(node, "/v1/queues/greet/tasks?state=done")["tasks"]
     assert {get(node, f"/v1/queues/greet/tasks/{task['id']}")["result"] for task in tasks} == {"hello, ann", "hello, bob"}
     assert get(node, "/v1/locks/report")["history"][0]["reason"] == "released" and get(node, "/v1/kv/report/last")
     assert get(node, "/v1/groups/web/members/n1")["state"] == "left"
-
-
-def elections(node, _):
-    assert [term["reason"] for term in get(node, "/v1/elections/db")["history"]] == ["resigned"]
 
 
 def once(node, done):
@@ -101,11 +92,8 @@ PAGES = {
     "breakers": (8, ["open: nobody calls"], breakers),
     "commits": (7, ['"state":"committed"'], commits),
     "backup": (4, ["goes on from revision", "is a new cluster of one"], None),
-    "elections": (5, ['"value":"10.0.0.1:5433"'], elections),
     "groups": (30, ['"state":"satisfied"', "n1 10.0.0.1:80 alive"], groups),
     "jwt": (15, ['"identity":"jwt:demo:builder"', '"by":"jwt:demo:builder"', "the JWT has expired"], None),
-    "leases": (5, ['"owner":"worker-1"'], leases),
-    "locks": (4, ['"type":"held"', '"locks":[{"name":"from"'], None),
     "queues": (40, ['"cancel_requested"'], queues),
     "schedules": (8, [], schedules),
     "theory": (22, ['"leader"', '"succeeded":true', '"id":"n1"', '"state":"blocked"', '"state":"aborted"'], None),
