@@ -197,7 +197,7 @@ class Api:
             client.close()
             return status, None
         status, _, answer = read_response(response)
-        assert status in (204, 304) or kind in documented["content"], (name, status, kind)
+        assert status in (204, 304) or kind in [each.split(";")[0] for each in documented["content"]], (name, status, kind)
         if status in (204, 304):
             assert "content" not in documented and answer == ""
         elif status < 300 and kind == "application/json":
