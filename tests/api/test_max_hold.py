@@ -51,7 +51,6 @@ def test_renewals_do_not_keep_the_lock(client, name):
     error = until(rejected, "the hold has ended", pause_s=0.05)
     assert time.monotonic() >= promised
     assert (error["code"], error["ended"]["reason"]) == ("stale_token", "max_hold")
-    until(lambda: f'{{lock="{name}",reason="max_hold"}} 1' in client.request("GET", "/metrics")[2], "the metric")
 
 
 def test_the_keepalives_of_a_stream_that_waited_end_at_max_hold(node, client, name):

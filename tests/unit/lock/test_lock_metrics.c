@@ -73,6 +73,8 @@ static void each_figure_is_of_its_lock(void **state)
     assert_false(shows("coordd_lock_ended_total{lock=\"a\",reason=\"broken\"} 0"));
     assert_true(shows("coordd_lock_ended_total{lock=\"b\",reason=\"broken\"} 1"));
     assert_true(shows("coordd_lock_wait_seconds_total{lock=\"b\"} 0.040"));
+    hold("b", 0, 1000, END_MAX_HOLD);
+    assert_true(shows("coordd_lock_ended_total{lock=\"b\",reason=\"max_hold\"} 1"));
 }
 
 static void events_that_are_no_grant_and_no_end_change_no_figure(void **state)
