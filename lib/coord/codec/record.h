@@ -85,7 +85,7 @@ enum field_flag {
      * with a struct slice, which receives the item's error. An invalid lease becomes 0. */
     FIELD_EACH = 64,
     /* UINT: the value may have a fractional part (fraction.h). */
-    FIELD_FRACTION = 16384,
+    FIELD_FRACTION = 4096,
     /* On a hidden BYTES argument: the digest of a secret that the node generates for the request. On a
      * TEXT field of the result: the secret itself, which is not stored anywhere. */
     FIELD_SECRET = 128,
