@@ -14,8 +14,8 @@
 static void parameter(struct json *json, const char *name, const struct field *field, const char *place)
 {
     json_open(json, '{');
-    schema_text(json, "name", name);
-    schema_text(json, "in", place);
+    json_string_field(json, "name", name);
+    json_string_field(json, "in", place);
     if (strcmp(place, "path") == 0) schema_true(json, "required", true);
     json_key(json, "schema");
     json_open(json, '{');
@@ -114,8 +114,8 @@ static void object_or_array(struct json *json, const struct route *route)
     schema_input_object(json, route->operation->args, route);
     json_close(json, '}');
     json_open(json, '{');
-    schema_text(json, "title", many->name);
-    if (many->about) schema_text(json, "description", many->about);
+    json_string_field(json, "title", many->name);
+    if (many->about) json_string_field(json, "description", many->about);
     schema_input(json, route->array->items);
     json_close(json, '}');
     json_close(json, ']');
@@ -127,15 +127,15 @@ static void request_body(struct json *json, const struct route *route)
     json_key(json, "requestBody");
     json_open(json, '{');
     if (route->operation->flags & OPERATION_RAW) {
-        schema_text(json, "description", "The value, as it is.");
+        json_string_field(json, "description", "The value, as it is.");
         schema_true(json, "required", false);
         content(json, "application/octet-stream");
         content_end(json);
         json_close(json, '}');
         return;
     }
-    schema_text(json, "description",
-                "The same fields as the query parameters; each may be given in one place only.");
+    json_string_field(json, "description",
+                      "The same fields as the query parameters; each may be given in one place only.");
     schema_true(json, "required", false);
     content(json, "application/json");
     if (route->array)
@@ -150,7 +150,7 @@ static void refusal_facts(struct json *json, const struct operation *operation)
 {
     if (!operation->refusal) return;
     json_open(json, '{');
-    schema_text(json, "type", "object");
+    json_string_field(json, "type", "object");
     json_key(json, "properties");
     json_open(json, '{');
     schema_output_properties(json, operation->refusal);
@@ -205,8 +205,8 @@ static void responses_content(struct json *json, const struct route *route)
         json_open(json, '{');
         json_key(json, "schema");
         json_open(json, '{');
-        schema_text(json, "type", "string");
-        schema_text(json, "description", operation->plain);
+        json_string_field(json, "type", "string");
+        json_string_field(json, "description", operation->plain);
         json_close(json, '}');
         json_close(json, '}');
     }
@@ -240,16 +240,17 @@ static void responses(struct json *json, const struct route *route)
     }
     json_key(json, "2XX");
     json_open(json, '{');
-    schema_text(json, "description",
-                operation->kind == OPERATION_STREAM ? "a stream of events, one after the other, without end"
-                : operation->result                 ? "done"
-                                                    : "done, nothing to say");
+    json_string_field(json, "description",
+                      operation->kind == OPERATION_STREAM
+                          ? "a stream of events, one after the other, without end"
+                      : operation->result ? "done"
+                                          : "done, nothing to say");
     if (operation->kind == OPERATION_STREAM) stream_content(json);
     if (operation->result) responses_content(json, route);
     json_close(json, '}');
     json_key(json, "default");
     json_open(json, '{');
-    schema_text(json, "description", "refused: see code");
+    json_string_field(json, "description", "refused: see code");
     content(json, "application/problem+json");
     refusal_schema(json, route);
     content_end(json);
@@ -264,11 +265,11 @@ static void one_operation(struct json *json, const struct route *route)
     for (size_t i = 0; i < sizeof lower / sizeof *lower; i++)
         if (strcasecmp(lower[i], operation->method) == 0) json_key(json, lower[i]);
     json_open(json, '{');
-    schema_text(json, "operationId", operation->name);
-    if (operation->about) schema_text(json, "summary", operation->about);
+    json_string_field(json, "operationId", operation->name);
+    if (operation->about) json_string_field(json, "summary", operation->about);
     if (operation->on) {
-        schema_text(json, "x-may", may_verb(operation->may));
-        schema_text(json, "x-on", operation->on);
+        json_string_field(json, "x-may", may_verb(operation->may));
+        json_string_field(json, "x-on", operation->on);
     }
     parameters(json, route);
     required(json, route);
@@ -347,7 +348,7 @@ static void problem_schema(struct json *json)
 {
     json_key(json, "problem");
     json_open(json, '{');
-    schema_text(json, "type", "object");
+    json_string_field(json, "type", "object");
     json_key(json, "required");
     json_raw(json, SLICE("[\"type\",\"title\",\"status\",\"code\",\"detail\",\"retryable\"]"));
     json_key(json, "properties");
@@ -360,7 +361,7 @@ static void problem_schema(struct json *json)
     json_raw(json, SLICE("{\"type\":\"integer\"}"));
     json_key(json, "code");
     json_open(json, '{');
-    schema_text(json, "type", "string");
+    json_string_field(json, "type", "string");
     json_key(json, "enum");
     json_open(json, '[');
     for (size_t i = 0; i < problem_outcome_count(); i++)
@@ -477,12 +478,12 @@ void openapi_json(const struct routes *routes, struct buffer *out)
 {
     struct json json = {out, false};
     json_open(&json, '{');
-    schema_text(&json, "openapi", "3.1.0");
+    json_string_field(&json, "openapi", "3.1.0");
     json_key(&json, "info");
     json_open(&json, '{');
-    schema_text(&json, "title", "coordd");
-    schema_text(&json, "version", COORDD_VERSION);
-    schema_text(
+    json_string_field(&json, "title", "coordd");
+    json_string_field(&json, "version", COORDD_VERSION);
+    json_string_field(
         &json, "description",
         "Locks, leases and more over HTTP. Every option is a query parameter and a JSON member alike. Where "
         "a duration is a number alone and below 10000, it is milliseconds, and the answer says so in a "

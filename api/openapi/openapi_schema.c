@@ -5,12 +5,6 @@
 
 static const uint64_t uint_max = ((uint64_t)1 << 53) - 1;
 
-void schema_text(struct json *json, const char *key, const char *text)
-{
-    json_key(json, key);
-    json_text(json, slice_text(text));
-}
-
 void schema_uint(struct json *json, const char *key, uint64_t value)
 {
     json_key(json, key);
@@ -27,13 +21,13 @@ void schema_ref(struct json *json, const char *kind, const char *name)
 {
     char text[128];
     snprintf(text, sizeof text, "#/components/%s/%s", kind, name);
-    schema_text(json, "$ref", text);
+    json_string_field(json, "$ref", text);
 }
 
 static void type_member(struct json *json, const char *type, bool null)
 {
     if (!null) {
-        schema_text(json, "type", type);
+        json_string_field(json, "type", type);
         return;
     }
     json_key(json, "type");
@@ -90,7 +84,7 @@ static void duration_schema(struct json *json, const struct field *field)
     json_raw(json, SLICE("{\"type\":\"string\",\"pattern\":\"^[0-9]+(ms|s|m|h|d)?$\"}"));
     for (const struct field *each = &first; each; each = each == &first && field->max_first ? &rest : NULL) {
         json_open(json, '{');
-        schema_text(json, "type", "integer");
+        json_string_field(json, "type", "integer");
         bounds(json, each);
         json_close(json, '}');
     }
@@ -105,9 +99,9 @@ static void time_schema(struct json *json, const struct field *field)
     json_open(json, '[');
     json_raw(json, SLICE("{\"type\":\"string\",\"format\":\"date-time\"}"));
     json_open(json, '{');
-    schema_text(json, "type", "integer");
+    json_string_field(json, "type", "integer");
     bounds(json, field);
-    schema_text(json, "description", "Unix time in milliseconds, or in seconds");
+    json_string_field(json, "description", "Unix time in milliseconds, or in seconds");
     json_close(json, '}');
     json_close(json, ']');
 }
@@ -117,7 +111,7 @@ static void bytes_schema(struct json *json, const struct field *field)
     json_key(json, "oneOf");
     json_open(json, '[');
     json_open(json, '{');
-    schema_text(json, "type", "string");
+    json_string_field(json, "type", "string");
     schema_uint(json, "maxLength", field->max ? field->max : 255);
     json_close(json, '}');
     json_raw(json,
@@ -129,7 +123,7 @@ static void bytes_schema(struct json *json, const struct field *field)
 
 static void items_schema(struct json *json, const struct field *field, bool input)
 {
-    schema_text(json, "type", "array");
+    json_string_field(json, "type", "array");
     if (input && (field->flags & FIELD_REQUIRED)) schema_uint(json, "minItems", 1);
     if (input) schema_uint(json, "maxItems", field->max ? field->max : 1000);
     json_key(json, "items");
@@ -142,8 +136,8 @@ static void items_schema(struct json *json, const struct field *field, bool inpu
                              "\"code\":{\"type\":\"string\"},\"result\":{\"type\":[\"object\",\"null\"]},"
                              "\"detail\":{\"type\":\"string\"}}"));
     } else if (field->type != FIELD_LIST) {
-        schema_text(json, "type", "string");
-        if (field->type == FIELD_LEASES) schema_text(json, "pattern", "^L[0-9a-f]+$");
+        json_string_field(json, "type", "string");
+        if (field->type == FIELD_LEASES) json_string_field(json, "pattern", "^L[0-9a-f]+$");
     } else if (input) {
         schema_input_object(json, field->record, NULL);
     } else {
@@ -156,7 +150,7 @@ static void initial_member(struct json *json, const struct field *field)
 {
     if (!field->initial || (field->flags & FIELD_CHANGES)) return;
     if (field->type == FIELD_CHOICE)
-        schema_text(json, "default", field->choices[field->initial - 1]);
+        json_string_field(json, "default", field->choices[field->initial - 1]);
     else if (field->flags & FIELD_SIGNED)
         signed_member(json, "default", (int64_t)field->initial);
     else
@@ -168,7 +162,7 @@ void schema_input(struct json *json, const struct field *field)
 {
     switch ((enum field_type)field->type) {
     case FIELD_UINT:
-        schema_text(json, "type", field->flags & FIELD_FRACTION ? "number" : "integer");
+        json_string_field(json, "type", field->flags & FIELD_FRACTION ? "number" : "integer");
         bounds(json, field);
         break;
     case FIELD_TIME:
@@ -178,15 +172,15 @@ void schema_input(struct json *json, const struct field *field)
         duration_schema(json, field);
         break;
     case FIELD_LEASE:
-        schema_text(json, "type", "string");
-        schema_text(json, "pattern", "^L[0-9a-f]+$");
+        json_string_field(json, "type", "string");
+        json_string_field(json, "pattern", "^L[0-9a-f]+$");
         break;
     case FIELD_CHOICE:
-        schema_text(json, "type", field->choices == false_or_true ? "boolean" : "string");
+        json_string_field(json, "type", field->choices == false_or_true ? "boolean" : "string");
         if (field->choices != false_or_true) choices(json, field, false);
         break;
     case FIELD_BOOL:
-        schema_text(json, "type", "boolean");
+        json_string_field(json, "type", "boolean");
         break;
     case FIELD_TEXT:
     case FIELD_NAME:
@@ -194,10 +188,11 @@ void schema_input(struct json *json, const struct field *field)
         break;
     case FIELD_CRON:
     case FIELD_ZONE:
-        schema_text(json, "type", "string");
-        schema_text(json, "format", field->type == FIELD_CRON ? "cron" : "time-zone");
+        json_string_field(json, "type", "string");
+        json_string_field(json, "format", field->type == FIELD_CRON ? "cron" : "time-zone");
         schema_uint(json, "maxLength", 255);
-        if (field->type == FIELD_ZONE && !(field->flags & FIELD_CHANGES)) schema_text(json, "default", "UTC");
+        if (field->type == FIELD_ZONE && !(field->flags & FIELD_CHANGES))
+            json_string_field(json, "default", "UTC");
         break;
     case FIELD_TEXTS:
     case FIELD_LEASES:
@@ -230,7 +225,7 @@ static void output_schema(struct json *json, const struct field *field)
         break;
     case FIELD_TIME:
         type_member(json, "string", true);
-        schema_text(json, "format", "date-time");
+        json_string_field(json, "format", "date-time");
         break;
     case FIELD_LEASE:
         type_member(json, "string", true);
@@ -240,7 +235,7 @@ static void output_schema(struct json *json, const struct field *field)
         choices(json, field, true);
         break;
     case FIELD_BOOL:
-        schema_text(json, "type", "boolean");
+        json_string_field(json, "type", "boolean");
         break;
     case FIELD_TEXT:
     case FIELD_NAME:
@@ -288,7 +283,7 @@ bool schema_is_input(const struct route *route, const struct field *field)
 
 void schema_about(struct json *json, const struct field *field)
 {
-    if (field->about) schema_text(json, "description", field->about);
+    if (field->about) json_string_field(json, "description", field->about);
 }
 
 /* What is required may come as a query parameter too, so at the top of a body nothing is. `also`: one more.
@@ -349,7 +344,7 @@ static void input_properties(struct json *json, const struct record *record, con
 
 void schema_input_object(struct json *json, const struct record *record, const struct route *route)
 {
-    schema_text(json, "type", "object");
+    json_string_field(json, "type", "object");
     schema_true(json, "additionalProperties", false);
     if (!route) required_members(json, record, NULL);
     json_key(json, "properties");
@@ -369,15 +364,15 @@ static void one_operation(struct json *json, const struct operation *operation)
     operation_name(operation, name, sizeof name);
     json_key(json, name);
     json_open(json, '{');
-    if (operation->about) schema_text(json, "description", operation->about);
-    schema_text(json, "type", "object");
+    if (operation->about) json_string_field(json, "description", operation->about);
+    json_string_field(json, "type", "object");
     schema_true(json, "additionalProperties", false);
     required_members(json, operation->args, "op");
     json_key(json, "properties");
     json_open(json, '{');
     json_key(json, "op");
     json_open(json, '{');
-    schema_text(json, "const", operation->name);
+    json_string_field(json, "const", operation->name);
     json_close(json, '}');
     input_properties(json, operation->args, NULL);
     json_close(json, '}');
@@ -428,7 +423,7 @@ void schema_output_object(struct json *json, const struct record *record, bool a
 {
     json_key(json, record->name);
     json_open(json, '{');
-    schema_text(json, "type", "object");
+    json_string_field(json, "type", "object");
     json_key(json, "required");
     json_open(json, '[');
     for (size_t i = 0; i < record->field_count; i++)

@@ -21,6 +21,11 @@ void json_uint(struct json *json, uint64_t value);
 void json_int(struct json *json, int64_t value);
 void json_bool(struct json *json, bool value);
 void json_write_null(struct json *json);
+static inline void json_string_field(struct json *json, const char *key, const char *text)
+{
+    json_key(json, key);
+    json_text(json, slice_text(text));
+}
 /* Writes a value that is already encoded as JSON. */
 void json_raw(struct json *json, struct slice text);
 /* Writes Unix time in milliseconds as a string such as "2026-11-21T01:02:03.004Z". */
