@@ -431,3 +431,8 @@ bool body_parse_array(struct slice body, struct argument *argument, const struct
     return check(body, argument) && argument_field(argument, slice_text(list->name)) &&
            set_array(argument, list, without_mark(body));
 }
+
+bool body_parse_value(struct slice value, struct argument *argument, const struct field *field)
+{
+    return set_member(argument, field, value);
+}

@@ -14,6 +14,9 @@ enum { BODY_MAX = 1536 * 1024, OPERATIONS_DEPTH_MAX = 8 /* levels of nested oper
  * to BAD_FIELD, or to BAD_JSON with the byte offset. Call argument_done afterwards. */
 bool body_parse(struct slice body, struct argument *argument);
 
+/* Sets one field from a JSON value that has passed json_check. */
+bool body_parse_value(struct slice value, struct argument *argument, const struct field *field);
+
 /* If a body begins as a JSON array, body_parse_array stores its items in the argument `list`. */
 bool body_is_array(struct slice body);
 bool body_parse_array(struct slice body, struct argument *argument, const struct field *list);

@@ -47,7 +47,8 @@ static bool apply_none_match(struct argument *argument, struct slice value)
 }
 
 /* The draft wants a quoted string; most clients send it bare. */
-static bool read_key(struct argument *argument, struct slice value, struct guarded_args *guard)
+static bool read_key(struct argument *argument, const char *name, struct slice value,
+                     struct guarded_args *guard)
 {
     bool quoted = value.size > 1 && value.data[0] == '"' && value.data[value.size - 1] == '"';
     if (quoted) value = slice_of(value.data + 1, value.size - 2);
@@ -55,8 +56,7 @@ static bool read_key(struct argument *argument, struct slice value, struct guard
     for (size_t i = 0; printable && i < value.size; i++)
         printable = value.data[i] > ' ' && value.data[i] < 0x7f;
     if (!printable)
-        return refuse(argument, "Idempotency-Key",
-                      "must be 1 to 255 printable ASCII characters without spaces");
+        return refuse(argument, name, "must be 1 to 255 printable ASCII characters without spaces");
     guard->retry_key = arena_copy(argument->setting.arena, value);
     return true;
 }
@@ -69,7 +69,8 @@ static const struct field fence_fields[] = {
 static const struct record fence_record = RECORD("fence", guarded_args, fence_fields);
 
 /* LOCK:TOKEN or election/NAME:TOKEN; the name percent-encoded where it is not plain. */
-static bool read_fence(struct argument *argument, struct slice value, struct guarded_args *guard)
+static bool read_fence(struct argument *argument, const char *label, struct slice value,
+                       struct guarded_args *guard)
 {
     size_t colon = value.size;
     while (colon && value.data[colon - 1] != ':') colon--;
@@ -80,7 +81,7 @@ static bool read_fence(struct argument *argument, struct slice value, struct gua
                 (name.size <= LOCK_NAME_MAX || slice_starts_with(name, SLICE("election/"))) &&
                 setting_text(&setting, &fence_fields[0], name) &&
                 setting_text(&setting, &fence_fields[1], slice_skip(value, colon));
-    return done || refuse(argument, "Coord-Fence",
+    return done || refuse(argument, label,
                           "must be LOCK:TOKEN or election/NAME:TOKEN, with the name percent-encoded once");
 }
 
@@ -90,10 +91,13 @@ static bool guard(const struct conditions *conditions, const struct operation *o
     struct arena *arena = argument->setting.arena;
     struct guarded_args *guard = arena_alloc(arena, sizeof *guard);
     struct operation_item *item = arena_alloc(arena, sizeof *item);
+    const char *key_name = conditions->as_arguments ? ARGUMENT_IDEMPOTENCY_KEY : "Idempotency-Key";
+    const char *fence_name = conditions->as_arguments ? ARGUMENT_FENCE : "Coord-Fence";
     if (operation->kind != OPERATION_COMMAND)
-        return !conditions->fence.data || refuse(argument, "Coord-Fence", "is supported only on writes");
-    if (conditions->retry_key.data && !read_key(argument, conditions->retry_key, guard)) return false;
-    if (conditions->fence.data && !read_fence(argument, conditions->fence, guard)) return false;
+        return !conditions->fence.data || refuse(argument, fence_name, "is supported only on writes");
+    if (conditions->retry_key.data && !read_key(argument, key_name, conditions->retry_key, guard))
+        return false;
+    if (conditions->fence.data && !read_fence(argument, fence_name, conditions->fence, guard)) return false;
     *item = (struct operation_item){operation, call->args};
     guard->operation = (struct list){item, 1};
     call->guard = guard;

@@ -6,12 +6,17 @@
 #include "api/call/argument.h"
 #include "api/call/mailbox.h"
 
+/* The names of two conditions in a protocol that has no headers for them. */
+#define ARGUMENT_IDEMPOTENCY_KEY "idempotency_key"
+#define ARGUMENT_FENCE "fence"
+
 /* The values of these headers as they were sent. `data` is NULL for a header that is absent. */
 struct conditions {
     struct slice if_match, if_none_match;
     struct slice retry_key; /* Idempotency-Key */
     struct slice fence;     /* Coord-Fence */
     bool partial;           /* The request has a Content-Range header. */
+    bool as_arguments;      /* Errors name the last two as arguments, not as headers. */
     bool repeated;          /* One of these headers, or Authorization, was sent twice. */
 };
 

@@ -102,6 +102,7 @@ struct request {
     h2o_req_t *req;
     const struct route *route;
     enum reply_form form;
+    struct mcp_request *mcp;   /* Set for a message to /mcp; stored in the pool of `req`. */
     bool polled;               /* h2o polls the socket to detect a disconnect. */
     bool watched;              /* The socket is in loop->hangup_epoll. */
     h2o_generator_t generator; /* of a stream, set when its head is sent */
@@ -247,6 +248,18 @@ struct request_head read_head(h2o_req_t *req);
 /* The h2o handler for every path. */
 int on_request(h2o_handler_t *handler, h2o_req_t *req);
 void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method);
+struct request_info request_info_of(const struct request *request, const struct request_head *head,
+                                    struct slice path);
+/* Applies the client's quotas. Returns false and sets `problem` if one is exceeded. */
+bool request_admit(struct request *request, const struct caller *caller, struct problem *problem);
+
+/* --- http_mcp.c --- */
+
+void serve_mcp(struct request *request, const struct request_head *head, struct slice path);
+/* These take the place of reply_to_problem and reply_to_call if request->mcp is set. */
+struct reply mcp_reply_to_problem(const struct request *request, const struct problem *problem,
+                                  struct buffer *body);
+struct reply mcp_reply_to_call(const struct request *request, const struct call *call, struct buffer *body);
 
 /* --- http_refuse.c --- */
 
@@ -320,6 +333,8 @@ void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, siz
                h2o_generator_t *generator);
 void send_reply(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body);
 /* Sends an error response immediately, without counting it. */
+/* Builds an error response in loop->scratch, in the form that this request needs. */
+struct reply request_reply_to_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem);
 void send_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem);
 /* Replaces h2o's own error responses, such as the one for an oversized body, with problem documents. */
 void send_register_filter(h2o_pathconf_t *path);

@@ -77,6 +77,12 @@ static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct
         head->origin = slice_of_iovec(header->value);
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("sec-fetch-site")))
         head->site = slice_of_iovec(header->value);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("mcp-protocol-version")))
+        head->mcp.version = slice_of_iovec(header->value);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("mcp-method")))
+        head->mcp.method = slice_of_iovec(header->value);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("mcp-name")))
+        head->mcp.name = slice_of_iovec(header->value);
 }
 
 /* Counts the headers that h2o consumes itself, and whose duplicates it ignores. h2o has converted their

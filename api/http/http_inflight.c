@@ -157,7 +157,9 @@ static size_t encode_response(struct exchange *exchange, const struct call *call
     release(request);
     if (call_allows_page(call) || call->file_size) return 0;
     loop->scratch.size = 0;
-    if (exchange->operation->kind == OPERATION_STREAM && wants_error_event(request->req, call->outcome))
+    if (request->mcp)
+        loop->reply = mcp_reply_to_call(request, call, &loop->scratch);
+    else if (exchange->operation->kind == OPERATION_STREAM && wants_error_event(request->req, call->outcome))
         loop->reply = reply_with_error_event(loop, call->outcome, call->detail);
     else
         loop->reply = reply_to_call(request->route, call, request->form, &loop->scratch);
@@ -172,7 +174,7 @@ static void send_response(struct exchange *exchange, struct call *call)
         serve_page(loop, request->req, call->page, slice_of_iovec(request->req->input.method));
     else if (call->file_size)
         file_send(loop, request->req, call);
-    else if (loop->reply.status == 401 || loop->reply.status == 403)
+    else if (loop->reply.status == 401 || problem_facts(call->outcome)->status == 403)
         send_refusal(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));
     else
         send_reply(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));

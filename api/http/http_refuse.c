@@ -81,8 +81,7 @@ void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem 
         send_problem(loop, req, problem);
         return;
     }
-    loop->scratch.size = 0;
-    struct reply reply = reply_to_problem(problem, &loop->scratch);
+    struct reply reply = request_reply_to_problem(loop, req, problem);
     send_refusal(loop, req, &reply, buffer_slice(&loop->scratch));
 }
 

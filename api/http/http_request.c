@@ -17,8 +17,8 @@ static void begin_request(struct connection *connection, h2o_req_t *req)
     if (connection->socket->bytes_read <= req->entity.len) connection->splits_segments = true;
 }
 
-static struct request_info info_of(const struct request *request, const struct request_head *head,
-                                   struct slice path)
+struct request_info request_info_of(const struct request *request, const struct request_head *head,
+                                    struct slice path)
 {
     const char *certificate = connection_certificate(request->connection);
     return (struct request_info){.authorization = head->authorization,
@@ -29,7 +29,7 @@ static struct request_info info_of(const struct request *request, const struct r
                                  .body_size = request->req->entity.len};
 }
 
-static bool admit(struct request *request, const struct caller *caller, struct problem *problem)
+bool request_admit(struct request *request, const struct caller *caller, struct problem *problem)
 {
     enum quota_kind exceeded = exchange_admit(&request->exchange, caller, request->req->entity.len, problem);
     if (exceeded == QUOTA_CONNECTIONS) request->req->http1_is_persistent = 0;
@@ -66,7 +66,7 @@ static void serve_protected_page(struct request *request, const struct request_h
                                  const struct page *page)
 {
     struct loop *loop = request->connection->loop;
-    struct request_info info = info_of(request, head, slice_text(page->path));
+    struct request_info info = request_info_of(request, head, slice_text(page->path));
     struct problem problem = {0};
     struct call *call = call_new();
     call_identify(&request->exchange, call, &info);
@@ -172,7 +172,7 @@ static void serve_operation(struct request *request, const struct request_head *
     struct call *call = call_new();
     struct route_match match = route_find(loop->api->routes, head->method, path, &call->arena);
     struct problem problem = {.outcome = match.outcome};
-    struct request_info info = info_of(request, head, path);
+    struct request_info info = request_info_of(request, head, path);
     call_identify(&request->exchange, call, &info);
     bool found = match.outcome == OUTCOME_OK, vital = found && call_is_vital(match.route->operation);
     if (!vital && !connection_has_room(request->connection)) {
@@ -180,7 +180,7 @@ static void serve_operation(struct request *request, const struct request_head *
         call_free(call);
         return;
     }
-    bool admitted = vital || admit(request, call->caller, &problem);
+    bool admitted = vital || request_admit(request, call->caller, &problem);
     if (admitted && found) {
         if (match.route->array && body_is_array(slice_of_iovec(req->entity)))
             match.route = match.route->array;
@@ -242,7 +242,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
                                  .limit = BODY_MAX});
     } else if (page && !page->vital && !connection_has_room(connection)) {
         refuse_over_limit(loop, req, connection->over_limit);
-    } else if (page && !page->vital && !admit(request, NULL, &problem)) {
+    } else if (page && !page->vital && !request_admit(request, NULL, &problem)) {
         refuse(loop, req, metrics_row_of_pages(loop->metrics), &problem);
     } else if (page && page->metrics && loop_view(loop)->metrics_protected) {
         serve_protected_page(request, &head, page);
@@ -250,6 +250,8 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         serve_page(loop, req, page, head.method);
     } else if (loop->draining) {
         refuse(loop, req, none, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
+    } else if (slice_is(path, "/mcp")) {
+        serve_mcp(request, &head, path);
     } else {
         serve_operation(request, &head, path, query);
     }

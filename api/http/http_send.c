@@ -158,6 +158,7 @@ static const char *reason_of(int status)
     } reasons[] = {
         {200, "OK"},
         {201, "Created"},
+        {202, "Accepted"},
         {204, "No Content"},
         {304, "Not Modified"},
         {400, "Bad Request"},
@@ -257,12 +258,19 @@ void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, siz
     h2o_start_response(req, generator);
 }
 
+struct reply request_reply_to_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem)
+{
+    const struct request *request = &connection_of(req)->request;
+    loop->scratch.size = 0;
+    if (request->mcp) return mcp_reply_to_problem(request, problem, &loop->scratch);
+    if (wants_error_event(req, problem->outcome))
+        return reply_with_error_event(loop, problem->outcome, problem->detail);
+    return reply_to_problem(problem, &loop->scratch);
+}
+
 void send_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem)
 {
-    loop->scratch.size = 0;
-    struct reply reply = wants_error_event(req, problem->outcome)
-                             ? reply_with_error_event(loop, problem->outcome, problem->detail)
-                             : reply_to_problem(problem, &loop->scratch);
+    struct reply reply = request_reply_to_problem(loop, req, problem);
     send_reply(loop, req, &reply, buffer_slice(&loop->scratch));
 }
 

@@ -5,6 +5,7 @@
 #define COORDD_API_HTTP_ORIGIN_CHECK_H
 
 #include "api/call/condition.h"
+#include "api/mcp/mcp.h"
 
 enum { HEAD_BYTES_MAX = 16 * 1024, HEAD_VERSION_1_1 = 0x101 };
 
@@ -14,6 +15,7 @@ struct request_head {
     struct slice origin, site;   /* Origin and Sec-Fetch-Site; empty if absent */
     struct slice accept;
     struct conditions conditions;
+    struct mcp_headers mcp;
     struct slice last_event_id;
     struct slice authorization, trace /* traceparent */, reason /* Coord-Reason */;
     size_t header_bytes;              /* the size of all header names and values */

@@ -1,8 +1,8 @@
 #include "api/http/reply.h"
 
+#include "api/call/result.h"
 #include "api/http/plain.h"
 #include "coord/access.h"
-#include "coord/coord.h"
 #include "coord/primitive/object.h"
 #include "coord/codec/time_text.h"
 
@@ -97,15 +97,7 @@ static void write_success(const struct call *call, enum reply_form form, struct 
         plain_write(call->operation, call->result, body);
         return;
     }
-    struct json json = {body, false};
-    json_open(&json, '{');
-    if (call->shape) record_json_members(call->shape, call->result, &json);
-    if (call->warning.size) {
-        json_key(&json, "warning");
-        json_text(&json, call->warning);
-    }
-    json_close(&json, '}');
-    buffer_add_byte(body, '\n');
+    call_result_json(call, body);
 }
 
 /* A header takes no other bytes. */
@@ -223,9 +215,8 @@ struct reply reply_to_call(const struct route *route, const struct call *call, e
     if (reply.status < 400) {
         write_success(call, form, &reply, body);
     } else {
-        struct problem problem = {call->outcome, detail_of(call), .shape = call->shape, .facts = call->result,
-                                  .warning = call->warning};
-        if (call->outcome == OUTCOME_BODY_TOO_LARGE) problem.limit = COMMAND_ARGS_MAX;
+        struct problem problem = call_problem(call);
+        problem.detail = detail_of(call);
         reply = reply_to_problem(&problem, body);
     }
     reply.revision = call->revision;

@@ -239,6 +239,13 @@ const struct route *routes_at(const struct routes *routes, size_t number)
     return &routes->table[number];
 }
 
+const struct route *routes_for(const struct routes *routes, const struct operation *operation)
+{
+    size_t number = 0;
+    while (routes_at(routes, number)->operation != operation) number++;
+    return &routes->table[number];
+}
+
 /* --- finding --- */
 
 static const char *bad_segment(struct slice segment)

@@ -34,6 +34,8 @@ struct routes *routes_new(const struct primitive *const *all);
 void routes_free(struct routes *routes);
 size_t routes_count(const struct routes *routes);
 const struct route *routes_at(const struct routes *routes, size_t number);
+/* Returns the route of an operation that has one. */
+const struct route *routes_for(const struct routes *routes, const struct operation *operation);
 
 struct route_match {
     enum outcome outcome;      /* OK, BAD_PATH, ROUTE_NOT_FOUND or METHOD_NOT_ALLOWED */

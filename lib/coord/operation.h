@@ -78,6 +78,14 @@ struct renewal {
     uint64_t ttl_ms;
 };
 
+/* How an operation is offered to AI agents (api/mcp/README.md). The texts address the model. */
+struct tool {
+    const char *arguments; /* The names of its arguments, with any different defaults: "name ttl=5m wait". */
+    const char *description;
+    const char *with_grant;    /* What to do after a success that has expires_in_ms. May be NULL. */
+    const char *without_grant; /* What to do after a success that has no token. May be NULL. */
+};
+
 struct operation {
     uint16_t code;    /* Identifies the operation in the log; unique across all kinds. */
     const char *name; /* For example "lock.acquire"; used in metrics, transactions and test scripts. */
@@ -134,6 +142,7 @@ struct operation {
     /* For a raw query: the content type of the value, which is then returned whatever the client accepts.
      * NULL means arbitrary bytes, returned as application/octet-stream or as JSON. */
     const char *type;
+    const struct tool *tool; /* NULL if the operation is not an MCP tool. */
     /* The remaining fields are for the reference and the OpenAPI document. `about` is a one-sentence summary.
      * `description` adds what a caller must know beyond the summary and the arguments, and may be NULL. */
     const char *about, *description;

@@ -39,29 +39,25 @@ static void end(struct apply *apply, const void *args)
 
 static const struct record none_record = {"auth_args", sizeof(struct auth_begin_args), NULL, 0};
 
-struct me {
-    struct slice identity;
-    bool access_control, all;
-    struct list policies, rules;
-};
 static const struct field me_fields[] = {
-    FIELD(1, TEXT, me, identity, "identity",
+    FIELD(1, TEXT, auth_me, identity, "identity",
           .about = "name of the token, cert:NAME, jwt:ISSUER:SUBJECT, admin, or anonymous"),
-    FIELD(2, BOOL, me, access_control, "access_control", .about = "on; off: everybody may do everything"),
-    FIELD(3, BOOL, me, all, "all", .about = "may do everything"),
-    FIELD(4, TEXTS, me, policies, "policies", .about = "that say what else"),
-    FIELD(5, LIST, me, rules, "rules", .record = &access_rule_record, .about = "of those policies"),
+    FIELD(2, BOOL, auth_me, access_control, "access_control",
+          .about = "on; off: everybody may do everything"),
+    FIELD(3, BOOL, auth_me, all, "all", .about = "may do everything"),
+    FIELD(4, TEXTS, auth_me, policies, "policies", .about = "that say what else"),
+    FIELD(5, LIST, auth_me, rules, "rules", .record = &access_rule_record, .about = "of those policies"),
 };
-static const struct record me_record = RECORD("auth_me", me, me_fields);
+static const struct record me_record = RECORD("auth_me", auth_me, me_fields);
 
 static void who_am_i(struct apply *apply, const void *args)
 {
     (void)args;
     const struct identity anonymous = {.name = SLICE(ACCESS_ANONYMOUS)}, *known = access_identity(apply),
                           *identity = known ? known : &anonymous;
-    struct me *me = arena_alloc(apply->arena, sizeof *me);
+    struct auth_me *me = arena_alloc(apply->arena, sizeof *me);
     bool on = access_is_on(apply->rows);
-    *me = (struct me){identity->name, on, !on || identity->all, identity->policies, identity->rules};
+    *me = (struct auth_me){identity->name, on, !on || identity->all, identity->policies, identity->rules};
     apply_answer(apply, OUTCOME_OK, &me_record, me);
 }
 

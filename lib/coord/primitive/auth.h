@@ -13,6 +13,14 @@ struct auth_begin_args {
     uint8_t nothing;
 };
 extern const struct operation *const operation_auth_begin;
+
+/* The result of auth.me. */
+struct auth_me {
+    struct slice identity;
+    bool access_control, all;
+    struct list policies, rules;
+};
+
 extern const struct primitive auth_primitive;
 
 #endif

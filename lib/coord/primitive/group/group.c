@@ -22,6 +22,12 @@ enum {
     OP_OBSERVE
 };
 
+static const struct tool members_tool = {
+    .arguments = "group state eligible limit cursor",
+    .description =
+        "Lists the members of a group, such as the instances of a service, with their addresses and health.",
+};
+
 static const struct operation operations[] = {
     [OP_PUT] = {.code = 180,
                 .name = "group.put",
@@ -184,6 +190,7 @@ static const struct operation operations[] = {
                        .outcomes = "ok group_not_found member_unknown"},
     [OP_MEMBERS] = {.code = 190,
                     .name = "group.members",
+                    .tool = &members_tool,
                     .may = MAY_READ,
                     .on = "/groups/{group}",
                     .method = "GET",

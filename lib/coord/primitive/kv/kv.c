@@ -344,9 +344,31 @@ static void delete_prefix(struct apply *apply, const void *arguments)
 
 /* --- tables --- */
 
+static const struct tool get_tool = {
+    .arguments = "key",
+    .description = "Reads the value of a key, and its revision for a conditional kv_put.",
+};
+
+static const struct tool put_tool = {
+    .arguments = "key value ttl if_match if_none_match",
+    .description = "Writes the value of a key. To avoid overwriting another agent's change, pass the "
+                   "revision from kv_get as if_match, and read again if that fails.",
+};
+
+static const struct tool delete_tool = {
+    .arguments = "key if_match",
+    .description = "Deletes a key.",
+};
+
+static const struct tool list_tool = {
+    .arguments = "prefix keys_only limit cursor",
+    .description = "Lists the keys with a prefix. If the result has a cursor, pass it to get the next page.",
+};
+
 static const struct operation operations[] = {
     {.code = 100,
      .name = "kv.put",
+     .tool = &put_tool,
      .may = MAY_USE,
      .on = "/kv/{key}",
      .method = "PUT",
@@ -364,6 +386,7 @@ static const struct operation operations[] = {
      .outcomes = "ok created precondition_failed guarded lease_not_found lease_over lease_full senseless"},
     {.code = 101,
      .name = "kv.get",
+     .tool = &get_tool,
      .may = MAY_READ,
      .on = "/kv/{key}",
      .method = "GET",
@@ -381,6 +404,7 @@ static const struct operation operations[] = {
      .outcomes = "ok key_not_found revision_gone revision_ahead"},
     {.code = 102,
      .name = "kv.list",
+     .tool = &list_tool,
      .may = MAY_LIST,
      .on = "/kv/{prefix}*",
      .method = "GET",
@@ -398,6 +422,7 @@ static const struct operation operations[] = {
      .outcomes = "ok revision_gone revision_ahead"},
     {.code = 103,
      .name = "kv.delete",
+     .tool = &delete_tool,
      .may = MAY_USE,
      .on = "/kv/{key}",
      .method = "DELETE",

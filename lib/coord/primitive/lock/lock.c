@@ -104,10 +104,44 @@ static bool lock_is_current(struct apply *apply, struct slice name, uint64_t tok
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_ACQUIRE, OP_ACQUIRE_MANY };
 
+static const struct tool acquire_tool = {
+    .arguments = "name ttl=5m owner wait mode",
+    .description = "Takes a lock, so that no other agent works on the same thing. Call it before you start, "
+                   "and start only if it succeeds. Set owner to a name that identifies you. The lock ends "
+                   "after ttl unless you call lock_renew.",
+    .with_grant = "Keep the token. Call lock_renew with it before then if you need longer, and lock_release "
+                  "when you have finished. If the time passes, stop the work.",
+};
+
+static const struct tool renew_tool = {
+    .arguments = "name token",
+    .description = "Gives a lock that you hold its full TTL again. Call it between the steps of long work. "
+                   "If it fails with stale_token or lease_over, stop the work.",
+    .with_grant = "Call lock_renew again before then, or lock_release when you have finished.",
+};
+
+static const struct tool release_tool = {
+    .arguments = "name token",
+    .description =
+        "Releases a lock that you hold. Call it as soon as you have finished, also after a failure.",
+};
+
+static const struct tool get_tool = {
+    .arguments = "name",
+    .description = "Shows who holds a lock, for how much longer, and who is waiting. To get the lock, call "
+                   "lock_acquire instead.",
+};
+
+static const struct tool list_tool = {
+    .arguments = "prefix held owner limit cursor",
+    .description = "Lists locks and their holders, to show what other agents are working on.",
+};
+
 static const struct operation operations[] = {
     [OP_ACQUIRE] =
         {.code = 40,
          .name = "lock.acquire",
+         .tool = &acquire_tool,
          .may = MAY_USE,
          .on = "/locks/{name}",
          .method = "POST",
@@ -161,6 +195,7 @@ static const struct operation operations[] = {
      .outcomes = "ok"},
     {.code = 41,
      .name = "lock.release",
+     .tool = &release_tool,
      .may = MAY_USE,
      .on = "/locks/{name}",
      .method = "POST",
@@ -176,6 +211,7 @@ static const struct operation operations[] = {
      .outcomes = "ok stale_token"},
     {.code = 42,
      .name = "lock.renew",
+     .tool = &renew_tool,
      .may = MAY_USE,
      .on = "/locks/{name}",
      .method = "POST",
@@ -286,6 +322,7 @@ static const struct operation operations[] = {
      .outcomes = "ok fenced"},
     {.code = 46,
      .name = "lock.get",
+     .tool = &get_tool,
      .may = MAY_READ,
      .on = "/locks/{name}",
      .method = "GET",
@@ -300,6 +337,7 @@ static const struct operation operations[] = {
      .outcomes = "ok"},
     {.code = 47,
      .name = "lock.list",
+     .tool = &list_tool,
      .may = MAY_LIST,
      .on = "/locks/{prefix}*",
      .method = "GET",

@@ -4,6 +4,51 @@
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_PUT, OP_GET, OP_LIST, OP_DELETE, OP_ENQUEUE, OP_ENQUEUE_MANY, OP_CLAIM, OP_NEXT };
 
+static const struct tool enqueue_tool = {
+    .arguments = "queue payload priority delay key",
+    .description = "Adds a task to a queue, for any agent to claim. The queue is created on first use. "
+                   "Returns the task's id, with which queue_get_task shows its result.",
+};
+
+static const struct tool claim_tool = {
+    .arguments = "queue ttl=5m worker wait",
+    .description =
+        "Takes the next task of a queue, so that no other agent gets it. Finish it with queue_complete or "
+        "queue_fail. Unless you call queue_extend within ttl, the task goes to another agent.",
+    .with_grant = "Keep the task's id and token. Call queue_extend before then if you need longer. Finish "
+                  "with queue_complete, or with queue_fail if you cannot do the task.",
+    .without_grant = "No task is ready. Call again with wait, or stop.",
+};
+
+static const struct tool extend_tool = {
+    .arguments = "queue id token",
+    .description = "Gives your claim on a task its full TTL again. Call it between the steps of long work. "
+                   "If it fails with claim_lost, stop the work.",
+    .with_grant = "If cancel_requested is true, stop and call queue_fail. Otherwise call queue_extend again "
+                  "before then, or finish the task.",
+};
+
+static const struct tool complete_tool = {
+    .arguments = "queue id token result",
+    .description = "Marks a task that you have claimed as done, and stores its result.",
+};
+
+static const struct tool fail_tool = {
+    .arguments = "queue id token error permanent",
+    .description = "Reports that you could not do a task that you have claimed. The queue retries it later, "
+                   "unless permanent is true.",
+};
+
+static const struct tool get_task_tool = {
+    .arguments = "queue id",
+    .description = "Shows the state, payload, result and attempts of a task.",
+};
+
+static const struct tool get_tool = {
+    .arguments = "queue",
+    .description = "Shows how many tasks of a queue are ready, claimed, done and dead.",
+};
+
 /* Claims must work when there is no more room: what is worked off is what makes room. */
 static const struct operation operations[] = {
     [OP_PUT] = {.code = 140,
@@ -25,6 +70,7 @@ static const struct operation operations[] = {
                 .outcomes = "ok created senseless queue_not_empty precondition_failed"},
     [OP_GET] = {.code = 141,
                 .name = "queue.get",
+                .tool = &get_tool,
                 .may = MAY_READ,
                 .on = "/queues/{queue}",
                 .method = "GET",
@@ -68,6 +114,7 @@ static const struct operation operations[] = {
          .outcomes = "ok queue_not_found queue_not_empty"},
     [OP_ENQUEUE] = {.code = 144,
                     .name = "queue.enqueue",
+                    .tool = &enqueue_tool,
                     .may = MAY_USE,
                     .on = "/queues/{queue}",
                     .method = "POST",
@@ -104,6 +151,7 @@ static const struct operation operations[] = {
          .outcomes = "created ok senseless queue_full queue_draining task_duplicate task_not_found"},
     [OP_CLAIM] = {.code = 146,
                   .name = "queue.claim",
+                  .tool = &claim_tool,
                   .may = MAY_USE,
                   .on = "/queues/{queue}",
                   .method = "POST",
@@ -151,6 +199,7 @@ static const struct operation operations[] = {
      .outcomes = "ok"},
     {.code = 149,
      .name = "queue.complete",
+     .tool = &complete_tool,
      .may = MAY_USE,
      .on = "/queues/{queue}/tasks/{id}",
      .method = "POST",
@@ -166,6 +215,7 @@ static const struct operation operations[] = {
      .outcomes = "ok task_not_found claim_lost"},
     {.code = 150,
      .name = "queue.fail",
+     .tool = &fail_tool,
      .may = MAY_USE,
      .on = "/queues/{queue}/tasks/{id}",
      .method = "POST",
@@ -196,6 +246,7 @@ static const struct operation operations[] = {
      .outcomes = "ok task_not_found claim_lost"},
     {.code = 152,
      .name = "queue.extend",
+     .tool = &extend_tool,
      .may = MAY_USE,
      .on = "/queues/{queue}/tasks/{id}",
      .method = "POST",
@@ -244,6 +295,7 @@ static const struct operation operations[] = {
      .outcomes = "ok task_not_found task_over"},
     {.code = 155,
      .name = "queue.get_task",
+     .tool = &get_task_tool,
      .may = MAY_READ,
      .on = "/queues/{queue}/tasks/{id}",
      .method = "GET",

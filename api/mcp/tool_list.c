@@ -1,0 +1,121 @@
+/* Describes the tools to a model. The schemas use only plain types, which every host supports. */
+#include "api/mcp/tool.h"
+
+#include "base/check.h"
+
+bool tool_next_argument(const struct operation *operation, struct slice *rest, struct tool_argument *argument)
+{
+    if (!rest->size) return false;
+    argument->initial = slice_take_until(rest, ' ');
+    argument->field = record_field(operation->args, slice_take_until(&argument->initial, '='));
+    CHECK(argument->field);
+    return true;
+}
+
+/* Some hosts reject dots in the name of a tool. */
+static struct slice name_of(const struct operation *operation, char name[static 64])
+{
+    size_t size = 0;
+    for (const char *at = operation->name; *at && size < 64; at++) name[size++] = *at == '.' ? '_' : *at;
+    return slice_of(name, size);
+}
+
+const struct operation *tool_find(struct slice wanted)
+{
+    char name[64];
+    for (const struct primitive *const *each = primitives; *each; each++)
+        for (size_t i = 0; i < (*each)->operation_count; i++) {
+            const struct operation *operation = &(*each)->operations[i];
+            if (operation->tool && slice_equal(name_of(operation, name), wanted)) return operation;
+        }
+    return NULL;
+}
+
+static void write_type(const struct field *field, struct json *json)
+{
+    bool boolean = field->type == FIELD_BOOL || field->choices == false_or_true;
+    if (field->type == FIELD_JSON) return;
+    json_string_field(json, "type", boolean ? "boolean" : field->type == FIELD_UINT ? "integer" : "string");
+    if (boolean || field->type != FIELD_CHOICE) return;
+    json_key(json, "enum");
+    json_open(json, '[');
+    for (size_t i = 0; field->choices[i]; i++) json_text(json, slice_text(field->choices[i]));
+    json_close(json, ']');
+}
+
+static void write_property(const struct tool_argument *argument, struct json *json)
+{
+    const struct field *field = argument->field;
+    struct buffer text = {0};
+    buffer_add_text(&text, field->about);
+    if (field->type == FIELD_DURATION) buffer_add_text(&text, " Give a unit, as in 30s.");
+    if (!strcmp(field->name, "wait")) buffer_printf(&text, " At most %ds.", TOOL_WAIT_MAX_MS / 1000);
+    if (argument->initial.size) buffer_printf(&text, " Default: %.*s.", SLICE_ARGS(argument->initial));
+    json_key(json, field->name);
+    json_open(json, '{');
+    write_type(field, json);
+    json_key(json, "description");
+    json_text(json, buffer_slice(&text));
+    json_close(json, '}');
+    buffer_free(&text);
+}
+
+static void write_schema(const struct operation *operation, struct json *json)
+{
+    struct tool_argument argument;
+    json_open(json, '{');
+    json_string_field(json, "type", "object");
+    json_key(json, "properties");
+    json_open(json, '{');
+    for (struct slice rest = slice_text(operation->tool->arguments);
+         tool_next_argument(operation, &rest, &argument);)
+        write_property(&argument, json);
+    if (operation->kind == OPERATION_COMMAND) {
+        json_key(json, ARGUMENT_IDEMPOTENCY_KEY);
+        json_raw(json, SLICE("{\"type\":\"string\",\"description\":\"A unique string without spaces. "
+                             "Repeating the call with the same key has no second effect.\"}"));
+        json_key(json, ARGUMENT_FENCE);
+        json_raw(json, SLICE("{\"type\":\"string\",\"description\":\"LOCK:TOKEN of a lock that you hold. "
+                             "The call fails if you have lost that lock.\"}"));
+    }
+    json_close(json, '}');
+    json_key(json, "required");
+    json_open(json, '[');
+    for (struct slice rest = slice_text(operation->tool->arguments);
+         tool_next_argument(operation, &rest, &argument);)
+        if (argument.field->flags & FIELD_REQUIRED) json_text(json, slice_text(argument.field->name));
+    json_close(json, ']');
+    json_key(json, "additionalProperties");
+    json_bool(json, false);
+    json_close(json, '}');
+}
+
+static void write_tool(const struct operation *operation, struct json *json)
+{
+    char name[64];
+    json_open(json, '{');
+    json_key(json, "name");
+    json_text(json, name_of(operation, name));
+    json_string_field(json, "description", operation->tool->description);
+    json_key(json, "inputSchema");
+    write_schema(operation, json);
+    json_key(json, "annotations");
+    json_raw(json, operation->kind == OPERATION_QUERY
+                       ? SLICE("{\"readOnlyHint\":true,\"openWorldHint\":false}")
+                       : SLICE("{\"openWorldHint\":false}"));
+    json_close(json, '}');
+}
+
+void tool_write_list(const struct identity *identity, struct json *json)
+{
+    json_open(json, '[');
+    for (const struct primitive *const *each = primitives; *each; each++)
+        for (size_t i = 0; i < (*each)->operation_count; i++) {
+            const struct operation *operation = &(*each)->operations[i];
+            if (!operation->tool) continue;
+            struct slice parent = slice_of(operation->on, strcspn(operation->on, "{"));
+            if (identity_may_some(identity, operation->may == MAY_LIST ? MAY_READ : operation->may, parent))
+                write_tool(operation, json);
+        }
+    json_close(json, ']');
+}

@@ -1,0 +1,185 @@
+"""The MCP endpoint, with handwritten JSON-RPC. tests/cluster/test_mcp_clients.py uses the official clients."""
+
+import json
+
+import pytest
+
+from tests.support.node import until
+
+ADMIN = "an-admin-token-for-tests"
+MODERN = {"MCP-Protocol-Version": "2026-07-28"}
+
+
+def rpc(node, method, params=None, bearer=None, **headers):
+    message = {"jsonrpc": "2.0", "id": 7, "method": method} | ({} if params is None else {"params": params})
+    authorization = {"Authorization": f"Bearer {bearer}"} if bearer else {}
+    return node.request("POST", "/mcp", message, {"Accept": "application/json, text/event-stream"} | authorization | headers)
+
+
+def tool(node, tool_name, bearer=None, **arguments):
+    """Returns the structured result. Only an error has a `code`."""
+    status, _, response = rpc(node, "tools/call", {"name": tool_name, "arguments": arguments}, bearer)
+    assert (status, response["id"]) == (200, 7), response
+    result = response["result"]
+    assert [json.loads(part["text"]) for part in result["content"]] == [result["structuredContent"]]
+    assert result["isError"] == ("code" in result["structuredContent"])
+    return result["structuredContent"]
+
+
+def tools(node, bearer=None):
+    return {each["name"]: each for each in rpc(node, "tools/list", bearer=bearer)[2]["result"]["tools"]}
+
+
+@pytest.mark.parametrize("asked, agreed", [("2025-03-26", "2025-03-26"), ("2025-11-25", "2025-11-25"), ("1999", "2025-11-25")])
+def test_initialize_agrees_on_a_version(node, asked, agreed):
+    result = rpc(node, "initialize", {"protocolVersion": asked})[2]["result"]
+    assert (result["protocolVersion"], result["capabilities"]) == (agreed, {"tools": {}})
+    assert result["serverInfo"] == {"name": "coordd", "version": node.request("GET", "/version")[2]["version"]}
+    assert "renew" in result["instructions"] and "resultType" not in result
+
+
+def test_the_revision_without_a_handshake(node):
+    assert "2026-07-28" in rpc(node, "server/discover", **MODERN)[2]["result"]["supportedVersions"]
+    listed = rpc(node, "tools/list", **MODERN)[2]["result"]
+    assert (listed["resultType"], listed["cacheScope"]) == ("complete", "private") and listed["ttlMs"] > 0
+    status, _, response = rpc(node, "ping", **{"MCP-Protocol-Version": "2031-01-01"})
+    assert (status, response["error"]["code"], response["error"]["data"]["requested"]) == (400, -32022, "2031-01-01")
+    for header in ("Mcp-Method", "Mcp-Name"):
+        status, _, response = rpc(node, "tools/call", {"name": "kv_list"}, **MODERN, **{header: "other"})
+        assert (status, response["error"]["code"]) == (400, -32020)
+
+
+def test_a_notification_is_accepted_and_runs_no_tool(client, name):
+    message = {"jsonrpc": "2.0", "method": "tools/call", "params": {"name": "kv_put", "arguments": {"key": name, "value": "x"}}}
+    status, headers, body = client.request("POST", "/mcp", message)
+    assert (status, headers["Content-Length"], body) == (202, "0", "")
+    assert client.request("GET", f"/v1/kv/{name}")[0] == 404
+    status, headers, _ = client.request("GET", "/mcp")
+    assert (status, headers["Allow"]) == (405, "POST")
+
+
+@pytest.mark.parametrize("body, status, code, echoed", [
+    (b"", 400, -32700, None), (b'{"jsonrpc":', 400, -32700, None), (b"[]", 400, -32600, None), (b"7", 400, -32600, None),
+    (b'{"jsonrpc":"2.0","id":null,"method":"ping"}', 400, -32600, None),
+    (b'{"jsonrpc":"2.0","id":"%s","method":"ping"}' % (b"x" * 300), 400, -32600, None),
+    (b'{"id":"a\\"b","method":"ping"}', 400, -32600, 'a"b'), (b'{"jsonrpc":"2.0","id":1,"method":5}', 400, -32600, 1),
+    (b'{"jsonrpc":"2.0","id":1,"method":"resources/list"}', 200, -32601, 1),
+    (b'{"jsonrpc":"2.0","id":1,"method":"ping","params":[]}', 200, -32602, 1),
+    (b'{"jsonrpc":"2.0","id":1,"method":"tools/call"}', 200, -32602, 1),
+    (b'{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"lock_break"}}', 200, -32602, 1),
+    (b'{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"kv_list","arguments":[]}}', 200, -32602, 1),
+], ids=lambda value: str(value)[-30:])
+def test_malformed_messages_get_the_json_rpc_error(node, body, status, code, echoed):
+    got, _, response = node.request("POST", "/mcp", body)
+    assert (got, response["error"]["code"], response["id"]) == (status, code, echoed)
+
+
+def test_the_list_is_small_and_describes_everything(node):
+    _, headers, response = rpc(node, "tools/list")
+    assert int(headers["Content-Length"]) < 20000
+    listed = tools(node)
+    assert 14 <= len(listed) <= 18
+    for each in listed.values():
+        schema = each["inputSchema"]
+        assert each["description"] and all(argument["description"] for argument in schema["properties"].values())
+        assert set(schema["required"]) <= set(schema["properties"])
+    assert listed["kv_get"]["annotations"]["readOnlyHint"] and "readOnlyHint" not in listed["kv_put"]["annotations"]
+    assert listed["lock_release"]["inputSchema"]["required"] == ["name", "token"]
+
+
+def test_a_lock_tells_the_model_what_to_do_next(node, name):
+    grant = tool(node, "lock_acquire", name=name, owner='agent "a"')
+    assert 240000 < grant["expires_in_ms"] <= 300000 and "seconds" in grant["next"] and "lock_renew" in grant["next"]
+    refused = tool(node, "lock_acquire", name=name, owner='agent "a"')
+    assert refused["code"] == "lock_held" and '"agent \\"a\\""' in refused["next"] and "wait" in refused["next"]
+    assert "takeover" not in json.dumps(refused), "agents often choose the same name, and must not be told to take over"
+    assert "lock_renew" in tool(node, "lock_renew", name=name, token=grant["token"])["next"]
+    assert tool(node, "lock_get", name=name)["holders"][0]["token"] == grant["token"]
+    assert [lock["name"] for lock in tool(node, "lock_list", prefix=name)["locks"]][:1] == [name]
+    assert "code" not in tool(node, "lock_release", name=name, token=grant["token"])
+    assert "Stop" in tool(node, "lock_renew", name=name, token=grant["token"])["next"]
+
+
+def test_tasks(node, name):
+    first, second = (tool(node, "queue_enqueue", queue=name, payload={"n": n})["id"] for n in (1, 2))
+    claim = tool(node, "queue_claim", queue=name, worker="a")
+    assert claim["tasks"][0]["payload"] == {"n": 1} and claim["expires_in_ms"] > 240000 and "queue_extend" in claim["next"]
+    assert "queue_extend" in tool(node, "queue_extend", queue=name, id=first, token=claim["token"])["next"]
+    assert "code" not in tool(node, "queue_complete", queue=name, id=first, token=claim["token"], result=[1])
+    assert tool(node, "queue_get_task", queue=name, id=first)["result"] == [1]
+    token = tool(node, "queue_claim", queue=name)["token"]
+    assert "code" not in tool(node, "queue_fail", queue=name, id=second, token=token, error="no", permanent=True)
+    assert "Stop" in tool(node, "queue_extend", queue=name, id=second, token=token)["next"]
+    assert "No task" in tool(node, "queue_claim", queue=name)["next"]
+    assert tool(node, "queue_get", queue=name)["dead"] == 1
+
+
+def test_keys_and_members(node, name):
+    revision = tool(node, "kv_put", key=f"{name}/a", value="ü\n", if_none_match=True)["revision"]
+    assert tool(node, "kv_put", key=f"{name}/a", value="x", if_match=revision + 1)["code"] == "precondition_failed"
+    assert tool(node, "kv_get", key=f"{name}/a")["value"] == "ü\n"
+    assert [key["key"] for key in tool(node, "kv_list", prefix=f"{name}/")["keys"]] == [f"{name}/a"]
+    assert "code" not in tool(node, "kv_delete", key=f"{name}/a")
+    assert tool(node, "kv_get", key=f"{name}/a")["code"] == "key_not_found"
+    assert node.request("PUT", f"/v1/groups/{name}/members/n1?ttl=1h")[0] == 201
+    assert [member["id"] for member in tool(node, "group_members", group=name)["members"]] == ["n1"]
+
+
+def test_repeated_calls_and_fences(node, name):
+    first, again = (tool(node, "lock_acquire", name=name, idempotency_key=name) for _ in range(2))
+    assert first["token"] == again["token"]
+    assert "code" not in tool(node, "kv_put", key=name, value="1", fence=f"{name}:{first['token']}", idempotency_key="")
+    stale = tool(node, "kv_put", key=name, value="2", fence=f"{name}:{first['token'] + 1}")
+    assert stale["code"] == "fenced" and "Stop" in stale["next"]
+    assert tool(node, "kv_get", key=name)["value"] == "1"
+
+
+@pytest.mark.parametrize("arguments, field", [
+    ({"wait": "51s"}, "wait"), ({"ttl": 600}, "ttl"), ({"ttl": "600"}, "ttl"), ({"on_conflict": "takeover"}, "on_conflict"),
+    ({"name": None}, "name"), ({"fence": 5}, "fence"), ({"fence": "no token"}, "fence"),
+    ({"idempotency_key": "two words"}, "idempotency_key"), ({"owner": ["a"]}, "owner")])
+def test_an_invalid_argument_is_a_result_that_names_it(node, name, arguments, field):
+    problem = tool(node, "lock_acquire", **{"name": name} | arguments)
+    assert (problem["code"], problem["field"]) == ("bad_field", field)
+    assert not node.request("GET", f"/v1/locks/{name}")[2]["holders"]
+
+
+def test_a_waiter_that_disconnects_leaves_the_queue(node, name):
+    def waiters():
+        return node.request("POST", f"/v1/locks/{name}/acquire")[2]["waiters"]
+
+    tool(node, "lock_acquire", name=name)
+    with node.client() as client:
+        client.send("POST", "/mcp", {"jsonrpc": "2.0", "id": 1, "method": "tools/call",
+                                     "params": {"name": "lock_acquire", "arguments": {"name": name, "wait": "50s"}}})
+        until(waiters, "the agent waits")
+    until(lambda: not waiters(), "the agent has left", limit_s=40)
+
+
+def test_host_and_origin_are_checked(node):
+    assert rpc(node, "ping", Host="evil.example")[2]["code"] == "bad_host"
+    assert rpc(node, "ping", Origin="http://evil.example")[0] == 403
+
+
+def test_a_caller_sees_and_uses_only_what_its_policies_allow(own_node, tmp_path):
+    (tmp_path / "admin").write_text(ADMIN)
+    node, admin = own_node("--admin-token-file", str(tmp_path / "admin")), {"Authorization": f"Bearer {ADMIN}"}
+    rules = [{"path": "/locks/agents/", "may": ["use"]}, {"path": "/kv/notes", "may": ["read"]}]
+    assert node.request("PUT", "/v1/auth/policies/agent", {"rules": rules}, admin)[0] == 200
+    token = node.request("POST", "/v1/auth/tokens", {"name": "agent", "policies": ["agent"]}, admin)[2]["token"]
+    assert set(tools(node, token)) == {"lock_acquire", "lock_renew", "lock_release", "kv_get", "kv_list"}
+    assert len(tools(node, ADMIN)) > 10
+    assert "code" not in tool(node, "lock_acquire", token, name="agents/a")
+    assert tool(node, "lock_acquire", token, name="deploy")["code"] == "forbidden"
+    assert tool(node, "kv_put", token, key="notes", value="x")["code"] == "forbidden"
+    for bearer in (None, "wrong"):
+        assert rpc(node, "tools/list", bearer=bearer)[0] == 401
+        assert rpc(node, "tools/call", {"name": "kv_get", "arguments": {"key": "notes"}}, bearer)[0] == 401
+
+
+def test_quotas_apply_but_spare_renewals(own_node):
+    node = own_node("--client-requests-per-second", "1")
+    token = until(lambda: tool(node, "lock_acquire", name="a").get("token"), "the lock is granted", pause_s=0.1)
+    assert "Repeat" in until(lambda: tool(node, "kv_list").get("next"), "the quota is exceeded")
+    until(lambda: rpc(node, "ping")[0] == 429, "other methods count too")
+    assert all("code" not in tool(node, "lock_renew", name="a", token=token) for _ in range(20))
