@@ -10,18 +10,25 @@ static const struct hold election = {
          .max_operands = 1,
          .runs_command = true,
          .text =
-             "Stands in the election until it leads, runs COMMAND while it does, and ends with its status.\n"
-             "COMMAND has the fencing token in COORD_TOKEN, the lease in COORD_LEASE. It is stopped before\n"
-             "somebody else can lead.\n"
-             "Exit codes of its own: 120 leadership lost, 124 --wait over, 125 refused, 126 and 127 not run.",
-         .options = {{"ttl", "30s", "of the lease (15s): how long leadership outlives a client that vanishes",
-                      true},
-                     {"wait", "10m", "give up after that; without it, wait until elected", true},
-                     {"candidate", "TEXT", "shown to others (HOST:PID)", false},
-                     {"value", "TEXT", "shown to those who look for the leader, such as its address", false},
-                     {"priority", "N", "0 to 255: higher leads before lower", false},
-                     {"on-conflict", "takeover", "a leader of that --candidate died, and gives way", false}}},
-    .noun = "the election",
+             "Campaigns in the election NAME, runs COMMAND while this client is the leader, and exits with "
+             "the\n"
+             "status of COMMAND. COMMAND receives the fencing token in COORD_TOKEN and the lease ID "
+             "in\n"
+             "COORD_LEASE. If the lease cannot be renewed, COMMAND is stopped before the lease can "
+             "expire.\n\n"
+             "Other exit codes: 120 the leadership was lost, 124 --wait expired, 125 the request failed,\n"
+             "126 COMMAND cannot be executed, 127 COMMAND was not found.",
+         .options =
+             {{"ttl", "DURATION",
+               "Lease TTL: how long the leadership lasts if this client dies (default: 15s)", true},
+              {"wait", "DURATION", "Give up after this long, e.g. 10m (default: wait until elected)", true},
+              {"candidate", "NAME",
+               "Name that identifies this candidate to other clients (default: HOST:PID)", false},
+              {"value", "TEXT", "Value to publish while leading, such as this server's address", false},
+              {"priority", "N", "Priority from 0 to 255; the highest is elected first (default: 0)", false},
+              {"on-conflict", "takeover",
+               "Replace a leader with the same --candidate, which must have crashed", false}}},
+    .noun = "the leadership of",
     .path = "/v1/elections/",
     .acquire_action = "campaign",
     .release_action = "resign",

@@ -64,8 +64,8 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
                     "%s; the command succeeded, but %s %s may not be recorded as done and may run again",
                     response.reason, description, name);
     else if (!done && !already_ended)
-        cli_message(run->args, "%s; %s %s is free when its lease has ended", response.reason, description,
-                    name);
+        cli_message(run->args, "%s; %s %s will be released when its lease expires", response.reason,
+                    description, name);
     else if (!done && !result->lost)
         cli_message(run->args, "%s; %s %s had already ended when the command exited", response.reason,
                     description, name);
@@ -126,7 +126,7 @@ int hold_command(const struct hold *hold, int argc, char **argv)
         code = run_held(&waiting, &held, &response);
     else {
         if (code == EXIT_TIMEOUT)
-            cli_message(&args, "%s: %s, and --wait is over", description, response.reason);
+            cli_message(&args, "--wait expired while waiting for %s: %s", description, response.reason);
         if (code == 0 && strcmp(response_string(&response, "state"), "lost") == 0) {
             cli_message(&args, "%s is not done: who was at it died or failed, and nobody may begin it again",
                         description);

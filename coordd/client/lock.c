@@ -8,23 +8,28 @@ static const struct hold lock = {
               .min_operands = 1,
               .max_operands = 1,
               .runs_command = true,
-              .text =
-                  "Waits for the lock, runs COMMAND while it holds it, and ends with its status. COMMAND has "
-                  "the\n"
-                  "fencing token in COORD_TOKEN, the lease in COORD_LEASE. It is stopped before the lease "
-                  "can end.\n"
-                  "Exit codes of its own: 120 lock lost, 124 --wait over, 125 refused, 126 and 127 not run.",
-              .options = {{"ttl", "30s",
-                           "of the lease (15s): how long the lock outlives a client that vanishes", true},
-                          {"wait", "10m", "give up after that; without it, wait until it is free", true},
-                          {"owner", "TEXT", "shown to others (HOST:PID)", false},
-                          {"mode", "MODE", "exclusive, shared or semaphore (exclusive)", false},
-                          {"limit", "N", "of a semaphore: permits that there are", false},
-                          {"permits", "N", "of a semaphore: permits to take (1)", false},
-                          {"priority", "N", "0 to 255: higher waits before lower", false},
-                          {"on-conflict", "takeover", "a holder of that --owner died, and gives way", false},
-                          {"delay", "10s", "nobody gets the lock for so long after a holder that vanished",
-                           false}}},
+              .text = "Waits for the lock NAME, runs COMMAND while holding it, and exits with the status of "
+                      "COMMAND.\n"
+                      "COMMAND receives the fencing token in COORD_TOKEN and the lease ID in COORD_LEASE.\n"
+                      "If the lease cannot be renewed, COMMAND is stopped before the lease can expire.\n\n"
+                      "Other exit codes: 120 the lock was lost, 124 --wait expired, 125 the request failed,\n"
+                      "126 COMMAND cannot be executed, 127 COMMAND was not found.",
+              .options =
+                  {{"ttl", "DURATION",
+                    "Lease TTL: how long the lock stays held if this client dies (default: 15s)", true},
+                   {"wait", "DURATION",
+                    "Give up after this long, e.g. 10m (default: wait until the lock is free)", true},
+                   {"owner", "NAME", "Name that identifies this holder to other clients (default: HOST:PID)",
+                    false},
+                   {"mode", "MODE", "Lock mode: exclusive, shared or semaphore (default: exclusive)", false},
+                   {"limit", "N", "Total number of permits of the semaphore", false},
+                   {"permits", "N", "Number of permits to take from the semaphore (default: 1)", false},
+                   {"priority", "N",
+                    "Priority in the wait queue, from 0 to 255; higher goes first (default: 0)", false},
+                   {"on-conflict", "takeover",
+                    "Replace a holder with the same --owner, which must have crashed", false},
+                   {"delay", "DURATION",
+                    "Keep the lock unavailable for this long if the lease expires (default: 0s)", false}}},
     .noun = "the lock",
     .path = "/v1/locks/",
     .acquire_action = "acquire",

@@ -11,19 +11,22 @@ static const struct usage usage = {
     .max_operands = 2,
     .runs_command = true,
     .text =
-        "Joins the group, runs COMMAND, sends heartbeats while it runs, and leaves the group when it ends.\n"
-        "COMMAND goes on when no node answers, and joins again when it was taken for failed; it is stopped "
-        "when\n"
-        "another process takes its ID.",
-    .options = {
-        {"address", "HOST:PORT", "where it is reached", false},
-        {"zone", "TEXT", "where it stands", false},
-        {"version", "TEXT", "that it runs", false},
-        {"tags", "TEXT,...", "to find it by", false},
-        {"weight", "N", "its share among the others (100)", false},
-        {"meta", "JSON", "anything it wants to say", false},
-        {"ttl", "15s", "without a heartbeat for so long it is failed (as the group is set)", false},
-        {"on-conflict", "reject", "when a member of that ID is alive; else its place is taken", false}}};
+        "Joins GROUP as the member ID, runs COMMAND, and sends heartbeats until COMMAND exits. Then it "
+        "leaves\n"
+        "the group and exits with the status of COMMAND. At SIGTERM, the member is drained while COMMAND\n"
+        "shuts down.\n\n"
+        "COMMAND keeps running if no node responds, and the member rejoins if it was marked as failed.\n"
+        "If another process joins with the same ID, COMMAND is stopped and the exit code is 120.",
+    .options = {{"address", "HOST:PORT", "Address at which clients reach this member", false},
+                {"zone", "TEXT", "Availability zone of this member", false},
+                {"version", "TEXT", "Software version of this member", false},
+                {"tags", "TAG,...", "Tags by which clients can filter members", false},
+                {"weight", "N", "Relative share of picks and shards (default: 100)", false},
+                {"meta", "TEXT", "Metadata that other clients can read, stored as a string", false},
+                {"ttl", "DURATION",
+                 "Time without a heartbeat after which the member fails (default: the group's TTL)", false},
+                {"on-conflict", "reject",
+                 "Fail if a live member has the same ID (default: replace that member)", false}}};
 
 struct member {
     const struct cli_args *args;
@@ -61,7 +64,7 @@ static enum renewal send_heartbeat(struct run *run, struct client *client, uint6
     /* The member was marked as failed or has left, or the group was recreated. A 409 means instead that
      * another process has taken its ID. */
     if (renewal == RENEWAL_LOST && response.status != 409) {
-        cli_message(run->args, "%s; joining again", response.reason);
+        cli_message(run->args, "%s; rejoining the group", response.reason);
         renewal = join(member, client, &run->lease, until_ms, &response) ? RENEWAL_OK : RENEWAL_FAILED;
     }
     if (response.permanent) {
@@ -83,7 +86,7 @@ static bool leave(struct run *run, struct client *client, const struct run_resul
     struct request request = {.method = "DELETE", .target = target_text(&target)};
     client_lease_set_timeouts(&run->lease, &request);
     bool left = !result->lost && client_send(client, &request, &response);
-    if (!left && !result->lost) cli_message(run->args, "could not leave the group: %s", response.reason);
+    if (!left && !result->lost) cli_message(run->args, "cannot leave the group: %s", response.reason);
     response_free(&response);
     buffer_free(&target);
     return left;
@@ -109,7 +112,7 @@ int member_command(int argc, char **argv)
     client_close(client);
     if (joined) {
         struct run_result result = run_command(&run);
-        code = run_exit_code(&run, &result, "the place in the group");
+        code = run_exit_code(&run, &result, "the group membership");
     }
     response_free(&response);
     return code;

@@ -10,21 +10,26 @@ static const struct hold once = {
          .max_operands = 1,
          .runs_command = true,
          .text =
-             "Runs COMMAND unless that was done already under this NAME, and ends with its status. "
-             "While another\n"
-             "one is at it, waits: if that dies or fails, its turn has come. Status 0 without running "
-             "anything:\n"
-             "it is done. COMMAND has the fencing token in COORD_TOKEN, the lease in COORD_LEASE.\n"
-             "Exit codes of its own: 120 lease lost, 121 COMMAND succeeded but may not be recorded as done,\n"
-             "124 --wait over, 125 refused, 126 and 127 not run.",
-         .options = {{"window", "12h", "may be done again so long after it was done (never)", false},
-                     {"at-most-once", NULL,
-                      "is never begun twice: if COMMAND fails or its host dies, others are refused", false},
-                     {"ttl", "30s", "of the lease (15s): how long others wait for a host that vanishes",
-                      true},
-                     {"wait", "10m", "give up after that; without it, wait until it is done", true},
-                     {"owner", "TEXT", "shown to others (HOST:PID)", false}}},
-    .noun = "once",
+             "Runs COMMAND unless a client has already completed the job NAME, and exits with the status of\n"
+             "COMMAND. If another client is running the job, waits and takes over if that client fails or "
+             "dies.\n"
+             "If the job is already done, prints which client completed it and exits with 0.\n"
+             "COMMAND receives the fencing token in COORD_TOKEN and the lease ID in COORD_LEASE.\n\n"
+             "Other exit codes: 120 the lease was lost, 121 COMMAND succeeded but may not be recorded as "
+             "done,\n"
+             "124 --wait expired, 125 the request failed, 126 COMMAND cannot be executed, 127 it was not "
+             "found.",
+         .options = {{"window", "DURATION",
+                      "Allow another run this long after the last one ended (default: never)", false},
+                     {"at-most-once", NULL, "Never start the job again if COMMAND fails or its host dies",
+                      false},
+                     {"ttl", "DURATION",
+                      "Lease TTL: how long other clients wait if this client dies (default: 15s)", true},
+                     {"wait", "DURATION",
+                      "Give up after this long, e.g. 10m (default: wait until the job is done)", true},
+                     {"owner", "NAME",
+                      "Name that identifies this client to other clients (default: HOST:PID)", false}}},
+    .noun = "the job",
     .path = "/v1/once/",
     .acquire_action = "begin",
     .release_action = "complete",

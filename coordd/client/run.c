@@ -105,11 +105,11 @@ struct run_result run_command(struct run *run)
 int run_exit_code(const struct run *run, const struct run_result *result, const char *description)
 {
     if (result->error) {
-        cli_message(run->args, "%s: %s", run->args->command[0], strerror(result->error));
+        cli_message(run->args, "cannot run %s: %s", run->args->command[0], strerror(result->error));
         return result->error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
     }
     if (result->lost) {
-        cli_message(run->args, "%s is lost, the command was stopped", description);
+        cli_message(run->args, "lost %s and stopped the command", description);
         return EXIT_LOST;
     }
     if (!WIFSIGNALED(result->status)) return WEXITSTATUS(result->status);

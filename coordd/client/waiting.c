@@ -114,7 +114,7 @@ static void report_holder(const struct waiting *waiting, const struct response *
     /* The response adds details to its title if the holder has the same name as this client. */
     bool has_detail = strcmp(response->reason, response_string(response, "title")) != 0;
     if (name)
-        cli_message(waiting->args, "waiting for %s: %s has it%s%s", waiting->description, name,
+        cli_message(waiting->args, "waiting for %s, which is held by %s%s%s", waiting->description, name,
                     has_detail ? "; " : "", has_detail ? response->reason : "");
 }
 
@@ -161,8 +161,8 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
         return waiting->connected = true;
     }
     if (waiting->signal) end_by_signal(waiting);
-    if (!waiting->connected || !is_unavailable(response) || response->permanent) return false;
-    cli_message(waiting->args, "%s; trying again", response->reason);
+    if (!waiting->connected || !is_unavailable(response) || response->locked_out) return false;
+    cli_message(waiting->args, "%s; retrying", response->reason);
     client_pause(waiting->client, boot_ms() + PAUSE_MS);
     return true;
 }
@@ -179,7 +179,7 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
         bool proceed = try_once(waiting, target, wait_ms, response, &granted);
         if (waiting->timed_out && !granted) {
             if (!response->status && !response->tls_failed)
-                snprintf(response->reason, sizeof response->reason, "no node answers");
+                snprintf(response->reason, sizeof response->reason, "no node responded");
             return EXIT_TIMEOUT;
         }
         if (!proceed && waiting->settled_code &&

@@ -22,19 +22,20 @@ static const struct usage usage = {
     .max_operands = 1,
     .runs_command = true,
     .json = true,
-    .text =
-        "Claims one task after the other and runs COMMAND for each, with the payload on its standard input.\n"
-        "Status 0: the task is done, and what COMMAND printed is its result. Another status: it failed, and "
-        "is\n"
-        "tried again as the queue is set. COMMAND has COORD_TASK, COORD_TOKEN and COORD_LEASE, and is "
-        "stopped\n"
-        "when the task is cancelled or the claim may be lost. SIGTERM goes to COMMAND, too; a task that it "
-        "does\n"
-        "not finish then is given back.",
-    .options = {{"worker", "TEXT", "shown to others (HOST:PID)", false},
-                {"ttl", "30s", "of the lease (15s): how long a task waits for a worker that vanished", true},
-                {"wait", "1m", "end when there was no task for so long; without it, wait for more", true},
-                {"tasks", "N", "end after so many", true}}};
+    .text = "Claims tasks from QUEUE one at a time, and runs COMMAND for each with the payload on standard "
+            "input.\n"
+            "If COMMAND exits with 0, the task is completed, and the standard output becomes its result.\n"
+            "Otherwise the task fails, and the queue's retry settings apply.\n\n"
+            "COMMAND receives COORD_TASK, COORD_TOKEN and COORD_LEASE. It is stopped if the task is\n"
+            "cancelled or the claim is about to expire. SIGTERM stops the worker, and an unfinished task\n"
+            "returns to the queue.",
+    .options = {
+        {"worker", "NAME", "Name that identifies this worker to other clients (default: HOST:PID)", false},
+        {"ttl", "DURATION", "Lease TTL: how long a task stays claimed if this worker dies (default: 15s)",
+         true},
+        {"wait", "DURATION", "Exit if no task arrives for this long (default: wait indefinitely)", true},
+        {"tasks", "N", "Exit after N tasks (default: no limit)", true},
+    }};
 
 struct work {
     struct cli_args *args;
@@ -94,7 +95,7 @@ static enum report_status report_task(struct run *run, struct client *client, co
                                 : response.status >= 400 && response.status < 500 ? REPORT_REJECTED
                                                                                   : REPORT_FAILED;
     snprintf(reason, 1024, "%s", response.reason);
-    if (!done) cli_message(run->args, "task %s: %s", task_id(run->context), reason);
+    if (!done) cli_message(run->args, "cannot %s task %s: %s", action, task_id(run->context), reason);
     response_free(&response);
     buffer_free(&target);
     return report;
@@ -121,8 +122,10 @@ static char *text_result(const struct run *run)
     if (text.size && text.size <= RESULT_MAX && text.data[text.size - 1] == '\n') text.size--;
     if (!text.size) return strdup("null");
     if (!text_fit(&fitted, text, RESULT_MAX))
-        cli_message(run->args, "task %s: its result is not all that was printed, but 64 KiB of UTF-8 at most",
-                    task_id(run->context));
+        cli_message(
+            run->args,
+            "task %s: the output was truncated or repaired, because a result is at most 64 KiB of UTF-8",
+            task_id(run->context));
     json_t *string = json_stringn((const char *)fitted.data, fitted.size);
     char *result = json_dumps(string, JSON_ENCODE_ANY);
     json_decref(string);
@@ -146,7 +149,7 @@ static bool complete(struct run *run, struct client *client)
     const struct buffer *output = run->output;
     struct buffer body = {0};
     char *result = run->args->json && output->size ? json_result(buffer_slice(output)) : text_result(run);
-    if (!result) return fail(run, client, "what it printed is no JSON of at most 64 KiB");
+    if (!result) return fail(run, client, "the output is not valid JSON or exceeds 64 KiB");
     buffer_printf(&body, "{\"result\":%s}", result);
     enum report_status report = report_task(run, client, "complete", buffer_slice(&body), reason);
     buffer_free(&body);
@@ -159,7 +162,8 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     char reason[1024];
     int status = result->status;
     if (result->lost && boot_ms() >= run_timeout_stop_ms(run)) {
-        cli_message(run->args, "task %s: its timeout is over", task_id(run->context));
+        cli_message(run->args, "task %s: stopped the command because the task's timeout was about to expire",
+                    task_id(run->context));
         /* Do not release the task. The timeout must count as an attempt, or a task that hangs would be
          * retried forever. */
         return false;
@@ -167,7 +171,7 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     if (result->error || result->lost || result->orphaned || (result->signal && status))
         return report_task(run, client, "release", (struct slice){0}, reason) == REPORT_OK;
     if (status == 0) return complete(run, client);
-    snprintf(reason, sizeof reason, WIFSIGNALED(status) ? "ended by signal %d" : "exit status %d",
+    snprintf(reason, sizeof reason, WIFSIGNALED(status) ? "killed by signal %d" : "exit status %d",
              WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
     return fail(run, client, reason);
 }

@@ -144,7 +144,7 @@ def test_a_stalled_renewal(node, client, tmp_path, frozen):
         process.send_signal(signal.SIGCONT)
         node.signal(signal.SIGCONT)
         code, _, said = ended(process)
-        assert code == 120 and "is lost, the command was stopped" in said
+        assert code == 120 and "lost the lock job and stopped the command" in said
         (tmp_path / "pids").unlink()
         return took_s < 2
 

@@ -178,7 +178,7 @@ def test_a_node_that_hangs_is_not_waited_for(node, client):
     node.signal(signal.SIGSTOP)
     code, _, said = ended(client("lock", "job", "--wait", "10ms", "--", "true"))
     node.signal(signal.SIGCONT)
-    assert code == 124 and "no node answers" in said
+    assert code == 124 and "no node responded" in said
 
 
 @pytest.mark.timing
