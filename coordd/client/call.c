@@ -270,14 +270,19 @@ static void show(struct call *call, const struct response *response)
         table_write_object(stdout, response->json, columns, call);
 }
 
-static bool print_event(void *context, struct json_t *event)
+static bool write_event(void *context, struct json_t *event)
 {
     struct call *call = context;
     const char *field = cli_option(call->args, "field");
-    bool holds = call->operation->flags & OPERATION_WAITS;
-    if (holds && !hold_deadline_event(&call->deadline, call->response->sent_ms, event)) return true;
     table_write_value(stdout, field ? table_value(event, field) : event);
     return !fflush(stdout) && !ferror(stdout);
+}
+
+static bool print_event(void *context, struct json_t *event)
+{
+    struct call *call = context;
+    if (!(call->operation->flags & OPERATION_WAITS)) return write_event(call, event);
+    return hold_deadline_event(&call->deadline, call->response->sent_ms, event);
 }
 
 /* Prints events until the stream ends. Returns true if print_event stopped it, because standard output no
@@ -285,7 +290,8 @@ static bool print_event(void *context, struct json_t *event)
 static bool stream(struct client *client, struct call *call, struct request *request,
                    struct response *response)
 {
-    client_set_poll_hook(client, NULL, events_poll_hook, NULL);
+    call->deadline = (struct hold_deadline){.print = write_event, .context = call};
+    client_set_poll_hook(client, NULL, hold_deadline_poll_hook, &call->deadline);
     call->response = response;
     bool ended = events_read(client, request, print_event, call, response);
     if (!ended && response->status == 200 && !response->complete) response->status = 0;

@@ -11,6 +11,9 @@
 #include <time.h>
 #include <unistd.h>
 
+/* A keepalive follows `held` immediately. If there is none after this time, the cluster is below level 5. */
+enum { FIRST_KEEPALIVE_MS = 500 };
+
 static bool would_block(int file)
 {
     return poll(&(struct pollfd){.fd = file, .events = POLLOUT}, 1, 0) == 0;
@@ -59,7 +62,24 @@ static bool has_type(const json_t *event, const char *type)
     return found && strcmp(found, type) == 0;
 }
 
-bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, const json_t *event)
+static bool print_held(struct hold_deadline *deadline)
+{
+    bool printed = !deadline->held || deadline->print(deadline->context, deadline->held);
+    json_decref(deadline->held);
+    deadline->held = NULL;
+    return printed;
+}
+
+int hold_deadline_poll_hook(void *context)
+{
+    struct hold_deadline *deadline = context;
+    if (deadline->held && boot_ms() >= deadline->held_ms + FIRST_KEEPALIVE_MS && !print_held(deadline))
+        return -1;
+    int next_ms = events_poll_hook(NULL);
+    return deadline->held && next_ms > FIRST_KEEPALIVE_MS ? FIRST_KEEPALIVE_MS : next_ms;
+}
+
+bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, json_t *event)
 {
     bool keepalive = has_type(event, "keepalive");
     if (keepalive) {
@@ -72,5 +92,14 @@ bool hold_deadline_event(struct hold_deadline *deadline, uint64_t sent_ms, const
     } else if (!deadline->written_ms) {
         expire_at(boot_ms() + EVENTS_SILENCE_MS); /* a cluster below feature level 5 sends no keepalives */
     }
-    return !(keepalive || has_type(event, "bookmark")) || !would_block(STDOUT_FILENO);
+    if (!print_held(deadline)) return false;
+    if (has_type(event, "held") &&
+        !deadline->written_ms) { /* it may have waited while this process was paused */
+        deadline->held = json_incref(event);
+        deadline->held_ms = boot_ms();
+        return true;
+    }
+    /* Skip periodic events while standard output is full. A blocked write would delay the next keepalive. */
+    if ((keepalive || has_type(event, "bookmark")) && would_block(STDOUT_FILENO)) return true;
+    return deadline->print(deadline->context, event);
 }

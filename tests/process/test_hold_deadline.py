@@ -59,7 +59,19 @@ def assert_expired(process):
 
 
 def test_silence_after_a_keepalive_ends_the_command(hold):
-    assert assert_expired(hold([HELD, keepalive(100)]))[0] == "held"
+    assert assert_expired(hold([HELD, keepalive(600_000), keepalive(100)]))[0] == "held"
+
+
+def test_a_grant_that_expired_before_it_was_read_is_not_printed(hold):
+    def events():
+        time.sleep(0.1)
+        yield from (HELD, keepalive(50))
+
+    assert assert_expired(hold(events())) == []
+
+
+def test_a_grant_is_printed_when_the_cluster_sends_no_keepalives(hold):
+    assert hold([HELD]).stdout.readline() == "held\n"
 
 
 def test_the_deadline_holds_when_the_caller_blocks_signals(hold):
