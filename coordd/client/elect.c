@@ -12,7 +12,7 @@ static const struct hold election = {
          .text =
              "Campaigns in the election NAME, runs COMMAND while this client is the leader, and exits with "
              "the\n"
-             "status of COMMAND. COMMAND receives the fencing token in COORD_TOKEN and the lease ID "
+             "status of COMMAND. COMMAND receives the fencing token in COORD_FENCING_TOKEN and the lease ID "
              "in\n"
              "COORD_LEASE. If the lease cannot be renewed, COMMAND is stopped before the lease can "
              "expire.\n\n"
@@ -22,10 +22,13 @@ static const struct hold election = {
              {{"ttl", "DURATION",
                "Lease TTL: how long the leadership lasts if this client dies (default: 15s)", true},
               {"wait", "DURATION", "Give up after this long, e.g. 10m (default: wait until elected)", true},
+              {"max-hold", "DURATION", "Stop COMMAND and resign within this time (default: no limit)", false},
               {"candidate", "NAME",
                "Name that identifies this candidate to other clients (default: HOST:PID)", false},
               {"value", "TEXT", "Value to publish while leading, such as this server's address", false},
               {"priority", "N", "Priority from 0 to 255; the highest is elected first (default: 0)", false},
+              {"preempt", NULL, "Replace a leader of lower priority, and start COMMAND once it has stopped",
+               false},
               {"on-conflict", "takeover",
                "Replace a leader with the same --candidate, which must have crashed", false}}},
     .noun = "the leadership of",

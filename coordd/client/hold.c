@@ -1,5 +1,7 @@
 #include "coordd/client/hold.h"
 
+#include "coordd/client/nesting.h"
+#include "coordd/client/preemption.h"
 #include "coordd/client/run.h"
 #include "coordd/client/waiting.h"
 
@@ -10,6 +12,8 @@ struct held {
     const struct hold *hold;
     const struct cli_args *args;
     char token[24];
+    struct predecessor predecessor; /* only with --preempt */
+    uint64_t max_hold_ms;
 };
 
 static void add_action_path(struct buffer *target, const struct held *held, const char *action)
@@ -75,6 +79,28 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     return done;
 }
 
+static void keep_token(struct held *held, const struct response *grant)
+{
+    snprintf(held->token, sizeof held->token, "%llu", (unsigned long long)response_number(grant, "token"));
+}
+
+/* Renews the grant before the command starts, in two cases. This client may itself have been preempted while
+ * it waited for the old leader. And only a renewal shows when max_hold ends, because the response to a long
+ * wait may have been delayed. */
+static bool confirm(struct waiting *waiting, const struct response *grant)
+{
+    struct held *held = waiting->context;
+    bool waited = cli_option(held->args, "preempt") && preemption_wait(waiting, &held->predecessor);
+    if (!waited && !held->max_hold_ms) return true;
+    if (!*waiting->lease.id) return false;
+    struct run run = {.lease = waiting->lease, .context = held};
+    keep_token(held, grant);
+    if (renew(&run, waiting->client, client_lease_stop_ms(&run.lease)) != RENEWAL_OK) return false;
+    if (!run.lease.limit_ms) run.lease.limit_ms = run.lease.sent_ms; /* an unknown limit counts as reached */
+    waiting->lease = run.lease;
+    return true;
+}
+
 static int run_held(struct waiting *waiting, struct held *held, const struct response *response)
 {
     struct run run = {.args = waiting->args,
@@ -83,28 +109,58 @@ static int run_held(struct waiting *waiting, struct held *held, const struct res
                       .context = held,
                       .renew = renew,
                       .finish = finish};
-    snprintf(held->token, sizeof held->token, "%llu", (unsigned long long)response_number(response, "token"));
-    setenv("COORD_TOKEN", held->token, 1);
+    if (held->max_hold_ms) {
+        run.timeout_ms = min_ms(held->max_hold_ms, run.lease.limit_ms);
+        run.started_ms = run.lease.limit_ms - run.timeout_ms;
+    }
+    keep_token(held, response);
+    run_export_token(held->token);
     setenv("COORD_LEASE", run.lease.id, 1);
+    nesting_export(run.lease.id, waiting->path);
     waiting_close(waiting);
     struct run_result result = run_command(&run);
     int code = run_exit_code(&run, &result, waiting->description);
     return code == EXIT_DONE && held->hold->fail_action && result.release_failed ? EXIT_UNRECORDED : code;
 }
 
+/* Explains why `once` does not run the command, and returns the exit code. */
+static int report_skip(const struct cli_args *args, const struct response *response)
+{
+    const char *owner = response_string(response, "owner"), *reopens = response_string(response, "reopens");
+    bool lost = strcmp(response_string(response, "state"), "lost") == 0;
+    cli_message(args,
+                lost ? "skipping %s: an at-most-once run by %s ended at %s without completing it%s%s"
+                     : "skipping %s: %s already completed it at %s%s%s",
+                args->operands[0], *owner ? owner : "another client", response_string(response, "ended"),
+                *reopens ? "; it can run again at " : "", reopens);
+    return lost ? EXIT_FAILED : EXIT_DONE;
+}
+
+static void add_grant_request(struct buffer *target, const struct held *held, const char *owner)
+{
+    const struct hold *hold = held->hold;
+    add_action_path(target, held, hold->acquire_action);
+    cli_parameters(held->args, target);
+    if (hold->takes_meta) nesting_add_meta(target);
+    if (cli_option(held->args, hold->holder[1])) return;
+    target_parameter(target, hold->holder[1]);
+    target_add(target, "%s", owner);
+}
+
 int hold_command(const struct hold *hold, int argc, char **argv)
 {
     struct cli_args args;
     struct response response = {0};
-    struct buffer target = {0};
+    struct buffer path = {0}, target = {0};
+    struct held held = {.hold = hold, .args = &args};
     char description[512];
     uint64_t wait_ms;
     int code = EXIT_FAILED;
     if (!cli_read(&args, &hold->usage, argc, argv, &code) ||
-        !cli_duration(&args, "wait", UINT64_MAX, &wait_ms))
+        !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
+        !cli_duration(&args, "max-hold", 0, &held.max_hold_ms))
         return code;
     const char *owner = cli_option(&args, hold->holder[1]);
-    struct held held = {.hold = hold, .args = &args};
     struct waiting waiting = {.args = &args,
                               .owner = owner ? owner : waiting_default_owner(),
                               .description = description,
@@ -112,29 +168,30 @@ int hold_command(const struct hold *hold, int argc, char **argv)
                               .settled_code = hold->settled_code,
                               /* Repeating the request on the same lease returns the same grant, except for
                                * `once`. */
-                              .idempotent = !hold->fail_action};
+                              .idempotent = !hold->fail_action,
+                              .confirm = confirm,
+                              .context = &held};
     snprintf(description, sizeof description, "%s %s", hold->noun, args.operands[0]);
     if (!waiting_open(&waiting)) return EXIT_FAILED;
-    add_action_path(&target, &held, hold->acquire_action);
-    cli_parameters(&args, &target);
-    if (!owner) {
-        target_parameter(&target, hold->holder[1]);
-        target_add(&target, "%s", waiting.owner);
+    buffer_add_text(&path, hold->path);
+    target_add(&path, "%s", args.operands[0]);
+    waiting.path = target_text(&path);
+    add_grant_request(&target, &held, waiting.owner);
+    if (cli_option(&args, "preempt")) {
+        waiting_begin(&waiting, wait_ms);
+        preemption_prepare(&waiting, &held.predecessor);
     }
     code = waiting_for(&waiting, target_text(&target), wait_ms, &response);
-    if (code == 0 && response.status < 300)
+    if (code == 0 && response.status < 300) {
         code = run_held(&waiting, &held, &response);
-    else {
+    } else {
         if (code == EXIT_TIMEOUT)
             cli_message(&args, "--wait expired while waiting for %s: %s", description, response.reason);
-        if (code == 0 && strcmp(response_string(&response, "state"), "lost") == 0) {
-            cli_message(&args, "%s is not done: who was at it died or failed, and nobody may begin it again",
-                        description);
-            code = EXIT_FAILED;
-        }
+        if (code == 0) code = report_skip(&args, &response);
         waiting_end(&waiting);
     }
     response_free(&response);
     buffer_free(&target);
+    buffer_free(&path);
     return code;
 }

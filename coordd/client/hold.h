@@ -11,6 +11,7 @@ struct hold {
     const char *path;           /* path prefix, such as "/v1/locks/" */
     const char *acquire_action; /* last segment of the request path, such as "acquire" */
     const char *release_action;
+    bool takes_meta;          /* the request has a `meta` parameter, which other clients can read */
     const char *fail_action;  /* replaces release_action if the command failed; NULL: always release */
     const char *settled_code; /* error code that means there is nothing to do, or NULL */
     /* The object and the field that name the current holder in a rejection, such as {"holder", "owner"}.

@@ -1,5 +1,6 @@
 #include "coordd/client/lease.h"
 
+#include <jansson.h>
 #include <stdio.h>
 
 enum { ATTEMPT_MAX_MS = 5000 };
@@ -9,9 +10,14 @@ void client_lease_confirm(struct client_lease *lease, const struct response *res
     if (*response_string(response, "lease"))
         snprintf(lease->id, sizeof lease->id, "%s", response_string(response, "lease"));
     uint64_t ttl_ms = response_number(response, "ttl_ms");
-    lease->ttl_ms = ttl_ms ? ttl_ms : response_number(response, "expires_in_ms");
+    bool limited = json_object_get(response->json, "max_hold_left_ms");
+    uint64_t left_ms = response_number(response, "max_hold_left_ms");
+    /* Near the end of max_hold, expires_in_ms is less than the TTL. */
+    if (ttl_ms || !limited) lease->ttl_ms = ttl_ms ? ttl_ms : response_number(response, "expires_in_ms");
+    if (limited) lease->limit_ms = response->sent_ms + left_ms - left_ms / 100;
     lease->sent_ms = response->sent_ms;
     lease->interval_ms = response_number(response, "heartbeat_in_ms");
+    *lease->failure = 0;
 }
 
 bool client_lease_create(struct client_lease *lease, const struct cli_args *args, struct client *client,
@@ -27,6 +33,28 @@ bool client_lease_create(struct client_lease *lease, const struct cli_args *args
     return created;
 }
 
+/* Locks and elections report in `ended` what became of a fencing token that is no longer current. */
+static void describe_failure(struct client_lease *lease, const struct response *response)
+{
+    static const char *const causes[][2] = {{"expired", "its lease expired"},
+                                            {"revoked", "its lease was revoked"},
+                                            {"broken", "it was taken away"},
+                                            {"max_hold", "the time limit of --max-hold expired"},
+                                            {"released", "another process released it"},
+                                            {"resigned", "another process resigned with its fencing token"},
+                                            {"transferred", "it was transferred to another client"}};
+    json_t *ended = json_object_get(response->json, "ended");
+    const char *reason = json_string_value(json_object_get(ended, "reason"));
+    const char *detail = json_string_value(json_object_get(ended, "detail"));
+    const char *cause = response->status || response->tls_failed || response->misdirected
+                            ? response->reason
+                            : "no node responded";
+    for (size_t i = 0; reason && i < sizeof causes / sizeof *causes; i++)
+        if (strcmp(reason, causes[i][0]) == 0) cause = causes[i][1];
+    if (!detail && cause == response->reason) detail = reason;
+    snprintf(lease->failure, sizeof lease->failure, detail ? "%.240s (%.260s)" : "%.500s", cause, detail);
+}
+
 enum renewal client_lease_renew(struct client_lease *lease, struct client *client, const char *target,
                                 uint64_t until_ms, struct response *response)
 {
@@ -39,6 +67,7 @@ enum renewal client_lease_renew(struct client_lease *lease, struct client *clien
         client_lease_confirm(lease, response);
         return RENEWAL_OK;
     }
+    describe_failure(lease, response);
     return response->status == 404 || response->status == 409 || response->status == 410 ? RENEWAL_LOST
                                                                                          : RENEWAL_FAILED;
 }

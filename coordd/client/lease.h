@@ -10,6 +10,8 @@ struct client_lease {
     uint64_t ttl_ms;
     uint64_t sent_ms;     /* boot_ms at which the last successful grant or renewal was requested */
     uint64_t interval_ms; /* renewal interval set by the cluster; 0: a third of the TTL */
+    uint64_t limit_ms;    /* boot_ms before which max_hold does not end the grant; 0: not reported */
+    char failure[512];    /* why the last renewal failed; empty if it succeeded */
 };
 
 enum renewal { RENEWAL_OK, RENEWAL_LOST, RENEWAL_FAILED };

@@ -14,12 +14,14 @@ static const struct hold once = {
              "COMMAND. If another client is running the job, waits and takes over if that client fails or "
              "dies.\n"
              "If the job is already done, prints which client completed it and exits with 0.\n"
-             "COMMAND receives the fencing token in COORD_TOKEN and the lease ID in COORD_LEASE.\n\n"
+             "COMMAND receives the fencing token in COORD_FENCING_TOKEN and the lease ID in COORD_LEASE.\n\n"
              "Other exit codes: 120 the lease was lost, 121 COMMAND succeeded but may not be recorded as "
              "done,\n"
              "124 --wait expired, 125 the request failed, 126 COMMAND cannot be executed, 127 it was not "
              "found.",
-         .options = {{"window", "DURATION",
+         .options = {{"period", "DURATION", "Run once in each fixed period, e.g. 24h for each UTC day",
+                      false},
+                     {"window", "DURATION",
                       "Allow another run this long after the last one ended (default: never)", false},
                      {"at-most-once", NULL, "Never start the job again if COMMAND fails or its host dies",
                       false},

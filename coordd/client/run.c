@@ -14,17 +14,28 @@
 
 enum {
     STUCK_MS = 1000,
+    /* How long a termination signal waits for a release in progress. In a container, the supervisor is
+     * killed as soon as the main process exits. */
+    RELEASE_WAIT_MS = 3000,
     /* Forwarding is delayed so that a sender that signals each process in turn reaches the supervisor
      * first. The supervisor then recognizes the forwarded signal as a duplicate. */
     FORWARD_DELAY_MS = 50
 };
 
-/* Forwards a signal to the supervisor. A signal from the terminal (si_code > 0) is not forwarded, because
- * it went to the whole job and the command already has it. */
+/* A terminal signals the whole job, except that it sends a hangup only to the session leader. */
+static bool went_to_whole_job(const siginfo_t *info)
+{
+    int number = info->si_signo;
+    if (info->si_code <= 0) return false; /* sent by a process */
+    return number == SIGINT || number == SIGQUIT || number == SIGWINCH ||
+           (number == SIGHUP && getsid(0) != getpid());
+}
+
+/* Forwards a signal to the supervisor, unless the command already has it. */
 static void forward_signal(const siginfo_t *info, pid_t supervisor, struct run_result *result)
 {
     if (signals_is_termination(info->si_signo)) result->signal = info->si_signo;
-    if (info->si_code > 0) return;
+    if (went_to_whole_job(info)) return;
     usleep(FORWARD_DELAY_MS * 1000);
     kill(supervisor, info->si_signo);
 }
@@ -54,6 +65,14 @@ static bool is_stuck(const struct shared *shared)
     return !shared->ended && kill_ms != UINT64_MAX && boot_ms() >= kill_ms + STUCK_MS;
 }
 
+/* If the release takes longer than RELEASE_WAIT_MS, the supervisor finishes it on its own. */
+static _Noreturn void exit_after_release(pid_t supervisor, int number)
+{
+    for (uint64_t end_ms = boot_ms() + RELEASE_WAIT_MS; !reap(supervisor) && boot_ms() < end_ms;)
+        usleep(10000);
+    signals_exit(number);
+}
+
 static void wait_for(pid_t supervisor, struct shared *shared, const sigset_t *signals)
 {
     do {
@@ -62,8 +81,7 @@ static void wait_for(pid_t supervisor, struct shared *shared, const sigset_t *si
         if (is_stuck(shared)) kill(supervisor, SIGKILL);
         struct timespec limit = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
         int number = sigtimedwait(signals, &info, &limit);
-        if (number > 0 && number != SIGCHLD && shared->ended)
-            signals_exit(number); /* the supervisor finishes the cleanup on its own */
+        if (shared->ended && signals_is_termination(number)) exit_after_release(supervisor, number);
         if (number > 0 && number != SIGCHLD) forward_signal(&info, supervisor, &shared->result);
     } while (!reap(supervisor));
 }
@@ -102,6 +120,35 @@ struct run_result run_command(struct run *run)
     return result;
 }
 
+void run_describe_status(int status, char *text, size_t size)
+{
+    snprintf(text, size, WIFSIGNALED(status) ? "killed by signal %d" : "exit status %d",
+             WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+}
+
+void run_export_token(const char *token)
+{
+    setenv("COORD_FENCING_TOKEN", token, 1);
+    setenv("COORD_TOKEN", token, 1);
+}
+
+void run_report_loss(const struct run *run, const struct run_result *result, const char *description)
+{
+    const char *cause = "the lease was not renewed in time, probably because this process was paused";
+    const char *detail = "";
+    if (result->rejected) {
+        cause = result->failure;
+    } else if (result->orphaned) {
+        cause = "the keeper process, which renews the lease, was killed or stopped responding";
+    } else if (boot_ms() >= run_timeout_stop_ms(run)) {
+        cause = "the time limit of --max-hold was about to expire";
+    } else if (*result->failure) {
+        cause = "the lease could not be renewed in time: ";
+        detail = result->failure;
+    }
+    cli_message(run->args, "lost %s and stopped the command: %s%s", description, cause, detail);
+}
+
 int run_exit_code(const struct run *run, const struct run_result *result, const char *description)
 {
     if (result->error) {
@@ -109,7 +156,7 @@ int run_exit_code(const struct run *run, const struct run_result *result, const 
         return result->error == ENOENT ? EXIT_NOT_FOUND : EXIT_NOT_RUN;
     }
     if (result->lost) {
-        cli_message(run->args, "lost %s and stopped the command", description);
+        run_report_loss(run, result, description);
         return EXIT_LOST;
     }
     if (!WIFSIGNALED(result->status)) return WEXITSTATUS(result->status);

@@ -22,11 +22,16 @@
 
 #include "coordd/client/lease.h"
 
+enum { RUN_TAIL_MAX = 900 };
+
 struct run_result {
     int status;          /* wait status, as from waitpid */
     int error;           /* errno if the command could not be started */
     bool lost;           /* the command was stopped because its grant was lost or about to end */
     int signal;          /* the termination signal received during the run, or 0 */
+    bool in_grace;       /* that signal was held back, so the command has not been interrupted */
+    bool rejected;       /* the cluster reported that the grant has ended */
+    char failure[512];   /* why the last renewal failed; empty if it succeeded */
     bool orphaned;       /* the supervisor was killed, so the captured output is lost */
     bool release_failed; /* the grant could not be released and will end with its lease */
 };
@@ -40,6 +45,13 @@ struct run {
     int input;             /* descriptor for the command's standard input; -1: inherit */
     struct buffer *output; /* captures up to output_max + 1 bytes of standard output; NULL: inherit */
     size_t output_max;
+    struct buffer *output_tail; /* receives the last RUN_TAIL_MAX bytes of the captured output */
+    uint64_t grace_ms;          /* how long SIGTERM is held back, so that the command can finish */
+    const char *check;          /* shell command that runs before each renewal, or NULL */
+    /* The supervisor sets the next two fields for the `renew` callback. */
+    char check_failure[64]; /* why the check failed; empty if it passed */
+    bool
+        shutting_down; /* SIGTERM, SIGINT or SIGQUIT has arrived; with outlives_lease, `renew` is called next */
     void *context;
     /* Both callbacks run in the supervisor, so the main process does not see what they change in memory.
      * If the supervisor was killed, the main process calls `finish` instead. `finish` returns false if it
@@ -53,6 +65,12 @@ struct run {
 uint64_t run_timeout_stop_ms(const struct run *run);
 /* Runs the command and waits for it to end. Afterwards, run->lease reflects the last renewal. */
 struct run_result run_command(struct run *run);
+/* Prints why the command was stopped after its grant was lost. `description` names the grant. */
+void run_report_loss(const struct run *run, const struct run_result *result, const char *description);
+/* Writes a wait status as "exit status N" or "killed by signal N". */
+void run_describe_status(int status, char *text, size_t size);
+/* Sets COORD_FENCING_TOKEN and its alias COORD_TOKEN for the command. */
+void run_export_token(const char *token);
 /* Returns the exit code for a finished run. `description` names the grant in the message if it was lost.
  * If SIGINT (Ctrl-C) ended the command, this function does not return: the process dies by the same
  * signal, so that a calling script stops too. */

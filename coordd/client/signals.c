@@ -7,17 +7,26 @@ static sigset_t handled, original_mask;
 static struct sigaction original_sigchld;
 static bool initialized;
 
+/* Signals that report a fault of this process, and those of job control, keep their default action. */
+static bool is_forwarded(int number)
+{
+    static const int others[] = {SIGKILL, SIGSTOP, SIGTSTP, SIGTTIN, SIGTTOU, SIGCONT, SIGPIPE,
+                                 SIGSEGV, SIGBUS,  SIGFPE,  SIGILL,  SIGTRAP, SIGSYS,  SIGABRT};
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
+        if (number == others[i]) return false;
+    return true;
+}
+
 const sigset_t *signals_block(void)
 {
-    const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
     if (initialized) return &handled;
     initialized = true;
     sigemptyset(&handled);
     sigaddset(&handled, SIGCHLD);
-    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
+    for (int number = 1; number <= SIGRTMAX; number++) {
         struct sigaction action;
-        if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
-            sigaddset(&handled, numbers[i]);
+        if (is_forwarded(number) && sigaction(number, NULL, &action) == 0 && action.sa_handler != SIG_IGN)
+            sigaddset(&handled, number);
     }
     sigset_t blocked = handled;
     sigaddset(&blocked, SIGPIPE); /* libcurl before 7.87 may raise SIGPIPE */
@@ -29,8 +38,9 @@ const sigset_t *signals_block(void)
 
 bool signals_is_termination(int number)
 {
-    return number != SIGCHLD && number != SIGUSR1 && number != SIGUSR2 &&
-           sigismember(signals_block(), number) == 1;
+    bool terminates =
+        number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGQUIT || number == SIGALRM;
+    return terminates && sigismember(signals_block(), number) == 1;
 }
 
 void signals_restore(void)

@@ -8,12 +8,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/select.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 enum {
+    READS_MAX = 256,          /* reads of the command's output in a row, so that it cannot delay a renewal */
     KILL_POLL_MS = 20,        /* SIGKILL is repeated at this interval, to catch newly started processes */
     GRACE_MS = 10000,         /* time from SIGTERM to SIGKILL, if the lease lasts that long */
     DUPLICATE_SIGNAL_MS = 500 /* a signal that arrives twice within this time counts as one */
@@ -82,6 +84,10 @@ struct supervisor {
     pid_t parent, command;
     int fds[2]; /* the signalfd, and the pipe from the command's standard output */
     uint64_t renew_ms;
+    uint64_t grace_end_ms; /* when the SIGTERM that is being held back is delivered; 0: there is none */
+    pid_t check;           /* the running health check, or 0 */
+    int check_status;
+    bool pausing, woken; /* pause_until is running; something has happened that ends the pause */
     /* When each signal last arrived from a sender other than the main process. */
     uint64_t direct_signal_ms[_NSIG];
     uint64_t cleanup_deadline_ms; /* when to abandon the release if the main process has exited */
@@ -124,36 +130,70 @@ static void start_command(struct supervisor *supervisor)
     supervisor->fds[1] = ends[0];
 }
 
+static void capture(struct run *run, const char *data, size_t size)
+{
+    struct buffer *tail = run->output_tail;
+    size_t capacity = run->output_max + 1 - run->output->size;
+    buffer_add(run->output, data, size < capacity ? size : capacity);
+    buffer_add(tail, data, size);
+    if (tail->size <= RUN_TAIL_MAX) return;
+    memmove(tail->data, tail->data + tail->size - RUN_TAIL_MAX, RUN_TAIL_MAX);
+    tail->size = RUN_TAIL_MAX;
+}
+
 /* Captures the command's output. Output above the limit is read and discarded, so that the command never
  * blocks on a full pipe. */
 static void read_output(struct supervisor *supervisor)
 {
     char chunk[4096];
-    ssize_t got;
-    while (supervisor->fds[1] >= 0 && (got = read(supervisor->fds[1], chunk, sizeof chunk)) != 0) {
-        if (got < 0 && errno == EINTR) continue;
-        if (got < 0) return;
-        size_t capacity = supervisor->run->output_max + 1 - supervisor->run->output->size;
-        buffer_add(supervisor->run->output, chunk, (size_t)got < capacity ? (size_t)got : capacity);
+    for (int reads = 0; supervisor->fds[1] >= 0 && reads < READS_MAX; reads++) {
+        ssize_t got = read(supervisor->fds[1], chunk, sizeof chunk);
+        if (got < 0 && errno != EINTR) return;
+        if (got > 0) capture(supervisor->run, chunk, (size_t)got);
+        if (got) continue;
+        close(supervisor->fds[1]);
+        supervisor->fds[1] = -1;
     }
-    if (supervisor->fds[1] >= 0) close(supervisor->fds[1]);
-    supervisor->fds[1] = -1;
 }
 
-/* Delivers to the command the signals that the main process forwards. If the supervisor has just received
+/* SIGHUP does not count as a shutdown, because many servers reload their configuration on it. */
+static void note_termination(struct supervisor *supervisor, int number)
+{
+    supervisor->shared->result.signal = number;
+    if (number == SIGHUP || number == SIGALRM || supervisor->run->shutting_down) return;
+    supervisor->run->shutting_down = supervisor->woken = true;
+    if (supervisor->run->outlives_lease) supervisor->renew_ms = 0;
+}
+
+/* Delivers to the command a signal that the main process forwards. If the supervisor has just received
  * the same signal directly, it went to the whole process group, so the command already has it. */
-static void read_signals(struct supervisor *supervisor)
+static void handle_signal(struct supervisor *supervisor, int number, bool forwarded)
+{
+    struct run_result *result = &supervisor->shared->result;
+    if (!forwarded) supervisor->direct_signal_ms[number] = boot_ms();
+    bool deliver =
+        !supervisor->exited && boot_ms() >= supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS;
+    if (signals_is_termination(number)) note_termination(supervisor, number);
+    if (number == SIGTERM && supervisor->run->grace_ms && !supervisor->grace_end_ms) {
+        supervisor->grace_end_ms = boot_ms() + supervisor->run->grace_ms;
+        result->in_grace = deliver;
+    }
+    if (number == SIGTERM && supervisor->grace_end_ms && forwarded) return;
+    if (signals_is_termination(number)) result->in_grace = false;
+    if (deliver) kill(supervisor->command, number);
+}
+
+/* Returns true if SIGCHLD was among the signals. */
+static bool read_signals(struct supervisor *supervisor)
 {
     struct signalfd_siginfo info;
-    while (read(supervisor->fds[0], &info, sizeof info) == sizeof info) {
-        int number = (int)info.ssi_signo;
-        if (signals_is_termination(number)) supervisor->shared->result.signal = number;
-        if (number == SIGCHLD || (pid_t)info.ssi_pid != supervisor->parent)
-            supervisor->direct_signal_ms[number] = boot_ms();
-        else if (!supervisor->exited &&
-                 boot_ms() >= supervisor->direct_signal_ms[number] + DUPLICATE_SIGNAL_MS)
-            kill(supervisor->command, number);
-    }
+    bool child_changed = false;
+    while (read(supervisor->fds[0], &info, sizeof info) == sizeof info)
+        if (info.ssi_signo == SIGCHLD)
+            child_changed = true;
+        else
+            handle_signal(supervisor, (int)info.ssi_signo, (pid_t)info.ssi_pid == supervisor->parent);
+    return child_changed;
 }
 
 static void reap(struct supervisor *supervisor)
@@ -164,6 +204,10 @@ static void reap(struct supervisor *supervisor)
         if (id == supervisor->command) {
             supervisor->exited = true;
             supervisor->shared->result.status = status;
+        } else if (id == supervisor->check) {
+            supervisor->check = 0;
+            supervisor->check_status = status;
+            supervisor->woken = true;
         }
     supervisor->childless = id < 0 && errno == ECHILD;
 }
@@ -186,7 +230,7 @@ static void stop_descendants(struct supervisor *supervisor)
     tree_signal(getpid(), SIGTERM);
 }
 
-/* Returns true when the run is over. If the command exited on its own, background processes that it
+/* Returns true when the run has finished. If the command exited on its own, background processes that it
  * started are allowed to continue. If it is being stopped, all its descendants must have exited too. */
 static bool is_finished(const struct supervisor *supervisor)
 {
@@ -197,14 +241,72 @@ static int poll_hook(void *context)
 {
     struct supervisor *supervisor = context;
     read_output(supervisor);
-    /* Reap first: if a signal to the process group ended the command, that signal is pending here by now. */
-    reap(supervisor);
-    read_signals(supervisor);
-    const struct run_result *result = &supervisor->shared->result;
+    /* Reap first: if a signal to the process group ended the command, that signal is pending here by now.
+     * Reap again after each SIGCHLD, because the command may have exited in between. */
+    do reap(supervisor);
+    while (read_signals(supervisor));
+    struct run_result *result = &supervisor->shared->result;
+    uint64_t now = boot_ms(), grace_end_ms = supervisor->grace_end_ms ? supervisor->grace_end_ms : UINT64_MAX;
     bool ended_by_signal = supervisor->exited && (WIFSIGNALED(result->status) || result->signal);
-    if (!supervisor->childless && (ended_by_signal || getppid() != supervisor->parent))
+    bool grace_expired = !supervisor->exited && now >= grace_end_ms;
+    if (grace_expired) result->in_grace = false;
+    if (!supervisor->childless && (ended_by_signal || grace_expired || getppid() != supervisor->parent))
         stop_descendants(supervisor);
-    return is_finished(supervisor) ? -1 : shared_enforce_deadlines(supervisor->shared, getpid());
+    if (is_finished(supervisor) || (supervisor->pausing && supervisor->woken)) return -1;
+    int next_ms = shared_enforce_deadlines(supervisor->shared, getpid());
+    return now < grace_end_ms ? (int)min_ms((uint64_t)next_ms, grace_end_ms - now) : next_ms;
+}
+
+/* Returns early when the run has finished, when a shutdown begins, or when the health check exits. */
+static void pause_until(struct supervisor *supervisor, uint64_t until_ms)
+{
+    supervisor->pausing = true;
+    supervisor->woken = false;
+    client_pause(supervisor->client, until_ms);
+    supervisor->pausing = false;
+}
+
+/* The check has its own process group, so that a timeout kills everything that it has started. */
+static _Noreturn void exec_check(const struct run *run)
+{
+    int null = open("/dev/null", O_RDWR);
+    setpgid(0, 0);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    dup2(null, STDIN_FILENO);
+    dup2(null, STDOUT_FILENO);
+    for (int file = STDERR_FILENO + 1; file < FD_SETSIZE; file++) close(file); /* connections to the nodes */
+    cli_export(run->args);
+    signals_restore();
+    execl("/bin/sh", "sh", "-c", run->check, (char *)NULL);
+    _exit(EXIT_NOT_FOUND);
+}
+
+/* Runs the health check for at most half of the renewal interval, so that the renewal is still in time. */
+static void run_check(struct supervisor *supervisor)
+{
+    struct run *run = supervisor->run;
+    uint64_t limit_ms = (client_lease_due_ms(&run->lease) - run->lease.sent_ms) / 2;
+    uint64_t end_ms = boot_ms() + limit_ms;
+    pid_t check = fork();
+    if (check == 0) exec_check(run);
+    if (check < 0) {
+        snprintf(run->check_failure, sizeof run->check_failure, "%s", strerror(errno));
+        return;
+    }
+    setpgid(check, check); /* the child may not have run yet */
+    supervisor->check = check;
+    pause_until(supervisor, end_ms);
+    reap(supervisor);
+    int status = supervisor->check_status;
+    *run->check_failure = 0;
+    if (supervisor->check) {
+        kill(-check, SIGKILL);
+        snprintf(run->check_failure, sizeof run->check_failure, "it did not finish within %llums",
+                 (unsigned long long)limit_ms);
+    } else if (status) {
+        run_describe_status(status, run->check_failure, sizeof run->check_failure);
+    }
+    supervisor->check = 0;
 }
 
 /* The poll hook while the grant is released. It cancels the release CLIENT_RETRY_MS after the main process
@@ -219,14 +321,29 @@ static int cleanup_poll_hook(void *context)
 static void renew(struct supervisor *supervisor)
 {
     struct run *run = supervisor->run;
+    struct run_result *result = &supervisor->shared->result;
+    if (run->check && !run->shutting_down) run_check(supervisor);
+    if (is_finished(supervisor)) return;
+    bool was_shutting_down = run->shutting_down;
     uint64_t now = boot_ms(), limit_ms = atomic_load(&supervisor->shared->stop_ms);
     if (run->outlives_lease) limit_ms = now + run->lease.ttl_ms;
     enum renewal renewal = run->renew(run, supervisor->client, limit_ms);
     supervisor->renew_ms =
         renewal == RENEWAL_OK ? client_lease_due_ms(&run->lease) : boot_ms() + run->lease.ttl_ms / 20;
+    if (run->outlives_lease && run->shutting_down != was_shutting_down) supervisor->renew_ms = 0;
+    snprintf(result->failure, sizeof result->failure, "%s", run->lease.failure);
+    result->rejected = renewal == RENEWAL_LOST;
     if (renewal == RENEWAL_OK && !atomic_load(&supervisor->shared->stopping))
         shared_set_deadlines(supervisor->shared, run);
     if (renewal == RENEWAL_LOST) stop_soon(supervisor);
+}
+
+/* Renewals end once the command is being stopped, except that a member that shuts down must still drain. */
+static uint64_t next_renewal_ms(const struct supervisor *supervisor)
+{
+    const struct run *run = supervisor->run;
+    bool drains = run->outlives_lease && run->shutting_down && !supervisor->shared->result.rejected;
+    return atomic_load(&supervisor->shared->stopping) && !drains ? UINT64_MAX : supervisor->renew_ms;
 }
 
 void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
@@ -249,9 +366,8 @@ void supervisor_main(struct run *run, struct shared *shared, pid_t parent)
     supervisor.renew_ms = client_lease_due_ms(&run->lease);
     client_set_poll_hook(supervisor.client, supervisor.fds, poll_hook, &supervisor);
     while (poll_hook(&supervisor) >= 0)
-        if (atomic_load(&shared->stopping) || boot_ms() < supervisor.renew_ms)
-            client_pause(supervisor.client,
-                         atomic_load(&shared->stopping) ? UINT64_MAX : supervisor.renew_ms);
+        if (boot_ms() < next_renewal_ms(&supervisor))
+            pause_until(&supervisor, next_renewal_ms(&supervisor));
         else
             renew(&supervisor);
     atomic_store(&shared->stop_ms, UINT64_MAX);

@@ -32,3 +32,14 @@ bool text_fit(struct buffer *out, struct slice text, size_t max)
     }
     return same;
 }
+
+void text_add_printable(struct buffer *out, struct slice text)
+{
+    while (text.size) {
+        size_t size = character(text);
+        uint8_t first = *text.data;
+        bool control = first == 0x7f || (first < 0x20 && first != '\n' && first != '\r' && first != '\t');
+        buffer_add_slice(out, size && !control ? slice_of(text.data, size) : slice_text("?"));
+        text = slice_skip(text, size ? size : 1);
+    }
+}

@@ -1,15 +1,19 @@
 #include "coordd/client/waiting.h"
 
+#include "coordd/client/nesting.h"
 #include "coordd/client/signals.h"
 
 #include <jansson.h>
 #include <stdio.h>
 #include <sys/signalfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 enum {
     WAIT_MAX_MS = 600000, /* the longest wait that a node accepts in one request */
     PAUSE_MS = 1000,
+    CONNECT_PAUSE_MS = 250, /* between attempts to reach a node that may still be starting */
+    DEADLOCK_CHECK_MS = 2000,
     GRACE_MS = 3000 /* extra time after --wait, for the node's response or a leader election */
 };
 
@@ -37,19 +41,38 @@ static bool renew(struct waiting *waiting)
     return renewal != RENEWAL_LOST;
 }
 
+/* Signals that do not terminate are meant for the command, and are dropped while none is running. */
+static void read_signals(struct waiting *waiting)
+{
+    struct signalfd_siginfo info;
+    while (read(waiting->fds[0], &info, sizeof info) == sizeof info)
+        if (signals_is_termination((int)info.ssi_signo)) waiting->signal = (int)info.ssi_signo;
+    /* This process adopts what earlier commands left running and, as process 1, every orphan. */
+    while (waitpid(-1, NULL, WNOHANG) > 0) continue;
+}
+
+static bool is_deadlocked(struct waiting *waiting)
+{
+    if (!waiting->deadlocked && waiting->deadlock_check_ms && boot_ms() >= waiting->deadlock_check_ms) {
+        waiting->deadlocked = nesting_finds_deadlock(waiting->args, waiting->renewer, &waiting->lease,
+                                                     waiting->path, waiting->description);
+        waiting->deadlock_check_ms = boot_ms() + DEADLOCK_CHECK_MS;
+    }
+    return waiting->deadlocked;
+}
+
 static int poll_hook(void *context)
 {
     struct waiting *waiting = context;
-    struct signalfd_siginfo info;
-    if (read(waiting->fds[0], &info, sizeof info) == sizeof info && info.ssi_signo != SIGCHLD)
-        waiting->signal = (int)info.ssi_signo;
+    read_signals(waiting);
     waiting->timed_out = boot_ms() >= waiting->end_ms && boot_ms() - waiting->end_ms >= GRACE_MS;
     if (waiting->signal || waiting->timed_out) return -1;
     if (!*waiting->lease.id) return PAUSE_MS;
     if (boot_ms() >= client_lease_due_ms(&waiting->lease) && !renew(waiting)) return -1;
+    if (is_deadlocked(waiting)) return -1;
     uint64_t now = boot_ms(), due_ms = client_lease_due_ms(&waiting->lease),
              retry_ms = waiting->lease.ttl_ms / 20;
-    return (int)(due_ms > now + retry_ms ? due_ms - now : retry_ms);
+    return (int)min_ms(due_ms > now + retry_ms ? due_ms - now : retry_ms, DEADLOCK_CHECK_MS);
 }
 
 bool waiting_open(struct waiting *waiting)
@@ -144,41 +167,84 @@ static bool is_unavailable(const struct response *response)
     return response->status == 0 || response->status == 429 || response->status >= 500;
 }
 
+void waiting_begin(struct waiting *waiting, uint64_t wait_ms)
+{
+    uint64_t now = boot_ms();
+    waiting->end_ms = wait_ms < UINT64_MAX - now ? now + wait_ms : UINT64_MAX;
+    waiting->connect_end_ms = wait_ms == UINT64_MAX ? now + CLIENT_RETRY_MS : waiting->end_ms;
+}
+
+/* Before the first contact, a wrong endpoint is as likely as an outage, so the retries are limited. */
+static bool may_be_starting(const struct waiting *waiting, const struct response *response)
+{
+    bool not_ready = !response->status || (response->status >= 502 && response->status <= 504);
+    if (response->tls_failed || response->misdirected) return false;
+    return not_ready && boot_ms() < waiting->connect_end_ms;
+}
+
+bool waiting_retry(struct waiting *waiting, const struct response *response)
+{
+    if (waiting->signal) end_by_signal(waiting);
+    if (waiting->timed_out || waiting->deadlocked || response->permanent) return false;
+    if (waiting->connected ? !is_unavailable(response) : !may_be_starting(waiting, response)) return false;
+    if (!waiting->outage_reported) cli_message(waiting->args, "%s; retrying", response->reason);
+    waiting->outage_reported = true;
+    client_pause(waiting->client, boot_ms() + (waiting->connected ? PAUSE_MS : CONNECT_PAUSE_MS));
+    if (waiting->signal) end_by_signal(waiting);
+    return true;
+}
+
 /* Makes one attempt: creates a lease if there is none, and otherwise requests the grant on it. Returns
  * false on an error that retrying will not fix. */
 static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response,
                      bool *granted)
 {
+    bool proceed;
     *granted = false;
     if (*waiting->lease.id) {
         *granted = request_grant(waiting, target, wait_ms, response);
         bool lease_ended = response->status == 410 || !*waiting->lease.id;
-        if (lease_ended || (is_unavailable(response) && !waiting->idempotent))
+        if (lease_ended || (is_unavailable(response) && !waiting->idempotent && !waiting->deadlocked))
             *waiting->lease.id = 0; /* start again with a new lease */
-        if (*granted || lease_ended || response->status == 423 || response->status == 200) return true;
-    } else if (client_lease_create(&waiting->lease, waiting->args, waiting->client, waiting->owner,
-                                   response)) {
-        return waiting->connected = true;
+        proceed = *granted || lease_ended || response->status == 423 || response->status == 200;
+    } else {
+        proceed =
+            client_lease_create(&waiting->lease, waiting->args, waiting->client, waiting->owner, response);
+        waiting->connected |= proceed;
     }
-    if (waiting->signal) end_by_signal(waiting);
-    if (!waiting->connected || !is_unavailable(response) || response->locked_out) return false;
-    cli_message(waiting->args, "%s; retrying", response->reason);
-    client_pause(waiting->client, boot_ms() + PAUSE_MS);
-    return true;
+    if (proceed) waiting->outage_reported = false;
+    return proceed || waiting_retry(waiting, response);
+}
+
+/* Returns false if the command must not start, because the grant may have ended by now. */
+static bool is_usable(struct waiting *waiting, const struct response *grant)
+{
+    waiting->deadlock_check_ms = 0;
+    if (waiting->confirm) {
+        uint64_t end_ms = waiting->end_ms;
+        waiting->end_ms = UINT64_MAX; /* --wait limits only the wait for the grant */
+        bool confirmed = waiting->confirm(waiting, grant);
+        waiting->end_ms = end_ms;
+        if (waiting->signal) end_by_signal(waiting);
+        if (!confirmed) return false;
+    }
+    return *waiting->lease.id && boot_ms() < client_lease_stop_ms(&waiting->lease);
 }
 
 int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response)
 {
-    uint64_t now = boot_ms(), end_ms = wait_ms < UINT64_MAX - now ? now + wait_ms : UINT64_MAX;
-    waiting->end_ms = end_ms;
-    bool probe = waiting->holder[0] && isatty(STDERR_FILENO), granted = false;
-    for (;;) {
+    bool nested = waiting->path && nesting_is_nested(), granted = false;
+    /* A probe is a first request that does not wait, and shows which client is in the way. */
+    bool probe = nested || (waiting->holder[0] && isatty(STDERR_FILENO));
+    waiting_begin(waiting, wait_ms);
+    for (uint64_t end_ms = waiting->end_ms;;) {
         bool fresh = !*waiting->lease.id;
-        now = boot_ms();
-        wait_ms = probe || now >= end_ms ? 0 : end_ms - now < WAIT_MAX_MS ? end_ms - now : WAIT_MAX_MS;
+        uint64_t now = boot_ms();
+        wait_ms = probe || now >= end_ms ? 0 : min_ms(end_ms - now, WAIT_MAX_MS);
         bool proceed = try_once(waiting, target, wait_ms, response, &granted);
+        if (waiting->deadlocked) return EXIT_FAILED;
         if (waiting->timed_out && !granted) {
-            if (!response->status && !response->tls_failed)
+            if (!response->status && !response->tls_failed && !response->misdirected)
                 snprintf(response->reason, sizeof response->reason, "no node responded");
             return EXIT_TIMEOUT;
         }
@@ -186,12 +252,15 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
             strcmp(response_string(response, "code"), waiting->settled_code) == 0)
             return 0;
         if (!proceed) return cli_failed(waiting->args, response);
-        if (granted && boot_ms() < client_lease_stop_ms(&waiting->lease)) return 0;
-        /* The grant arrived so late that its lease may have expired. */
+        if (granted && is_usable(waiting, response)) return 0;
         if (granted) client_lease_revoke(&waiting->lease, waiting->client);
         if (fresh || granted) continue;
-        if (probe && response->status == 423) report_holder(waiting, response);
+        if (probe && response->status == 423 && boot_ms() < end_ms) {
+            if (nested) waiting->deadlock_check_ms = boot_ms();
+            if (is_deadlocked(waiting)) return EXIT_FAILED;
+            report_holder(waiting, response);
+        }
         if (!probe && boot_ms() >= end_ms) return EXIT_TIMEOUT;
-        probe = false;
+        probe = probe && response->status != 423 && boot_ms() < end_ms;
     }
 }

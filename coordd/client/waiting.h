@@ -9,16 +9,22 @@ struct waiting {
     struct cli_args *args;
     const char *owner;        /* the owner of the lease */
     const char *description;  /* what the client waits for, as named in messages */
+    const char *path;         /* its API path if it is a lock, an election or run-once work; otherwise NULL */
     const char *holder[2];    /* where a rejection names the holder, such as {"holder", "owner"} */
     const char *settled_code; /* error code that ends the wait successfully, or NULL */
     bool idempotent;          /* as in struct request */
     bool (*is_granted)(const struct response *response); /* NULL: every 2xx response is a grant */
     struct client_lease lease;                           /* the lease to which the grant is attached */
+    /* If set, this runs after a grant and may delay the command. False means that the grant was lost. */
+    bool (*confirm)(struct waiting *waiting, const struct response *grant);
+    void *context;
     /* Internal state: */
     struct client *client, *renewer;
     int fds[2], signal;
-    uint64_t end_ms; /* when --wait expires */
-    bool connected, timed_out;
+    uint64_t end_ms;            /* when --wait expires */
+    uint64_t connect_end_ms;    /* when to give up if no node has ever responded */
+    uint64_t deadlock_check_ms; /* when to look for a deadlock next; 0: never */
+    bool connected, timed_out, deadlocked, outage_reported;
 };
 
 /* Opens the HTTP clients. Prints an error and returns false on failure. */
@@ -27,6 +33,11 @@ bool waiting_open(struct waiting *waiting);
  * printing the error unless the code is EXIT_TIMEOUT. On a signal, it revokes the lease and terminates the
  * process. */
 int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response);
+/* Starts the time limit of --wait, for a caller that sends its own requests with waiting->client. */
+void waiting_begin(struct waiting *waiting, uint64_t wait_ms);
+/* Call this after such a request has failed. If a retry can succeed, it pauses and returns true. On a signal,
+ * it terminates the process. */
+bool waiting_retry(struct waiting *waiting, const struct response *response);
 /* Closes the HTTP clients but keeps the lease. Call it before running a command. */
 void waiting_close(struct waiting *waiting);
 /* Revokes the lease and closes the HTTP clients. */

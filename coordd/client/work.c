@@ -7,10 +7,10 @@
 #include "coordd/client/waiting.h"
 #include "coordd/commands.h"
 
+#include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <sys/mman.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 enum { RESULT_MAX = 65536 };
@@ -26,7 +26,7 @@ static const struct usage usage = {
             "input.\n"
             "If COMMAND exits with 0, the task is completed, and the standard output becomes its result.\n"
             "Otherwise the task fails, and the queue's retry settings apply.\n\n"
-            "COMMAND receives COORD_TASK, COORD_TOKEN and COORD_LEASE. It is stopped if the task is\n"
+            "COMMAND receives COORD_TASK, COORD_FENCING_TOKEN and COORD_LEASE. It is stopped if the task is\n"
             "cancelled or the claim is about to expire. SIGTERM stops the worker, and an unfinished task\n"
             "returns to the queue.",
     .options = {
@@ -35,7 +35,8 @@ static const struct usage usage = {
          true},
         {"wait", "DURATION", "Exit if no task arrives for this long (default: wait indefinitely)", true},
         {"tasks", "N", "Exit after N tasks (default: no limit)", true},
-    }};
+        {"grace", "DURATION", "At SIGTERM, let the running task finish for up to this long (default: 0s)",
+         true}}};
 
 struct work {
     struct cli_args *args;
@@ -43,6 +44,7 @@ struct work {
     json_t *task;
     struct slice payload; /* the raw JSON, which points into the response */
     char token[24];
+    uint64_t grace_ms;
     int signal; /* the termination signal that this process received, or 0 */
 };
 
@@ -70,7 +72,10 @@ static enum renewal extend(struct run *run, struct client *client, uint64_t unti
     struct buffer target = {0};
     add_action_path(&target, run->context, "extend");
     enum renewal renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, &response);
-    if (json_is_true(json_object_get(response.json, "cancel_requested"))) renewal = RENEWAL_LOST;
+    if (json_is_true(json_object_get(response.json, "cancel_requested"))) {
+        snprintf(run->lease.failure, sizeof run->lease.failure, "the task was cancelled");
+        renewal = RENEWAL_LOST;
+    }
     response_free(&response);
     buffer_free(&target);
     return renewal;
@@ -113,6 +118,23 @@ static bool fail(struct run *run, struct client *client, const char *error)
     return report == REPORT_OK;
 }
 
+/* Fails the task with an error that consists of `cause` and the end of the command's output. */
+static bool fail_with_output(struct run *run, struct client *client, const char *cause)
+{
+    struct buffer error = {0};
+    struct slice tail = buffer_slice(run->output_tail);
+    bool truncated = run->output->size > tail.size;
+    while (truncated && tail.size && (*tail.data & 0xc0) == 0x80) tail = slice_skip(tail, 1);
+    while (tail.size && isspace(tail.data[tail.size - 1])) tail.size--;
+    buffer_printf(&error, "%s%s%s", cause, tail.size ? "; output: " : "",
+                  tail.size && truncated ? "..." : "");
+    text_add_printable(&error, tail);
+    buffer_add_byte(&error, 0);
+    bool reported = fail(run, client, (const char *)error.data);
+    buffer_free(&error);
+    return reported;
+}
+
 /* Returns the output as a JSON string, or as null if it is empty. Invalid or oversized output is repaired
  * or truncated, because a finished task must not run again just because of what it printed. */
 static char *text_result(const struct run *run)
@@ -149,7 +171,7 @@ static bool complete(struct run *run, struct client *client)
     const struct buffer *output = run->output;
     struct buffer body = {0};
     char *result = run->args->json && output->size ? json_result(buffer_slice(output)) : text_result(run);
-    if (!result) return fail(run, client, "the output is not valid JSON or exceeds 64 KiB");
+    if (!result) return fail_with_output(run, client, "the output is not valid JSON or exceeds 64 KiB");
     buffer_printf(&body, "{\"result\":%s}", result);
     enum report_status report = report_task(run, client, "complete", buffer_slice(&body), reason);
     buffer_free(&body);
@@ -168,12 +190,15 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
          * retried forever. */
         return false;
     }
-    if (result->error || result->lost || result->orphaned || (result->signal && status))
+    if (result->lost) {
+        snprintf(reason, sizeof reason, "task %s", task_id(run->context));
+        run_report_loss(run, result, reason);
+    }
+    if (result->error || result->lost || result->orphaned || (result->signal && !result->in_grace && status))
         return report_task(run, client, "release", (struct slice){0}, reason) == REPORT_OK;
     if (status == 0) return complete(run, client);
-    snprintf(reason, sizeof reason, WIFSIGNALED(status) ? "killed by signal %d" : "exit status %d",
-             WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
-    return fail(run, client, reason);
+    run_describe_status(status, reason, sizeof reason);
+    return fail_with_output(run, client, reason);
 }
 
 /* --- in the main process --- */
@@ -202,7 +227,7 @@ static int payload_file(const struct work *work)
 
 static struct run_result run_task(struct work *work)
 {
-    struct buffer output = {0};
+    struct buffer output = {0}, output_tail = {0};
     struct run run = {.args = work->args,
                       .lease = work->waiting.lease,
                       .started_ms = boot_ms(),
@@ -210,13 +235,15 @@ static struct run_result run_task(struct work *work)
                       .input = payload_file(work),
                       .output = &output,
                       .output_max = RESULT_MAX,
+                      .output_tail = &output_tail,
+                      .grace_ms = work->grace_ms,
                       .context = work,
                       .renew = extend,
                       .finish = finish};
     snprintf(work->token, sizeof work->token, "%llu",
              (unsigned long long)json_integer_value(json_object_get(work->task, "token")));
     setenv("COORD_TASK", task_id(work), 1);
-    setenv("COORD_TOKEN", work->token, 1);
+    run_export_token(work->token);
     setenv("COORD_LEASE", run.lease.id, 1);
     struct run_result result = run_command(&run);
     work->waiting.lease = run.lease;
@@ -268,13 +295,14 @@ int work_command(int argc, char **argv)
     struct cli_args args;
     struct buffer target = {0};
     int code = EXIT_FAILED;
-    uint64_t wait_ms;
+    uint64_t wait_ms, grace_ms;
     unsigned long left;
     if (!cli_read(&args, &usage, argc, argv, &code) || !cli_duration(&args, "wait", UINT64_MAX, &wait_ms) ||
-        !cli_count(&args, "tasks", &left))
+        !cli_duration(&args, "grace", 0, &grace_ms) || !cli_count(&args, "tasks", &left))
         return code;
     const char *worker = cli_option(&args, "worker");
     struct work work = {.args = &args,
+                        .grace_ms = grace_ms,
                         .waiting = {.args = &args,
                                     .owner = worker ? worker : waiting_default_owner(),
                                     .description = "a task",

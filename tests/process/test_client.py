@@ -29,7 +29,7 @@ def test_exit_codes(node, client):
     assert code == 124 and "the lock is held" in said
     assert ended(client("lock", "job", "--mode", "odd", "--", "true"))[0] == 125
     assert "ttl must be" in ended(client("lock", "job", "--ttl", "1ms", "--", "true"))[2]
-    code, _, said = ended(client("lock", "job", "--endpoints", "http://127.0.0.1:1", "--", "true"))
+    code, _, said = ended(client("lock", "job", "--wait", "0s", "--endpoints", "http://127.0.0.1:1", "--", "true"))
     assert code == 125 and "is the node running there?" in said
     assert node.request("GET", "/v1/locks/job")[2]["waiter_count"] == 0
 
@@ -113,14 +113,15 @@ def test_answers_are_lost(node, client):
 def test_once(node, client, tmp_path):
     """Of many one runs it, the next one if that fails, and nobody any more once it is done."""
     hosts = [client("once", "job", "--", "sh", "-c", "echo ran >>ran; [ $(wc -l <ran) -gt 1 ]") for _ in range(4)]
-    assert sorted(ended(host) for host in hosts) == [(0, "", "")] * 3 + [(1, "", "")]
+    results = sorted((code, "skipping" in said) for code, _, said in map(ended, hosts))
+    assert results == [(0, False), (0, True), (0, True), (1, False)]
     assert len(lines(tmp_path / "ran")) == 2 and node.request("GET", "/v1/once/job")[2]["state"] == "done"
     assert ended(client("once", "pay", "--at-most-once", "--", "sh", "-c", "exit 7"))[0] == 7
     code, out, said = ended(client("once", "pay", "--", "echo", "again"))
-    assert (code, out) == (125, "") and "is not done" in said and node.request("GET", "/v1/once/pay")[2]["state"] == "lost"
+    assert (code, out) == (125, "") and "at-most-once" in said and node.request("GET", "/v1/once/pay")[2]["state"] == "lost"
     assert ended(client("once", "odd", "--at-most-once", "--", "./no-such-command"))[0] == 127
     assert ended(client("once", "odd", "--at-most-once", "--", "true"))[0] == 0
-    assert ended(client("once", "odd", "--", "echo", "again")) == (0, "", "")
+    assert ended(client("once", "odd", "--", "echo", "again"))[:2] == (0, "")
     node.request("POST", "/v1/once/long/begin?ttl=1h&owner=ann")
     code, _, said = ended(client("once", "long", "--wait", "10ms", "--", "true"))
     assert code == 124 and "somebody is at it" in said
