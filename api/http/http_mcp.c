@@ -20,7 +20,7 @@ struct reply mcp_reply_to_call(const struct request *request, const struct call 
 
 static void send_own_response(struct loop *loop, h2o_req_t *req, int status)
 {
-    struct reply reply = {.status = status, .type = json_reply.type};
+    struct reply reply = {.status = status, .type = loop->scratch.size ? json_reply.type : NULL};
     metrics_request(loop->metrics, metrics_row_of_pages(loop->metrics),
                     status < 400 ? OUTCOME_OK : OUTCOME_BAD_REQUEST, 0);
     (status < 400 ? send_reply : send_refusal)(loop, req, &reply, buffer_slice(&loop->scratch));

@@ -191,7 +191,8 @@ static void write_head(struct header_writer *writer, struct loop *loop, const st
     h2o_req_t *req = writer->req;
     req->res.status = reply->status;
     req->res.reason = reason_of(reply->status);
-    if (reply->type) req->res.content_length = body_size; /* none on a 204, which then stays persistent */
+    /* A 204 or 304 has no Content-Length, and its connection stays open without one. */
+    if (reply->type || reply->status == 202) req->res.content_length = body_size;
     if (loop->draining || reply->close) req->http1_is_persistent = 0;
     req->res.headers.size = 0;
     h2o_vector_reserve(&req->pool, &req->res.headers, HEADERS_MOSTLY);
