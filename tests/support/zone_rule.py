@@ -1,6 +1,7 @@
 """The offset that a POSIX TZ rule gives at an instant, reckoned with Python's datetime: an oracle for lib/coord/calendar/zone.c
 that shares none of its arithmetic."""
 
+import functools
 import re
 from datetime import datetime, timedelta, timezone
 
@@ -15,6 +16,7 @@ def seconds(text):
     return sign * (parts[0] * 3600 + parts[1] * 60 + parts[2])
 
 
+@functools.cache
 def local_change(text, year):
     day, _, at = text.partition("/")
     if day.startswith("M"):

@@ -107,7 +107,7 @@ unsigned date_weekday(int64_t days);
 unsigned date_month_size(int64_t year, unsigned month);
 
 struct zone_table_row {
-    const char *rule;  /* empty for irregular zones */
+    const char *rule;  /* the rule and any listed transitions; empty for irregular zones */
     const char *names; /* separated by spaces, with a leading and a trailing space */
 };
 extern const struct zone_table_row zone_table[]; /* The last row has a NULL rule. */

@@ -1,6 +1,6 @@
 /* Made by tests/support/zone_table.py from tzdata 2026f: do not edit.
  *
- * The names of time zones, by the rule that holds from now on. */
+ * The names of time zones, by the offsets that they have from the day of generation on. */
 #include "coord/calendar/zone.h"
 
 const char zone_table_version[] = "2026f";
@@ -111,7 +111,7 @@ const struct zone_table_row zone_table[] = {
     {"CST-8",
      " Asia/Chongqing Asia/Chungking Asia/Harbin Asia/Macao Asia/Macau Asia/Shanghai Asia/Taipei PRC "
      "ROC "},
-    {"CST5CDT,M3.2.0/0,M11.1.0/1", " America/Havana Cuba "},
+    {"CST5CDT,M3.2.0/0,M11.1.0/1 -14400,1825563600=-18000", " America/Havana Cuba "},
     {"CST6", " America/Bahia_Banderas America/Belize America/Chihuahua America/Costa_Rica America/Edmonton "
              "America/El_Salvador America/Guatemala America/Inuvik America/Managua America/Merida "
              "America/Mexico_City America/Monterrey America/Regina America/Swift_Current America/Tegucigalpa "

@@ -126,8 +126,7 @@ static const struct {
     {"Africa/Ceuta", 2595459600, 7200},
     {"Africa/Ceuta", 2613603599, 7200},
     {"Africa/Ceuta", 2613603600, 3600},
-    {"America/Havana", 1805000399, -18000},
-    {"America/Havana", 1805000400, -14400},
+    {"America/Havana", 1798300800, -14400}, /* It skips the winter time of 2026/27 that its rule has. */
     {"America/Havana", 1825563599, -14400},
     {"America/Havana", 1825563600, -18000},
     {"America/Havana", 2593659599, -18000},

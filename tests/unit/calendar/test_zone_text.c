@@ -63,7 +63,7 @@ static void knows_names(void **state)
     assert_int_equal(zone_from_text(SLICE("Asia/Gaza"), &arena, &stored), ZONE_IRREGULAR);
     for (const struct zone_table_row *row = zone_table; row->rule; row++) {
         struct zone zone;
-        assert_true(!row->rule[0] || zone_parse(slice_text(row->rule), &zone));
+        assert_true(!row->rule[0] || zone_of(arena_printf(&arena, "Name %s", row->rule), &zone));
         assert_true(row->names[0] == ' ' && row->names[strlen(row->names) - 1] == ' ');
     }
     arena_free(&arena);

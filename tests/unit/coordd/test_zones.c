@@ -85,6 +85,32 @@ static void the_newest_version_counts(void **state)
     arena_free(&arena);
 }
 
+/* Runs only if the machine's tzdata (or TZDIR) is the version from which the table was generated. */
+static void the_built_in_table_agrees_with_its_tzdata(void **state)
+{
+    (void)state;
+    struct arena arena = {0};
+    char path[512], line[64] = "";
+    const char *directory = getenv("TZDIR") ? getenv("TZDIR") : "/usr/share/zoneinfo";
+    snprintf(path, sizeof path, "%s/tzdata.zi", directory);
+    FILE *file = fopen(path, "r");
+    bool same_version = file && fgets(line, sizeof line, file) && strstr(line, zone_table_version);
+    if (file) fclose(file);
+    if (!same_version) skip();
+    wall_ms = NOW;
+    zones_open();
+    for (const struct zone_table_row *row = zone_table; row->rule; row++)
+        for (struct slice names = slice_text(row->names + 1), ours, theirs; *row->rule && names.size;) {
+            struct slice name = slice_take_until(&names, ' ');
+            assert_int_equal(zone_built_in.find(name, &arena, &ours), ZONE_KNOWN);
+            if (zone_source->find(name, &arena, &theirs) == ZONE_KNOWN &&
+                !zone_agrees(ours, theirs, (int64_t)(NOW / 1000)))
+                fail_msg("%.*s, but tzdata has %.*s", SLICE_ARGS(ours), SLICE_ARGS(theirs));
+        }
+    zones_close();
+    arena_free(&arena);
+}
+
 /* It is asked for by the refusal of a zone without a yearly rule. */
 static void a_package_that_is_installed_later_is_found(void **state)
 {
@@ -112,6 +138,7 @@ static void a_package_that_is_installed_later_is_found(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_built_in_table_agrees_with_its_tzdata),
         cmocka_unit_test(a_clock_that_was_wrong_does_no_harm),
         cmocka_unit_test(the_newest_version_counts),
         cmocka_unit_test(a_package_that_is_installed_later_is_found),
