@@ -72,11 +72,29 @@ static bool fail_damaged(struct backup_reader *reader)
                 (unsigned long long)reader->offset);
 }
 
+/* Explains a file that does not start like a backup. `pending` has its first bytes. */
+static bool fail_foreign(struct backup_reader *reader)
+{
+    static const struct {
+        const char *magic, *name, *command;
+    } formats[] = {
+        {"\x1f\x8b", "gzip", "gzip -dc"},         {"\xfd\x37zXZ", "xz", "xz -dc"},
+        {"\x28\xb5\x2f\xfd", "zstd", "zstd -dc"}, {"BZh", "bzip2", "bzip2 -dc"},
+        {"\x04\x22\x4d\x18", "lz4", "lz4 -dc"},   {"PK\x03\x04", "zip", "unzip -p"},
+    };
+    for (size_t i = 0; i < sizeof formats / sizeof *formats; i++)
+        if (slice_starts_with(buffer_slice(&reader->pending), slice_text(formats[i].magic)))
+            return FAIL(reader,
+                        "is compressed with %s; decompress it with `%s FILE > NEW_FILE` and restore NEW_FILE",
+                        formats[i].name, formats[i].command);
+    return FAIL(reader, "is no backup of coordd");
+}
+
 static bool take_head(struct backup_reader *reader)
 {
     struct slice head = buffer_slice(&reader->pending), version;
     uint32_t format = 0, crc = 0, computed_crc = head_crc(head.data);
-    if (memcmp(head.data, magic, 8) != 0) return FAIL(reader, "is no backup of coordd");
+    if (memcmp(head.data, magic, 8) != 0) return fail_foreign(reader);
     head = slice_skip(head, 8);
     take_u32le(&head, &format);
     take_u32le(&head, &crc);
@@ -178,7 +196,7 @@ bool backup_read_finish(struct backup_reader *reader)
     reader->failed = true;
     size_t known = reader->pending.size < 8 ? reader->pending.size : 8;
     if (reader->expected == EXPECT_HEADER && (!known || memcmp(reader->pending.data, magic, known) != 0))
-        return FAIL(reader, "%s", reader->offset ? "is no backup of coordd" : "is empty");
+        return reader->offset ? fail_foreign(reader) : FAIL(reader, "is empty");
     return FAIL(reader, "is cut off after %llu bytes: take another copy, or an older backup",
                 (unsigned long long)reader->offset);
 }

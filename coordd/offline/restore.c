@@ -5,6 +5,7 @@
 #include "coordd/clock.h"
 #include "coordd/commands.h"
 #include "coordd/offline/access_report.h"
+#include "coordd/offline/loss_report.h"
 #include "coordd/offline/offline.h"
 #include "storage/backup.h"
 
@@ -120,6 +121,7 @@ static void report(const struct restore *restore, const char *data_dir)
            restore->file, data_dir, identity->name, (unsigned long long)identity->cluster,
            (unsigned long long)state_mark(restore->contents.state).applied, data_dir);
     offline_print_notes(restore->contents.state, restore->last, restore->user);
+    loss_report(restore->contents.state, restore->last);
     access_report(state_rows(restore->contents.state));
 }
 

@@ -1,13 +1,19 @@
 """backup, restore and recover as commands: refusals, broken servers, and a kill after any change of the directory."""
 
+import bz2
+import gzip
 import http.server
 import itertools
+import lzma
 import os
+import re
 import shutil
 import signal
 import socket
 import subprocess
 import threading
+import zipfile
+from datetime import datetime
 
 import pytest
 
@@ -164,6 +170,28 @@ def test_what_is_no_whole_backup_is_not_restored(saved, run, tmp_path):
     os.mkfifo(tmp_path / "pipe")
     code, said = run("restore", tmp_path / "pipe", "--data-dir", tmp_path / "new")
     assert code == 1 and "write it to a file first" in said and not list((tmp_path / "new").iterdir())
+
+
+def test_a_compressed_backup_is_named(saved, run, tmp_path):
+    good = saved.read_bytes()
+    with zipfile.ZipFile(tmp_path / "archive", "w") as archive:
+        archive.writestr("backup", good)
+    for name, data in [("gzip", gzip.compress(good)), ("gzip", gzip.compress(b"")), ("xz", lzma.compress(good, preset=0)),
+                       ("bzip2", bz2.compress(good)), ("zip", (tmp_path / "archive").read_bytes()),
+                       ("zstd", bytes.fromhex("28b52ffd") + good), ("lz4", bytes.fromhex("04224d18") + good)]:
+        (tmp_path / "nightly").write_bytes(data)
+        code, said = run("restore", tmp_path / "nightly", "--data-dir", tmp_path / "new")
+        assert code == 1 and f"compressed with {name}; decompress it" in said, said
+        assert not (tmp_path / "new").exists()
+
+
+def test_restore_and_recover_say_what_they_turn_back(saved, tmp_path):
+    for command in (["restore", saved, "--data-dir", tmp_path / "new"], ["recover", "--data-dir", tmp_path / "old" / "data"]):
+        said = subprocess.run([binary(), *command], capture_output=True, text=True, check=True).stdout
+        revision, when = re.search(r"ends at revision (\d+), written at (\S+)Z", said).groups()
+        assert KEYS <= int(revision) < 10 * KEYS
+        assert abs(datetime.fromisoformat(when + "+00:00").timestamp() - saved.stat().st_mtime) < 600
+        assert all(word in said for word in ("Counters", "tasks", "locks", "idempotency key")), said
 
 
 def test_wrong_use(run, tmp_path):
