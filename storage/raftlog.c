@@ -5,6 +5,7 @@
 #include "storage/ballast.h"
 #include "storage/disk.h"
 #include "storage/flusher.h"
+#include "storage/remedy.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -102,10 +103,9 @@ int raftlog_read(struct raftlog *log, uint64_t index, struct arena *arena, struc
     struct slice rest = slice_of(bytes, size);
     if (!frame_take_entry(&rest, entry) || entry->index != index || entry->chain != place->chain ||
         entry->chain != raft_chain(raftlog_chain_at(log, index - 1), entry))
-        fatal(
-            "the log in %s is damaged: entry %llu in segment %u is not what was written; check the disk, and "
-            "put back a good copy of the data directory or begin with an empty one",
-            log->dir, (unsigned long long)index, place->segment);
+        fatal("the log in %s is damaged: entry %llu in segment %u is not what was written; check the disk, "
+              "then " REMEDY,
+              log->dir, (unsigned long long)index, place->segment);
     return 0;
 }
 

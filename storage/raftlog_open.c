@@ -10,13 +10,12 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "storage/disk.h"
+#include "storage/remedy.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
-
-#define REMEDY "put back a good copy of the data directory, or begin with an empty one"
 
 /* A segment that is there. */
 struct candidate {

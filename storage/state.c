@@ -25,13 +25,12 @@
 #include "storage/disk.h"
 #include "storage/state_map.h"
 #include "storage/state_pages.h"
+#include "storage/remedy.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <sys/stat.h>
-
-#define REMEDY "put back a good copy of the data directory, or begin with an empty one"
 
 enum {
     FORMAT_OF_LEVEL_1 = 1,

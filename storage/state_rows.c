@@ -5,6 +5,7 @@
 #include "base/buffer.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "storage/remedy.h"
 
 enum { CRC_SIZE = 4, PAGE_BYTES = 4096 };
 
@@ -21,9 +22,7 @@ struct slice stored_checked(struct slice key, const MDB_val *found)
         memcpy(&crc, value.data + value.size, CRC_SIZE);
         if (crc == row_crc(key, value)) return value;
     }
-    fatal("the state is damaged: a row of kind '%c' has a wrong checksum; check the disk, then put back a "
-          "good copy of "
-          "the data directory, or begin with an empty one",
+    fatal("the state is damaged: a row of kind '%c' has a wrong checksum; check the disk, then " REMEDY,
           key.size && key.data[0] >= ' ' && key.data[0] <= '~' ? key.data[0] : '?');
 }
 
