@@ -11,6 +11,8 @@
 
 struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
 
+enum { API_LISTENERS_MAX = 32 };
+
 struct api_tls {
     struct ssl_ctx_st *context; /* NULL without TLS */
     uint64_t ends_ms;           /* when the certificate expires, in Unix time */

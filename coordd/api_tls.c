@@ -84,11 +84,7 @@ static bool read_files(char *error, size_t error_size)
 bool api_tls_open(const struct config *config, char *error, size_t error_size)
 {
     const char *cert = config->tls_cert, *key = config->tls_key, *ca = config->tls_client_ca;
-    if (!cert && !key && !ca) return true;
-    if (!cert || !key) {
-        snprintf(error, error_size, "TLS takes --tls-cert and --tls-key: give both");
-        return false;
-    }
+    if (!cert) return true;
     state.files =
         (struct certificate_files){{"--tls-cert", cert}, {"--tls-key", key}, {"--tls-client-ca", ca}};
     state.watch = (struct file_watch){.paths = {cert, key, ca}};

@@ -6,7 +6,8 @@
 #include "api/api.h"
 #include "coordd/config.h"
 
-/* Returns false with one line for the operator in `error`. Without --tls-cert there is nothing to do. */
+/* Returns false with one line for the operator in `error`. Without --tls-cert there is nothing to do.
+ * The settings must have passed config_can_serve. */
 bool api_tls_open(const struct config *config, char *error, size_t error_size);
 void api_tls_close(void);
 /* The context is NULL without TLS. It stays valid until the next reload. */

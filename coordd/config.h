@@ -27,6 +27,8 @@ struct config {
     uint64_t log_keep_mb, heartbeat_ms, election_timeout_ms, api_threads, connections_max,
         connections_per_address, streams_max, idle_timeout_ms, client_connections_max, client_waiting_max,
         client_requests_per_second, client_bytes_per_second;
+    uint64_t max_level; /* 0 if not set */
+    bool observer;
 
     int argc; /* The original arguments, kept so that a reload can parse them again. */
     char *const *argv;
@@ -41,7 +43,5 @@ void config_free(struct config *config);
 /* Appends the names of the settings that differ and need a restart, such as "listen, hosts". Settings that
  * SIGHUP reloads are omitted. */
 void config_differences(const struct config *a, const struct config *b, struct buffer *names);
-/* Prints one line for each setting, with its flag, description and default. */
-void config_help(void);
 
 #endif

@@ -7,7 +7,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { LINE_MAX_BYTES = 1022, FILE_MAX_BYTES = 1024 * 1024 };
+enum { FILE_MAX_BYTES = 1024 * 1024 };
 
 struct parser {
     const char *path;
@@ -88,7 +88,6 @@ static struct slice parse_value(struct slice text, bool after_blank)
 
 static bool parse_line(struct parser *parser, struct slice line, const struct config_line ***end)
 {
-    if (line.size > LINE_MAX_BYTES) return parse_error(parser, "the line is longer than 1,000 bytes");
     if (memchr(line.data, 0, line.size))
         return parse_error(parser, "it has a byte 0: save the file as UTF-8");
     line = trim(line);

@@ -6,6 +6,8 @@
 #include "coordd/commands.h"
 #include "coordd/config.h"
 #include "coordd/config_check.h"
+#include "coordd/config_serve.h"
+#include "coordd/config_table.h"
 #include "coordd/limits.h"
 #include "coordd/log.h"
 #include "coordd/node/node.h"
@@ -268,7 +270,9 @@ static int serve(int argc, char **argv)
         return 0;
     }
     struct admin_tokens admin;
-    if (!config_read(&config, argc, argv, error, sizeof error)) return refuse(&config, error);
+    if (!config_read(&config, argc, argv, error, sizeof error) ||
+        !config_can_serve(&config, error, sizeof error))
+        return refuse(&config, error);
     log_configure(config.log_level, config.log_format);
     if (!admin_tokens_read(&config, &admin, error, sizeof error)) return refuse(&config, error);
     for (const struct config_warning *warning = config.warnings; warning; warning = warning->next)
@@ -278,6 +282,7 @@ static int serve(int argc, char **argv)
     block_signals(&signals);
     zones_open();
     struct mailbox *mailbox = mailbox_new();
+    bool misconfigured = false;
     struct node_settings settings = {.data_dir = config.data_dir,
                                      .name = config.name,
                                      .heartbeat_ms = config.heartbeat_ms,
@@ -289,6 +294,9 @@ static int serve(int argc, char **argv)
                                      .advertise_peer = config.advertise_peer,
                                      .initial_cluster = config.initial_cluster,
                                      .join = config.join,
+                                     .observer = config.observer,
+                                     .level = config.max_level,
+                                     .misconfigured = &misconfigured,
                                      .open = check_open(config.listen),
                                      .admin = admin.first.size > 0,
                                      .cluster_secret_file = config.cluster_secret_file,
@@ -299,7 +307,7 @@ static int serve(int argc, char **argv)
     struct node *node =
         api_tls_open(&config, error, sizeof error) ? node_open(&settings, error, sizeof error) : NULL;
     if (!node) LOG(ERROR, "refused to start", {"why", error});
-    int status = node ? serve_node(&config, &admin, node, mailbox, &signals) : 1;
+    int status = node ? serve_node(&config, &admin, node, mailbox, &signals) : misconfigured ? 2 : 1;
     api_tls_close();
     mailbox_free(mailbox);
     figures_free(settings.figures);

@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "base/buffer.h"
 #include "storage/disk.h"
+#include "storage/remedy.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -22,7 +23,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define REMEDY "put back a good copy of the data directory, or begin with an empty one"
 #define FIRST_START "first-start"
 #define RESTORING "restoring"
 #define NODE_ID "node-id"
@@ -417,7 +417,8 @@ static bool open_contents(struct datadir *directory, const struct datadir_settin
     if (!contents->log) return false;
     const struct raftlog_identity *identity = &contents->found.identity;
     directory->node = identity->node;
-    if (!right_name(directory, settings->name, identity->name)) return false;
+    contents->wrong_name = !right_name(directory, settings->name, identity->name);
+    if (contents->wrong_name) return false;
     datadir_inside(directory, contents->found.state_dir, path);
     contents->state =
         state_open(path, identity->cluster, identity->node, 0, directory->error, directory->error_size);
@@ -514,7 +515,7 @@ bool datadir_open(struct datadir *directory, const struct datadir_settings *sett
     }
     if (contents->state) state_close(contents->state);
     if (contents->log) raftlog_close(contents->log);
-    *contents = (struct datadir_contents){0};
+    *contents = (struct datadir_contents){.wrong_name = contents->wrong_name};
     return false;
 }
 

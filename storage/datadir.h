@@ -18,6 +18,8 @@
 
 struct datadir;
 
+enum { DATADIR_PATH_MAX = 399 };
+
 /* Locks the directory, and creates it (mode 0700, without its parents) if it does not exist. Returns NULL
  * if it is in use, is on a network file system, or does not belong to coordd. `error` then holds one line
  * that gives the operator the problem and the remedy. */
@@ -52,7 +54,8 @@ struct datadir_settings {
 };
 
 struct datadir_contents {
-    bool fresh; /* the log and the state were created by this call */
+    bool fresh;      /* the log and the state were created by this call */
+    bool wrong_name; /* opening failed because the data belongs to a node with a different name */
     struct raftlog *log;
     struct raftlog_found found;
     struct state *state;

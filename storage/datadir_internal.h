@@ -5,7 +5,7 @@
 #include "storage/datadir.h"
 #include "storage/file_system.h"
 
-enum { PATH_SIZE = 1024, DIRECTORY_MAX = 400 };
+enum { PATH_SIZE = 1024, DIRECTORY_MAX = DATADIR_PATH_MAX + 1 };
 
 struct datadir {
     char path[DIRECTORY_MAX];

@@ -174,7 +174,8 @@ struct node_view {
     const char *role; /* "leader", "follower", "candidate", "learner", "observer" */
     char leader[64];  /* the leader's name, or "" if it is unknown */
     uint64_t term, commit, applied, last_index, first_index;
-    uint64_t leases, waiters; /* gauges */
+    uint64_t leases, waiters;                 /* gauges */
+    uint64_t voters, voters_connected, level; /* gauges of the cluster, as this node sees it */
     uint64_t log_bytes, state_rows_dirty;
     uint64_t syncs, entries_saved, batches, snapshots; /* counters */
     uint64_t expired_leases, renewals, leaderships;    /* counters */

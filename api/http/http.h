@@ -32,7 +32,7 @@ enum {
     HTTP_LINGER_MS = 5 * 1000,            /* for a rejected client to stop sending */
     HTTP_ENTITY_MAX = 2 * BODY_MAX,       /* Larger bodies are rejected without being read. */
     HTTP_BYTES_MAX = 64 * 1024 * 1024,    /* the default limit on bytes in flight */
-    HTTP_LISTENERS_MAX = 32,
+    HTTP_LISTENERS_MAX = API_LISTENERS_MAX,
     HTTP_OFFENDERS = 64,  /* addresses with failed handshakes that each thread remembers */
     HTTP_TLS_BYTE = 22,   /* the first byte of a TLS handshake */
     HTTP_SPARES_MAX = 64, /* connections above the limits, over all threads */

@@ -68,9 +68,12 @@ void metrics_request(struct metrics *metrics, size_t row, enum outcome outcome, 
     metric_add(&operation->by_duration[bucket], 1);
     metric_add(&operation->duration_us, duration_us);
     metric_add(&operation->by_slot[slot_of(duration_us)], 1);
-    for (size_t w = 0; w < METRICS_WINDOWS; w++)
+    for (size_t w = 0; w < METRICS_WINDOWS; w++) {
         if (duration_us > atomic_load_explicit(&operation->most_us[w], memory_order_relaxed))
             metric_set(&operation->most_us[w], duration_us);
+        if (~duration_us > atomic_load_explicit(&operation->least_us_inverted[w], memory_order_relaxed))
+            metric_set(&operation->least_us_inverted[w], ~duration_us);
+    }
 }
 
 /* --- the text --- */
@@ -226,7 +229,7 @@ static void refusals(const struct exposition *exposition)
 
 static void roles(struct buffer *out, const struct node_view *view)
 {
-    static const char *const all[] = {"leader", "follower", "candidate", "learner"};
+    static const char *const all[] = {"leader", "follower", "candidate", "learner", "observer"};
     figure_head(out, "role", "gauge", "1 for the role that this node has.");
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         buffer_printf(out, "coordd_role{role=\"%s\"} %d\n", all[i],
@@ -241,6 +244,11 @@ static void node_gauges(struct buffer *out, const struct node_view *view)
     one(out, "open_access", "gauge",
         "1 while everybody who reaches this node over the network may do everything.", view->open);
     roles(out, view);
+    one(out, "cluster_voters", "gauge", "Voting members of the cluster.", view->voters);
+    one(out, "cluster_voters_connected", "gauge",
+        "Voting members that are connected to this node, including itself if it votes.",
+        view->voters_connected);
+    one(out, "cluster_level", "gauge", "Feature level of the cluster.", view->level);
     one(out, "raft_term", "gauge", "The current term.", view->term);
     one(out, "raft_commit_index", "gauge", "Newest committed entry.", view->commit);
     one(out, "raft_applied_index", "gauge", "Newest applied entry.", view->applied);

@@ -34,6 +34,8 @@ struct operation_metrics {
     metric duration_us;                  /* the sum of all durations */
     metric by_slot[METRICS_SLOTS];       /* finer buckets for percentiles; see metrics_slot_us */
     metric most_us[METRICS_WINDOWS];     /* the longest duration since stats.c last reset it */
+    /* The shortest duration, with all bits inverted so that it is a maximum too and 0 means none. */
+    metric least_us_inverted[METRICS_WINDOWS];
 };
 
 struct metrics {

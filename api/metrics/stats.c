@@ -17,8 +17,8 @@ static const struct window {
 
 /* A nonzero counter in a snapshot. */
 struct item {
-    uint16_t row, column; /* the operation and its counter; see counter_sum */
-    uint32_t value;       /* modulo 2^32, which is enough because only differences are used */
+    uint16_t row, column; /* the operation and its counter; see read_column */
+    uint64_t value;
 };
 struct snapshot {
     uint64_t at_ms;
@@ -38,30 +38,43 @@ struct stats {
     struct ring rings[METRICS_WINDOWS];
 };
 
-/* Returns the sum of one counter over all API threads. A row has METRICS_SLOTS columns for the latency
- * slots, followed by one column for each outcome. Snapshots add a last column (stats->width) with the
- * longest duration since the previous snapshot. */
-static uint32_t counter_sum(const struct stats *stats, size_t row, size_t column)
+/* The columns of a row. The first two are maxima since the previous snapshot, and the others are counters. */
+enum {
+    COLUMN_LONGEST,
+    COLUMN_SHORTEST_INVERTED,
+    COLUMN_DURATION,
+    COLUMN_SLOTS,
+    COLUMN_OUTCOMES = COLUMN_SLOTS + METRICS_SLOTS
+};
+
+static bool is_maximum(size_t column)
 {
-    uint64_t sum = 0;
-    for (size_t i = 0; i < stats->count; i++) {
-        const struct operation_metrics *operation = &stats->all[i]->operations[row];
-        const metric *counter = column < METRICS_SLOTS ? &operation->by_slot[column]
-                                                       : &operation->by_outcome[column - METRICS_SLOTS];
-        sum += atomic_load_explicit(counter, memory_order_relaxed);
-    }
-    return (uint32_t)sum;
+    return column < COLUMN_DURATION;
 }
 
-static uint32_t longest_us(const struct stats *stats, size_t row, size_t window, bool reset)
+static metric *metric_at(struct operation_metrics *operation, size_t column, size_t window)
 {
-    uint64_t longest = 0;
+    if (column == COLUMN_LONGEST) return &operation->most_us[window];
+    if (column == COLUMN_SHORTEST_INVERTED) return &operation->least_us_inverted[window];
+    if (column == COLUMN_DURATION) return &operation->duration_us;
+    if (column < COLUMN_OUTCOMES) return &operation->by_slot[column - COLUMN_SLOTS];
+    return &operation->by_outcome[column - COLUMN_OUTCOMES];
+}
+
+/* Returns the sum or the maximum of one column over all API threads. `reset` clears a maximum. */
+static uint64_t read_column(const struct stats *stats, size_t row, size_t column, size_t window, bool reset)
+{
+    uint64_t result = 0;
     for (size_t i = 0; i < stats->count; i++) {
-        metric *gauge = &stats->all[i]->operations[row].most_us[window];
-        uint64_t us = reset ? atomic_exchange(gauge, 0) : atomic_load(gauge);
-        if (us > longest) longest = us;
+        metric *each = metric_at(&stats->all[i]->operations[row], column, window);
+        uint64_t value = reset && is_maximum(column) ? atomic_exchange(each, 0)
+                                                     : atomic_load_explicit(each, memory_order_relaxed);
+        if (!is_maximum(column))
+            result += value;
+        else if (value > result)
+            result = value;
     }
-    return longest < UINT32_MAX ? (uint32_t)longest : UINT32_MAX;
+    return result;
 }
 
 /* --- snapshots --- */
@@ -81,9 +94,8 @@ static void take_snapshot(struct stats *stats, size_t window, uint64_t now_ms)
     snapshot->at_ms = now_ms;
     snapshot->items.size = 0;
     for (size_t row = 0; row < stats->rows; row++)
-        for (size_t column = 0; column <= stats->width; column++) {
-            uint32_t value = column < stats->width ? counter_sum(stats, row, column)
-                                                   : longest_us(stats, row, window, true);
+        for (size_t column = 0; column < stats->width; column++) {
+            uint64_t value = read_column(stats, row, column, window, true);
             struct item item = {(uint16_t)row, (uint16_t)column, value};
             if (value) buffer_add(&snapshot->items, &item, sizeof item);
         }
@@ -112,7 +124,7 @@ struct stats *stats_new(struct metrics *const *all, size_t count, const struct r
     *stats = (struct stats){.all = all,
                             .count = count,
                             .rows = routes_count(routes),
-                            .width = METRICS_SLOTS + problem_outcome_count(),
+                            .width = COLUMN_OUTCOMES + problem_outcome_count(),
                             .routes = routes};
     pthread_mutex_init(&stats->mutex, NULL);
     for (size_t w = 0; w < METRICS_WINDOWS; w++) take_snapshot(stats, w, now_ms);
@@ -137,28 +149,26 @@ static const struct item *item_at(const struct snapshot *snapshot, size_t i)
 
 /* Fills `values` with the changes since the newest snapshot that is at least one window length old, or
  * since the oldest snapshot if there is none. Returns the time since that snapshot. */
-static uint64_t compute_window(struct stats *stats, size_t w, uint64_t now_ms, uint32_t *values)
+static uint64_t compute_window(struct stats *stats, size_t w, uint64_t now_ms, uint64_t *values)
 {
-    size_t stride = stats->width + 1, back = 0;
+    size_t back = 0;
     const struct snapshot *from = recent_snapshot(stats, w, 0);
     const struct item *item;
-    for (size_t row = 0; row < stats->rows; row++) {
+    for (size_t row = 0; row < stats->rows; row++)
         for (size_t column = 0; column < stats->width; column++)
-            values[row * stride + column] = counter_sum(stats, row, column);
-        values[row * stride + stats->width] = longest_us(stats, row, w, false);
-    }
+            values[row * stats->width + column] = read_column(stats, row, column, w, false);
     for (; recent_snapshot(stats, w, back + 1) && now_ms < from->at_ms + windows[w].length_ms;
          from = recent_snapshot(stats, w, ++back))
         for (size_t i = 0; (item = item_at(from, i)); i++) {
-            uint32_t *longest = &values[item->row * stride + stats->width];
-            if (item->column == stats->width && item->value > *longest) *longest = item->value;
+            uint64_t *value = &values[item->row * stats->width + item->column];
+            if (is_maximum(item->column) && item->value > *value) *value = item->value;
         }
     for (size_t i = 0; (item = item_at(from, i)); i++)
-        if (item->column < stats->width) values[item->row * stride + item->column] -= item->value;
+        if (!is_maximum(item->column)) values[item->row * stats->width + item->column] -= item->value;
     return now_ms - from->at_ms;
 }
 
-static uint64_t percentile_us(const uint32_t *slots, uint64_t count, uint64_t percent, uint64_t most_us)
+static uint64_t percentile_us(const uint64_t *slots, uint64_t count, uint64_t percent, uint64_t most_us)
 {
     uint64_t wanted = (count * percent + 99) / 100, seen = 0;
     size_t slot = 0;
@@ -173,12 +183,14 @@ static void add_number(struct json *json, const char *key, uint64_t number)
     json_uint(json, number);
 }
 
-static void add_operation(const struct stats *stats, size_t row, const uint32_t *values, uint64_t passed_ms,
+static void add_operation(const struct stats *stats, size_t row, const uint64_t *values, uint64_t passed_ms,
                           struct json *json)
 {
-    const uint32_t *outcomes = values + METRICS_SLOTS;
-    uint64_t count = 0, hundredths, most_us = values[stats->width];
-    for (size_t slot = 0; slot < METRICS_SLOTS; slot++) count += values[slot];
+    const uint64_t *slots = values + COLUMN_SLOTS, *outcomes = values + COLUMN_OUTCOMES;
+    uint64_t count = 0, hundredths, most_us = values[COLUMN_LONGEST];
+    /* A request that is being recorded right now may be counted before its duration is. */
+    uint64_t least_us = values[COLUMN_SHORTEST_INVERTED] ? ~values[COLUMN_SHORTEST_INVERTED] : 0;
+    for (size_t slot = 0; slot < METRICS_SLOTS; slot++) count += slots[slot];
     if (!count) return;
     hundredths = count * 100000 / (passed_ms ? passed_ms : 1);
     json_open(json, '{');
@@ -195,9 +207,11 @@ static void add_operation(const struct stats *stats, size_t row, const uint32_t 
         if (outcomes[i] && problem_outcome_at(i)->status >= 400)
             add_number(json, problem_outcome_at(i)->code, outcomes[i]);
     json_close(json, '}');
-    add_number(json, "p50_us", percentile_us(values, count, 50, most_us));
-    add_number(json, "p95_us", percentile_us(values, count, 95, most_us));
-    add_number(json, "p99_us", percentile_us(values, count, 99, most_us));
+    add_number(json, "min_us", least_us);
+    add_number(json, "mean_us", values[COLUMN_DURATION] / count);
+    add_number(json, "p50_us", percentile_us(slots, count, 50, most_us));
+    add_number(json, "p95_us", percentile_us(slots, count, 95, most_us));
+    add_number(json, "p99_us", percentile_us(slots, count, 99, most_us));
     add_number(json, "max_us", most_us);
     json_close(json, '}');
 }
@@ -205,8 +219,7 @@ static void add_operation(const struct stats *stats, size_t row, const uint32_t 
 void stats_json(struct stats *stats, const char *node, uint64_t now_ms, struct buffer *out)
 {
     struct json json = {out, false};
-    size_t stride = stats->width + 1;
-    uint32_t *values = memory_new(stats->rows * stride * sizeof *values);
+    uint64_t *values = memory_new(stats->rows * stats->width * sizeof *values);
     json_open(&json, '{');
     json_key(&json, "node");
     json_text(&json, slice_text(node));
@@ -220,7 +233,7 @@ void stats_json(struct stats *stats, const char *node, uint64_t now_ms, struct b
         json_key(&json, "operations");
         json_open(&json, '[');
         for (size_t row = 0; row < stats->rows; row++)
-            add_operation(stats, row, values + row * stride, passed_ms, &json);
+            add_operation(stats, row, values + row * stats->width, passed_ms, &json);
         json_close(&json, ']');
         json_close(&json, '}');
     }

@@ -26,6 +26,9 @@ struct node_settings {
     /* The HOST:PORT of a member. The node joins its cluster, and on later starts uses it to find the
      * cluster. */
     const char *join;
+    bool observer; /* The node asks to join as a member that does not vote. */
+    /* If node_open fails and only different settings can help, it sets this to true. May be NULL. */
+    bool *misconfigured;
     bool open;  /* The client port is reachable from other machines. */
     bool admin; /* This node has an admin token, so it turns access control on. */
     const char *cluster_secret_file, *second_cluster_secret_file, *peer_cert, *peer_key, *peer_ca;

@@ -40,6 +40,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+bool node_misconfigured(const struct node *node)
+{
+    if (node->settings.misconfigured) *node->settings.misconfigured = true;
+    return false;
+}
+
 /* The log returns its entries without payloads, but Raft needs the payloads of those that are not applied
  * yet. Returns false if these entries or the state need a newer version of coordd. */
 static bool load_payloads(struct node *node, struct raftlog_found *found, uint64_t applied,
@@ -104,7 +110,7 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
         .name = bootstrap ? node->identity.name : node->settings.name, .bootstrap = bootstrap};
     if (!datadir_open(node->directory, &directory_settings, &arena, &node->contents, error, error_size)) {
         arena_free(&arena);
-        return false;
+        return node->contents.wrong_name ? node_misconfigured(node) : false;
     }
     struct raftlog_found *found = &node->contents.found;
     struct state_mark mark = state_mark(node->contents.state);
@@ -175,6 +181,7 @@ static bool open_peers(struct node *node, char *error, size_t error_size)
         .ca_file = settings->peer_ca,
         .level = settings->level,
         .floor = cluster_level,
+        .misconfigured = settings->misconfigured,
         .wake = mailbox_descriptor(settings->mailbox),
         .heartbeat_ms = settings->heartbeat_ms};
     node->peers = peers_open(&peers, error, error_size);
@@ -190,7 +197,8 @@ static bool open_all(struct node *node, char *error, size_t error_size)
         LOG(WARN, "the data are as safe as this file system flushes them to the disk beneath it",
             {"data_dir", settings->data_dir}, {"type", datadir_passed_on_by(node->directory)});
     node->identity.node = datadir_node(node->directory, error, error_size);
-    if (!node->identity.node || !addresses_read(node, error, error_size)) return false;
+    if (!node->identity.node) return false;
+    if (!addresses_read(node, error, error_size)) return node_misconfigured(node);
     snprintf(node->identity.name, sizeof node->identity.name, "%s", settings->name ? settings->name : "n1");
     if (datadir_fresh(node->directory) && bootstrap_wanted(settings)) {
         if (!bootstrap_open(node, NULL, error, error_size)) return false;
@@ -199,6 +207,9 @@ static bool open_all(struct node *node, char *error, size_t error_size)
     }
     if (!open_peers(node, error, error_size)) return false;
     foreign_peers_begin(node);
+    if (settings->level < LEVEL_NEWEST)
+        LOG(INFO, "--max-level limits the cluster level: newer features stay off until it is lifted",
+            {"max_level", log_number(settings->level)}, {"newest_level", log_number(LEVEL_NEWEST)});
     return true;
 }
 
@@ -206,7 +217,7 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
 {
     struct node *node = memory_new(sizeof *node);
     node->settings = *settings;
-    if (!node->settings.level) node->settings.level = LEVEL_NEWEST;
+    if (!node->settings.level || node->settings.level > LEVEL_NEWEST) node->settings.level = LEVEL_NEWEST;
     node->now_ms = node->opened_ms = boottime_ms();
     applying_open(node);
     committing_open(node);

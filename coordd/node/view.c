@@ -4,6 +4,7 @@
 #include "api/metrics/figures.h"
 #include "coord/primitive/lease/lease_clock.h"
 #include "coord/wall_time.h"
+#include "coordd/node/cluster/members.h"
 #include "coordd/node/context.h"
 #include "coordd/node/readiness.h"
 #include "coordd/node/request/pending.h"
@@ -43,6 +44,8 @@ void view_publish(struct node *node)
     view->role = role(node);
     snprintf(view->leader, sizeof view->leader, "%s", node_member_name(node, status->leader));
     view->cluster = node->identity.cluster;
+    members_count_voters(node, &view->voters, &view->voters_connected);
+    view->level = node->cluster.levels.cluster;
     view->term = status->term;
     view->commit = status->commit;
     view->applied = node->apply.index;

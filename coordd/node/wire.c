@@ -72,6 +72,7 @@ static const struct record answer_record = RECORD("wire_answer", wire_answer, an
 static const struct field join_fields[] = {
     FIELD(1, TEXT, wire_join, name, "name"),
     FIELD(2, TEXT, wire_join, address, "address"),
+    FIELD(3, BOOL, wire_join, observer, "observer"),
 };
 static const struct record join_record = RECORD("wire_join", wire_join, join_fields);
 

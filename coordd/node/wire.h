@@ -100,6 +100,8 @@ struct wire_answer {
 
 struct wire_join {
     struct slice name, address;
+    bool
+        observer; /* Versions before 0.5.0 drop a request with this field, so they never add it as a voter. */
 };
 
 struct wire_founded {

@@ -48,7 +48,8 @@ struct peers_settings {
     /* Points to the lowest level that a peer must support, which can increase at any time. NULL means no
      * minimum. */
     const uint64_t *floor;
-    int wake; /* peers_wait returns when this descriptor is readable; negative for none */
+    bool *misconfigured; /* set if peers_open fails and only different settings can help; may be NULL */
+    int wake;            /* peers_wait returns when this descriptor is readable; negative for none */
     uint64_t heartbeat_ms;
 };
 

@@ -69,6 +69,12 @@ static void advertise_listen(struct peers *peers, const struct sockaddr_storage 
                  peers->listen, peers->port);
 }
 
+static bool misconfigured(const struct peers *peers)
+{
+    if (peers->settings.misconfigured) *peers->settings.misconfigured = true;
+    return false;
+}
+
 static bool open_port(struct peers *peers, char *error, size_t error_size)
 {
     struct peer_addresses found;
@@ -84,7 +90,7 @@ static bool open_port(struct peers *peers, char *error, size_t error_size)
             "--peer-listen %s can be reached from elsewhere: give all nodes a --cluster-secret-file (head -c "
             "32 /dev/urandom | base64 > FILE) or certificates (--peer-cert --peer-key --peer-ca)",
             peers->listen);
-        return false;
+        return misconfigured(peers);
     }
     if (is_any(&found.list[0]) && !peers->advertise[0] && peers->settings.known)
         snprintf(peers->advertise, sizeof peers->advertise, "%s", peers->settings.known);
@@ -93,7 +99,7 @@ static bool open_port(struct peers *peers, char *error, size_t error_size)
                  "--peer-listen %s is every address of this machine: say by which one the others reach it "
                  "(--advertise-peer HOST:PORT)",
                  peers->listen);
-        return false;
+        return misconfigured(peers);
     }
     if (!bind_port(peers, &found, error, error_size)) return false;
     if (!peers->advertise[0]) advertise_listen(peers, &found.list[0]);
@@ -107,5 +113,5 @@ bool peers_prepare(struct peers *peers, char *error, size_t error_size)
     if (strlen(peers->advertise) < RAFT_ADDRESS_SIZE) return true;
     snprintf(error, error_size, "%s takes at most %d bytes",
              peers->settings.advertise ? "--advertise-peer" : "--peer-listen", RAFT_ADDRESS_SIZE - 1);
-    return false;
+    return misconfigured(peers);
 }

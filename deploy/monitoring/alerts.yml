@@ -1,4 +1,4 @@
-# When somebody should look at a cluster. Each scrape job of Prometheus is taken for one cluster.
+# Prometheus alerting rules for coordd. Each scrape job is treated as one cluster.
 groups:
   - name: coordd
     rules:
@@ -7,37 +7,58 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: no node of {{ $labels.job }} serves requests
-          description: Most nodes are down, or do not reach each other. `coordd status` and the logs tell which; api/guide/operations.md says what to do when they are lost for good.
+          summary: No node of {{ $labels.job }} serves requests
+          description: A majority of the nodes is down or partitioned. Check `coordd status` and the logs. If the nodes are permanently lost, see api/guide/backup.md.
+
+      # With service discovery, a node without an address is not a target, so `up` is absent instead of 0.
+      # The first part finds one vanished cluster among several, for a day. The second fires as long as there is no cluster at all.
+      - alert: CoorddTargetsMissing
+        expr: >-
+          (group by (job) (max_over_time(up{job=~".*coordd.*"}[1d])) unless on (job) up)
+          or on () absent(up{job=~".*coordd.*"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus has no targets for {{ or $labels.job "any coordd cluster" }}
+          description: All nodes have disappeared from service discovery, so the other alerts cannot fire. Check the nodes and the scrape configuration.
+
+      # Only ready nodes count, because a partitioned or removed node is connected to no voter.
+      - alert: CoorddVoterMissing
+        expr: max by (job) (coordd_cluster_voters - coordd_cluster_voters_connected and coordd_ready == 1) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} is missing {{ $value }} of its voters"
+          description: The cluster tolerates fewer failures than it should. `coordd status` shows the member. Start it again, or replace it.
 
       - alert: CoorddNodeDown
         expr: up{job=~".*coordd.*"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: The cluster goes on as long as most nodes do. Start it again with its usual command line, also with an empty data directory.
+          summary: "{{ $labels.instance }} does not respond"
+          description: The cluster keeps serving while a majority is up. Start the node with its usual command line, even if its data directory is empty.
 
       - alert: CoorddNodeNotReady
         expr: coordd_ready == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} runs, and does not serve requests"
-          description: It does not reach the leader, or is still catching up. Its log and `coordd status` tell.
+          summary: "{{ $labels.instance }} is running but does not serve requests"
+          description: The node cannot reach the leader, or is still catching up. Check its log and `coordd status`.
 
       - alert: CoorddLeaderChanges
         expr: sum by (job) (increase(coordd_leaderships_total[15m])) > 5
         labels: {severity: warning}
         annotations:
-          summary: the leader of {{ $labels.job }} changes again and again
-          description: "Requests wait while there is none. The log says `stepped down` with the reason, coordd_elections_total counts why nodes stood for election."
+          summary: The leader of {{ $labels.job }} changes frequently
+          description: "Requests wait while there is no leader. The log message `stepped down` and the metric coordd_elections_total give the reasons."
 
       - alert: CoorddStorageFull
         expr: coordd_storage_full == 1
         labels: {severity: critical}
         annotations:
-          summary: the disk of {{ $labels.instance }} is full
+          summary: The disk of {{ $labels.instance }} is full
           description: Requests that need space get 507; reads, renewals, releases and deletes continue. If CoorddStateMapFilling fires too, the cause is the memory map of the state, not the disk.
 
       - alert: CoorddStateMapFilling
@@ -45,7 +66,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: the state of {{ $labels.instance }} fills {{ $value | humanizePercentage }} of a memory map that does not grow
+          summary: The state of {{ $labels.instance }} fills {{ $value | humanizePercentage }} of a memory map that does not grow
           description: Writes that need space get 507 at 75%. Delete data, or raise the limit on address space (ulimit -v, LimitAS).
 
       # A restore starts at 32,000 revisions for each second since 2026-01-01.
@@ -54,7 +75,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: the revisions of {{ $labels.job }} are {{ $value | humanizeDuration }} ahead of the clock
+          summary: The revisions of {{ $labels.job }} are {{ $value | humanizeDuration }} ahead of the clock
           description: A restore within that time could repeat fencing tokens. See "Fencing tokens after a restore" in api/guide/backup.md.
 
       - alert: CoorddDiskFilling
@@ -62,22 +83,22 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: the disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left, which may not last a day
+          summary: The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left, which may not last a day
 
       - alert: CoorddDiskSlow
         expr: coordd_disk_slow == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: the disk of {{ $labels.instance }} takes 100 ms and more for a flush
-          description: Each write waits for a flush on most nodes.
+          summary: The disk of {{ $labels.instance }} takes 100 ms or more per flush
+          description: Every write waits for a flush on a majority of the nodes.
 
       - alert: CoorddRequestsRefused
         expr: sum by (job, instance, limit) (increase(coordd_http_refused_total[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses clients: {{ $labels.limit }} is reached"
+          summary: "{{ $labels.instance }} rejects requests because the limit {{ $labels.limit }} is reached"
 
       - alert: CoorddCertificateExpires
         expr: >-
@@ -85,5 +106,5 @@ groups:
           or label_replace(coordd_http_certificate_expiry_timestamp_seconds, "peer", "clients", "", "")) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: the certificate that {{ $labels.instance }} shows to {{ $labels.peer }} expires in {{ $value | humanizeDuration }}
-          description: "Put a new one in its place and send SIGHUP. The service of systemd needs a restart: it reads copies that are made at its start."
+          summary: The certificate that {{ $labels.instance }} presents to {{ $labels.peer }} expires in {{ $value | humanizeDuration }}
+          description: Replace the files; the node reloads them. Restart the systemd service, because it reads copies that are made when it starts.

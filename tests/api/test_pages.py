@@ -100,6 +100,7 @@ def test_stats_of_the_last_minute_and_hour(own_node, name):
         (acquire,) = [each for each in stats[window]["operations"] if each["operation"] == "lock.acquire"]
         assert (acquire["count"], acquire["errors"]) == (2, {"lock_held": 1}) and acquire["rate"] >= 0
         assert 100000 <= acquire["p99_us"] <= acquire["max_us"] and 0 < acquire["p50_us"] <= acquire["p95_us"]
+        assert acquire["mean_us"] == (acquire["min_us"] + acquire["max_us"]) // 2
 
 
 def test_buckets_rise(client):

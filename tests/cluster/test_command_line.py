@@ -100,7 +100,7 @@ def test_a_flag_that_cannot_be_read_does_not_stop_a_member(usual):
         usual.stop("n1")
         usual["n1"].data = usual.directory / "empty"  # without data it is needed
         usual.launch("n1")
-        assert usual["n1"].wait_exit() == 1
+        assert usual["n1"].wait_exit() == 2
         assert f"{flag} {said}" in usual["n1"].log_text()
         usual["n1"].data = data
 

@@ -128,7 +128,7 @@ def test_flags_that_contradict_a_restore(members, backups):
         does_not_serve(members, name, "a different --initial-cluster")
     members.kill9("n2")
     members.join("n2", "n1")
-    assert members["n2"].wait_exit() == 1 and "remove --join to use the backup" in members["n2"].log_text()
+    assert members["n2"].wait_exit() == 2 and "remove --join to use the backup" in members["n2"].log_text()
 
 
 def test_separate_clusters_that_name_each_other_do_not_serve(members, backups):

@@ -18,6 +18,7 @@ tests:
       - {series: 'coordd_peer_certificate_expiry_timestamp_seconds{job="coordd", instance="n1:7400"}', values: 8000000x40}
     alert_rule_test:
       - {eval_time: 20m, alertname: CoorddUnavailable, exp_alerts: []}
+      - {eval_time: 20m, alertname: CoorddTargetsMissing, exp_alerts: []}
       - {eval_time: 20m, alertname: CoorddNodeDown, exp_alerts: []}
       - {eval_time: 20m, alertname: CoorddNodeNotReady, exp_alerts: []}
       - {eval_time: 20m, alertname: CoorddLeaderChanges, exp_alerts: []}
@@ -42,8 +43,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coordd, instance: "n2:7400"}
             exp_annotations:
-              summary: n2:7400 does not answer
-              description: The cluster goes on as long as most nodes do. Start it again with its usual command line, also with an empty data directory.
+              summary: n2:7400 does not respond
+              description: The cluster keeps serving while a majority is up. Start the node with its usual command line, even if its data directory is empty.
       - {eval_time: 10m, alertname: CoorddUnavailable, exp_alerts: []}
 
   - name: a node without a quorum is left
@@ -58,8 +59,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: coordd}
             exp_annotations:
-              summary: no node of coordd serves requests
-              description: Most nodes are down, or do not reach each other. `coordd status` and the logs tell which; api/guide/operations.md says what to do when they are lost for good.
+              summary: No node of coordd serves requests
+              description: A majority of the nodes is down or partitioned. Check `coordd status` and the logs. If the nodes are permanently lost, see api/guide/backup.md.
 
   - name: nobody is left
     interval: 30s
@@ -101,20 +102,20 @@ tests:
         alertname: CoorddDiskFilling
         exp_alerts:
           - exp_labels: {severity: warning, job: coordd, instance: "n1:7400"}
-            exp_annotations: {summary: "the disk of n1:7400 has 42.84GiB left, which may not last a day"}
+            exp_annotations: {summary: "The disk of n1:7400 has 42.84GiB left, which may not last a day"}
           - exp_labels: {severity: warning, job: coordd, instance: "n2:7400"}
-            exp_annotations: {summary: "the disk of n2:7400 has 512MiB left, which may not last a day"}
+            exp_annotations: {summary: "The disk of n2:7400 has 512MiB left, which may not last a day"}
       - eval_time: 20m
         alertname: CoorddCertificateExpires
         exp_alerts:
           - exp_labels: {severity: warning, job: coordd, instance: "n1:7400", peer: the other nodes}
             exp_annotations:
-              summary: the certificate that n1:7400 shows to the other nodes expires in 10d 0h 0m 0s
-              description: "Put a new one in its place and send SIGHUP. The service of systemd needs a restart: it reads copies that are made at its start."
+              summary: The certificate that n1:7400 presents to the other nodes expires in 10d 0h 0m 0s
+              description: Replace the files; the node reloads them. Restart the systemd service, because it reads copies that are made when it starts.
           - exp_labels: {severity: warning, job: coordd, instance: "n2:7400", peer: clients}
             exp_annotations:
-              summary: the certificate that n2:7400 shows to clients expires in 10d 0h 0m 0s
-              description: "Put a new one in its place and send SIGHUP. The service of systemd needs a restart: it reads copies that are made at its start."
+              summary: The certificate that n2:7400 presents to clients expires in 10d 0h 0m 0s
+              description: Replace the files; the node reloads them. Restart the systemd service, because it reads copies that are made when it starts.
 
   - name: only a state that fills a map which does not grow is reported
     interval: 30s
@@ -135,7 +136,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: coordd, instance: stuck}
             exp_annotations:
-              summary: the state of stuck fills 70% of a memory map that does not grow
+              summary: The state of stuck fills 70% of a memory map that does not grow
               description: Writes that need space get 507 at 75%. Delete data, or raise the limit on address space (ulimit -v, LimitAS).
 
   # The clock of promtool begins in 1970, so the indexes are negative: -56551219200000 corresponds to time 0.
@@ -150,6 +151,53 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: fast}
             exp_annotations:
-              summary: the revisions of fast are 5m 0s ahead of the clock
+              summary: The revisions of fast are 5m 0s ahead of the clock
               description: A restore within that time could repeat fencing tokens. See "Fencing tokens after a restore" in api/guide/backup.md.
       - {eval_time: 11m, alertname: CoorddRevisionsAheadOfClock, exp_alerts: []}
+
+  - name: one of two clusters vanishes from service discovery
+    interval: 30s
+    input_series:
+      - {series: 'up{job="coordd-a", instance="n1:7400"}', values: 1x40}
+      - {series: 'up{job="coordd-a", instance="an old address"}', values: 1x4 stale}
+      - {series: 'up{job="coordd-b", instance="n1:7400"}', values: 1x4 stale}
+      - {series: 'up{job="other", instance="x"}', values: 1x4 stale}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 2m, exp_samples: []}
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{alertname="CoorddTargetsMissing", job="coordd-b"}', value: 1}]
+
+  - name: there has never been a target
+    interval: 30s
+    input_series:
+      - {series: 'up{job="other", instance="x"}', values: 1x40}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: CoorddTargetsMissing
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: Prometheus has no targets for any coordd cluster
+              description: All nodes have disappeared from service discovery, so the other alerts cannot fire. Check the nodes and the scrape configuration.
+
+  - name: a voter that is not a target is missing, but a restart and a removed node do not count
+    interval: 30s
+    input_series:
+      - {series: 'coordd_ready{job="lacking", instance="n1:7400"}', values: 1x40}
+      - {series: 'coordd_cluster_voters{job="lacking", instance="n1:7400"}', values: 3x40}
+      - {series: 'coordd_cluster_voters_connected{job="lacking", instance="n1:7400"}', values: 3x4 2x36}
+      - {series: 'coordd_ready{job="whole", instance="n1:7400"}', values: 1x40}
+      - {series: 'coordd_cluster_voters{job="whole", instance="n1:7400"}', values: 3x40}
+      - {series: 'coordd_cluster_voters_connected{job="whole", instance="n1:7400"}', values: 3x16 2x6 3x18}
+      - {series: 'coordd_ready{job="whole", instance="removed"}', values: 0x40}
+      - {series: 'coordd_cluster_voters{job="whole", instance="removed"}', values: 3x40}
+      - {series: 'coordd_cluster_voters_connected{job="whole", instance="removed"}', values: 0x40}
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: CoorddVoterMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lacking}
+            exp_annotations:
+              summary: lacking is missing 1 of its voters
+              description: The cluster tolerates fewer failures than it should. `coordd status` shows the member. Start it again, or replace it.

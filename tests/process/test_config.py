@@ -2,13 +2,14 @@
 
 import json
 import re
+import shlex
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
-from tests.support.node import TOP, Node, binary
+from tests.support.node import TOP, Node, binary, until
 
 
 @pytest.mark.parametrize("arguments, named", [
@@ -35,6 +36,16 @@ from tests.support.node import TOP, Node, binary
     (["--name", "a b"], "--name"),
     (["--name", "x" * 64], "--name"),
     (["--config", "/nowhere/at/all"], "/nowhere/at/all"),
+    *[(["--listen", listen], "--listen") for listen in ["nonsense", "127.0.0.1", "127.0.0.1:", "127.0.0.1:port", "127.0.0.1:70000",
+                                                      "127.0.0.1:0,", ",".join(["127.0.0.1:0"] * 33)]],
+    (["--peer-listen", "127.0.0.1"], "--peer-listen"),
+    (["--advertise-peer", "x" * 130 + ":1"], "--advertise-peer"),
+    (["--peer-cert", "a", "--peer-key", "b"], "--peer-ca"),
+    (["--data-dir", "x/" * 200], "--data-dir"),
+    (["--idle-timeout", "60"], "add the unit s"),
+    (["--max-level", "0"], "--max-level"),
+    (["--observer"], "--join"),
+    (["--observer=perhaps"], "--observer"),
 ])
 def test_a_bad_flag_is_refused_by_name(run, tmp_path, arguments, named):
     code, said = run("serve", *arguments)
@@ -63,7 +74,6 @@ def test_a_bad_variable_is_refused_by_name(run, tmp_path, variable, value, named
     ("data-dir\n", 1, "key = value"),
     ("\n\nheartbeat-ms = 100\nheartbeat-ms = 100\n", 4, "heartbeat-ms"),
     ("config = other\n", 1, "config"),
-    ("data-dir = " + "x" * 1100 + "\n", 1, "1,000"),
 ])
 def test_a_bad_line_of_the_file_is_refused_by_number(run, tmp_path, text, line, named):
     file = tmp_path / "settings"
@@ -73,8 +83,32 @@ def test_a_bad_line_of_the_file_is_refused_by_number(run, tmp_path, text, line, 
     assert f"{file}:{line}:" in said and named in said and said.count("\n") == 1
 
 
-@pytest.mark.parametrize("listen", ["nonsense", "127.0.0.1", "127.0.0.1:", "127.0.0.1:port", "127.0.0.1:70000",
-                                    "999.1.1.1:7400", "192.0.2.1:7400"])
+@pytest.mark.parametrize("flags, named", [
+    (["--initial-cluster", "n2=127.0.0.1:1"], "does not name this node"),
+    (["--initial-cluster", "n1"], "NAME=HOST:PORT"),
+    (["--join", "nonsense"], "HOST:PORT"),
+    (["--join", "127.0.0.1:1", "--initial-cluster", "n1=127.0.0.1:1"], "--join"),
+    (["--peer-listen", "0.0.0.0:0"], "--cluster-secret-file"),
+    (["--peer-listen", "0.0.0.0:0", "--cluster-secret-file", "secret"], "--advertise-peer"),
+])
+def test_settings_that_cannot_work_with_this_data_directory_exit_with_2(run, tmp_path, flags, named):
+    """The systemd unit restarts the node after every other failure."""
+    (tmp_path / "secret").write_text("a secret of the cluster")
+    code, said = run("serve", "--listen", "127.0.0.1:0", *flags)
+    assert code == 2 and named in said
+
+
+def test_the_help_describes_every_setting():
+    text = subprocess.run([binary(), "serve", "--help"], capture_output=True, text=True, check=True).stdout
+    entries = {name: " ".join(rest.split()) for name, rest in re.findall(r"^  --([a-z-]+)(.*\n(?:      .*\n)+)", text, re.M)}
+    assert len(entries) == text.count("\n  --") > 30
+    for name, entry in entries.items():
+        assert re.fullmatch(rf"\S+ [A-Z].+\. \(default: .+; variable: COORDD_{name.upper().replace('-', '_')}(;.+)?\)", entry), entry
+    assert entries["log-level"].startswith("debug|info|warn|error ") and "SIGHUP" in entries["log-level"]
+    assert entries["log-format"].startswith("text|json ") and "SIGHUP" not in entries["listen"]
+
+
+@pytest.mark.parametrize("listen", ["999.1.1.1:7400", "192.0.2.1:7400"])
 def test_an_address_that_cannot_be_had_is_refused(run, tmp_path, listen):
     code, said = run("serve", "--data-dir", tmp_path / "data", "--listen", listen)
     assert code == 1
@@ -153,3 +187,11 @@ def test_systemd_knows_all_that_the_unit_says(tmp_path):
     (tmp_path / "coordd.service").write_text(unit.replace("/usr/bin/coordd", binary()))
     done = subprocess.run(["systemd-analyze", "verify", tmp_path / "coordd.service"], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_the_unit_reloads_without_any_program_but_the_shell(node):
+    line = re.search(r"^ExecReload=(.*)", (Path(TOP) / "deploy" / "coordd.service").read_text(), re.M)[1]
+    command = shlex.split(line.replace("$$", "$"))
+    assert command[0] == "/bin/sh"
+    subprocess.run(command, env={"MAINPID": str(node.pid), "PATH": "/nonexistent"}, check=True)
+    until(lambda: "SIGHUP" in node.log_text(), "the node reloads")

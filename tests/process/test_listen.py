@@ -85,13 +85,13 @@ def test_a_socket_that_was_left_behind_is_taken_over(tmp_path, run):
 def test_a_socket_that_cannot_be_had(tmp_path, run, name, why):
     (tmp_path / "taken").write_text("text")
     code, said = run("serve", "--data-dir", tmp_path / "data", "--listen", f"unix:{tmp_path / name}")
-    assert code == 1 and why in said and f"unix:{tmp_path / name}" in said
+    assert code == (2 if len(name) > 100 else 1) and why in said and f"unix:{tmp_path / name}" in said
     assert (tmp_path / "taken").read_text() == "text"
 
 
 def test_a_relative_path(run, tmp_path):
     code, said = run("serve", "--data-dir", tmp_path / "data", "--listen", "127.0.0.1:0,unix:socket")
-    assert code == 1 and "must be absolute" in said
+    assert code == 2 and "absolute" in said
 
 
 def test_requests_of_all_sizes(tmp_path):

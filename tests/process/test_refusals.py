@@ -42,7 +42,7 @@ def test_a_directory_in_use(tmp_path):
 def test_another_name(tmp_path):
     data = used(tmp_path)
     before = picture(data)
-    text = refused(tmp_path, "--data-dir", str(data), "--name", "n2")
+    text = refused(tmp_path, "--data-dir", str(data), "--name", "n2", code=2)
     assert "n1" in text and "n2" in text
     assert picture(data) == before
 
@@ -78,6 +78,7 @@ def test_a_flipped_byte_in_the_log(tmp_path):
     log = "log/0000000001.log"
     text = damaged(tmp_path, lambda data: flip(data / log, 4096 + 300))
     assert "0000000001.log" in text
+    assert "rejoin its cluster" in text and "coordd restore" in text and "copy" not in text
 
 
 def test_a_truncated_state(tmp_path):

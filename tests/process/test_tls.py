@@ -215,12 +215,12 @@ def test_an_end_that_is_near(tmp_path):
         until(lambda: "the certificate for clients, or who signed it, expires soon" in node.log_text(), "a warning")
 
 
-@pytest.mark.parametrize("flags, why", [(["--tls-cert", "a"], "give both"), (["--tls-client-ca", "a"], "give both"),
+@pytest.mark.parametrize("flags, why", [(["--tls-cert", "a"], "set both"), (["--tls-client-ca", "a"], "set both"),
                                         (["--tls-cert", "a", "--tls-key", "b"], "No such file"),
                                         (["--listen", "https://127.0.0.1:0"], "needs --tls-cert")])
 def test_what_does_not_belong_together(run, flags, why):
     code, said = run("serve", "--data-dir", "data", *flags)
-    assert code == 1 and why in said
+    assert code == (1 if why == "No such file" else 2) and why in said
 
 
 @pytest.mark.timing

@@ -108,7 +108,7 @@ bool bootstrap_open(struct node *node, const struct restore_origin *origin, char
         node->cluster.bootstrap = bootstrap;
         return true;
     }
-    return false;
+    return node_misconfigured(node);
 }
 
 void bootstrap_close(struct node *node)
@@ -327,6 +327,8 @@ static void describe_wait(const struct node *node, struct buffer *text)
                       node->settings.join ? node->settings.join : "the cluster, which is there already");
     else
         describe_missing_founders(node, text);
+    if (node->settings.observer)
+        buffer_add_text(text, "; --observer needs a member of version 0.5.0 or later");
     if (old && bootstrap->has_legacy)
         buffer_printf(
             text,
@@ -535,7 +537,8 @@ static void request_join(struct node *node)
     bool joins = node->settings.join || bootstrap->cluster.member_count;
     if (!joins || !bootstrap->member || node->now_ms < bootstrap->join_sent_ms + RESEND_MS) return;
     bootstrap->join_sent_ms = node->now_ms;
-    struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers))};
+    struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers)),
+                             node->settings.observer};
     uint64_t member = next_member(node);
     /* The member checks this node's feature level before it accepts the request. */
     levels_send(node, member);

@@ -359,8 +359,10 @@ void cluster_admin_take(struct node *node, struct call *call)
 
 void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join)
 {
-    struct cluster_add_args args = {
-        .name = join->name, .id = cluster_view_format_id(node, from), .peer = join->address};
+    struct cluster_add_args args = {.name = join->name,
+                                    .id = cluster_view_format_id(node, from),
+                                    .peer = join->address,
+                                    .observer = join->observer};
     route(node, (struct cluster_request){.operation = operation_cluster_add, .args = &args});
 }
 

@@ -18,6 +18,7 @@
 #include "coordd/node/disk/disk_health.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/postponed.h"
+#include "coordd/node/startup.h"
 #include "coordd/node/time/wall_clocks.h"
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
@@ -148,11 +149,18 @@ bool levels_fit(const struct node *node, const struct raft_entry *entry, char *e
         level = ((const struct level_raise_args *)command.args)->level;
     arena_free(&arena);
     if (level <= node->settings.level) return true;
+    if (level <= LEVEL_NEWEST) {
+        snprintf(error, error_size,
+                 "--max-level is %llu, but the cluster in %s is already at level %llu and cannot go back; "
+                 "raise or remove --max-level",
+                 (unsigned long long)node->settings.level, node->settings.data_dir,
+                 (unsigned long long)level);
+        return node_misconfigured(node);
+    }
     snprintf(
         error, error_size,
         "%s is of a cluster at level %llu, and this coordd (%s) knows levels up to %llu; " INSTALL_ADVICE,
-        node->settings.data_dir, (unsigned long long)level, COORDD_VERSION,
-        (unsigned long long)node->settings.level);
+        node->settings.data_dir, (unsigned long long)level, COORDD_VERSION, (unsigned long long)LEVEL_NEWEST);
     return false;
 }
 
@@ -168,7 +176,7 @@ static void adopt_level(struct node *node, uint64_t cluster)
     if (cluster == node->cluster.levels.cluster) return;
     if (!levels_fit(node, NULL, error, sizeof error)) {
         LOG(ERROR, "this node cannot go on", {"why", error});
-        _exit(1);
+        _exit(cluster <= LEVEL_NEWEST ? 2 : 1);
     }
     levels_begin(node);
     LOG(INFO, "the cluster's level has risen: members of older versions cannot come back",
@@ -240,7 +248,7 @@ static void reject(struct node *node, struct call *call, uint64_t needed, uint64
     struct slice detail =
         arena_printf(&node->turn, "this needs level %llu of the cluster, which is at %llu%s%.*s",
                      (unsigned long long)needed, (unsigned long long)level,
-                     names.size ? "; upgrade, or remove from the cluster, who holds it back: "
+                     names.size ? "; upgrade these members, lift their --max-level, or remove them: "
                                 : " and has no leader that raises it",
                      SLICE_ARGS(buffer_slice(&names)));
     buffer_free(&names);

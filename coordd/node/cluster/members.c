@@ -14,37 +14,42 @@
 
 /* --- unreachable voters --- */
 
-static void add_voter(struct node *node, const struct raft_member *member, struct buffer *text,
-                      size_t *reached)
+static bool is_connected(const struct node *node, const struct raft_member *member)
 {
-    if (member->node == node->identity.node) {
-        ++*reached;
-        return;
+    return member->node == node->identity.node || peers_state(node->peers, member->node).up;
+}
+
+void members_count_voters(const struct node *node, uint64_t *voters, uint64_t *connected)
+{
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    *voters = *connected = 0;
+    for (size_t i = 0; i < config->member_count; i++) {
+        if (config->members[i].membership != RAFT_VOTER) continue;
+        ++*voters;
+        *connected += is_connected(node, &config->members[i]);
     }
-    struct peer_link_state link = peers_state(node->peers, member->node);
-    *reached += link.up;
-    if (!link.up)
-        buffer_printf(text, "%s%s (%s: %s)", text->size ? ", " : "", member->name, member->address,
-                      link.error[0] ? link.error : "not connected yet");
 }
 
 const char *members_missing(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct buffer text = {0};
-    size_t reached = 0, voters = 0;
+    uint64_t reached, voters;
+    members_count_voters(node, &voters, &reached);
     for (size_t i = 0; i < config->member_count; i++) {
-        if (config->members[i].membership != RAFT_VOTER) continue;
-        voters++;
-        add_voter(node, &config->members[i], &text, &reached);
+        const struct raft_member *member = &config->members[i];
+        if (member->membership != RAFT_VOTER || is_connected(node, member)) continue;
+        struct peer_link_state link = peers_state(node->peers, member->node);
+        buffer_printf(&text, "%s%s (%s: %s)", text.size ? ", " : "", member->name, member->address,
+                      link.error[0] ? link.error : "not connected yet");
     }
     const struct raft_member *self = raft_config_member(config, node->identity.node);
     struct slice missing =
         members_removed(node)   ? arena_printf(&node->turn, "%s%c", MEMBERS_REMOVED, 0)
         : !config->member_count ? arena_printf(&node->turn, "this node waits to be added to a cluster%c", 0)
         : !self ? arena_printf(&node->turn, "this node is no member of the cluster (any more)%c", 0)
-                : arena_printf(&node->turn, "%zu of %zu voters can be reached%s%.*s%c", reached, voters,
-                               text.size ? ", missing: " : "", (int)text.size,
+                : arena_printf(&node->turn, "%zu of %zu voters can be reached%s%.*s%c", (size_t)reached,
+                               (size_t)voters, text.size ? ", missing: " : "", (int)text.size,
                                text.data ? (char *)text.data : "", 0);
     buffer_free(&text);
     return (const char *)missing.data;
@@ -98,6 +103,17 @@ static void log_removal(struct node *node)
             {"so", "it serves nobody; its data are untouched"},
             {"do", "stop it; to have it back, empty its data directory and start it with --join HOST:7401"});
     members->logged_removal = removed;
+}
+
+/* --observer affects only the request to join. The role of an existing member is in the configuration. */
+static void log_if_not_observer(struct node *node)
+{
+    if (!node->settings.observer || node->cluster.members.logged_not_observer) return;
+    const struct raft_member *self = self_in(node, raft_config_in_force(node->raft));
+    if (!self || self->membership == RAFT_OBSERVER) return;
+    node->cluster.members.logged_not_observer = true;
+    LOG(WARN, "--observer has no effect: this node is already a voter or a learner",
+        {"do", "remove the flag, or remove this member and let it join again with an empty data directory"});
 }
 
 /* --- links --- */
@@ -217,6 +233,7 @@ void members_tick(struct node *node)
 {
     start_first_election(node);
     log_removal(node);
+    log_if_not_observer(node);
     update_links(node);
     addresses_broadcast(node);
     if (node->leader.term && node->status.change_index <= node->status.commit &&

@@ -15,7 +15,7 @@ struct members {
     uint64_t links_index, links_term; /* The configuration and the term for which that was last done. */
     bool was_member;                  /* This node has seen a configuration that contains it. */
     uint64_t removed_index; /* A committed configuration without this node, as reported by a peer, or 0. */
-    bool logged_removal;
+    bool logged_removal, logged_not_observer;
     bool founded;           /* This process has bootstrapped the cluster, which has had no leader yet. */
     uint64_t campaigned_ms; /* When it last tried to start that first election early. */
 };
@@ -31,6 +31,8 @@ void members_notify_if_removed(struct node *node, uint64_t to);
 void members_receive_removed(struct node *node, const struct wire_removed *removed);
 /* Whether this node was a member and has been removed permanently. */
 bool members_removed(const struct node *node);
+/* Counts the voters, and those of them that are this node or have a link to it. */
+void members_count_voters(const struct node *node, uint64_t *voters, uint64_t *connected);
 /* Explains for an error response why there is no quorum. The string is valid until the end of the turn. */
 const char *members_missing(struct node *node);
 

@@ -70,15 +70,31 @@ static void a_window_has_what_happened_in_it(void **state)
     assert_true(says(shown, "minute", "\"passed_ms\":30000"));
     assert_true(says(shown, "minute", "\"count\":101,\"rate\":3.36,\"errors\":{\"lock_held\":1},"));
     assert_true(says(shown, "minute", "\"p50_us\":5119,\"p95_us\":10239,\"p99_us\":10239,\"max_us\":20000}"));
+    assert_true(says(shown, "minute", "\"min_us\":100,\"mean_us\":5198,"));
     pass(shown, 41);
     assert_true(says(shown, "minute", "\"operations\":[]"));
     assert_true(says(shown, "hour", "\"count\":101,\"rate\":1.42,"));
     answered(shown, 1, OUTCOME_OK, 7);
     assert_true(says(shown, "minute", "\"count\":1,"));
     assert_true(says(shown, "minute", "\"p50_us\":7,\"p95_us\":7,\"p99_us\":7,\"max_us\":7}"));
+    assert_true(says(shown, "minute", "\"min_us\":7,\"mean_us\":7,"));
     assert_true(says(shown, "hour", "\"count\":102,"));
+    assert_true(says(shown, "hour", "\"min_us\":7,\"mean_us\":5147,"));
     pass(shown, 3700);
     assert_true(says(shown, "hour", "\"operations\":[]"));
+}
+
+/* The durations add up to more than 2^32 microseconds, and the shortest one leaves the window. */
+static void the_minimum_and_the_mean_follow_the_window(void **state)
+{
+    struct shown *shown = *state;
+    answered(shown, 0, OUTCOME_OK, 0);
+    assert_true(says(shown, "minute", "\"min_us\":0,\"mean_us\":0,"));
+    pass(shown, 80);
+    for (size_t i = 0; i < 99; i++) answered(shown, i % THREADS, OUTCOME_OK, 600000000);
+    pass(shown, 20);
+    assert_true(says(shown, "minute", "\"min_us\":600000000,\"mean_us\":600000000,"));
+    assert_true(says(shown, "hour", "\"min_us\":0,\"mean_us\":594000000,"));
 }
 
 static void a_time_counts_in_the_first_slot_that_holds_it(void **state)
@@ -100,6 +116,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_window_has_what_happened_in_it, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_minimum_and_the_mean_follow_the_window, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_time_counts_in_the_first_slot_that_holds_it, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

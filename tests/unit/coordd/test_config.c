@@ -249,6 +249,39 @@ static void ports_are_in_range(void **state)
     }
 }
 
+static void a_duration_that_may_mean_seconds_gets_a_warning(void **state)
+{
+    (void)state;
+    assert_true(takes("--idle-timeout", "3600"));
+    assert_int_equal(config.idle_timeout_ms, 3600);
+    assert_warned("write 3600s");
+    assert_true(takes("--idle-timeout", "3600s") && !config.warnings);
+    assert_true(takes("--idle-timeout", "3600ms") && !config.warnings);
+    assert_true(takes("--idle-timeout", "120000") && !config.warnings);
+    assert_true(takes("--election-timeout-ms", "1000") && !config.warnings);
+}
+
+static void a_switch_needs_no_value(void **state)
+{
+    (void)state;
+    assert_true(reads_flags(0, NULL) && !config.observer);
+    assert_true(reads_flags(1, (char *[]){"--observer", NULL}) && config.observer);
+    assert_true(takes("--observer", "--join=a:1") && config.observer && config.join);
+    assert_true(takes("--observer", "false") && !config.observer);
+    assert_true(reads("observer = true\n") && config.observer);
+    assert_false(takes("--observer", "n4"));
+}
+
+/* Seven members with long host names need more than a kilobyte. */
+static void a_long_line_is_read_whole(void **state)
+{
+    (void)state;
+    char text[5000];
+    snprintf(text, sizeof text, "initial-cluster = n1=%04000d:1\n", 0);
+    assert_true(reads(text));
+    assert_int_equal(strlen(config.initial_cluster), 4005);
+}
+
 static void what_differs_is_named(void **state)
 {
     (void)state;
@@ -303,6 +336,9 @@ int main(void)
         cmocka_unit_test(a_misspelt_variable_is_refused_by_name),
         cmocka_unit_test(hosts_are_taken_as_meant),
         cmocka_unit_test(ports_are_in_range),
+        cmocka_unit_test(a_duration_that_may_mean_seconds_gets_a_warning),
+        cmocka_unit_test(a_switch_needs_no_value),
+        cmocka_unit_test(a_long_line_is_read_whole),
         cmocka_unit_test(what_differs_is_named),
         cmocka_unit_test(what_others_reach_is_known),
     };

@@ -1,0 +1,80 @@
+#include "coordd/config_serve.h"
+
+#include "api/api.h"
+#include "raft/raft.h"
+#include "storage/datadir.h"
+
+#include <stdio.h>
+#include <sys/un.h>
+
+#define REJECT(...) (snprintf(error, error_size, __VA_ARGS__), false)
+
+static bool has_port(struct slice address)
+{
+    enum { HOST_SIZE = 256 };
+    const uint8_t *colon = address.size ? memrchr(address.data, ':', address.size) : NULL;
+    if (!colon || colon - address.data >= HOST_SIZE) return false;
+    struct slice digits = slice_skip(address, (size_t)(colon - address.data) + 1);
+    unsigned port = 0;
+    if (!digits.size || digits.size > 5) return false;
+    for (size_t i = 0; i < digits.size; i++) {
+        if (digits.data[i] < '0' || digits.data[i] > '9') return false;
+        port = port * 10 + (unsigned)(digits.data[i] - '0');
+    }
+    return port <= 65535;
+}
+
+static bool check_address(const struct config *config, struct slice address, char *error, size_t error_size)
+{
+    if (slice_starts_with(address, SLICE("unix:"))) {
+        size_t path_max = sizeof((struct sockaddr_un *)NULL)->sun_path - 1;
+        if (!slice_starts_with(address, SLICE("unix:/")))
+            return REJECT("--listen %.*s needs an absolute path, such as unix:/run/coordd.sock",
+                          SLICE_ARGS(address));
+        if (address.size - strlen("unix:") > path_max)
+            return REJECT("--listen %.*s is too long: a socket path has at most %zu bytes",
+                          SLICE_ARGS(address), path_max);
+        return true;
+    }
+    if (slice_starts_with(address, SLICE("https://")) && !config->tls_cert)
+        return REJECT("--listen %.*s needs --tls-cert and --tls-key", SLICE_ARGS(address));
+    if (has_port(address)) return true;
+    return REJECT("--listen must be HOST:PORT with a port from 0 to 65535, or unix:/PATH, not '%.*s'",
+                  SLICE_ARGS(address));
+}
+
+static bool check_listen(const struct config *config, char *error, size_t error_size)
+{
+    const char *at = config->listen;
+    for (size_t count = 1; count <= API_LISTENERS_MAX; count++) {
+        at += strspn(at, " ");
+        size_t size = strcspn(at, ",");
+        if (!check_address(config, slice_of(at, size), error, error_size)) return false;
+        if (!at[size]) return true;
+        at += size + 1;
+    }
+    return REJECT("--listen has too many addresses; the maximum is %d", API_LISTENERS_MAX);
+}
+
+static bool check_peer_port(const struct config *config, char *error, size_t error_size)
+{
+    const char *listen = config->peer_listen, *colon = listen ? strrchr(listen, ':') : NULL;
+    if (listen && (!colon || !colon[1])) return REJECT("--peer-listen must be HOST:PORT, not '%s'", listen);
+    if (config->advertise_peer && strlen(config->advertise_peer) >= RAFT_ADDRESS_SIZE)
+        return REJECT("--advertise-peer is too long; the maximum is %d bytes", RAFT_ADDRESS_SIZE - 1);
+    int files = (config->peer_cert != NULL) + (config->peer_key != NULL) + (config->peer_ca != NULL);
+    if (files == 0 || files == 3) return true;
+    return REJECT("peer TLS needs --peer-cert, --peer-key and --peer-ca; set all three");
+}
+
+bool config_can_serve(const struct config *config, char *error, size_t error_size)
+{
+    if (strlen(config->data_dir) > DATADIR_PATH_MAX)
+        return REJECT("--data-dir is too long; the maximum is %d bytes", DATADIR_PATH_MAX);
+    if ((config->tls_cert || config->tls_key || config->tls_client_ca) &&
+        !(config->tls_cert && config->tls_key))
+        return REJECT("TLS needs --tls-cert and --tls-key; set both");
+    if (config->observer && !config->join)
+        return REJECT("--observer requires --join, because an observer cannot bootstrap a cluster");
+    return check_listen(config, error, error_size) && check_peer_port(config, error, error_size);
+}

@@ -1,0 +1,174 @@
+#include "coordd/config_table.h"
+
+#include "base/buffer.h"
+#include "coordd/config.h"
+
+#include <stdio.h>
+
+#define ROW(name_, kind_, member, value_, ...)                                                               \
+    {                                                                                                        \
+        .name = (name_), .kind = CONFIG_##kind_, .offset = offsetof(struct config, member),                  \
+        .value = (value_), __VA_ARGS__                                                                       \
+    }
+
+const struct config_row config_rows[] = {
+    ROW("name", NAME, name, "NAME", .unset = "the name stored in the data directory, or n1",
+        .about = "Name of this node. It must be unique in the cluster and cannot be changed later."),
+    ROW("data-dir", PATH, data_dir, "DIR", .initial = "coordd-data",
+        .about = "Directory for the Raft log and the state. It must be on a local disk, and is created if "
+                 "its parent exists."),
+    ROW("listen", LIST, listen, "ADDRESS,...", .initial = "127.0.0.1:7400",
+        .about = "Addresses of the HTTP API: HOST:PORT, :PORT for all interfaces, or unix:/PATH. Port 0 "
+                 "selects a free port. The flag can be repeated."),
+    ROW("socket-mode", CHOICE, socket_mode, "600|660|666", .initial = "660",
+        .about =
+            "File mode of Unix sockets: 600 admits the node's user, 660 also its group, and 666 all users."),
+    ROW("hosts", HOSTS, hosts, "HOST,...", .initial = "",
+        .about = "Additional host names to accept in the Host header, without scheme and port. Use * to "
+                 "accept any name."),
+    ROW("tls-cert", PATH, tls_cert, "FILE", .file_reloaded = true,
+        .about = "Certificate chain that this node presents to clients (PEM or DER). It turns on HTTPS for "
+                 "every --listen address that does not start with http:// or unix:."),
+    ROW("tls-key", PATH, tls_key, "FILE", .file_reloaded = true,
+        .about = "Unencrypted private key of --tls-cert (PEM or DER)."),
+    ROW("tls-client-ca", PATH, tls_client_ca, "FILE", .file_reloaded = true,
+        .about = "Certificate authorities (CAs) that issue client certificates (PEM or DER)."),
+    ROW("tls-client-auth", CHOICE, tls_client_auth, "optional|required", .initial = "optional",
+        .about = "Whether a TLS client must present a certificate issued by --tls-client-ca."),
+    ROW("admin-token-file", PATH, admin_token_file, "FILE", .file_reloaded = true,
+        .about = "File with the admin token, which has all permissions. Setting it turns on access control. "
+                 "Use the same token on all nodes."),
+    ROW("second-admin-token-file", PATH, second_admin_token_file, "FILE", .file_reloaded = true,
+        .about =
+            "File with another admin token to accept during a rotation. The file may be missing or empty."),
+    ROW("initial-cluster", PORTS, initial_cluster, "NAME=HOST:PORT,...",
+        .about = "Names and peer addresses of the nodes that bootstrap the cluster, including this node. "
+                 "Keep it for later starts, when the node uses it to find the cluster."),
+    ROW("join", PORTS, join, "HOST:PORT",
+        .about = "Peer address of any member of an existing cluster to join. Keep it for later starts, when "
+                 "the node uses it to find the cluster."),
+    ROW("observer", SWITCH, observer, "true|false", .initial = "false",
+        .about = "Join as an observer: a member that replicates the data and serves clients, but does not "
+                 "vote and is never promoted automatically. Requires --join."),
+    ROW("max-level", NUMBER, max_level, "N", .unset = "the newest level of this version", .min = 1,
+        .max = 255,
+        .about = "Highest cluster feature level that this node allows. Set it to the current level before an "
+                 "upgrade, so that all nodes can be rolled back. Restart them without it to enable the new "
+                 "features."),
+    ROW("peer-listen", PORT, peer_listen, "HOST:PORT",
+        .unset = "127.0.0.1:7401, or no peer port for a standalone node",
+        .about = "Address on which this node accepts connections from other nodes. An address other than "
+                 "loopback requires --cluster-secret-file or --peer-cert."),
+    ROW("advertise-peer", PORTS, advertise_peer, "HOST:PORT",
+        .unset = "taken from --initial-cluster or --peer-listen",
+        .about = "Address that the other nodes use to connect to this node."),
+    ROW("cluster-secret-file", PATH, cluster_secret_file, "FILE", .file_reloaded = true,
+        .about = "File with a secret of at least 16 bytes, with which the nodes authenticate each other. Use "
+                 "the same secret on all nodes."),
+    ROW("second-cluster-secret-file", PATH, second_cluster_secret_file, "FILE", .file_reloaded = true,
+        .about = "File with another cluster secret to accept during a rotation. The file may be missing or "
+                 "empty."),
+    ROW("peer-cert", PATH, peer_cert, "FILE", .file_reloaded = true,
+        .about = "Certificate chain that this node presents to other nodes (PEM or DER). One of its DNS "
+                 "names must equal --name."),
+    ROW("peer-key", PATH, peer_key, "FILE", .file_reloaded = true,
+        .about = "Unencrypted private key of --peer-cert (PEM or DER)."),
+    ROW("peer-ca", PATH, peer_ca, "FILE", .file_reloaded = true,
+        .about = "CAs that issue node certificates (PEM or DER). They must not issue client certificates."),
+    ROW("log-keep-mb", NUMBER, log_keep_mb, "N", .initial = "32", .max = 1048576,
+        .about = "MiB of the Raft log to keep for members that need to catch up. A member that is further "
+                 "behind receives a snapshot."),
+    ROW("heartbeat-ms", DURATION, heartbeat_ms, "DURATION", .initial = "100ms", .min = 10, .max = 10000,
+        .about = "Interval between the Raft leader's heartbeats."),
+    ROW("election-timeout-ms", DURATION, election_timeout_ms, "DURATION", .initial = "1s", .min = 50,
+        .max = 100000,
+        .about = "Time without a heartbeat after which a follower may start an election. It must be at least "
+                 "5 times --heartbeat-ms."),
+    ROW("api-threads", NUMBER, api_threads, "N", .initial = "1", .min = 1, .max = 64,
+        .about = "Number of threads that serve HTTP connections."),
+    ROW("connections-max", NUMBER, connections_max, "N", .initial = "4096", .min = 1, .max = 1000000,
+        .about = "Maximum number of open HTTP connections."),
+    ROW("connections-per-address", NUMBER, connections_per_address, "N", .unset = "no limit", .min = 1,
+        .max = 1000000,
+        .about = "Maximum number of open HTTP connections from one IPv4 address or one IPv6 /64 network."),
+    ROW("streams-max", NUMBER, streams_max, "N", .initial = "16384", .min = 1, .max = 1000000,
+        .about = "Maximum number of open event streams. Each stream also counts toward --connections-max."),
+    ROW("client-connections-max", NUMBER, client_connections_max, "N", .unset = "no limit", .min = 1,
+        .max = 1000000, .reloaded = true, .about = "Maximum number of open HTTP connections per client."),
+    ROW("client-waiting-max", NUMBER, client_waiting_max, "N", .unset = "no limit", .min = 1, .max = 1000000,
+        .reloaded = true, .about = "Maximum number of waiting requests and open streams per client."),
+    ROW("client-requests-per-second", NUMBER, client_requests_per_second, "N", .unset = "no limit", .min = 1,
+        .max = 1000000, .reloaded = true, .about = "Maximum number of requests per second per client."),
+    ROW("client-bytes-per-second", NUMBER, client_bytes_per_second, "N", .unset = "no limit", .min = 1000,
+        .max = 1000000000000, .reloaded = true,
+        .about = "Maximum number of bytes per second in the request and response bodies of one client."),
+    ROW("idle-timeout", DURATION, idle_timeout_ms, "DURATION", .initial = "75s", .min = 1000, .max = 86400000,
+        .about = "Time after which an HTTP connection without a request is closed."),
+    ROW("log-format", CHOICE, log_format, "text|json", .initial = "text", .reloaded = true,
+        .about = "Format of the log on standard error: key=value pairs, or one JSON object per line."),
+    ROW("log-level", CHOICE, log_level, "debug|info|warn|error", .initial = "info", .reloaded = true,
+        .about = "Lowest severity of the messages that are logged."),
+    ROW("config", PATH, config, "FILE", .file_reloaded = true,
+        .about = "File with one `setting = value` line per setting. A value may be quoted, and # starts a "
+                 "comment."),
+};
+const size_t config_row_count = sizeof config_rows / sizeof *config_rows;
+_Static_assert(sizeof config_rows / sizeof *config_rows <= CONFIG_ROWS_MAX, "raise CONFIG_ROWS_MAX");
+
+/* Prints an indented paragraph, with line breaks at spaces. */
+static void print_wrapped(const char *text)
+{
+    enum { WIDTH = 94 };
+    while (*text) {
+        const char *space = strlen(text) > WIDTH ? memrchr(text, ' ', WIDTH + 1) : NULL;
+        size_t size = space ? (size_t)(space - text) : strlen(text);
+        printf("      %.*s\n", (int)size, text);
+        text += size + (space != NULL);
+    }
+}
+
+static void add_bound(struct buffer *text, const struct config_row *row, unsigned long long bound)
+{
+    if (row->kind != CONFIG_DURATION)
+        buffer_printf(text, "%llu", bound);
+    else if (bound % 1000)
+        buffer_printf(text, "%llums", bound);
+    else
+        buffer_printf(text, "%llus", bound / 1000);
+}
+
+static void print_row(const struct config_row *row)
+{
+    struct buffer facts = {0};
+    const char *unset = row->unset ? row->unset : "none";
+    buffer_printf(&facts, "default: %s", row->initial && *row->initial ? row->initial : unset);
+    if (row->max) {
+        buffer_add_text(&facts, "; range: ");
+        add_bound(&facts, row, row->min);
+        buffer_add_text(&facts, " to ");
+        add_bound(&facts, row, row->max);
+    }
+    buffer_add_text(&facts, "; variable: COORDD_");
+    for (const char *at = row->name; *at; at++)
+        buffer_add_byte(&facts, (uint8_t)(*at == '-' ? '_' : *at - 'a' + 'A'));
+    if (row->reloaded) buffer_add_text(&facts, "; SIGHUP: applies a new value");
+    if (row->file_reloaded) buffer_add_text(&facts, "; SIGHUP: rereads the file");
+    printf(row->kind == CONFIG_SWITCH ? "  --%s [%s]\n" : "  --%s %s\n", row->name, row->value);
+    print_wrapped(row->about);
+    printf("      (%.*s)\n", SLICE_ARGS(buffer_slice(&facts)));
+    buffer_free(&facts);
+}
+
+void config_help(void)
+{
+    puts("usage: coordd serve [--SETTING VALUE]...\n\n"
+         "Runs a node. Each setting can be a flag, an environment variable, or a `setting = value` line in "
+         "the\n"
+         "--config file. A flag overrides the variable, and the variable overrides the file. Changes need a\n"
+         "restart unless the setting mentions SIGHUP. A DURATION is written like 500ms, 30s or 5m; a number\n"
+         "without a unit means milliseconds.\n\n"
+         "Exit codes: 0 after a clean shutdown, 2 if the settings must be corrected, and 1 for other "
+         "failures.\n\n"
+         "Settings:");
+    for (size_t i = 0; i < config_row_count; i++) print_row(&config_rows[i]);
+}
