@@ -108,7 +108,7 @@ bool api_tls_reload(struct api *api)
     char error[1024];
     if (!state.current.context) return true;
     if (!read_files(error, sizeof error)) {
-        LOG(ERROR, "the new certificate for clients cannot be used: the one before stays", {"why", error});
+        LOG(ERROR, "reloading the certificate for clients failed: keeping the previous one", {"why", error});
         return false;
     }
     api_secure(api, state.current);
@@ -127,12 +127,12 @@ static void log_tls_errors(struct api *api, uint64_t now_ms)
              plain = now.wrong_plain - logged.wrong_plain;
     if (!(failed || tls || plain) || (logged_ms && now_ms < logged_ms + LOG_INTERVAL_MS)) return;
     if (failed)
-        LOG(WARN, "clients failed to connect by TLS", {"times", log_number(failed)}, {"last", now.why});
+        LOG(WARN, "TLS handshakes with clients failed", {"times", log_number(failed)}, {"last", now.why});
     if (tls)
-        LOG(WARN, "clients speak TLS to a plain address: they must ask http://, or the node needs --tls-cert",
+        LOG(WARN, "clients sent TLS to a plaintext address: use http:// in the clients, or set --tls-cert",
             {"times", log_number(tls)});
     if (plain)
-        LOG(WARN, "clients speak plain HTTP to an address with TLS: they must ask https://",
+        LOG(WARN, "clients sent plain HTTP to a TLS address: use https:// in the clients",
             {"times", log_number(plain)});
     logged = now;
     logged_ms = now_ms;
@@ -145,7 +145,7 @@ bool api_tls_tick(struct api *api)
     if (!state.current.context) return false;
     bool reloaded = file_watch_poll(&state.watch) && api_tls_reload(api);
     if (reloaded)
-        LOG(INFO, "the certificate for clients has changed: it was read again",
+        LOG(INFO, "reloaded the certificate for clients because its files changed",
             {"file", state.files.cert.path});
     if (!state.warned_ms || now_ms >= state.warned_ms + DAY_MS) {
         state.warned_ms = now_ms;

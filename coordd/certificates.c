@@ -291,11 +291,11 @@ void certificates_warn(const char *peer, const char *file, uint64_t end_ms)
     uint64_t time_ms = wallclock_ms();
     char fact[160];
     if (end_ms <= time_ms) {
-        snprintf(fact, sizeof fact, "the certificate for %s, or who signed it, has expired: they refuse it",
+        snprintf(fact, sizeof fact, "the certificate for %s, or its CA, has expired: TLS handshakes fail",
                  peer);
         LOG(ERROR, fact, {"file", file}, {"do", "replace the files; the node reloads them"});
     } else if (end_ms - time_ms < (uint64_t)WARNING_DAYS * DAY_MS) {
-        snprintf(fact, sizeof fact, "the certificate for %s, or who signed it, expires soon", peer);
+        snprintf(fact, sizeof fact, "the certificate for %s, or its CA, expires soon", peer);
         LOG(WARN, fact, {"days", log_number((end_ms - time_ms) / DAY_MS)}, {"file", file},
             {"do", "replace the files; the node reloads them"});
     }

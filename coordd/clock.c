@@ -29,6 +29,6 @@ uint64_t random_number(void)
     uint64_t number = 0;
     while (number == 0)
         if (getrandom(&number, sizeof number, 0) != sizeof number)
-            fatal("the system gives no random numbers");
+            fatal("cannot get random numbers from the kernel");
     return number;
 }

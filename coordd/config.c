@@ -39,7 +39,9 @@ static const char *take_hosts(struct reading *reading, const char *value)
 {
     struct buffer meant = {0}, odd = {0};
     check_hosts(value, &meant, &odd);
-    if (odd.size) WARN(reading, "--hosts: no Host header has %.*s", SLICE_ARGS(buffer_slice(&odd)));
+    if (odd.size)
+        WARN(reading, "--hosts has entries that cannot match a Host header: %.*s",
+             SLICE_ARGS(buffer_slice(&odd)));
     struct slice all =
         arena_printf(&reading->config->texts, "%s%.*s", value, SLICE_ARGS(buffer_slice(&meant)));
     buffer_free(&meant);
@@ -105,7 +107,7 @@ static bool put(struct reading *reading, const struct config_row *row, const cha
     if (row->kind == CONFIG_NAME && !is_name(value))
         return REFUSE(
             reading,
-            "--%s must be 1 to 63 characters without blanks, quotes, commas and equals signs, not '%s'",
+            "--%s must be 1 to 63 characters without spaces, quotes, commas or equals signs, not '%s'",
             row->name, value);
     if (row->kind == CONFIG_PATH && !*value) return REFUSE(reading, "--%s needs a value, not ''", row->name);
     *(const char **)(void *)place = value;
@@ -158,11 +160,11 @@ static bool give_meant(struct reading *reading, const struct config_row *row, co
          exists = differ && row->kind == CONFIG_PATH && access(whole, F_OK) == 0;
     if (exists)
         WARN(reading,
-             "%s: all of `%s` is the name, as in version 0.1.0, since that exists. To change it, stop the "
-             "node and rename it to `%s`",
+             "%s: using `%s` literally, as version 0.1.0 did, because that path exists. To change this, stop "
+             "the node and rename it to `%s`",
              where, whole, value);
     else if (called || ((row->kind == CONFIG_PATH || row->kind == CONFIG_NAME) && has_quotes(value)))
-        WARN(reading, "%s: all of `%s` is the name, with its quotes", where, called ? whole : value);
+        WARN(reading, "%s: using `%s` literally, including its quotes", where, called ? whole : value);
     return give(reading, row, exists || called ? whole : value);
 }
 
@@ -249,7 +251,7 @@ static bool read_environment(struct reading *reading)
         if (!give_meant(reading, row, where, equals + 1, without_quotes(reading, equals + 1))) return false;
     }
     if (service)
-        WARN(reading, "%s and its like are of a Service called coordd: they are no settings", service);
+        WARN(reading, "ignoring %s and similar variables, which come from a Service called coordd", service);
     return true;
 }
 
@@ -300,7 +302,7 @@ bool config_read(struct config *config, int argc, char *const *argv, char *error
     if (config->second_cluster_secret_file && !config->cluster_secret_file)
         return REFUSE(&reading, "--second-cluster-secret-file requires --cluster-secret-file");
     if (strcmp(config->tls_client_auth, "required") == 0 && !config->tls_client_ca)
-        return REFUSE(&reading, "--tls-client-auth required needs --tls-client-ca");
+        return REFUSE(&reading, "--tls-client-auth=required needs --tls-client-ca");
     return true;
 }
 

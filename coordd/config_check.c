@@ -70,13 +70,12 @@ static void describe_bad_host(struct slice host, struct slice normalized, struct
 {
     buffer_printf(warning, "%s'%.*s' ", warning->size ? ", " : "", SLICE_ARGS(host));
     if (is_host(normalized))
-        buffer_printf(warning, "(taken as %.*s)", SLICE_ARGS(normalized));
+        buffer_printf(warning, "(using %.*s)", SLICE_ARGS(normalized));
     else if (is_ipv6_address(normalized))
-        buffer_printf(warning, "(taken as [%.*s])", SLICE_ARGS(normalized));
+        buffer_printf(warning, "(using [%.*s])", SLICE_ARGS(normalized));
     else
-        buffer_add_text(warning,
-                        "(write each name in full, such as coord.example, xn--... for other letters, or "
-                        "* alone for any)");
+        buffer_add_text(warning, "(write each name in full, such as coord.example; use the xn-- form for "
+                                 "non-ASCII names, or * alone for any name)");
 }
 
 void check_hosts(const char *hosts, struct buffer *normalized, struct buffer *warning)

@@ -87,7 +87,9 @@ void limits_check(const struct api *api, uint64_t connections_max)
     struct rlimit files = {0};
     if (api_connections_max(api) >= connections_max) return;
     getrlimit(RLIMIT_NOFILE, &files);
-    LOG(WARN, "fewer connections than --connections-max: raise the limit of open files",
+    LOG(WARN,
+        "the open file limit allows fewer connections than --connections-max: raise it (ulimit -n, "
+        "LimitNOFILE)",
         {"connections", log_number(api_connections_max(api))}, {"open_files", log_number(files.rlim_cur)});
 }
 
@@ -106,7 +108,7 @@ void limits_tick(struct api *api)
     }
     if (!all || (logged_ms && now_ms < logged_ms + LOG_INTERVAL_MS)) return;
     pairs[METRICS_REFUSALS] = (struct log_pair){"client", api_most_rejected_address(api, text)};
-    log_pairs(LOG_WARN, "requests were refused: a limit is reached", pairs, METRICS_REFUSALS + 1);
+    log_pairs(LOG_WARN, "requests were rejected because a limit was reached", pairs, METRICS_REFUSALS + 1);
     memcpy(logged, refused, sizeof logged);
     logged_ms = now_ms;
 }

@@ -20,7 +20,7 @@ static _Thread_local unsigned next_number;
 
 static void tell_fatal(const char *reason)
 {
-    LOG(ERROR, "fatal: ending the process", {"why", reason});
+    LOG(ERROR, "fatal error: exiting", {"why", reason});
 }
 
 void log_configure(const char *least, const char *format)

@@ -85,7 +85,7 @@ static void watch(struct mailbox *mailbox, struct watched *watched, uint64_t las
     look(watched);
     if (stood_still || turn_ms == 0 || now_ms < turn_ms + HUNG_MS || is_at_work(mailbox, watched, now_ms))
         return;
-    LOG(ERROR, "the node thread hangs, most likely on the disk: ending the process",
+    LOG(ERROR, "the node thread is stuck, probably in disk I/O: exiting",
         {"for_ms", log_number(now_ms - turn_ms)});
     _exit(1);
 }
@@ -168,7 +168,7 @@ static void stop_node(struct mailbox *mailbox, struct watched *watched)
         now_ms = boottime_ms();
     }
     if (!atomic_load(&node_ended)) {
-        LOG(ERROR, "the node thread did not stop: ending the process",
+        LOG(ERROR, "the node thread did not stop in time: exiting",
             {"after_ms", log_number(boottime_ms() - from_ms)});
         _exit(1);
     }
@@ -227,17 +227,18 @@ static int serve_node(const struct config *config, const struct admin_tokens *ad
     bool alone = node_serves_at_once(node);
     check_peer_port(config, node_peers(node));
     if (pthread_create(&watched.thread, NULL, run_node, node)) {
-        LOG(ERROR, "refused to start", {"why", "no thread could be made"});
+        LOG(ERROR, "refused to start", {"why", "cannot create the node thread"});
         node_close(node);
         return 1;
     }
     if (alone) wait_until_ready(mailbox);
     struct api *api = open_api(config, admin, node, mailbox);
     if (api) {
-        announce(alone ? "ready" : "listening: ready once there is a leader", config, api);
+        announce(alone ? "ready" : "listening: this node will be ready when the cluster has a leader", config,
+                 api);
         if (check_open(config->listen) && !config->admin_token_file && mailbox_view(mailbox).open)
-            LOG(WARN, "everybody who reaches this node over the network may do everything",
-                {"listen", api_listens(api)}, {"do", "turn access control on: --admin-token-file"});
+            LOG(WARN, "access control is off: any client that can reach this node has full access",
+                {"listen", api_listens(api)}, {"do", "set --admin-token-file to turn on access control"});
         notify("READY=1"); /* a node that waits for the others has started: they may come after it */
         wait_for_the_end(config, node, signals, mailbox, &watched, api);
         notify("STOPPING=1");
@@ -276,7 +277,7 @@ static int serve(int argc, char **argv)
     log_configure(config.log_level, config.log_format);
     if (!admin_tokens_read(&config, &admin, error, sizeof error)) return refuse(&config, error);
     for (const struct config_warning *warning = config.warnings; warning; warning = warning->next)
-        LOG(WARN, "a setting may not be meant so", {"why", warning->text});
+        LOG(WARN, "a setting is probably a mistake", {"why", warning->text});
     umask(077);
     sigset_t signals;
     block_signals(&signals);
@@ -320,15 +321,16 @@ extern const char coordd_commit[]; /* of the sources, or ""; deploy/commit.cmake
 
 static int usage(FILE *out)
 {
-    fputs("usage: coordd COMMAND ...; each tells more with --help\n\n"
-          "  serve                        run a node\n",
+    fputs("usage: coordd COMMAND [ARGUMENT]...\n\n"
+          "Run `coordd COMMAND --help` for the details of a command.\n\n"
+          "  serve                        Run a node\n",
           out);
     for (const struct subcommand *command = commands; command->name; command++) {
         char call[64];
         snprintf(call, sizeof call, "%s %s", command->name, command->operands);
         fprintf(out, "  %-28s %s\n", call, command->help);
     }
-    fputs("  version                      print the version\n", out);
+    fputs("  version                      Print the version\n", out);
     return out == stdout ? 0 : 2;
 }
 
@@ -343,7 +345,7 @@ static void take_standard_files(void)
 static int printed(int code)
 {
     if (fflush(stdout) == 0 && !ferror(stdout)) return code;
-    fputs("coordd: standard output cannot be written\n", stderr);
+    fputs("coordd: cannot write to standard output\n", stderr);
     return code ? code : 1;
 }
 
@@ -360,6 +362,6 @@ int main(int argc, char **argv)
                       *coordd_commit ? ")" : "") < 0;
     if (strcmp(name, "help") == 0 || strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0)
         return usage(stdout);
-    if (*name) fprintf(stderr, "coordd: there is no command %s\n", name);
+    if (*name) fprintf(stderr, "coordd: unknown command '%s'\n", name);
     return usage(stderr);
 }

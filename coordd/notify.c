@@ -35,5 +35,5 @@ void notify(const char *state)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     if (path && *path && !send_state(path, state))
-        LOG(WARN, "NOTIFY_SOCKET: could not be told", {"state", state}, {"why", strerror(errno)});
+        LOG(WARN, "cannot notify systemd through NOTIFY_SOCKET", {"state", state}, {"why", strerror(errno)});
 }

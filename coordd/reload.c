@@ -20,7 +20,7 @@ static const char *reload_admin(const struct config *config, struct api *api)
     struct admin_tokens tokens;
     struct slice list[ADMIN_TOKENS_MAX];
     if (!admin_tokens_read(config, &tokens, error, sizeof error)) {
-        LOG(ERROR, "SIGHUP: the admin token stays as it was", {"why", error});
+        LOG(ERROR, "SIGHUP: reloading the admin token failed; keeping the previous one", {"why", error});
         return "as before";
     }
     admin_tokens_list(&tokens, list);
@@ -34,7 +34,7 @@ void reload(const struct config *config, struct node *node, struct api *api)
     struct config latest;
     struct buffer changed = {0};
     if (!config_read(&latest, config->argc, config->argv, error, sizeof error)) {
-        LOG(ERROR, "SIGHUP: the settings are refused, nothing was taken", {"why", error});
+        LOG(ERROR, "SIGHUP: the settings are invalid; nothing was reloaded", {"why", error});
     } else {
         config_differences(config, &latest, &changed);
         buffer_add_byte(&changed, 0);
@@ -47,13 +47,13 @@ void reload(const struct config *config, struct node *node, struct api *api)
         bool peer_keys = peers_reload(node_peers(node), error, sizeof error);
         peers_check_client_cas(node_peers(node), api_tls_current().context);
         if (peer_keys)
-            LOG(INFO, "SIGHUP: read again", {"log_level", latest.log_level},
-                {"log_format", latest.log_format}, {"peer_keys", describe_peer_credentials(config)},
-                {"tls", tls}, {"admin_tokens", admin}, {"need_a_restart", restart});
+            LOG(INFO, "SIGHUP: reloaded", {"log_level", latest.log_level}, {"log_format", latest.log_format},
+                {"peer_keys", describe_peer_credentials(config)}, {"tls", tls}, {"admin_tokens", admin},
+                {"need_a_restart", restart});
         else
-            LOG(ERROR, "SIGHUP: read again, but the peer port keeps its keys", {"why", error},
-                {"log_level", latest.log_level}, {"log_format", latest.log_format}, {"tls", tls},
-                {"admin_tokens", admin}, {"need_a_restart", restart});
+            LOG(ERROR, "SIGHUP: reloaded, but the peer credentials are invalid; keeping the previous ones",
+                {"why", error}, {"log_level", latest.log_level}, {"log_format", latest.log_format},
+                {"tls", tls}, {"admin_tokens", admin}, {"need_a_restart", restart});
     }
     buffer_free(&changed);
     config_free(&latest);

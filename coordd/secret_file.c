@@ -84,7 +84,7 @@ bool secret_file_read(const char *option, const char *path, struct secret *secre
     OPENSSL_cleanse(bytes, sizeof bytes);
     if (!good)
         snprintf(error, error_size,
-                 "%s %s must hold %d to %d bytes; make one with: head -c 32 /dev/urandom | base64 > FILE",
+                 "%s %s must hold %d to %d bytes; create one with: head -c 32 /dev/urandom | base64 > FILE",
                  option, path, SECRET_MIN, SECRET_MAX);
     return good;
 }
@@ -100,7 +100,7 @@ static const char *token_error(struct slice text)
         uint8_t byte = text.data[i];
         if (isspace(byte)) return "holds more than one word";
         if (!byte || byte > 0x7f || !(isalnum(byte) || strchr("-._~+/", byte)))
-            return "holds other characters than letters, digits and -._~+/";
+            return "holds characters other than letters, digits and -._~+/";
     }
     return NULL;
 }
@@ -140,5 +140,5 @@ void secret_file_warn(const char *path)
     if (stat(path, &status) || !S_ISREG(status.st_mode) || !(status.st_mode & 077)) return;
     char mode[8];
     snprintf(mode, sizeof mode, "%04o", (unsigned)status.st_mode & 07777);
-    LOG(WARN, "others than this user may read this secret", {"file", path}, {"mode", mode});
+    LOG(WARN, "a secret file is readable by other users", {"file", path}, {"mode", mode});
 }

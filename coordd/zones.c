@@ -185,7 +185,7 @@ void zones_open(void)
     current = load();
     zone_source = &machine;
     if (current) return;
-    LOG(WARN, "no tzdata on this machine: time zones are those of this build",
+    LOG(WARN, "tzdata is not installed: using the built-in time zone table",
         {"looked_in", tzdata_directory()}, {"version", zone_table_version});
 }
 
@@ -219,7 +219,7 @@ void zones_tick(void)
     pthread_mutex_unlock(&lock);
     free_zones(older);
     if (!updated) return;
-    LOG(INFO, "tzdata was updated: schedules follow within a minute",
+    LOG(INFO, "tzdata was updated: schedules will use it within a minute",
         {"version", (const char *)arena_printf(&newer->arena, "%.*s%c", SLICE_ARGS(newer->version), 0).data});
 }
 

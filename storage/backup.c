@@ -68,7 +68,7 @@ void backup_reader_free(struct backup_reader *reader)
 
 static bool fail_damaged(struct backup_reader *reader)
 {
-    return FAIL(reader, "is damaged before byte %llu: take another copy, or an older backup",
+    return FAIL(reader, "is damaged before byte %llu; use another copy or an older backup",
                 (unsigned long long)reader->offset);
 }
 
@@ -87,7 +87,7 @@ static bool fail_foreign(struct backup_reader *reader)
             return FAIL(reader,
                         "is compressed with %s; decompress it with `%s FILE > NEW_FILE` and restore NEW_FILE",
                         formats[i].name, formats[i].command);
-    return FAIL(reader, "is no backup of coordd");
+    return FAIL(reader, "is not a coordd backup");
 }
 
 static bool take_head(struct backup_reader *reader)
@@ -105,7 +105,7 @@ static bool take_head(struct backup_reader *reader)
     memcpy(reader->head.version, version.data, version.size);
     if (format != BACKUP_FORMAT)
         return FAIL(reader,
-                    "has format %u, and this coordd (%s) reads format %d: take the version that wrote it, %s",
+                    "has format %u, but this coordd (%s) reads format %d; use the version that wrote it, %s",
                     format, COORDD_VERSION, BACKUP_FORMAT, reader->head.version);
     return true;
 }
@@ -174,8 +174,7 @@ bool backup_read(struct backup_reader *reader, struct slice bytes)
     while (bytes.size && !reader->failed) {
         if (reader->expected == EXPECT_EOF) {
             reader->failed = true;
-            return FAIL(reader,
-                        "goes on after its end at byte %llu: something was added to it; take another copy",
+            return FAIL(reader, "has extra data after its end at byte %llu; use another copy",
                         (unsigned long long)reader->offset);
         }
         size_t more = reader->needed - reader->pending.size;
@@ -197,7 +196,7 @@ bool backup_read_finish(struct backup_reader *reader)
     size_t known = reader->pending.size < 8 ? reader->pending.size : 8;
     if (reader->expected == EXPECT_HEADER && (!known || memcmp(reader->pending.data, magic, known) != 0))
         return reader->offset ? fail_foreign(reader) : FAIL(reader, "is empty");
-    return FAIL(reader, "is cut off after %llu bytes: take another copy, or an older backup",
+    return FAIL(reader, "is truncated after %llu bytes; use another copy or an older backup",
                 (unsigned long long)reader->offset);
 }
 

@@ -39,8 +39,7 @@ __attribute__((format(printf, 2, 3))) static bool refuse(struct datadir *directo
 
 static bool refuse_system(struct datadir *directory, const char *what, int error)
 {
-    return refuse(directory,
-                  "%s %s: %s; check the disk and who may use it, or name another directory (--data-dir)",
+    return refuse(directory, "%s %s: %s; check the disk and the permissions, or use another --data-dir",
                   directory->path, what, strerror(error));
 }
 
@@ -58,9 +57,8 @@ static bool trusted_file_system(struct datadir *directory)
     if (kind < 0) return refuse_system(directory, "cannot be used", -kind);
     if (kind == FILE_SYSTEM_REMOTE)
         return refuse(directory,
-                      "%s lies on a network file system (%s), where neither locks nor flushes can be "
-                      "trusted; name a "
-                      "directory on a local disk (--data-dir)",
+                      "%s is on a network file system (%s), where locks and flushes are unreliable; set "
+                      "--data-dir to a directory on a local disk",
                       directory->path, name);
     if (kind == FILE_SYSTEM_PASS_THROUGH) memcpy(directory->passed_on_by, name, sizeof name);
     file_system_write_in_place(directory->path);
@@ -76,7 +74,7 @@ static bool make_directory(struct datadir *directory)
 {
     struct stat facts;
     if (mkdir(directory->path, 0700) == 0) return true;
-    if (errno != EEXIST) return refuse_system(directory, "cannot be made", errno);
+    if (errno != EEXIST) return refuse_system(directory, "cannot be created", errno);
     if (stat(directory->path, &facts)) return refuse_system(directory, "cannot be used", errno);
     return S_ISDIR(facts.st_mode) || refuse_system(directory, "cannot be used", ENOTDIR);
 }
@@ -96,10 +94,8 @@ static bool take_lock(struct datadir *directory)
     if (errno != EWOULDBLOCK) return refuse_system(directory, "cannot be locked", errno);
     if (pread(directory->lock, text, sizeof text - 1, 0) < 0) text[0] = 0;
     text[strspn(text, "0123456789")] = 0;
-    return refuse(
-        directory,
-        "%s is in use by process %s; stop that one, or give this node a directory of its own (--data-dir)",
-        directory->path, text[0] ? text : "(unknown)");
+    return refuse(directory, "%s is in use by process %s; stop that process, or use another --data-dir",
+                  directory->path, text[0] ? text : "(unknown)");
 }
 
 /* What is there */
@@ -191,7 +187,8 @@ static uint64_t random_id(void)
 {
     uint64_t id = 0;
     while (id == 0)
-        if (getrandom(&id, sizeof id, 0) != (ssize_t)sizeof id) fatal("the system gives no random numbers");
+        if (getrandom(&id, sizeof id, 0) != (ssize_t)sizeof id)
+            fatal("cannot get random numbers from the kernel");
     return id;
 }
 
@@ -214,7 +211,7 @@ static bool write_id(struct datadir *directory, uint64_t id)
     if (file >= 0) disk_close(file);
     if (!error) error = disk_rename(making, path);
     buffer_free(&bytes);
-    return error == 0 || refuse_system(directory, "cannot hold this node's id", -error);
+    return error == 0 || refuse_system(directory, "cannot store this node's ID", -error);
 }
 
 /* Once the log has it. */
@@ -238,7 +235,7 @@ static bool read_id(struct datadir *directory, uint64_t *id)
     if (file == -ENOENT) return true;
     int error = file < 0 ? file : disk_read(file, 0, bytes, sizeof bytes);
     if (file >= 0) disk_close(file);
-    if (error && error != -ENODATA) return refuse_system(directory, "does not tell this node's id", -error);
+    if (error && error != -ENODATA) return refuse_system(directory, "has no readable node ID", -error);
     struct slice rest = slice_of(bytes, sizeof bytes);
     bool good =
         !error && take_u64le(&rest, id) && take_u32le(&rest, &crc) && *id && crc == crc32c(0, bytes, 8);
@@ -298,7 +295,7 @@ static bool make_log_and_state(struct datadir *directory, const struct datadir_s
                      directory->error_size))
         return false;
     datadir_inside(directory, "log", path);
-    if (mkdir(path, 0700)) return refuse_system(directory, "cannot hold a log", errno);
+    if (mkdir(path, 0700)) return refuse_system(directory, "cannot store a log", errno);
     return raftlog_create(path, &creation, directory->error, directory->error_size) == 0;
 }
 
@@ -339,7 +336,8 @@ static bool first_start(struct datadir *directory, const struct datadir_settings
 static bool may_be_restored_to(struct datadir *directory, const struct listing *listing)
 {
     if (listing->restoring || !(listing->used || listing->foreign)) return true;
-    return refuse(directory, "%s is not empty; name a directory that is, or does not exist yet (--data-dir)",
+    return refuse(directory,
+                  "%s is not empty; set --data-dir to a directory that is empty or does not exist yet",
                   directory->path);
 }
 
@@ -353,16 +351,13 @@ static bool look(struct datadir *directory)
     directory->fresh = listing.first_start || listing.restoring || !listing.used;
     if (directory->restores) return may_be_restored_to(directory, &listing);
     if (listing.restoring)
-        return refuse(
-            directory,
-            "%s holds a part of a backup: its restore did not end; run coordd restore again, or empty "
-            "the directory",
-            directory->path);
+        return refuse(directory,
+                      "%s holds an incomplete restore; run coordd restore again, or empty the directory",
+                      directory->path);
     if (directory->fresh && !listing.first_start && listing.foreign)
         return refuse(directory,
-                      "%s holds files that are not coordd's, and no data of coordd's; name an empty "
-                      "directory, or one that "
-                      "does not exist yet (--data-dir)",
+                      "%s contains other files and is not a coordd data directory; set --data-dir to a "
+                      "directory that is empty or does not exist yet",
                       directory->path);
     return true;
 }
@@ -377,10 +372,9 @@ bool datadir_fresh(const struct datadir *directory)
 static bool right_name(struct datadir *directory, const char *name, const char *stored)
 {
     if (!name || strcmp(name, stored) == 0) return true;
-    return refuse(
-        directory,
-        "%s belongs to node %s, not %s; start with --name %s, or give %s a directory of its own (--data-dir)",
-        directory->path, stored, name, stored, name);
+    return refuse(directory,
+                  "%s belongs to node %s, not %s; start with --name %s, or give %s another --data-dir",
+                  directory->path, stored, name, stored, name);
 }
 
 /* The rows must be the result of a part of this log: the newest entry in them is one that the log has, or its
@@ -397,8 +391,8 @@ static bool state_fits(struct datadir *directory, const struct datadir_contents 
             directory->path, (unsigned long long)mark.applied, (unsigned long long)last);
     if (mark.applied < base)
         return refuse(directory,
-                      "%s: the state ends at entry %llu, but the log begins after %llu: one of them is not "
-                      "of the same time; " REMEDY,
+                      "%s: the state ends at entry %llu, but the log begins after %llu, so they come from "
+                      "different points in time; " REMEDY,
                       directory->path, (unsigned long long)mark.applied, (unsigned long long)base);
     uint64_t term = mark.applied == base ? found->base_term : found->entries[mark.applied - base - 1].term;
     if (term != mark.term)
@@ -440,7 +434,7 @@ static struct datadir *take(const char *path, bool restores, char *error, size_t
     size_t size = strlen(path);
     bool good = size >= 1 && size < DIRECTORY_MAX;
     if (!good)
-        refuse(directory, "--data-dir takes 1 to %d bytes, not %zu; choose another", DIRECTORY_MAX - 1, size);
+        refuse(directory, "--data-dir must have 1 to %d bytes, not %zu", DIRECTORY_MAX - 1, size);
     else
         memcpy(directory->path, path, size + 1);
     if (good && make_directory(directory) && trusted_file_system(directory) && take_lock(directory) &&
@@ -504,7 +498,7 @@ bool datadir_open(struct datadir *directory, const struct datadir_settings *sett
     *contents = (struct datadir_contents){.fresh = directory->fresh};
     size_t name_size = settings->name ? strlen(settings->name) : 1;
     bool good = name_size >= 1 && name_size < sizeof contents->found.identity.name;
-    if (!good) refuse(directory, "--name takes 1 to 63 bytes, not %zu; choose another", name_size);
+    if (!good) refuse(directory, "--name must have 1 to 63 bytes, not %zu", name_size);
     good = good &&
            (!directory->fresh ||
             (datadir_node(directory, error, error_size) != 0 && first_start(directory, settings))) &&

@@ -39,8 +39,8 @@ static bool check_clock(const struct state_mark *mark, uint64_t index, uint64_t 
     format_time(now_ms, now);
     format_time(mark->time_ms, newest);
     snprintf(error, error_size,
-             "the clock of this machine says %s, and the newest entry here is of %s: set the clock, then try "
-             "again; tokens that nobody has yet come from the time",
+             "the clock of this machine shows %s, but the newest entry was written at %s; set the clock, "
+             "then try again, because new fencing tokens are derived from the time",
              now, newest);
     return false;
 }
@@ -65,7 +65,8 @@ bool force_new_cluster(struct next_state *next, struct datadir_contents *content
     beginning.config.members[0].membership = RAFT_VOTER;
     if (!full) full = next_state_switch(next, contents, beginning);
     if (full)
-        snprintf(error, error_size, "%s has no room for it; make room on its disk", next->directory->path);
+        snprintf(error, error_size, "the disk of %s is full; free some space and try again",
+                 next->directory->path);
     return !full;
 }
 

@@ -105,7 +105,7 @@ bool incarnation_file_open(struct incarnation_file *file, const char *directory,
             *incarnations = found;
     }
     if (!failed || failed == -ENOSPC) return true;
-    snprintf(error, error_size, "%s/runs cannot be read: %s; check the disk and who may use it", directory,
+    snprintf(error, error_size, "%s/runs cannot be read: %s; check the disk and the permissions", directory,
              strerror(-failed));
     return false;
 }

@@ -47,7 +47,8 @@ void next_state_sync(struct next_state *next)
     state_sync(next->state);
     int error = disk_sync_directory(next->directory->path);
     if (error)
-        fatal("%s cannot be flushed: %s; what is on this disk is uncertain: check the disk, then start again",
+        fatal("%s cannot be flushed: %s; recent writes may not be durable, so check the disk before you "
+              "start the node again",
               next->directory->path, strerror(-error));
 }
 

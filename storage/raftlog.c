@@ -14,9 +14,9 @@ enum { LOOK_AGAIN_MS = 1000, BUFFER_KEPT_MAX = 256 * 1024 };
 
 static _Noreturn void disk_failed(const struct raftlog *log, const char *what, int error)
 {
-    fatal(
-        "the log in %s cannot be %s: %s; what is on this disk is uncertain: check the disk, then start again",
-        log->dir, what, strerror(-error));
+    fatal("the log in %s cannot be %s: %s; recent writes may not be durable, so check the disk before you "
+          "start the node again",
+          log->dir, what, strerror(-error));
 }
 
 /* What is kept in memory */
@@ -103,7 +103,7 @@ int raftlog_read(struct raftlog *log, uint64_t index, struct arena *arena, struc
     struct slice rest = slice_of(bytes, size);
     if (!frame_take_entry(&rest, entry) || entry->index != index || entry->chain != place->chain ||
         entry->chain != raft_chain(raftlog_chain_at(log, index - 1), entry))
-        fatal("the log in %s is damaged: entry %llu in segment %u is not what was written; check the disk, "
+        fatal("the log in %s is damaged: entry %llu in segment %u fails verification; check the disk, "
               "then " REMEDY,
               log->dir, (unsigned long long)index, place->segment);
     return 0;
@@ -441,7 +441,7 @@ int raftlog_begin_anew(struct raftlog *log, const struct raftlog_beginning *begi
     check_beginning(log, beginning);
     if (log->spare < 0) log->spare = segment_spare(log->dir, log->segment_bytes);
     if (log->spare == -ENOSPC) return -ENOSPC;
-    if (log->spare < 0) disk_failed(log, "begun anew", log->spare);
+    if (log->spare < 0) disk_failed(log, "reset", log->spare);
     struct segment_header header = {.number = log->segments[log->segment_count - 1].number + 1,
                                     .segment_bytes = log->segment_bytes,
                                     .identity = log->identity,
@@ -457,7 +457,7 @@ int raftlog_begin_anew(struct raftlog *log, const struct raftlog_beginning *begi
     memcpy(header.state_dir, beginning->state_dir, sizeof header.state_dir);
     int error = segment_begin(log->dir, log->spare, &header);
     if (error == -ENOSPC) return error;
-    if (error) disk_failed(log, "begun anew", error);
+    if (error) disk_failed(log, "reset", error);
     log->identity = header.identity;
     log->seed = frame_seed(&header.identity);
     log->place_count = 0;

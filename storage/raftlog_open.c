@@ -55,7 +55,7 @@ static bool refuse_damaged(struct scan *scan, uint64_t at, const char *what)
 
 static bool refuse_disk(struct scan *scan, const char *path, int64_t error)
 {
-    return refuse(scan, "%s cannot be read or written: %s; check the disk and who may use it", path,
+    return refuse(scan, "%s cannot be read or written: %s; check the disk and the permissions", path,
                   strerror((int)-error));
 }
 
@@ -92,7 +92,7 @@ static bool find_segments(struct scan *scan)
         uint64_t expected = scan->candidates[i - 1].number + 1;
         if (scan->candidates[i].number == expected) continue;
         segment_path(dir, expected, scan->path);
-        return refuse(scan, "%s is missing, but later segments are there; " REMEDY, scan->path);
+        return refuse(scan, "%s is missing, but later segments exist; " REMEDY, scan->path);
     }
     return true;
 }
@@ -105,15 +105,15 @@ static bool read_header(struct scan *scan, struct candidate *candidate)
     uint8_t block[SEGMENT_HEADER_SIZE];
     int64_t size = disk_size(candidate->file);
     if (size < 0) return refuse_disk(scan, scan->path, size);
-    if (size < SEGMENT_HEADER_SIZE) return refuse_damaged(scan, (uint64_t)size, "the file ends there");
+    if (size < SEGMENT_HEADER_SIZE) return refuse_damaged(scan, (uint64_t)size, "the file is truncated");
     int error = disk_read(candidate->file, 0, block, sizeof block);
     if (error) return refuse_disk(scan, scan->path, error);
     switch (segment_header_decode(slice_of(block, sizeof block), header)) {
     case HEADER_FOREIGN:
-        return refuse_damaged(scan, 0, "it does not begin as a log does");
+        return refuse_damaged(scan, 0, "it has no log header");
     case HEADER_FORMAT:
         return refuse(scan,
-                      "%s has another format than this coordd reads (%d); run the version that wrote it",
+                      "%s has a different format than this coordd reads (%d); run the version that wrote it",
                       scan->path, LOG_FORMAT);
     case HEADER_DAMAGED:
         return refuse_damaged(scan, 0, "its header has a wrong checksum");
@@ -121,9 +121,9 @@ static bool read_header(struct scan *scan, struct candidate *candidate)
         break;
     }
     if (header->number != candidate->number)
-        return refuse_damaged(scan, 16, "it has the name of another segment");
+        return refuse_damaged(scan, 16, "its header belongs to a different segment number");
     if (header->segment_bytes != (uint64_t)size)
-        return refuse_damaged(scan, (uint64_t)size, "the file does not end where it should");
+        return refuse_damaged(scan, (uint64_t)size, "the file has the wrong size");
     return true;
 }
 
@@ -204,7 +204,7 @@ static bool go_on_at(struct scan *scan, const struct segment_header *header)
     if (base < log->base.index || base > raftlog_last(log) || base < log->hard.commit ||
         header->base_chain != raftlog_chain_at(log, base) || header->base_term != term_at(scan, base) ||
         !same_config(&header->config, raftlog_config_at(log, base)))
-        return refuse_damaged(scan, 0, "its header does not fit the entries before it");
+        return refuse_damaged(scan, 0, "its header does not match the preceding entries");
     if (base < raftlog_last(log)) forget(scan, base + 1);
     return true;
 }
@@ -236,12 +236,11 @@ static bool take_entries(struct scan *scan, const struct frame *frame, uint64_t 
             forget(scan, entry.index);
             last = entry.index - 1;
         }
-        if (entry.index != last + 1)
-            return refuse_damaged(scan, offset, "an entry does not follow the one before");
+        if (entry.index != last + 1) return refuse_damaged(scan, offset, "an entry is out of sequence");
         if (entry.term < log->last_term || entry.chain != raft_chain(raftlog_chain_at(log, last), &entry))
-            return refuse_damaged(scan, offset, "an entry does not fit its chain");
+            return refuse_damaged(scan, offset, "an entry does not match its checksum chain");
         if (!raftlog_note(log, &entry, offset))
-            return refuse_damaged(scan, offset, "a configuration cannot be read");
+            return refuse_damaged(scan, offset, "a cluster configuration cannot be decoded");
         keep_entry(scan, &entry);
     }
     return true;
@@ -251,13 +250,14 @@ static bool take_frame(struct scan *scan, const struct frame *frame, uint64_t at
 {
     struct raftlog *log = scan->log;
     if (frame->number != log->next_number || frame->before != log->last_crc)
-        return refuse_damaged(scan, at, "a record does not follow the one before");
+        return refuse_damaged(scan, at, "a record is out of sequence");
     if (!take_entries(scan, frame, at)) return false;
     const struct raft_hard *hard = &frame->hard;
     bool second_vote = hard->term == log->hard.term && log->hard.vote && hard->vote != log->hard.vote;
     if (hard->term < log->hard.term || second_vote || hard->term < log->last_term)
-        return refuse_damaged(scan, at, "term and vote do not fit what was there before");
-    if (hard->commit > raftlog_last(log)) return refuse_damaged(scan, at, "more is committed than there is");
+        return refuse_damaged(scan, at, "the term and vote contradict an earlier record");
+    if (hard->commit > raftlog_last(log))
+        return refuse_damaged(scan, at, "the commit index is above the last entry");
     log->hard = *hard;
     log->next_number++;
     log->last_crc = frame->crc;
@@ -296,7 +296,7 @@ static bool settle_tail(struct scan *scan, int file, bool last_segment)
     rest.size = without_zeroes(rest);
     if (rest.size == 0) return true;
     if (!last_segment || good_frame_behind(log, slice_of(rest.data, (size_t)(log->segment_bytes - log->end))))
-        return refuse_damaged(scan, log->end, "a bad record lies before good ones, so it is no torn write");
+        return refuse_damaged(scan, log->end, "valid records follow a bad one, so this is not a torn write");
     scan->cut_bytes = rest.size;
     memset(scan->bytes + log->end, 0, rest.size);
     int error = disk_write(file, log->end, rest);
@@ -411,7 +411,8 @@ int raftlog_create(const char *dir, const struct raftlog_creation *creation, cha
     failed = spare < 0 ? spare : segment_begin(dir, spare, &header);
     if (spare >= 0) disk_close(spare);
     if (failed)
-        snprintf(error, error_size, "no log can be made in %s: %s; make room, or name another directory", dir,
+        snprintf(error, error_size,
+                 "cannot create a log in %s: %s; free some space, or use another --data-dir", dir,
                  strerror(-failed));
     return failed;
 }

@@ -82,7 +82,7 @@ struct snapshot *snapshot_begin(struct datadir *directory, struct state *state,
     if (!failed) failed = disk_remove(snapshot->path);
     snapshot->file = failed && failed != -ENOENT ? failed : disk_open(snapshot->path, true);
     if (snapshot->file < 0) {
-        snprintf(error, error_size, "%s cannot be made: %s", snapshot->path, strerror(-snapshot->file));
+        snprintf(error, error_size, "%s cannot be created: %s", snapshot->path, strerror(-snapshot->file));
         free(snapshot);
         return NULL;
     }
@@ -91,7 +91,7 @@ struct snapshot *snapshot_begin(struct datadir *directory, struct state *state,
     chunk_add_head(&snapshot->chunk, place);
     write_chunk(snapshot);
     if (snapshot->failed) {
-        snprintf(error, error_size, "%s cannot be written: there is no room", snapshot->path);
+        snprintf(error, error_size, "%s cannot be written: the disk is full", snapshot->path);
         snapshot_end(snapshot);
         return NULL;
     }

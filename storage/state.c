@@ -62,9 +62,9 @@ void state_must(int error, const char *what)
               "address space (ulimit -v) if there is one, and start the node again",
               what, mdb_strerror(error));
     if (error)
-        fatal(
-            "the state cannot be used (%s: %s); check the disk and start again; when it comes back, " REMEDY,
-            what, mdb_strerror(error));
+        fatal("the state cannot be used (%s: %s); check the disk and start the node again; if the error "
+              "returns, " REMEDY,
+              what, mdb_strerror(error));
 }
 
 static void assertion(MDB_env *env, const char *text)
@@ -153,14 +153,17 @@ static bool read_mark(struct state *state, char *error, size_t size)
     MDB_val k = mark_key(), v;
     int failed = mdb_get(state->stored.txn, state->stored.about, &k, &v);
     if (failed || !decode_mark(slice_of(v.mv_data, v.mv_size), numbers))
-        return refuse(error, size, "%s/data.mdb is damaged (no good mark); check the disk, then " REMEDY,
+        return refuse(error, size,
+                      "%s/data.mdb is damaged (no valid applied index); check the disk, then " REMEDY,
                       state->dir);
     if (numbers[0] < FORMAT_OF_LEVEL_1 || numbers[0] > FORMAT)
-        return refuse(error, size,
-                      "%s has format %llu, this coordd reads up to %d; run the version that wrote it",
-                      state->dir, (unsigned long long)numbers[0], FORMAT);
+        return refuse(
+            error, size,
+            "%s has format %llu, but this coordd reads formats up to %d; run the version that wrote it",
+            state->dir, (unsigned long long)numbers[0], FORMAT);
     if (numbers[1] != state->cluster || numbers[2] != state->node)
-        return refuse(error, size, "%s belongs to another node than the log beside it; " REMEDY, state->dir);
+        return refuse(error, size, "%s belongs to another node than the log in this data directory; " REMEDY,
+                      state->dir);
     state->mark = (struct state_mark){numbers[3], numbers[4], numbers[5], numbers[6]};
     state->committed = state->synced = state->mark;
     rows_reset(state->rows, numbers[6]);
@@ -176,17 +179,16 @@ static bool look_first(const char *dir, char *error, size_t error_size)
     int file = disk_open(path, false);
     if (file == -ENOENT) return refuse(error, error_size, "%s is missing; " REMEDY, path);
     if (file < 0)
-        return refuse(error, error_size, "%s cannot be read: %s; check the disk and who may use it", path,
+        return refuse(error, error_size, "%s cannot be read: %s; check the disk and the permissions", path,
                       strerror(-file));
     enum state_pages pages = state_pages_look(file);
     disk_close(file);
     switch (pages) {
     case STATE_PAGES_NO_META:
-        return refuse(error, error_size, "%s is damaged (no good meta page); check the disk, then " REMEDY,
+        return refuse(error, error_size, "%s is damaged (no valid meta page); check the disk, then " REMEDY,
                       path);
     case STATE_PAGES_CUT:
-        return refuse(error, error_size, "%s has been cut short or is damaged; check the disk, then " REMEDY,
-                      path);
+        return refuse(error, error_size, "%s is truncated or damaged; check the disk, then " REMEDY, path);
     case STATE_PAGES_UNREADABLE:
         return refuse(error, error_size, "%s cannot be read; check the disk", path);
     case STATE_PAGES_WHOLE:
@@ -266,9 +268,11 @@ static bool open_checked(struct state *state, size_t map_bytes, char *error, siz
     int failed = open_environment(state->dir, state_map_initial(map_bytes, file_size(state)), MDB_NOMETASYNC,
                                   &state->stored.env);
     if (failed == ENOSPC)
-        return refuse(error, error_size, "there is no room to open %s; make room on its disk", state->dir);
+        return refuse(error, error_size, "cannot open %s because the disk is full; free some space",
+                      state->dir);
     if (failed == ENOMEM)
-        return refuse(error, error_size, "no address space for %s; raise or remove the limit (ulimit -v)",
+        return refuse(error, error_size,
+                      "not enough address space to map %s; raise or remove the limit (ulimit -v)",
                       state->dir);
     if (!failed) failed = open_tables(&state->stored, 0);
     if (failed)
@@ -335,7 +339,8 @@ int state_create(const char *dir, uint64_t cluster, uint64_t node, char *error, 
     if (!failed) failed = -disk_sync_directory(making);
     if (!failed) failed = -disk_rename(making, dir);
     if (!failed) return 0;
-    snprintf(error, error_size, "no state can be made in %s: %s; make room, or name another directory", dir,
+    snprintf(error, error_size,
+             "cannot create the state in %s: %s; free some space, or use another --data-dir", dir,
              mdb_strerror(failed));
     return failed > 0 ? -failed : -EIO;
 }

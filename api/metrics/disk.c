@@ -37,15 +37,17 @@ static void gauge(struct buffer *out, const char *name, const char *help, uint64
 
 void disk_text(const struct node_disk *disk, struct buffer *out)
 {
-    gauge(out, "disk_slow", "1 when flushes of the log have been slow for a while.", disk->slow);
-    gauge(out, "disk_free_bytes", "Bytes free on the disk of the data directory.", disk->free_bytes);
-    gauge(out, "state_bytes", "Size of the state's file.", disk->state_bytes);
-    gauge(out, "state_free_bytes", "Of those, bytes that hold nothing and are written to again.",
+    gauge(out, "disk_slow",
+          "1 if at least half of the recent log flushes took 100 ms or more, for 3 seconds; otherwise 0.",
+          disk->slow);
+    gauge(out, "disk_free_bytes", "Free bytes on the disk of the data directory.", disk->free_bytes);
+    gauge(out, "state_bytes", "Size of the state file in bytes.", disk->state_bytes);
+    gauge(out, "state_free_bytes", "Unused bytes in the state file that are available for new data.",
           disk->state_free_bytes);
     gauge(out, "state_map_bytes",
           "Size of the memory map that limits the state file. It doubles when the file fills half of it.",
           disk->state_map_bytes);
-    histogram(out, "log_flush_duration_seconds", "Writing a batch of entries to the log and flushing it.",
-              &disk->flushes);
-    histogram(out, "state_commit_duration_seconds", "Committing the state to its file.", &disk->commits);
+    histogram(out, "log_flush_duration_seconds",
+              "Time to write a batch of entries to the Raft log and flush it.", &disk->flushes);
+    histogram(out, "state_commit_duration_seconds", "Time to commit the state to its file.", &disk->commits);
 }

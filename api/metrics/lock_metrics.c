@@ -61,19 +61,22 @@ static void look(struct figures_kept *kept, struct rows *rows)
 }
 
 static const struct figure all[] = {
-    {"locks_held", "Locks that are held: 1,000 of them are looked at in a second.",
+    {"locks_held", "Locks that are held. The count is refreshed by a scan of 1,000 locks per second.",
      .offset = offsetof(struct locks, held)},
     {0},
 };
 
 #define OF(member) .offset = offsetof(struct lock_counts, member)
 static const struct figure each[] = {
-    {"lock_acquired_total", "Grants of the busiest locks, as this node applied them.", OF(acquired)},
-    {"lock_waits_total", "Grants after a wait in the queue.", OF(waited)},
-    {"lock_wait_seconds_total", "Time that granted requests had waited.", OF(wait_ms), FIGURE_SECONDS},
-    {"lock_held_seconds_total", "Time that ended holds had lasted.", OF(held_ms), FIGURE_SECONDS},
-    {"lock_ended_total", "Holds that ended, by reason.", OF(ended), .count = REASONS, .label = "reason",
-     .values = end_reason_choices, .sparse = true},
+    {"lock_acquired_total",
+     "Grants of the lock that this node has applied. Only the busiest locks are listed.", OF(acquired)},
+    {"lock_waits_total", "Grants of the lock for which the client had to wait.", OF(waited)},
+    {"lock_wait_seconds_total", "Total time that clients waited before they were granted the lock.",
+     OF(wait_ms), FIGURE_SECONDS},
+    {"lock_held_seconds_total", "Total time for which the lock was held, counting the holds that have ended.",
+     OF(held_ms), FIGURE_SECONDS},
+    {"lock_ended_total", "Holds of the lock that have ended, by reason.", OF(ended), .count = REASONS,
+     .label = "reason", .values = end_reason_choices, .sparse = true},
     {0},
 };
 

@@ -114,7 +114,7 @@ static uint64_t outcome_sum(const struct exposition *exposition, size_t row, siz
 static void requests(const struct exposition *exposition)
 {
     struct buffer *out = exposition->out;
-    figure_head(out, "requests_total", "counter", "Requests answered, by operation and code of the outcome.");
+    figure_head(out, "requests_total", "counter", "Completed requests, by operation and outcome code.");
     for (size_t row = 0; row < exposition->all[0]->operation_count; row++)
         for (size_t position = 0; position < problem_outcome_count(); position++) {
             uint64_t sum = outcome_sum(exposition, row, position);
@@ -152,7 +152,7 @@ static void duration_of(const struct exposition *exposition, size_t row)
 static void durations(const struct exposition *exposition)
 {
     figure_head(exposition->out, "request_duration_seconds", "histogram",
-                "From reading a request to its answer, waits included.");
+                "Time from reading a request to its response, including any requested wait.");
     for (size_t row = 0; row < exposition->all[0]->operation_count; row++) duration_of(exposition, row);
 }
 
@@ -164,25 +164,27 @@ static void edge(const struct exposition *exposition)
         size_t offset;
     } sums[] = {
         {"http_connections", "gauge", "Open client connections.", SUM(connections)},
-        {"http_connections_max", "gauge", "How many connections may be open at once.", SUM(connections_max)},
+        {"http_connections_max", "gauge", "Maximum number of open client connections.", SUM(connections_max)},
         {"http_connections_accepted_total", "counter", "Client connections accepted.", SUM(accepted)},
         {"http_bytes_in_flight", "gauge",
-         "Bytes of large requests and answers that are not yet answered, or not yet taken.",
+         "Bytes of large requests that are in progress and of large responses that clients have not read "
+         "yet.",
          SUM(bytes_in_flight)},
-        {"http_bytes_in_flight_max", "gauge", "Beyond it, large requests are refused.",
+        {"http_bytes_in_flight_max", "gauge",
+         "Limit of coordd_http_bytes_in_flight, above which large requests are rejected.",
          SUM(bytes_in_flight_max)},
-        {"http_requests_under_way", "gauge", "Requests handed to the node and not yet answered.",
-         SUM(under_way)},
-        {"http_requests_waiting", "gauge", "Of those, requests that asked to wait.", SUM(waiting)},
-        {"http_streams", "gauge", "Streams of events that are open.", SUM(streams)},
+        {"http_requests_under_way", "gauge", "Requests in progress.", SUM(under_way)},
+        {"http_requests_waiting", "gauge", "Requests in progress that specified a wait.", SUM(waiting)},
+        {"http_streams", "gauge", "Open event streams.", SUM(streams)},
         {"http_request_body_bytes_total", "counter", "Bytes of request bodies.", SUM(body_bytes_in)},
         {"http_response_body_bytes_total", "counter", "Bytes of response bodies.", SUM(body_bytes_out)},
-        {"http_tls_handshakes_total", "counter", "Connections of clients secured by TLS.", SUM(handshakes)},
+        {"http_tls_handshakes_total", "counter", "Successful TLS handshakes with clients.", SUM(handshakes)},
         {"http_tls_handshakes_failed_total", "counter", "TLS handshakes with clients that failed.",
          SUM(handshakes_failed)},
-        {"http_clients_gone_total", "counter", "Clients that went away while they waited.", SUM(gone)},
-        {"http_answers_undelivered_total", "counter", "Grants that came too late and were handed back.",
-         SUM(undelivered)},
+        {"http_clients_gone_total", "counter", "Clients that disconnected while their request was waiting.",
+         SUM(gone)},
+        {"http_answers_undelivered_total", "counter",
+         "Grants that were released because they could not be delivered to the client.", SUM(undelivered)},
     };
     for (size_t s = 0; s < sizeof sums / sizeof *sums; s++) {
         uint64_t sum = 0;
@@ -212,13 +214,14 @@ static void certificate(const struct exposition *exposition)
     uint64_t ends = value_of(&exposition->all[0]->certificate_ends);
     if (ends)
         one(exposition->out, "http_certificate_expiry_timestamp_seconds", "gauge",
-            "When this node's certificate for clients, or one above it, expires.", ends);
+            "Unix time of the earliest expiry in the certificate chain that this node presents to clients.",
+            ends);
 }
 
 static void refusals(const struct exposition *exposition)
 {
     figure_head(exposition->out, "http_refused_total", "counter",
-                "Requests that were refused because a limit was reached, by limit.");
+                "Requests that were rejected because a limit was reached, by limit.");
     for (enum metrics_refusal reason = REFUSED_NOT + 1; reason < METRICS_REFUSALS; reason++) {
         uint64_t sum = 0;
         for (size_t i = 0; i < exposition->count; i++) sum += value_of(&exposition->all[i]->refused[reason]);
@@ -230,7 +233,7 @@ static void refusals(const struct exposition *exposition)
 static void roles(struct buffer *out, const struct node_view *view)
 {
     static const char *const all[] = {"leader", "follower", "candidate", "learner", "observer"};
-    figure_head(out, "role", "gauge", "1 for the role that this node has.");
+    figure_head(out, "role", "gauge", "1 for the current Raft role of this node, and 0 for the other roles.");
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         buffer_printf(out, "coordd_role{role=\"%s\"} %d\n", all[i],
                       view->role && strcmp(view->role, all[i]) == 0);
@@ -238,38 +241,43 @@ static void roles(struct buffer *out, const struct node_view *view)
 
 static void node_gauges(struct buffer *out, const struct node_view *view)
 {
-    one(out, "ready", "gauge", "1 when linearizable requests can be served.", view->ready);
-    one(out, "storage_full", "gauge", "1 when the disk or the memory map of the state is full.",
+    one(out, "ready", "gauge", "1 if this node can serve linearizable requests; otherwise 0.", view->ready);
+    one(out, "storage_full", "gauge", "1 if the disk or the memory map of the state is full; otherwise 0.",
         view->storage_full);
     one(out, "open_access", "gauge",
-        "1 while everybody who reaches this node over the network may do everything.", view->open);
+        "1 if access control is off and this node listens on an address other than loopback; otherwise 0.",
+        view->open);
     roles(out, view);
     one(out, "cluster_voters", "gauge", "Voting members of the cluster.", view->voters);
     one(out, "cluster_voters_connected", "gauge",
         "Voting members that are connected to this node, including itself if it votes.",
         view->voters_connected);
     one(out, "cluster_level", "gauge", "Feature level of the cluster.", view->level);
-    one(out, "raft_term", "gauge", "The current term.", view->term);
-    one(out, "raft_commit_index", "gauge", "Newest committed entry.", view->commit);
-    one(out, "raft_applied_index", "gauge", "Newest applied entry.", view->applied);
-    one(out, "raft_last_index", "gauge", "Newest entry in the log.", view->last_index);
-    one(out, "raft_first_index", "gauge", "Oldest entry in the log.", view->first_index);
-    one(out, "log_bytes", "gauge", "Bytes of the log on disk.", view->log_bytes);
-    one(out, "state_rows_dirty", "gauge", "Changed rows not yet committed to the state file.",
+    one(out, "raft_term", "gauge", "Current Raft term.", view->term);
+    one(out, "raft_commit_index", "gauge", "Index of the newest committed log entry.", view->commit);
+    one(out, "raft_applied_index", "gauge", "Index of the newest log entry that this node has applied.",
+        view->applied);
+    one(out, "raft_last_index", "gauge", "Index of the newest entry in this node's log.", view->last_index);
+    one(out, "raft_first_index", "gauge", "Index of the oldest entry in this node's log.", view->first_index);
+    one(out, "log_bytes", "gauge", "Size of the Raft log on disk in bytes.", view->log_bytes);
+    one(out, "state_rows_dirty", "gauge", "Changed records that are not yet committed to the state file.",
         view->state_rows_dirty);
-    one(out, "leases", "gauge", "Leases alive, as the leader counts them.", view->leases);
+    one(out, "leases", "gauge", "Active leases, as counted by the leader.", view->leases);
     if (view->certificate_ends_ms)
         one(out, "peer_certificate_expiry_timestamp_seconds", "gauge",
-            "When this node's certificate for its peers, or one above it, expires.",
+            "Unix time of the earliest expiry in the certificate chain that this node presents to other "
+            "nodes.",
             view->certificate_ends_ms / 1000);
-    figure_head(out, "clock_difference_seconds", "gauge",
-                "By how much this node's clock is ahead of the right one, as those of all members say.");
+    figure_head(
+        out, "clock_difference_seconds", "gauge",
+        "How far this node's clock is ahead of the median of the voters' clocks. Negative if it is behind.");
     buffer_printf(out, "coordd_clock_difference_seconds %.3f\n", (double)view->clock_ahead_ms / 1e3);
-    one(out, "waiters", "gauge", "Requests that wait in the state.", view->waiters);
-    one(out, "watches", "gauge", "Streams of events that this node feeds.", view->watches);
-    one(out, "watches_behind", "gauge", "Of those, streams that catch up from the history.",
+    one(out, "waiters", "gauge",
+        "Requests at this node that are waiting for a grant, such as a lock or a task.", view->waiters);
+    one(out, "watches", "gauge", "Event streams that this node serves.", view->watches);
+    one(out, "watches_behind", "gauge", "Event streams that are catching up from the history.",
         view->watches_behind);
-    one(out, "requests_kept", "gauge", "Long polls and waits that are kept until something changes.",
+    one(out, "requests_kept", "gauge", "Long polls and waits that are pending until something changes.",
         view->requests_kept);
 }
 
@@ -284,18 +292,22 @@ static void by_reason(struct buffer *out, const char *name, const char *help,
 
 static void node_counters(struct buffer *out, const struct node_view *view)
 {
-    one(out, "log_syncs_total", "counter", "Flushes of the log: one for each batch of entries.", view->syncs);
-    one(out, "log_entries_saved_total", "counter", "Entries written to the log.", view->entries_saved);
-    one(out, "batches_total", "counter", "Batches of requests taken from the api threads.", view->batches);
+    one(out, "log_syncs_total", "counter", "Flushes of the Raft log. Each one persists a batch of entries.",
+        view->syncs);
+    one(out, "log_entries_saved_total", "counter", "Entries written to the Raft log.", view->entries_saved);
+    one(out, "batches_total", "counter",
+        "Batches of requests that the node thread has received from the API threads.", view->batches);
     one(out, "snapshots_total", "counter", "Snapshots written.", view->snapshots);
-    one(out, "leases_expired_total", "counter", "Leases that ended because nobody renewed them.",
+    one(out, "leases_expired_total", "counter", "Leases that expired because they were not renewed.",
         view->expired_leases);
-    one(out, "renewals_total", "counter", "Leases renewed.", view->renewals);
+    one(out, "renewals_total", "counter", "Lease renewals.", view->renewals);
     one(out, "watches_reset_total", "counter",
-        "Streams that ended because the history was trimmed past them.", view->watches_reset);
+        "Event streams that ended because the events they needed were no longer in the history.",
+        view->watches_reset);
     one(out, "leaderships_total", "counter", "Times that this node became leader.", view->leaderships);
-    by_reason(out, "elections_total", "Times that this node stood for election, by reason.", view->elections);
-    by_reason(out, "leaderships_ended_total", "Times that this node stepped down, by reason.",
+    by_reason(out, "elections_total", "Raft elections that this node has started, by reason.",
+              view->elections);
+    by_reason(out, "leaderships_ended_total", "Times that this node stepped down as leader, by reason.",
               view->stepped_down);
 }
 
@@ -348,7 +360,7 @@ void metrics_text(struct metrics *const *all, size_t count, const struct routes 
                   const struct node_view *view, const char *node, struct buffer *out)
 {
     struct exposition exposition = {all, count, routes, out};
-    figure_head(out, "info", "gauge", "The version of this node.");
+    figure_head(out, "info", "gauge", "Always 1. The labels give the version and the name of this node.");
     buffer_printf(out, "coordd_info{version=\"%s\",node=", COORDD_VERSION);
     label_value(slice_text(node), out);
     buffer_add_text(out, "} 1\n");

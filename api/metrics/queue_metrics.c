@@ -85,18 +85,21 @@ static void look(struct figures_kept *kept, struct rows *rows)
 
 #define OF(member) .offset = offsetof(struct queue_counts, member)
 static const struct figure each[] = {
-    {"queue_tasks", "Tasks of the busiest queues, by state.", OF(tasks), .count = TASK_STATES,
-     .label = "state", .values = task_state_choices},
-    {"queue_claims_waiting", "Claims that wait for tasks.", OF(waiters)},
-    {"queue_paused", "1 while the queue hands nothing out.", OF(paused)},
-    {"queue_oldest_ready_seconds", "For how long a task has been ready; 0: none is.", OF(oldest_ready_ms),
-     FIGURE_AGE},
-    {"queue_events_total", "What ever happened to tasks of the queue, as it is replicated.", OF(ever),
+    {"queue_tasks", "Tasks in the queue, by state. Only the busiest queues are listed.", OF(tasks),
+     .count = TASK_STATES, .label = "state", .values = task_state_choices},
+    {"queue_claims_waiting", "Claim requests that are waiting for a task from the queue.", OF(waiters)},
+    {"queue_paused", "1 while the queue is paused; otherwise 0.", OF(paused)},
+    {"queue_oldest_ready_seconds", "How long the oldest ready task has been ready, or 0 if no task is ready.",
+     OF(oldest_ready_ms), FIGURE_AGE},
+    {"queue_events_total",
+     "Task events since the queue was created, by type. All nodes report the same values.", OF(ever),
      .count = EVER, .label = "event", .values = ever_names},
-    {"queue_attempts_total", "Claims that ended, by how, as this node applied them.", OF(ended),
+    {"queue_attempts_total", "Finished attempts that this node has applied, by outcome.", OF(ended),
      .count = ATTEMPT_DEADLINE, .label = "outcome", .values = attempt_end_choices, .sparse = true},
-    {"queue_wait_seconds", "From ready to claimed, as this node applied it.", OF(waits), FIGURE_HISTOGRAM},
-    {"queue_run_seconds", "From claimed to its end, as this node applied it.", OF(runs), FIGURE_HISTOGRAM},
+    {"queue_wait_seconds", "Time from when a task became ready until it was claimed.", OF(waits),
+     FIGURE_HISTOGRAM},
+    {"queue_run_seconds", "Time from when a task was claimed until that attempt ended.", OF(runs),
+     FIGURE_HISTOGRAM},
     {0},
 };
 

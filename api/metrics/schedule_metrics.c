@@ -23,8 +23,8 @@ static void look(struct figures_kept *kept, struct rows *rows)
 }
 
 static const struct figure all[] = {
-    {"schedules", "Schedules that there are.", .offset = offsetof(struct schedules, count)},
-    {"schedule_runs_total", "Times of schedules by what they came to, as this node applied them.",
+    {"schedules", "Number of schedules.", .offset = offsetof(struct schedules, count)},
+    {"schedule_runs_total", "Scheduled times that this node has applied, by result.",
      .offset = offsetof(struct schedules, runs), .count = RUN_OUTCOMES, .label = "outcome",
      .values = run_outcome_choices},
     {0},

@@ -79,8 +79,8 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
         struct command command;
         struct apply apply;
         if (!command_decode(entry->payload, &node->arena, &command))
-            fatal("entry %llu holds a command that this version does not know: install the version that the "
-                  "cluster runs",
+            fatal("log entry %llu has a command that this version does not support; install the version that "
+                  "the cluster runs",
                   (unsigned long long)entry->index);
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &node->arena, entry->index, entry->term, time_ms);

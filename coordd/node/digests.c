@@ -42,7 +42,8 @@ static void write_marker(const struct node *node, const char *text)
     if (!error) error = disk_sync(file);
     if (!error) error = disk_sync_directory(node->settings.data_dir);
     if (error)
-        LOG(ERROR, "this cannot be noted in the data directory", {"path", path}, {"why", strerror(-error)});
+        LOG(ERROR, "cannot record the state mismatch in the data directory", {"path", path},
+            {"why", strerror(-error)});
 }
 
 bool digests_allow(const struct node *node, char *error, size_t error_size)
@@ -63,12 +64,11 @@ _Noreturn static void exit_diverged(const struct node *node, uint64_t index)
     char text[ADVICE_MAX];
     snprintf(
         text, sizeof text,
-        "the state of this node differs from that of the others after entry %llu; remove it at another node "
-        "(curl -X DELETE HOST:7400/v1/cluster/members/%s), empty its data directory, and start it with "
-        "--join "
-        "HOST:7401; or delete this file to start it as it is",
+        "the state of this node differs from that of the other members after entry %llu; remove this member "
+        "through another node (curl -X DELETE HOST:7400/v1/cluster/members/%s), empty its data directory, "
+        "and start it with --join HOST:7401; or delete this file to start it with its current data",
         (unsigned long long)index, node->identity.name);
-    LOG(ERROR, "this node stops and keeps its data", {"why", text});
+    LOG(ERROR, "this node stops because of a state mismatch; its data is kept", {"why", text});
     write_marker(node, text);
     _exit(1);
 }
@@ -90,9 +90,9 @@ static void log_mismatch(struct node *node, uint64_t index, const char *names)
     if (digests->mismatch_logged_ms && node->now_ms < digests->mismatch_logged_ms + MISMATCH_LOG_INTERVAL_MS)
         return;
     digests->mismatch_logged_ms = node->now_ms;
-    LOG(ERROR, "the states of members differ: the data of one of them are damaged",
-        {"after", log_number(index)}, {"differ_from_this", names},
-        {"so", "all go on: the one that differs from a quorum stops by itself, once a quorum agrees"});
+    LOG(ERROR, "the states of members differ: one of them has damaged data", {"after", log_number(index)},
+        {"differ_from_this", names},
+        {"so", "all members continue; a member exits once a quorum agrees that its state is wrong"});
 }
 
 /* Returns the size of the largest group of equal digests. */

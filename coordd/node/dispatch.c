@@ -125,7 +125,8 @@ static void dispatch_frame(struct node *node, const struct peer_frame *frame)
     if (!record) return;
     void *data = arena_alloc(&node->turn, record->size);
     if (!record_decode(record, data, body, &node->turn)) {
-        LOG(WARN, "dropped a frame that cannot be read", {"from", node_member_name(node, frame->from)});
+        LOG(WARN, "dropped a peer message that cannot be decoded",
+            {"from", node_member_name(node, frame->from)});
     } else if (kind == WIRE_JOIN) {
         if (members_accept_join(node, frame->from, data)) cluster_admin_add_joiner(node, frame->from, data);
     } else if (kind == WIRE_ABOUT) { /* A node that wants to join sends this too. */

@@ -136,7 +136,7 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
         return false;
     }
     start_raft(node, found);
-    LOG(INFO, node->contents.fresh ? "made a new data directory" : "opened the data directory",
+    LOG(INFO, node->contents.fresh ? "created a new data directory" : "opened the data directory",
         {"name", node->identity.name}, {"cluster", log_hex(node->identity.cluster)},
         {"node", log_hex(node->identity.node)}, {"applied", log_number(node->apply.index)},
         {"last", log_number(node->status.last_index)}, {"torn_bytes_cut", log_number(found->cut_bytes)});
@@ -194,7 +194,9 @@ static bool open_all(struct node *node, char *error, size_t error_size)
     node->directory = datadir_take(settings->data_dir, error, error_size);
     if (!node->directory || !digests_allow(node, error, error_size)) return false;
     if (datadir_passed_on_by(node->directory)[0])
-        LOG(WARN, "the data are as safe as this file system flushes them to the disk beneath it",
+        LOG(WARN,
+            "the data directory is on a pass-through file system: durability depends on the host honoring "
+            "flushes",
             {"data_dir", settings->data_dir}, {"type", datadir_passed_on_by(node->directory)});
     node->identity.node = datadir_node(node->directory, error, error_size);
     if (!node->identity.node) return false;

@@ -18,10 +18,10 @@ void access_report(struct rows *rows)
     size_t tokens = count_rows(rows, KEY_TOKEN), policies = count_rows(rows, KEY_POLICY);
     bool on = access_is_on(rows);
     if (!on && !tokens && !policies) return;
-    printf("access control is %s, with %zu access %s and %zu %s\n", on ? "on" : "off", tokens,
+    printf("Access control is %s, with %zu access %s and %zu %s.\n", on ? "on" : "off", tokens,
            tokens == 1 ? "token" : "tokens", policies, policies == 1 ? "policy" : "policies");
     puts(
-        "tokens that were revoked after this state was saved are valid again: repeat all later revocations,\n"
-        "rotations and policy changes before clients connect");
-    puts("the admin token is not part of the data: start the node with --admin-token-file");
+        "Tokens that were revoked after this state was saved are valid again. Repeat all later revocations,\n"
+        "rotations and policy changes before clients connect.");
+    puts("The admin token is not part of the data, so start the node with --admin-token-file.");
 }

@@ -42,8 +42,8 @@ bool offline_supports_level(uint64_t level, const char *source, char error[OFFLI
 {
     if (level <= LEVEL_NEWEST) return true;
     snprintf(error, OFFLINE_ERROR,
-             "%s is of a cluster at level %llu, and this coordd (%s) knows levels up to %d; install the "
-             "version that the cluster ran",
+             "%s belongs to a cluster at level %llu, but this coordd (%s) supports levels up to %d; install "
+             "the version that the cluster ran",
              source, (unsigned long long)level, COORDD_VERSION, LEVEL_NEWEST);
     return false;
 }
@@ -77,8 +77,7 @@ bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLI
     *user = owner.st_uid;
     if (change_owner(&owner)) return true;
     snprintf(error, OFFLINE_ERROR,
-             "%s belongs to user %u, who could not use what root makes there: run this as "
-             "that user",
+             "%s belongs to user %u, who could not use files created by root; run this command as that user",
              data_dir, *user);
     return false;
 }
@@ -86,12 +85,12 @@ bool offline_become_owner(const char *data_dir, unsigned *user, char error[OFFLI
 void offline_print_notes(const struct state *state, uint64_t last, unsigned user)
 {
     struct state_mark mark = state_mark(state);
-    if (user) printf("its files belong to user %u, as the directory does\n", user);
+    if (user) printf("The new files belong to user %u, who owns the directory.\n", user);
     if (mark.applied - last == NEW_CLUSTER_GAP || mark.time_ms > wallclock_ms() + CLOCK_SLACK_MS)
-        fputs("warning: the clock of this machine is behind what is in there. If it is wrong, set it, and do "
-              "this "
-              "again before any client comes: tokens that nobody has yet come from the time\n",
-              stderr);
+        fputs(
+            "warning: the clock of this machine is behind the data. New fencing tokens are derived from the "
+            "time, so if the clock is wrong, correct it and repeat this command before any client connects\n",
+            stderr);
 }
 
 void offline_end(struct datadir *directory, struct datadir_contents *contents)

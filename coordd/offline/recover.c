@@ -20,23 +20,27 @@ struct recover {
 
 static int usage(FILE *out)
 {
-    fputs("usage: coordd recover --data-dir DIR\n\n"
-          "For a cluster that has lost most of its nodes for good: makes the stopped node of DIR a new\n"
-          "cluster of one that goes on with all that this node has. Choose the survivor that has most, and\n"
-          "begin the others anew, with --join and empty directories. Never while the others can still come\n"
-          "back to serve clients.\n"
-          "The settings of coordd serve are taken, too, so that its flags can stay as they are.\n",
-          out);
+    fputs(
+        "usage: coordd recover --data-dir DIR\n\n"
+        "Recovers a cluster that has permanently lost a majority of its voters. It turns the stopped node "
+        "in\n"
+        "DIR into a new cluster of one, with all the data of that node.\n\n"
+        "Choose the surviving node with the highest commit index. Afterwards, start the other nodes with "
+        "empty\n"
+        "data directories. Never recover while the lost nodes might come back and serve clients.\n\n"
+        "  --data-dir DIR    Data directory of the surviving node (default: coordd-data)\n\n"
+        "The other settings of `coordd serve` are accepted too, so you can pass the node's --config file.\n",
+        out);
     return out == stdout ? 0 : 2;
 }
 
 static void report(const struct recover *recover, const char *data_dir)
 {
     const struct survivor_result *result = &recover->result;
-    printf("recovered %s: node %s is a new cluster of one (%016llx) with all that it had, up to revision "
-           "%llu; it goes on from revision %llu\n"
-           "start it as before; the others enter with empty directories: "
-           "coordd serve --name NAME --data-dir EMPTY --join %s\n",
+    printf("Recovered %s: node %s is now a new cluster of one (%016llx). It has its data up to revision "
+           "%llu, and continues from revision %llu.\n"
+           "Start it with its usual flags. Add the other nodes with: coordd serve --name NAME --data-dir "
+           "EMPTY --join %s\n",
            data_dir, result->self.name, (unsigned long long)result->cluster, (unsigned long long)result->last,
            (unsigned long long)state_mark(recover->contents.state).applied,
            result->self.address[0] ? result->self.address : "HOST:7401");
@@ -52,8 +56,8 @@ static bool has_diverged(struct recover *recover, const char *data_dir)
     datadir_inside(recover->directory, "differs", path);
     if (disk_size_at(path) < 0) return false;
     snprintf(recover->error, OFFLINE_ERROR,
-             "%s/differs: the state of this node was not that of the others; recover another one, or delete "
-             "this file if there is none",
+             "%s/differs: the state of this node differed from that of the other members; recover another "
+             "node, or delete this file if no other node has survived",
              data_dir);
     return true;
 }
@@ -68,7 +72,7 @@ static bool run(struct recover *recover, const struct config *config)
     if (!recover->directory || has_diverged(recover, config->data_dir)) return false;
     if (datadir_fresh(recover->directory)) {
         snprintf(error, OFFLINE_ERROR,
-                 "%s holds no data of a node; name the directory of the survivor (--data-dir)",
+                 "%s holds no data of a node; set --data-dir to the directory of the surviving node",
                  config->data_dir);
         return false;
     }

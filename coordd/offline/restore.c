@@ -29,13 +29,15 @@ static int usage(FILE *out)
 {
     fputs(
         "usage: coordd restore FILE --data-dir DIR [--name NAME]\n\n"
-        "Restores the backup FILE into DIR, which must be empty or not exist. Stop the old cluster first.\n"
-        "Restore the same backup on one member or on all of them, each with its own --name, then start\n"
-        "all members with their usual --initial-cluster: they form one new cluster. Without that flag,\n"
-        "coordd serve --data-dir DIR starts a cluster of one, and further nodes enter with --join.\n"
-        "Locks, leases, keys, queues and groups are as in the backup. Each lease starts with its full TTL,\n"
-        "and new fencing tokens are higher than all earlier ones.\n"
-        "The settings of coordd serve are taken, too, so that its flags can stay as they are.\n",
+        "Restores the backup FILE into DIR, which must be empty or not exist. Stop the old cluster first.\n\n"
+        "Restore the same backup on one member or on all of them, each with its own --name. Then start\n"
+        "all members with their usual --initial-cluster, and they form one new cluster. Without that flag,\n"
+        "`coordd serve --data-dir DIR` starts a cluster of one, which further nodes join with --join.\n\n"
+        "All data returns to its state in the backup, including counters and access tokens. Each lease\n"
+        "starts with its full TTL, and new fencing tokens are higher than all earlier ones.\n\n"
+        "  --data-dir DIR    Data directory to create (default: coordd-data)\n"
+        "  --name NAME       Name of the restored node (default: n1)\n\n"
+        "The other settings of `coordd serve` are accepted too, so you can pass the node's --config file.\n",
         out);
     return out == stdout ? 0 : 2;
 }
@@ -66,7 +68,7 @@ static bool check(struct restore *restore)
     struct stat info;
     if (stat(restore->file, &info) == 0 && !S_ISREG(info.st_mode)) {
         snprintf(restore->error, sizeof restore->error,
-                 "%s is no file: all of it is checked before anything is made; write it to a file first",
+                 "%s is not a regular file; restore reads the backup twice, so write it to a file first",
                  restore->file);
         return false;
     }
@@ -83,12 +85,12 @@ static bool import_chunk(void *context, uint64_t number, struct slice chunk)
     struct restore *restore = context;
     enum intake_result result = snapshot_intake_chunk(restore->intake, number, chunk);
     if (result == INTAKE_NO_SPACE)
-        snprintf(
-            restore->error, sizeof restore->error,
-            "the disk is full, or the process is out of address space (ulimit -v); free some space, or name "
-            "another directory");
+        snprintf(restore->error, sizeof restore->error,
+                 "the disk is full, or the process is out of address space (ulimit -v); free some space, or "
+                 "use another --data-dir");
     if (result == INTAKE_BAD)
-        snprintf(restore->error, sizeof restore->error, "%s has changed meanwhile; try again", restore->file);
+        snprintf(restore->error, sizeof restore->error, "%s changed while it was being read; try again",
+                 restore->file);
     return result == INTAKE_MORE || result == INTAKE_WHOLE;
 }
 
@@ -114,10 +116,11 @@ static bool create_cluster(struct restore *restore, const char *name)
 static void report(const struct restore *restore, const char *data_dir)
 {
     const struct raftlog_identity *identity = &restore->contents.found.identity;
-    printf("restored %s into %s: node %s, a new cluster of one (%016llx), goes on from revision %llu\n"
-           "start it: coordd serve --data-dir %s\n"
-           "with --initial-cluster it serves once all members have started, restored from this backup or "
-           "empty\n",
+    printf("Restored %s into %s as node %s of a new cluster of one (%016llx), which continues from revision "
+           "%llu.\n"
+           "Start it with: coordd serve --data-dir %s\n"
+           "With --initial-cluster, it serves once all members have started, either restored from this "
+           "backup or empty.\n",
            restore->file, data_dir, identity->name, (unsigned long long)identity->cluster,
            (unsigned long long)state_mark(restore->contents.state).applied, data_dir);
     offline_print_notes(restore->contents.state, restore->last, restore->user);

@@ -19,8 +19,8 @@ struct survivor {
 static bool fail_no_space(struct survivor *survivor)
 {
     snprintf(survivor->error, OFFLINE_ERROR,
-             "the disk is full, or the process is out of address space (ulimit -v); make room for a second "
-             "copy of the state, then try again: nothing has changed");
+             "the disk is full, or the process is out of address space (ulimit -v); free enough space for a "
+             "second copy of the state and try again; nothing was changed");
     return false;
 }
 
@@ -55,8 +55,8 @@ static bool apply_entry(struct survivor *survivor, const struct raft_entry *entr
     if (entry->kind == RAFT_COMMAND) {
         if (!command_decode(entry->payload, &survivor->arena, &command)) {
             snprintf(survivor->error, OFFLINE_ERROR,
-                     "entry %llu holds a command that this version (%s) does not know: install the version "
-                     "that the cluster ran",
+                     "log entry %llu has a command that this version (%s) does not support; install the "
+                     "version that the cluster ran",
                      (unsigned long long)entry->index, COORDD_VERSION);
             return false;
         }
@@ -98,8 +98,8 @@ static bool has_no_data(const struct survivor *survivor, const struct datadir *d
 {
     const struct datadir_contents *contents = survivor->contents;
     if (state_mark(contents->state).applied + contents->found.entry_count) return false;
-    snprintf(survivor->error, OFFLINE_ERROR, "%s has nothing of its cluster yet; recover another node",
-             directory->path);
+    snprintf(survivor->error, OFFLINE_ERROR,
+             "%s has not received any data from its cluster yet; recover another node", directory->path);
     return true;
 }
 

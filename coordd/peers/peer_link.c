@@ -163,7 +163,7 @@ static void end_broken(struct peer_link *link, const char *error)
     char reason[72] = "", why[128];
     if (link->tls) peer_tls_reason(h2o_tls(link->socket), reason, sizeof reason);
     if (error == h2o_socket_error_closed) error = "the other side closed the connection";
-    if (error == h2o_socket_error_io) error = "the connection broke";
+    if (error == h2o_socket_error_io) error = "the connection was lost";
     snprintf(why, sizeof why, "%.48s%s%s", error, reason[0] ? ": " : "", reason);
     link->left = link->wire == WIRE_OPEN && !reason[0] && !peer_link_over(link);
     peer_link_end(link, why);
@@ -224,7 +224,7 @@ static void on_connect(h2o_socket_t *socket, const char *error)
     getsockopt(h2o_socket_get_fd(socket), SOL_SOCKET, SO_ERROR, &failure, &size);
     link->refused = failure == ECONNREFUSED;
     if (link->refused)
-        end_broken(link, "the connection was refused: nobody listens there");
+        end_broken(link, "connection refused: no process listens at that address");
     else if (failure || error)
         end_broken(link, failure ? strerror(failure) : error);
     else
@@ -332,11 +332,11 @@ uint64_t peer_link_tend(struct peer_link *link, uint64_t now_ms, uint64_t heartb
         bool connects = link->wire == WIRE_CONNECTING;
         uint64_t deadline_ms = connects ? connect_ms : greet_ms;
         return is_late(link, deadline_ms, now_ms,
-                       connects ? "no answer" : "the greeting was not finished in time")
+                       connects ? "the connection attempt timed out" : "the peer handshake timed out")
                    ? now_ms
                    : deadline_ms;
     }
-    if (is_late(link, silent_ms, now_ms, "silent for too long")) return now_ms;
+    if (is_late(link, silent_ms, now_ms, "the peer stopped sending")) return now_ms;
     if (now_ms >= link->said_ms + ping_after_ms) {
         link->said_ms = now_ms;
         if (!link->is_writing) peer_session_send(&link->session, slice_of(NULL, 0));

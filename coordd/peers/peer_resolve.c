@@ -87,7 +87,7 @@ struct peer_lookup *peer_lookup_begin(const char *address, int wake)
     snprintf(lookup->address, sizeof lookup->address, "%s", address);
     if (pthread_create(&thread, NULL, run, lookup)) {
         snprintf(lookup->found.error, sizeof lookup->found.error,
-                 "no thread could be made to look the name up");
+                 "cannot create a thread for the DNS lookup");
         lookup->state = DONE;
     } else {
         pthread_detach(thread);

@@ -105,9 +105,10 @@ static const char *name_objection(const struct peer_session *session)
     const struct peer_greeting *theirs = &session->theirs;
     const struct peers_member *known = member(session->world, theirs->from);
     if (!session->tls) return NULL;
-    if (!peer_tls_names(session->tls, theirs->name)) return "the certificate is not of the node that it says";
+    if (!peer_tls_names(session->tls, theirs->name))
+        return "the certificate does not match the name that the node claims";
     if (known && strcmp(known->name, theirs->name) != 0)
-        return "the certificate is of another node of the cluster";
+        return "the certificate belongs to another member of the cluster";
     return is_member_name(session->world, theirs->name) ? NULL : client_objection(session);
 }
 
@@ -130,7 +131,7 @@ static enum peer_refusal objection(const struct peer_session *session, const cha
     const struct peer_greeting *theirs = &session->theirs;
     const struct peers_identity *mine = session->world->identity;
     if (theirs->from == mine->node) {
-        *why = "this is the node itself";
+        *why = "the connection leads back to this node";
         return PEER_REFUSES_SELF;
     }
     if (theirs->cluster && mine->cluster && theirs->cluster != mine->cluster) {
@@ -138,11 +139,11 @@ static enum peer_refusal objection(const struct peer_session *session, const cha
         return PEER_REFUSES_CLUSTER;
     }
     if (theirs->to && theirs->to != mine->node && !is_newcomer(mine, theirs)) {
-        *why = "another node than was called lives at this address";
+        *why = "a different node than expected is at this address";
         return PEER_REFUSES_NODE;
     }
     if (session->expected && theirs->from != session->expected && !is_newcomer(mine, theirs)) {
-        *why = "another node lives at this address";
+        *why = "a different node is at this address";
         return PEER_REFUSES_NODE;
     }
     if (theirs->secret != has_secret(session)) {
@@ -150,8 +151,7 @@ static enum peer_refusal objection(const struct peer_session *session, const cha
         return PEER_REFUSES_SECRET;
     }
     if (peer_session_too_old(session)) {
-        *why =
-            "too old for this cluster, which is at a higher level: install the version that the others run";
+        *why = "too old for this cluster: install the version that the others run, or raise --max-level";
         return PEER_REFUSES_LEVEL;
     }
     *why = name_objection(session);
@@ -180,18 +180,18 @@ static size_t take_greeting(struct peer_session *session, struct slice bytes)
     uint32_t version = peer_greeting_version(bytes);
     if (bytes.size < 8) return 0; /* it may become a refusal */
     if (!peer_greeting_begins(bytes)) {
-        peer_session_end(session, "no greeting of a coordd node");
+        peer_session_end(session, "not a coordd peer handshake");
         return 0;
     }
     if (version && version != PEER_VERSION) {
         session->theirs.version = version;
-        refuse(session, PEER_REFUSES_VERSION, "another version of the peer protocol");
+        refuse(session, PEER_REFUSES_VERSION, "an incompatible version of the peer protocol");
         return 0;
     }
     if (bytes.size < PEER_GREETING_SIZE) return 0;
     bytes.size = PEER_GREETING_SIZE;
     if (!peer_greeting_decode(bytes, &session->theirs)) {
-        peer_session_end(session, "a damaged greeting");
+        peer_session_end(session, "a damaged peer handshake");
         return 0;
     }
     const char *why;
@@ -253,7 +253,7 @@ static size_t take_frame(struct peer_session *session, struct slice bytes, struc
         return 0;
     }
     if (session->stage == PEER_AGREEING && size) {
-        peer_session_end(session, "a frame before it was agreed to");
+        peer_session_end(session, "a frame before the handshake was complete");
         return 0;
     }
     if (bytes.size < head + size) return 0;
@@ -265,7 +265,7 @@ static size_t take_frame(struct peer_session *session, struct slice bytes, struc
     if (has_secret(session)) {
         peer_seal_next(&session->opening, inside, mac);
         if (!peer_equal(mac, bytes.data + PEER_HEAD_SIZE, sizeof mac)) {
-            peer_session_end(session, "a frame that was not sealed with the cluster secret");
+            peer_session_end(session, "a frame that was not authenticated with the cluster secret");
             return 0;
         }
     }
@@ -295,7 +295,7 @@ void peer_session_send(struct peer_session *session, struct slice body)
 static void be_refused(struct peer_session *session, uint32_t code, const char *text)
 {
     char why[sizeof session->why];
-    snprintf(why, sizeof why, "the other side refuses: %.100s", text);
+    snprintf(why, sizeof why, "rejected by the peer: %.100s", text);
     peer_session_end(session, why);
     session->code = code;
 }

@@ -33,7 +33,7 @@ static void set_error(struct target *target, const char *why)
     target->twin = target->foreign = false;
     if (strncmp(target->error, why, sizeof target->error - 1) == 0) return;
     snprintf(target->error, sizeof target->error, "%s", why);
-    LOG(INFO, "no link: trying again", {"peer", target->address}, {"why", why});
+    LOG(INFO, "cannot connect to a peer: retrying", {"peer", target->address}, {"why", why});
 }
 
 static bool more_addresses(const struct target *target)
@@ -86,7 +86,7 @@ uint64_t target_tend(struct peers *peers, struct target *target, uint64_t now_ms
     if (target->lookup) {
         if (!peer_lookup_done(target->lookup)) {
             if (now_ms >= target->lookup_began_ms + LOOKING_LONG_MS)
-                set_error(target, "its name is still being looked up");
+                set_error(target, "the DNS lookup is still in progress");
             return now_ms + LOOK_AGAIN_MS;
         }
         peer_lookup_end(target->lookup, &target->found);
@@ -128,12 +128,12 @@ void target_up(struct peers *peers, struct peer_link *link)
     target->found.count = target->tried = 0;
     target->twin = target->foreign = false;
     if (is_newcomer(target, link)) {
-        set_error(target, "a node with an empty data directory lives at this address");
+        set_error(target, "a node with an empty data directory is at this address");
         return;
     }
     target->changed_ms = boottime_ms();
     target->error[0] = 0;
-    LOG(INFO, "a link is up", {"name", link->session.theirs.name}, {"peer", target->address},
+    LOG(INFO, "connected to a peer", {"name", link->session.theirs.name}, {"peer", target->address},
         {"node", log_hex(link->session.theirs.from)});
 }
 
@@ -177,7 +177,7 @@ bool target_down(struct peers *peers, struct peer_link *link)
     if (link->session.was_up && !is_newcomer(target, link)) {
         target->changed_ms = boottime_ms();
         snprintf(target->error, sizeof target->error, "%s", link->session.why);
-        LOG(INFO, "a link is down: dialling again", {"name", link->session.theirs.name},
+        LOG(INFO, "lost the connection to a peer: reconnecting", {"name", link->session.theirs.name},
             {"peer", target->address}, {"why", link->session.why});
     } else {
         set_error(target, link->session.why);

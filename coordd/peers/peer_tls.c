@@ -13,7 +13,7 @@ bool peer_tls_open(struct peer_tls *tls, const char *cert, const char *key, cons
 {
     *tls = (struct peer_tls){0};
     if (!cert || !key || !ca) {
-        snprintf(error, error_size, "--peer-cert, --peer-key and --peer-ca belong together: give all three");
+        snprintf(error, error_size, "peer TLS needs --peer-cert, --peer-key and --peer-ca; set all three");
         return false;
     }
     const struct certificate_files files = {{"--peer-cert", cert}, {"--peer-key", key}, {"--peer-ca", ca}};

@@ -44,7 +44,7 @@ static bool is_taken(const struct peer_world *world, const struct peer_greeting 
             peer_link_closed(link))
             continue;
         if (!link->doubted_ms) link->doubted_ms = boottime_ms();
-        snprintf(where, PEER_WHERE_SIZE, "it runs already, at %.60s", first->address);
+        snprintf(where, PEER_WHERE_SIZE, "this node is already running at %.60s", first->address);
         return true;
     }
     return false;
@@ -142,7 +142,7 @@ void peers_identify(struct peers *peers, uint64_t cluster)
 {
     peers->identity.cluster = cluster;
     for (size_t i = 0; i < peers->link_count; i++)
-        peer_link_end(peers->links[i], "this node found its cluster");
+        peer_link_end(peers->links[i], "this node has joined a cluster");
 }
 
 void peers_know(struct peers *peers, const struct peers_member *members, size_t count)
@@ -161,7 +161,7 @@ static void complain(struct peers *peers, const struct peer_link *link)
     const struct peer_session *session = &link->session;
     bool dialled_itself = session->code == PEER_REFUSES_SELF; /* whoever dialled has said so */
     if (session->was_up || link->left || dialled_itself) {
-        LOG(DEBUG, "an incoming link is down", {"name", session->theirs.name},
+        LOG(DEBUG, "an incoming peer connection was closed", {"name", session->theirs.name},
             {"node", log_hex(session->theirs.from)}, {"why", session->why});
         return;
     }
@@ -225,13 +225,13 @@ void peers_link_up(struct peers *peers, struct peer_link *link)
         struct peer_link *other = peers->links[i];
         if (other != link && !other->session.dials && !link->session.dials && peer_link_up(other) &&
             other->session.theirs.from == theirs->from)
-            peer_link_end(other, "a newer connection of the same node took its place");
+            peer_link_end(other, "replaced by a newer connection from the same node");
     }
     if (target_met(peers, link)) peers_gone(peers, theirs->from);
     if (link->session.dials)
         target_up(peers, link);
     else
-        LOG(DEBUG, "an incoming link is up", {"name", theirs->name}, {"from", link->from},
+        LOG(DEBUG, "accepted a peer connection", {"name", theirs->name}, {"from", link->from},
             {"node", log_hex(theirs->from)});
     struct peer_frame *frame = arena_alloc(&peers->inbox, sizeof *frame);
     struct slice name = slice_of(theirs->name, sizeof theirs->name);
@@ -289,7 +289,7 @@ static void make_room(struct peers *peers)
         if (!oldest || link->began_ms < oldest->began_ms) oldest = link;
     }
     if (strangers >= STRANGERS_MAX)
-        peer_link_end(oldest, "too many connections that do not say who they are");
+        peer_link_end(oldest, "too many connections have not completed the handshake");
 }
 
 static void stop_accepting(struct peers *peers)
@@ -383,7 +383,7 @@ static uint64_t tend(struct peers *peers, uint64_t now_ms)
     for (size_t i = 0; i < peers->link_count; i++) {
         uint64_t at_ms = peer_link_tend(peers->links[i], now_ms, peers->settings.heartbeat_ms);
         if (peer_link_up(peers->links[i]) && peer_session_too_old(&peers->links[i]->session))
-            peer_link_end(peers->links[i], "the cluster's level has risen beyond what that node can do");
+            peer_link_end(peers->links[i], "that node does not support the new cluster level");
         if (at_ms < next_ms) next_ms = at_ms;
     }
     flush_all(peers);

@@ -46,7 +46,7 @@ static bool bind_port(struct peers *peers, const struct peer_addresses *found, c
         peers->port = port_of(&bound);
         return true;
     }
-    snprintf(error, error_size, "--peer-listen %s cannot be had: %s", peers->listen, strerror(errno));
+    snprintf(error, error_size, "cannot listen on --peer-listen %s: %s", peers->listen, strerror(errno));
     return false;
 }
 
@@ -80,24 +80,23 @@ static bool open_port(struct peers *peers, char *error, size_t error_size)
     struct peer_addresses found;
     find(peers->listen, &found);
     if (!found.count) {
-        snprintf(error, error_size, "--peer-listen %s is no address of this machine: %s", peers->listen,
-                 found.error);
+        snprintf(error, error_size, "cannot resolve --peer-listen %s: %s", peers->listen, found.error);
         return false;
     }
     if (!is_loopback(&found.list[0]) && !peers->keys.secrets.count && !peers_tls(peers)) {
-        snprintf(
-            error, error_size,
-            "--peer-listen %s can be reached from elsewhere: give all nodes a --cluster-secret-file (head -c "
-            "32 /dev/urandom | base64 > FILE) or certificates (--peer-cert --peer-key --peer-ca)",
-            peers->listen);
+        snprintf(error, error_size,
+                 "--peer-listen %s is reachable from other machines, so it needs authentication: give all "
+                 "nodes a --cluster-secret-file (head -c 32 /dev/urandom | base64 > FILE) or certificates "
+                 "(--peer-cert, --peer-key, --peer-ca)",
+                 peers->listen);
         return misconfigured(peers);
     }
     if (is_any(&found.list[0]) && !peers->advertise[0] && peers->settings.known)
         snprintf(peers->advertise, sizeof peers->advertise, "%s", peers->settings.known);
     if (is_any(&found.list[0]) && !peers->advertise[0]) {
         snprintf(error, error_size,
-                 "--peer-listen %s is every address of this machine: say by which one the others reach it "
-                 "(--advertise-peer HOST:PORT)",
+                 "--peer-listen %s is a wildcard address; set --advertise-peer HOST:PORT to the address that "
+                 "the other nodes should use",
                  peers->listen);
         return misconfigured(peers);
     }
@@ -111,7 +110,7 @@ bool peers_prepare(struct peers *peers, char *error, size_t error_size)
     if (!peer_keys_open(peers, error, error_size)) return false;
     if (peers->settings.listen && !open_port(peers, error, error_size)) return false;
     if (strlen(peers->advertise) < RAFT_ADDRESS_SIZE) return true;
-    snprintf(error, error_size, "%s takes at most %d bytes",
+    snprintf(error, error_size, "%s is too long; the maximum is %d bytes",
              peers->settings.advertise ? "--advertise-peer" : "--peer-listen", RAFT_ADDRESS_SIZE - 1);
     return misconfigured(peers);
 }

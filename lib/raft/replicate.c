@@ -220,9 +220,8 @@ void raft_receive_append_reply(struct raft *raft, const struct raft_message *mes
 
 static void diverged(const struct raft_entry *entry)
 {
-    fatal("the logs differ at entry %llu of term %llu although index and term agree: this node's data or the "
-          "leader's are "
-          "damaged; empty this node's data directory and add it anew",
+    fatal("the logs differ at entry %llu of term %llu although index and term agree, so the data of this "
+          "node or of the leader is damaged; empty this node's data directory and let it rejoin",
           (unsigned long long)entry->index, (unsigned long long)entry->term);
 }
 

@@ -48,7 +48,7 @@ def test_who_asks_decides(guarded):
     assert ask(guarded, ADMIN, "GET", "/v1/locks/ci-1")[2]["holders"][0]["by"] == "ci"
     assert guarded.request("GET", "/readyz")[0] == 200
     assert ADMIN not in guarded.log_text() and token not in guarded.log_text()
-    assert "others than this user may read this secret" in guarded.log_text()
+    assert "a secret file is readable by other users" in guarded.log_text()
 
 
 def test_a_retry_makes_no_second_token(guarded):
@@ -159,7 +159,7 @@ def test_a_new_admin_token(guarded, tmp_path):
     streams = [Stream(guarded.port, "/v1/watch?path=/kv/app", headers=bearer(each)) for each in (ADMIN, token)]
     assert all(stream.head()[0] == 200 for stream in streams)
     guarded.signal(signal.SIGHUP)
-    until(lambda: "SIGHUP: read again" in guarded.log_text(), "the same token is no other")
+    until(lambda: "SIGHUP: reloaded" in guarded.log_text(), "the same token is no other")
     (tmp_path / "admin").write_text("another-admin-token")
     guarded.signal(signal.SIGHUP)
     events, clean = streams[0].rest()
@@ -262,6 +262,6 @@ def test_it_stays_on_until_it_is_turned_off(own_node, tmp_path):
 
 def test_an_open_node_says_so(own_node):
     node = own_node("--listen", "0.0.0.0:0")
-    until(lambda: "may do everything" in node.log_text(), "the log says so")
+    until(lambda: "has full access" in node.log_text(), "the log says so")
     assert "\ncoordd_open_access 1\n" in node.request("GET", "/metrics")[2]
     assert node.request("GET", "/v1/cluster")[2]["access_control"] is False

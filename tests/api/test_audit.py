@@ -8,7 +8,7 @@ import pytest
 from tests.support.node import binary, until
 
 ADMIN = "an-admin-token-for-tests"
-ACTION = "taken or removed on request"
+ACTION = "destructive operation performed"
 
 
 @pytest.fixture
@@ -172,7 +172,7 @@ def test_restore_and_recover_report_access_control(secured, tmp_path):
     as_admin(secured, tmp_path, "backup", tmp_path / "backup")
     restored = tmp_path / "restored"
     for text in coordd("restore", tmp_path / "backup", "--data-dir", restored), coordd("recover", "--data-dir", restored):
-        assert "access control is on, with 2 access tokens and 2 policies" in text and "repeat all later revocations" in text
+        assert "Access control is on, with 2 access tokens and 2 policies" in text and "Repeat all later revocations" in text
     assert secured.stop() == 0 and warning not in secured.log_text()
     secured.flags = []
     secured.start()

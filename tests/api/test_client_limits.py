@@ -68,7 +68,7 @@ def test_answers_count_as_well(own_node, tmp_path):
         assert client.request("PUT", "/v1/kv/a", body=b"x" * 900_000).reply().status == 201
         settings.write_text("client-bytes-per-second = 10000\n")
         node.signal(signal.SIGHUP)
-        until(lambda: "SIGHUP: read again" in node.log_text() and "need_a_restart=none" in node.log_text(), "it is read")
+        until(lambda: "SIGHUP: reloaded" in node.log_text() and "need_a_restart=none" in node.log_text(), "it is read")
         assert client.request("GET", "/v1/kv/a").reply().status == 200
         assert 50 <= problem_of(client.request("GET", "/v1/kv/a").reply(), 10_000, "bytes per second") <= 89
 

@@ -91,7 +91,7 @@ PAGES = {
     "rates": (7, ["not now", '"burst":20'], None),
     "breakers": (8, ["open: nobody calls"], breakers),
     "commits": (7, ['"state":"committed"'], commits),
-    "backup": (4, ["goes on from revision", "is a new cluster of one"], None),
+    "backup": (4, ["continues from revision", "is now a new cluster of one"], None),
     "groups": (30, ['"state":"satisfied"', "n1 10.0.0.1:80 alive"], groups),
     "jwt": (15, ['"identity":"jwt:demo:builder"', '"by":"jwt:demo:builder"', "the JWT has expired"], None),
     "queues": (40, ['"cancel_requested"'], queues),

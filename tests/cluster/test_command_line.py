@@ -198,16 +198,16 @@ def test_the_order_means_nothing(unstarted, orders):
         give(unstarted, name, "--initial-cluster", founders(unstarted, order.split()))
     unstarted.start()
     agreed(unstarted)
-    assert [name for name in unstarted.founders if "founding the cluster" in unstarted[name].log_text()] == ["n1"]
+    assert [name for name in unstarted.founders if "bootstrapping the cluster" in unstarted[name].log_text()] == ["n1"]
 
 
 def test_different_members_do_not_found(unstarted):
     give(unstarted, "n3", "--initial-cluster", founders(unstarted) + ",n4=127.0.0.1:1")
     unstarted.launch()
-    said = "n3 (its --initial-cluster names n1,n2,n3,n4, and not n1,n2,n3: give all the same)"
+    said = "n3 (its --initial-cluster names n1,n2,n3,n4 instead of n1,n2,n3;"
     until(lambda: said in unstarted["n1"].log_text(), "it says how they differ", pause_s=0.01)
     until(lambda: said in refused(unstarted, "n1")[2]["detail"], "it tells clients, too", pause_s=0.01)
-    assert not any("founding the cluster" in node.log_text() for node in unstarted.nodes.values())
+    assert not any("bootstrapping the cluster" in node.log_text() for node in unstarted.nodes.values())
     unstarted.stop("n3")
     give(unstarted, "n3", "--initial-cluster", founders(unstarted))
     unstarted.launch("n3")
@@ -225,7 +225,8 @@ def test_beside_the_released_version_the_first_named_founds(tmp_path, old, order
             cluster.make(name, "--initial-cluster", founders(cluster, names))
             run(RELEASED if name in old else SHIPPED, lambda name=name: cluster.launch(name))
         agreed(cluster)
-        assert [name for name in names if "founding the cluster" in cluster[name].log_text()] == names[:1]
+        bootstraps = "bootstrapping the cluster|founding the cluster"  # Released versions log the second.
+        assert [name for name in names if re.search(bootstraps, cluster[name].log_text())] == names[:1]
         cluster.end()
     finally:
         cluster.close()
@@ -257,7 +258,7 @@ def test_a_joined_node_is_replaced_by_its_command_line(usual):
     join(usual, "n4")
     lose_disk(usual, "n4")
     usual.launch("n4")
-    until(lambda: "a member is gone" in "".join(node.log_text() for node in usual.nodes.values()), "it is replaced", pause_s=0.01)
+    until(lambda: "replacing an unreachable member" in "".join(node.log_text() for node in usual.nodes.values()), "it is replaced", pause_s=0.01)
     all_vote(usual)
 
 
@@ -280,7 +281,7 @@ def lose_two_of_three(usual):
     lose_disk(usual, "n2", "n3")
     usual.launch("n2", "n3")
     for name in ("n2", "n3"):
-        until(lambda: "takes its place when" in usual[name].log_text(), "it knows the cluster", pause_s=0.01)
+        until(lambda: "replaces it once" in usual[name].log_text(), "it knows the cluster", pause_s=0.01)
     return cluster_id
 
 
@@ -288,9 +289,9 @@ def test_two_lost_disks_of_three_found_nothing_new(usual):
     """The one that is left has what the cluster knew, and no quorum."""
     cluster_id = lose_two_of_three(usual)
     status, _, answer = refused(usual, "n2")
-    assert status == 503 and "another id" in answer["detail"], answer
+    assert status == 503 and "a different ID" in answer["detail"], answer
     assert until(lambda: usual.view("n1"), "the one that is left tells what it knows", pause_s=0.01)["cluster_id"] == cluster_id
-    assert not any("founding the cluster" in usual[name].log_text() for name in ("n2", "n3"))
+    assert not any("bootstrapping the cluster" in usual[name].log_text() for name in ("n2", "n3"))
 
 
 def join(cluster, *names):
@@ -309,9 +310,9 @@ def test_lost_founders_found_nothing_beside_who_joined(usual):
     lose_disk(usual, *usual.founders)
     usual.launch(*usual.founders)
     for name in usual.founders:
-        until(lambda: "takes its place when" in usual[name].log_text(), "it knows the cluster", pause_s=0.01)
+        until(lambda: "replaces it once" in usual[name].log_text(), "it knows the cluster", pause_s=0.01)
         assert refused(usual, name)[0] == 503
-    assert not any("founding the cluster" in usual[name].log_text() for name in usual.founders)
+    assert not any("bootstrapping the cluster" in usual[name].log_text() for name in usual.founders)
     assert until(lambda: usual.view("n4"), "one that has the data tells what it knows", pause_s=0.01)["cluster_id"] == cluster_id
     # Two voters of five have no leader. One goes on alone, and all others come to it by the flags that they have.
     usual.stop("n4")
@@ -331,15 +332,15 @@ def test_they_wait_for_who_joined(usual):
     lose_disk(usual, "n2", "n3")
     usual.launch("n2", "n3")
     for name in ("n2", "n3"):
-        until(lambda: "takes its place when" in usual[name].log_text(), "it knows the cluster", pause_s=0.01)
+        until(lambda: "replaces it once" in usual[name].log_text(), "it knows the cluster", pause_s=0.01)
     usual.kill9("n4")
     lose_disk(usual, "n1")
     usual.launch("n1")
-    said = "n2 (a cluster may be there already: it waits for members of it)"
+    said = "n2 (it is still checking for an existing cluster)"
     until(lambda: said in (refused(usual, "n1")[2] or {}).get("detail", ""), "it is told to wait", pause_s=0.01)
     usual.launch("n4")
-    until(lambda: "takes its place when" in usual["n1"].log_text(), "it knows the cluster, too", pause_s=0.01)
-    assert not any("founding the cluster" in usual[name].log_text() for name in usual.founders)
+    until(lambda: "replaces it once" in usual["n1"].log_text(), "it knows the cluster, too", pause_s=0.01)
+    assert not any("bootstrapping the cluster" in usual[name].log_text() for name in usual.founders)
     assert until(lambda: usual.view("n4"), "n4 tells what it knows", pause_s=0.01)["cluster_id"] == cluster_id
 
 
@@ -366,8 +367,8 @@ def test_newer_founders_do_not_enter_what_a_released_one_founds(tmp_path):
         run(RELEASED, lambda: cluster.launch("n1"))
         until(lambda: "name=n4" in cluster["n1"].log_text(), "it founds a cluster, or hears of the one there is", pause_s=0.01)
         for name in ("n2", "n3"):
-            until(lambda: "takes its place when" in cluster[name].log_text(), "it knows the cluster", pause_s=0.01)
-            assert "made a new data directory" not in cluster[name].log_text()
+            until(lambda: "replaces it once" in cluster[name].log_text(), "it knows the cluster", pause_s=0.01)
+            assert "created a new data directory" not in cluster[name].log_text()
         assert until(lambda: cluster.view("n4"), "n4 tells what it knows", pause_s=0.01)["cluster_id"] == cluster_id
         cluster.end()
     finally:
@@ -406,7 +407,7 @@ def test_lost_observers_come_back_as_observers(usual):
         until(lambda: (usual.member(name) or {"id": old[name]})["id"] != old[name], "it is replaced", pause_s=0.01)
     usual.wait_ready()
     assert [usual.member(name)["role"] for name in names] == ["observer"] * 2
-    assert not any("it becomes a voter" in node.log_text() for node in usual.nodes.values())
+    assert not any("promoting it to voter" in node.log_text() for node in usual.nodes.values())
 
 
 def test_whoever_is_alive_is_not_replaced(usual):
@@ -420,7 +421,7 @@ def test_whoever_is_alive_is_not_replaced(usual):
         usual.launch("second")
         assert usual["second"].wait_exit() == 1
         said = usual["second"].log_text()
-        assert "a member of this name, and it is alive" in said and "name=n2" in said, said
+        assert "a member with this name is already running" in said and "name=n2" in said, said
         usual.nodes.pop("second")
     assert ids == [usual.member(name)["id"] for name in usual.founders]
     works(usual)
@@ -438,7 +439,7 @@ def test_another_cluster_is_not_entered(usual, tmp_path):
     give(usual, "x", "--initial-cluster", f"x={usual.address('x')},y={usual.address('n1')}")
     usual.launch("x")
     assert usual["x"].wait_exit() == 1
-    assert "another cluster lives" in usual["x"].log_text()
+    assert "another cluster is running" in usual["x"].log_text()
     usual.nodes.pop("x")
 
 

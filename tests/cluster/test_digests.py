@@ -11,7 +11,7 @@ from tests.support.cluster import Cluster
 from tests.support.node import until
 
 DIGEST_ENTRIES = 1024
-DIFFERS = "the state of this node differs from that of the others"
+DIFFERS = "the state of this node differs"
 
 
 def launch_odd(cluster, name):

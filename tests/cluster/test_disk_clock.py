@@ -83,7 +83,7 @@ def test_a_full_disk_of_one_node_stops_nobody_else(tmp_path, small_disk, whose):
 
 
 def times_handed_over(cluster):
-    return sum(node.log_text().count("handing leadership") for node in cluster.nodes.values())
+    return sum(node.log_text().count("transferring leadership") for node in cluster.nodes.values())
 
 
 def test_where_all_disks_are_full_what_frees_room_does_not_wait(tmp_path):

@@ -78,7 +78,7 @@ def test_killed_all_while_it_is_founded(tmp_path, rounds):
     try:
         for round_ in range(rounds):
             cluster.launch()
-            until(lambda: any("founding the cluster" in n.log_text() or "became leader" in n.log_text() or "following" in n.log_text()
+            until(lambda: any("bootstrapping the cluster" in n.log_text() or "became leader" in n.log_text() or "following" in n.log_text()
                               or round_ == 0 for n in cluster.nodes.values()), "it goes on", pause_s=0.0005)
             cluster.kill9(*cluster.nodes)
         cluster.launch()

@@ -52,7 +52,7 @@ def test_all_nodes_roll_back_after_a_full_upgrade(tmp_path):
             cluster.make("n4", "--join", cluster.address("n1"))
             launch(cluster, "n4", SHIPPED, LIMITED)
             until(lambda: "n4" in voters(cluster), "n4 votes", pause_s=0.02)
-            assert "snapshot" in cluster["n4"].log_text()
+            assert "installed a snapshot" in cluster["n4"].log_text()
             subprocess.run([SHIPPED, "backup", tmp_path / "backup", "--endpoints", f"http://127.0.0.1:{cluster.ports['n1']}"],
                            check=True, capture_output=True)
             crashed = cluster.followers()[0]

@@ -142,7 +142,7 @@ def test_the_leader_is_removed(calm):
     begun = time.monotonic()
     until(lambda: time.monotonic() - begun > 3, "three election timeouts")
     said = calm[leader].log_text()
-    assert "standing for election" not in said[said.index(REMOVED):], "the removed one disturbs"
+    assert "starting an election" not in said[said.index(REMOVED):], "the removed one disturbs"
     calm.stop(leader)
 
 
@@ -214,7 +214,7 @@ def test_an_emptied_disk_does_not_vote(quick):
     cluster.kill9(victim, other)
     shutil.rmtree(cluster[victim].data)
     cluster.launch(victim)
-    until(lambda: "the cluster has a member of this name with another id" in cluster[victim].log_text(), "it knows the cluster", pause_s=0.01)
+    until(lambda: "a member with this name and a different ID" in cluster[victim].log_text(), "it knows the cluster", pause_s=0.01)
     status, _, answer = refused(cluster, leader, "b")
     assert status in (503, 504), answer
     assert cluster.ask(victim, "GET", "/readyz", timeout_s=60)[0] == 503
@@ -265,7 +265,7 @@ def test_a_member_that_is_far_behind_gets_a_snapshot(tmp_path, how):
             load.goes_on()
         until(lambda: cluster.member(late)["lag"] < 100, "it has caught up")
         until(lambda: role(cluster, late) in ("follower", "leader"), "it votes")
-        assert "a received snapshot is this node's state now" in cluster[late].log_text()
+        assert "installed a snapshot" in cluster[late].log_text()
         some = dict(list(while_away.items())[::10])
         has_all(cluster, late, before)
         has_all(cluster, late, some)
@@ -301,5 +301,5 @@ def test_a_snapshot_is_interrupted(tmp_path):
         cluster.proxy.heal()
         cluster.restart(leader, ready=False)
         cluster.wait_ready()
-        until(lambda: "a received snapshot is this node's state now" in cluster[late].log_text(), "it has it")
+        until(lambda: "installed a snapshot" in cluster[late].log_text(), "it has it")
         has_all(cluster, late, dict(list(tokens.items())[::10]))

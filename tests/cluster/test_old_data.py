@@ -9,7 +9,7 @@ from tests.support.cluster import Cluster, free_ports
 from tests.support.node import Node, binary, until
 
 OLD = "its data directory is an older copy of its own data"
-TWIN = "another process is this node"
+TWIN = "another process runs as this node"
 
 
 def copy_of(cluster, name, where):
@@ -47,7 +47,7 @@ def test_an_older_copy_of_a_member_does_not_vote(quick, tmp_path):
     cluster.launch("n2", "n3")  # a quorum, if n2 counted
     assert cluster["n2"].wait_exit() == 1
     log = cluster["n2"].log_text()
-    assert OLD in log and "empty its data directory" in log, log
+    assert OLD in log and "empty this data directory" in log, log
     assert cluster.ask("n3", "GET", "/readyz")[0] in (0, 503)
     assert refused(cluster, "n3")[0] == 503
 
@@ -80,7 +80,7 @@ def test_older_copies_of_all_members_are_not_to_be_thrown_away(quick, tmp_path):
     cluster.launch()  # n3 was copied last: it knows later starts of the others
     for name in ("n1", "n2"):
         assert cluster[name].wait_exit() == 1
-        assert OLD in cluster[name].log_text() and "empty nothing: coordd recover" in cluster[name].log_text()
+        assert OLD in cluster[name].log_text() and "delete nothing and use coordd recover" in cluster[name].log_text()
     until(lambda: cluster.ask("n3", "GET", "/readyz", timeout_s=60)[0] == 503, "it runs, and has no quorum")
     cluster.kill9("n3")
     subprocess.run([binary(), "recover", "--data-dir", str(cluster["n3"].data)], check=True, timeout=120)
@@ -114,7 +114,7 @@ def test_a_copy_beside_its_original_is_refused_by_name(cluster, tmp_path):
     assert twin.wait_exit() == 1
     log = twin.log_text()
     assert TWIN in log and cluster.address("n2") in log, log
-    assert "name=n2" in cluster["n1"].log_text() and "it runs already" in cluster["n1"].log_text()
+    assert "name=n2" in cluster["n1"].log_text() and "is already running" in cluster["n1"].log_text()
     assert cluster.member("n2")["peer"] == cluster.address("n2")  # it was never taken for one that moved
     assert cluster["n2"].process.poll() is None and cluster.standing("n2") == (leader, term)
 

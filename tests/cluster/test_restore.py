@@ -145,7 +145,7 @@ def test_separate_clusters_that_name_each_other_do_not_serve(members, backups):
     coordd("backup", members.directory / "saved", "--endpoints", f"http://127.0.0.1:{members.ports['n3']}")
     logged = len(members["n1"].log_text())
     empty(members, "n2", "n3")
-    until(lambda: all(re.search(f"no link: trying again.*{members.address(name)}", members["n1"].log_text()[logged:])
+    until(lambda: all(re.search(f"cannot connect to a peer.*{members.address(name)}", members["n1"].log_text()[logged:])
                       for name in ("n2", "n3")), "n1 finds both peers unreachable", pause_s=0.05)
     does_not_serve(members, "n1", FOREIGN)  # For all that n1 knows, they still serve.
     members.launch("n2", "n3")

@@ -189,7 +189,7 @@ def test_answers_come_with_a_snapshot(tmp_path):
         write_much(cluster, [leader], 16, "away")
         cluster.restart(late)
         until(lambda: cluster.member(late)["lag"] < 100, "it has caught up")
-        assert "a received snapshot is this node's state now" in cluster[late].log_text()
+        assert "installed a snapshot" in cluster[late].log_text()
         for key, answer in (("early", early), ("away", first)):
             again = repeated(cluster, late, key, "PUT", f"/v1/kv/{key}", b"1")
             assert replayed(again) and (again[0], again[2]) == (201, answer[2])

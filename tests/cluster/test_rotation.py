@@ -122,7 +122,7 @@ def node_certificates(secured):
     yield
     secured.trust("node-cas", new)
     yield
-    check_cannot_join(secured, "secret", old, "closed the connection|connection broke|unknown ca")
+    check_cannot_join(secured, "secret", old, "closed the connection|connection was lost|unknown ca")
 
 
 def client_certificates(secured):
@@ -159,8 +159,8 @@ def check_cannot_join(secured, secret, authority, reason):
     node.flags[node.flags.index("--cluster-secret-file") + 1] = str(secured.directory / secret)
     try:
         node.launch()
-        until(lambda: re.search(f"a link is up|no link.*({reason})", node.log_text()), "the node has dialled", pause_s=0.02)
-        assert "a link is up" not in node.log_text()
+        until(lambda: re.search(f"connected to a peer|cannot connect to a peer.*({reason})", node.log_text()), "the node has dialled", pause_s=0.02)
+        assert "connected to a peer" not in node.log_text()
     finally:
         node.kill9()
 
@@ -170,9 +170,9 @@ def check_cannot_join(secured, secret, authority, reason):
 
 def by_sighup(secured, load):
     for node in secured.cluster.nodes.values():
-        before = node.log_text().count('SIGHUP: read again"')
+        before = node.log_text().count('SIGHUP: reloaded"')
         node.signal(signal.SIGHUP)
-        until(lambda node=node, before=before: node.log_text().count('SIGHUP: read again"') > before, "the node has reloaded")
+        until(lambda node=node, before=before: node.log_text().count('SIGHUP: reloaded"') > before, "the node has reloaded")
         load.wait_for_progress()
 
 
@@ -335,7 +335,7 @@ def test_a_node_with_two_secrets_links_with_released_nodes(tmp_path):
         node = cluster.make("n2", "--join", cluster.address("n1"), "--second-cluster-secret-file", str(cluster.secret))
         node.flags[node.flags.index("--cluster-secret-file") + 1] = str(tmp_path / "newer")
         cluster.restart("n2")
-        until(lambda: "a link is up" in cluster["n1"].log_text(), "the released node has dialled, too")
+        until(lambda: "connected to a peer" in cluster["n1"].log_text(), "the released node has dialled, too")
         assert node.request("PUT", "/v1/kv/a", "x")[0] == 201
 
 
@@ -344,6 +344,6 @@ def test_the_removal_of_the_leader_after_a_reload_is_confirmed(cluster):
     """A reload makes nodes close their links to removed members, but the leader's response must arrive first."""
     leader, follower, _ = cluster.roles()
     cluster[follower].signal(signal.SIGHUP)
-    until(lambda: "SIGHUP: read again" in cluster[follower].log_text(), "the node has reloaded")
+    until(lambda: "SIGHUP: reloaded" in cluster[follower].log_text(), "the node has reloaded")
     assert cluster[follower].request("PUT", "/v1/kv/a", "x")[0] == 201
     assert cluster.ask(follower, "DELETE", f"/v1/cluster/members/{leader}", timeout_s=60)[0] == 200

@@ -54,15 +54,15 @@ def test_a_leader_with_a_slow_disk_hands_over_and_who_follows_keeps_it(tmp_path,
             time.sleep(2)
             disks[slow].write_text(FLUSH_MS)
             heir = cluster.wait_leader(but=slow)
-            assert "the disk is slow: handing leadership" in cluster[slow].log_text()
+            assert "the disk is slow: transferring leadership" in cluster[slow].log_text()
             disks[slow].write_text("0")
             if not successor_slows:
                 return
             disks[heir].write_text(FLUSH_MS)
-            until(lambda: "the disk is quick again" in cluster[slow].log_text(), "its disk is well")
+            until(lambda: "the disk is no longer slow" in cluster[slow].log_text(), "its disk is well")
             until(lambda: "the disk is slow" in cluster[heir].log_text(), "the other one's is slow")
             time.sleep(5)
-            assert sum(cluster[name].log_text().count("handing leadership") for name in cluster.nodes) == 1
+            assert sum(cluster[name].log_text().count("transferring leadership") for name in cluster.nodes) == 1
 
 
 @pytest.mark.campaign
@@ -76,7 +76,7 @@ def test_where_all_disks_are_slow_leadership_stays(tmp_path):
                 disk.write_text(FLUSH_MS)
             until(lambda: "the disk is slow" in cluster[leader].log_text(), "it notices")
             time.sleep(10)
-            assert not any("handing leadership" in cluster[name].log_text() for name in cluster.nodes)
+            assert not any("transferring leadership" in cluster[name].log_text() for name in cluster.nodes)
 
 
 @pytest.mark.timing

@@ -60,7 +60,7 @@ def test_the_map_grows_on_every_member_and_in_offline_commands(tmp_path):
             subprocess.run(command, env=environment, capture_output=True, timeout=120, check=True)
         shutil.rmtree(cluster["n3"].data)
         cluster.launch("n1", "n3").wait_ready()
-        assert "a received snapshot" in cluster["n3"].log_text()
+        assert "installed a snapshot" in cluster["n3"].log_text()
         assert cluster["n3"].request("GET", "/v1/kv/k79")[2] == VALUE
 
 

@@ -137,7 +137,7 @@ def test_states_go_from_version_to_version(tmp_path):
             written = write_much(cluster, [leader], 16, f"{leader}-writes-without-{late}")
             run(program, lambda: cluster.restart(late))
             until(lambda: cluster.member(late)["lag"] < 100, "it has caught up", pause_s=0.01)
-            assert "a received snapshot is this node's state now" in cluster[late].log_text()
+            assert re.search("installed a snapshot|a received snapshot", cluster[late].log_text())  # Released versions log the second.
             has_all(cluster, late, dict(list(written.items())[::10]))
 
         miss_much("n3", "n1", SHIPPED)
@@ -207,7 +207,7 @@ def test_data_of_a_higher_level_are_refused_and_left_alone(tmp_path):
         before = files(node.data)
         node.launch()
         assert node.wait_exit() == 1
-        assert f"is of a cluster at level {NEXT_LEVEL}, and this coordd (" in node.log_text()
+        assert f"belongs to a cluster at level {NEXT_LEVEL}, but this coordd (" in node.log_text()
         assert "install the version" in node.log_text()
         assert files(node.data) == before
         run(NEXT, node.start)

@@ -165,7 +165,7 @@ def test_over_a_snapshot(tmp_path):
                         writer.more(more)
                     cluster.resume(away)
                     stay.reaches(max(writer.done))
-                    if "a received snapshot is this node's state now" in cluster[away].log_text():
+                    if "installed a snapshot" in cluster[away].log_text():
                         break
                 else:
                     pytest.skip("the sockets held all that it needed")

@@ -167,7 +167,7 @@ def test_a_reload_does_not_replace_a_valid_certificate_with_an_expired_one(tmp_p
         before = len(node.log_text())
         shutil.copy(source, cert)
         node.signal(signal.SIGHUP)
-        until(lambda: "SIGHUP: read again" in node.log_text()[before:], "the node has reloaded")
+        until(lambda: "SIGHUP: reloaded" in node.log_text()[before:], "the node has reloaded")
         return node.log_text()[before:]
 
     cert = shutil.copy(pki.expired, tmp_path / "cert")

@@ -73,7 +73,7 @@ def test_a_wrong_clock_is_told_and_does_not_lead(tmp_path):
     cluster, ahead = with_one_ahead(tmp_path, 7200)
     with cluster:
         for node in cluster.nodes.values():
-            until(lambda: "as those of the others say\" node=n3 ahead_ms=7" in node.log_text(), "it says so")
+            until(lambda: "of the other members\" node=n3 ahead_ms=7" in node.log_text(), "it says so")
         until(lambda: 7190 < difference(cluster["n3"]) < 7210 and abs(difference(cluster["n1"])) < 1, "and by how much")
         until(lambda: 7190000 < (cluster.member("n3")["clock_ahead_ms"] or 0) < 7210000, "the cluster shows it")
         assert cluster.member("n1")["clock_ahead_ms"] is None and cluster.member("n3")["clock_behind_ms"] is None
@@ -82,7 +82,7 @@ def test_a_wrong_clock_is_told_and_does_not_lead(tmp_path):
             """On a busy machine n3 may lose an election before it acts, and then it gets another turn."""
             lead(cluster, "n3")
             until(lambda: cluster.leader() in ("n1", "n2"), "another one leads")
-            return "the clock is wrong: handing leadership" in cluster["n3"].log_text()
+            return "the clock is wrong: transferring leadership" in cluster["n3"].log_text()
 
         until(hands_over, "n3 transfers its leadership")
         ahead.write_text("0")

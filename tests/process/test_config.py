@@ -136,7 +136,7 @@ def test_variables_of_a_service_do_not_stop_it(tmp_path):
     told = {"COORDD_SERVICE_HOST": "10.96.0.17", "COORDD_SERVICE_PORT_HTTP": "7400", "COORDD_PORT": "tcp://10.96.0.17:7400",
             "COORDD_PORT_7400_TCP_ADDR": "10.96.0.17"}
     with Node(tmp_path, environment=told) as node:
-        assert "are of a Service called coordd: they are no settings" in node.log_text()
+        assert "from a Service called coordd" in node.log_text()
 
 
 @pytest.mark.parametrize("line", ["data-dir = state  # where it is kept", 'data-dir = "state"', "data-dir = “state” # text"])
@@ -169,7 +169,7 @@ def test_usage(run, arguments, code):
 
 
 def test_an_unknown_command_is_named(run):
-    assert run("dance")[1].startswith("coordd: there is no command dance\n")
+    assert run("dance")[1].startswith("coordd: unknown command 'dance'\n")
 
 
 @pytest.mark.skipif(not shutil.which("git"), reason="git is not installed")

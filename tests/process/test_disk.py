@@ -122,7 +122,7 @@ def test_a_backup_that_is_taken_slowly_gives_its_room_back(tmp_path, small_disk)
         head = slow.recv(1000)
         assert head.startswith(b"HTTP/1.1 200 ")
         with open(small_disk / "filler", "wb", buffering=0) as filler:
-            while "are broken off" not in node.log_text():
+            while "aborting the backups" not in node.log_text():
                 filler.write(b"x" * 1000000)
                 assert client.request("PUT", "/v1/kv/small", "x")[0] < 300
         until(lambda: os.statvfs(small_disk).f_bavail * 4096 > 30000000, "the room is there again")
@@ -148,7 +148,7 @@ def test_a_full_btrfs_lets_go(tmp_path, btrfs):
 def test_fuse_overlayfs_serves_with_a_warning(tmp_path, fuse_overlay):
     node = Node(tmp_path, data=fuse_overlay / "data").start()
     token = node.request("POST", "/v1/locks/a/acquire?ttl=1h")[2]["token"]
-    assert "as safe as this file system flushes them" in node.log_text() and "fuse.fuse-overlayfs" in node.log_text()
+    assert "on a pass-through file system" in node.log_text() and "fuse.fuse-overlayfs" in node.log_text()
     node.kill9()
     with node.start():
         assert node.request("GET", f"/v1/locks/a/check?token={token}")[0] == 200
@@ -273,7 +273,7 @@ def test_a_node_that_is_killed_while_its_file_shrinks_goes_on(tmp_path):
             node.environment["SHIM_KILL"] = str(changes)
             node.start()
             written = write_until_shrunk(node, first, written)
-            killed += "copying what is in it" in node.log_text() and not has_shrunk(node, first)
+            killed += "compaction started" in node.log_text() and not has_shrunk(node, first)
             node.kill9()
             del node.environment["SHIM_KILL"]
             node.start()
@@ -370,7 +370,7 @@ def test_on_a_slow_disk_the_dead_go_while_others_write(tmp_path, await_warning):
             if await_warning:  # the warning takes about 15 s to appear and to clear
                 until(lambda: figure(client, "disk_slow") == 1 and "the disk is slow" in node.log_text(), "it says that it is slow")
                 slow.write_text("0")
-                until(lambda: figure(client, "disk_slow") == 0 and "quick again" in node.log_text(), "it is well again")
+                until(lambda: figure(client, "disk_slow") == 0 and "no longer slow" in node.log_text(), "it is well again")
         finally:
             over.set()
             for writer in writers:

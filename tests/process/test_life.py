@@ -221,7 +221,7 @@ def test_systemd_is_told_when_it_serves_and_when_it_stops(tmp_path, abstract):
 
 def test_nobody_at_the_notify_socket_is_no_reason_to_end(tmp_path):
     with Node(tmp_path, environment={"NOTIFY_SOCKET": str(tmp_path / "nobody")}) as node:
-        until(lambda: "NOTIFY_SOCKET: could not be told" in node.log_text(), "it says so")
+        until(lambda: "cannot notify systemd" in node.log_text(), "it says so")
         assert node.request("GET", "/readyz")[0] == 200
 
 

@@ -80,9 +80,9 @@ def test_a_backup_is_whole_or_none(saved, serve, run, tmp_path):
     refusal = b'{"title":"t","status":507,"detail":"make room there"}'
     target = tmp_path / "target"
     target.write_text("an older one")
-    for url, why in [(serve(good[:-1], size=len(good)), "transfer closed"), (serve(good[:-1]), "is cut off after"),
-                     (serve(good + b"x"), "goes on after its end"), (serve(bytes(flipped)), "is damaged before byte"),
-                     (serve(b"<html>"), "is no backup of coordd"), (serve(refusal, 507), "status 507: make room there"),
+    for url, why in [(serve(good[:-1], size=len(good)), "transfer closed"), (serve(good[:-1]), "is truncated after"),
+                     (serve(good + b"x"), "has extra data after its end"), (serve(bytes(flipped)), "is damaged before byte"),
+                     (serve(b"<html>"), "is not a coordd backup"), (serve(refusal, 507), "status 507: make room there"),
                      ("http://127.0.0.1:1", "is the node running there?")]:
         code, said = run("backup", target, "--endpoints", url)
         assert code == 3 and why in said and said.count("\n") == 1, said
@@ -156,8 +156,8 @@ def test_a_node_that_is_silent_is_left_for_the_next(saved, serve, run, tmp_path)
 
 def test_what_is_no_whole_backup_is_not_restored(saved, run, tmp_path):
     good = saved.read_bytes()
-    for data, why in [(good[:-1], "is cut off after"), (good + b"\0", "goes on after its end"), (b"", "is empty"),
-                      (good[:100] + b"x" + good[101:], "is damaged before byte"), (b"text" * 50, "is no backup of coordd")]:
+    for data, why in [(good[:-1], "is truncated after"), (good + b"\0", "has extra data after its end"), (b"", "is empty"),
+                      (good[:100] + b"x" + good[101:], "is damaged before byte"), (b"text" * 50, "is not a coordd backup")]:
         (tmp_path / "bad").write_bytes(data)
         code, said = run("restore", tmp_path / "bad", "--data-dir", tmp_path / "new")
         assert code == 1 and why in said and said.count("\n") == 1, said
@@ -209,7 +209,7 @@ def test_a_node_that_differed_is_not_recovered_unseen(saved, run):
     data = saved.parent / "old" / "data"
     (data / "differs").write_text("why")
     code, said = run("recover", "--data-dir", data)
-    assert code == 1 and "differs: the state of this node was not that of the others" in said
+    assert code == 1 and "differs: the state of this node differed" in said
     (data / "differs").unlink()
     assert run("recover", "--data-dir", data)[0] == 0
 
@@ -264,7 +264,7 @@ def test_a_restore_that_was_killed_is_begun_anew(saved, run, tmp_path):
             break
         if (data / "restoring").exists():
             code, said = run("serve", "--data-dir", data, "--listen", "127.0.0.1:0")
-            assert code == 1 and "its restore did not end" in said, said
+            assert code == 1 and "an incomplete restore" in said, said
             assert run("restore", saved, "--data-dir", data)[0] == 0
         elif (data / "log").exists():
             ended += 1  # all was done but to say so

@@ -29,14 +29,14 @@ def test_sighup_reads_again_what_needs_no_restart(tmp_path):
     file.write_text("log-format = json\nheartbeat-ms = 100\n")
     with Node(tmp_path, "--config", str(file)) as node:
         node.signal(signal.SIGHUP)
-        assert said(node, "SIGHUP: read again")["need_a_restart"] == "none"
+        assert said(node, "SIGHUP: reloaded")["need_a_restart"] == "none"
         file.write_text("log-format = json\nlog-level = debug  # for a while\nheartbeat-ms = 50\nhosts = a\n")
         node.signal(signal.SIGHUP)
-        line = said(node, "SIGHUP: read again", 2)
+        line = said(node, "SIGHUP: reloaded", 2)
         assert line["log_level"] == "debug" and line["need_a_restart"] == "hosts, heartbeat-ms"
         file.write_text("colour = red\n")
         node.signal(signal.SIGHUP)
-        assert "colour" in said(node, "SIGHUP: the settings are refused")["why"]
+        assert "colour" in said(node, "SIGHUP: the settings are invalid")["why"]
         assert node.request("PUT", "/v1/kv/a", body="1")[0] == 201
 
 
@@ -61,7 +61,7 @@ def test_a_closed_terminal_ends_it(tmp_path):
     node = Node(tmp_path)
     terminal = in_a_terminal(node)
     node.signal(signal.SIGHUP)
-    until(lambda: "SIGHUP: read again" in node.log_text(), "it lives as long as the terminal")
+    until(lambda: "SIGHUP: reloaded" in node.log_text(), "it lives as long as the terminal")
     os.close(terminal)
     assert node.wait_exit() == 0 and "fact=stopped" in node.log_text()
 
@@ -70,13 +70,13 @@ def test_who_takes_from_others_leaves_a_line(tmp_path):
     with Node(tmp_path, "--log-format", "json") as node:
         assert node.request("POST", "/v1/locks/a/acquire?ttl=10m&owner=x")[0] == 201
         assert node.request("POST", "/v1/locks/a/break?reason=it+hangs")[0] == 200
-        line = said(node, "taken or removed on request")
+        line = said(node, "destructive operation performed")
         assert line.items() >= {"operation": "lock.break", "client": "127.0.0.1", "name": "a", "reason": "it hangs"}.items()
         assert node.request("POST", "/v1/locks/a/break")[0] == 409
         for key in "ab":
             assert node.request("PUT", f"/v1/kv/jobs/{key}", body="1")[0] == 201
         assert node.request("POST", "/v1/txn", {"then": [{"op": "kv.delete_prefix", "prefix": "jobs/"}]})[0] == 200
-        line = said(node, "taken or removed on request", 2)
+        line = said(node, "destructive operation performed", 2)
         assert line.items() >= {"operation": "kv.delete_prefix", "client": "127.0.0.1", "prefix": "jobs/", "deleted": 2}.items()
 
 

@@ -19,9 +19,9 @@ def accepted(node):
 
 
 def reload(node):
-    before = node.log_text().count("SIGHUP: read again")
+    before = node.log_text().count("SIGHUP: reloaded")
     node.signal(signal.SIGHUP)
-    until(lambda: node.log_text().count("SIGHUP: read again") > before, "the node has reloaded")
+    until(lambda: node.log_text().count("SIGHUP: reloaded") > before, "the node has reloaded")
 
 
 def test_only_the_removal_of_an_admin_token_ends_streams(tmp_path):

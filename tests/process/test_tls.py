@@ -135,7 +135,7 @@ def test_certificates_of_clients(tmp_path):
             assert "alert" in str(refusal.value).lower(), refusal.value  # the reason, and no broken connection
         until(lambda: figure(node, "http_tls_handshakes_failed_total") >= 4, "the last failure is counted")
         assert figure(node, "http_tls_handshakes_total") == good and figure(node, "http_tls_handshakes_failed_total") == 4
-        until(lambda: "clients failed to connect by TLS" in node.log_text(), "the log says why")
+        until(lambda: "TLS handshakes with clients failed" in node.log_text(), "the log says why")
 
 
 def test_client_certificates_can_be_required(tmp_path):
@@ -178,7 +178,7 @@ def test_the_wrong_language(tmp_path):
         with socket.create_connection(("localhost", port)) as garbage:
             garbage.sendall(b"\x16\x03\x01\x00\x05hello")
             assert garbage.recv(100)[:1] == b"\x15"  # an alert
-        until(lambda: all(text in node.log_text() for text in ("must ask https://", "must ask http://")), "the log says so")
+        until(lambda: all(text in node.log_text() for text in ("use https://", "use http://")), "the log says so")
 
 
 def serial(node):
@@ -195,7 +195,7 @@ def test_certificates_are_read_anew(tmp_path):
         before, ends = serial(node), figure(node, "http_certificate_expiry_timestamp_seconds")
         cert, key = node.ours.certificate("node", names=NAMES, days=90, file="newer")
         shutil.copy(cert, node.cert)
-        until(lambda: "cannot be used: the one before stays" in node.log_text(), "half a pair is refused")
+        until(lambda: "for clients failed: keeping the previous one" in node.log_text(), "half a pair is refused")
         assert serial(node) == before
         shutil.copy(key, node.key)
         until(lambda: serial(node) != before, "the new pair is used", pause_s=0.05)
@@ -212,7 +212,7 @@ def test_an_end_that_is_near(tmp_path):
     ours = Authority(tmp_path, "ours")
     cert, key = ours.certificate("soon", names=NAMES, days=20)
     with Node(tmp_path, "--tls-cert", str(cert), "--tls-key", str(key)) as node:
-        until(lambda: "the certificate for clients, or who signed it, expires soon" in node.log_text(), "a warning")
+        until(lambda: "the certificate for clients, or its CA, expires soon" in node.log_text(), "a warning")
 
 
 @pytest.mark.parametrize("flags, why", [(["--tls-cert", "a"], "set both"), (["--tls-client-ca", "a"], "set both"),

@@ -57,7 +57,8 @@ static bool read_flags(struct node *node, char *error, size_t error_size)
     if (!settings->initial_cluster || parse(&node->cluster.addresses.named, settings->initial_cluster))
         return true;
     snprintf(error, error_size,
-             "--initial-cluster must be NAME=HOST:PORT, comma-separated, at most %d, each once, not '%s'",
+             "--initial-cluster must be NAME=HOST:PORT,... with at most %d members, whose names and "
+             "addresses are unique, not '%s'",
              RAFT_VOTERS_MAX, settings->initial_cluster);
     return false;
 }
@@ -67,7 +68,7 @@ bool addresses_read(struct node *node, char *error, size_t error_size)
     if (read_flags(node, error, error_size)) return true;
     if (datadir_fresh(node->directory)) return false;
     /* Released versions at feature level 1 ignored both flags once there was data, so this is not fatal. */
-    LOG(WARN, "the node starts with what it has: a flag cannot be read", {"why", error});
+    LOG(WARN, "ignoring an invalid flag: using the members that the data directory lists", {"why", error});
     node_ignore_cluster_flags(node);
     node->cluster.addresses.named = (struct raft_config){0};
     return true;

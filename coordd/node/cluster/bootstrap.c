@@ -92,15 +92,16 @@ bool bootstrap_wanted(const struct node_settings *settings)
 bool bootstrap_open(struct node *node, const struct restore_origin *origin, char *error, size_t error_size)
 {
     if (origin && node->settings.join)
-        snprintf(
-            error, error_size,
-            "the data directory holds a restored backup, which starts a new cluster, but --join enters an "
-            "existing one: remove --join to use the backup, or empty the directory to join");
+        snprintf(error, error_size,
+                 "the data directory holds a restored backup, which starts a new cluster, but --join joins "
+                 "an existing one: remove --join to use the backup, or empty the directory to join");
     else if (node->settings.initial_cluster && node->settings.join)
         snprintf(error, error_size,
-                 "--initial-cluster founds a cluster, --join enters one: give one of them");
+                 "--initial-cluster and --join cannot be combined; use the first to bootstrap a cluster, or "
+                 "the second to join one");
     else if (node->settings.initial_cluster && !addresses_named(node, node->identity.name))
-        snprintf(error, error_size, "--initial-cluster does not name this node, %s (--name)",
+        snprintf(error, error_size,
+                 "--initial-cluster does not name this node, %s; add it to the list, or correct --name",
                  node->identity.name);
     else {
         struct bootstrap *bootstrap = memory_new(sizeof *bootstrap);
@@ -296,19 +297,19 @@ static void describe_missing_founders(const struct node *node, struct buffer *te
         if (!each->node)
             buffer_printf(text, " %s (%s)", member->name, member->address);
         else if (each->announced && strcmp(each->names, names) != 0)
-            buffer_printf(text, " %s (its --initial-cluster names %.*s, and not %.*s: give all the same)",
-                          member->name, (int)strlen(each->names) - 1, each->names, (int)strlen(names) - 1,
-                          names);
+            buffer_printf(
+                text,
+                " %s (its --initial-cluster names %.*s instead of %.*s; use the same list on all nodes)",
+                member->name, (int)strlen(each->names) - 1, each->names, (int)strlen(names) - 1, names);
         else if (each->announced && !each->no_live_cluster)
-            buffer_printf(text, " %s (a cluster may be there already: it waits for members of it)",
-                          member->name);
+            buffer_printf(text, " %s (it is still checking for an existing cluster)", member->name);
         else
             continue;
         missing++;
     }
     if (missing) return;
     text->size = begin;
-    buffer_add_text(text, "listening whether members of a cluster call, before one is founded");
+    buffer_add_text(text, "checking for an existing cluster before bootstrapping a new one");
 }
 
 static void describe_wait(const struct node *node, struct buffer *text)
@@ -319,22 +320,21 @@ static void describe_wait(const struct node *node, struct buffer *text)
         buffer_printf(text, "this node was restored from a backup: %s", restored_reason(bootstrap->restored));
     else if (old)
         buffer_printf(text,
-                      "the cluster has a member of this name with another id, %016llx: this node takes its "
-                      "place when the leader does not hear that one any more",
+                      "the cluster has a member with this name and a different ID, %016llx; this node "
+                      "replaces it once the leader can no longer reach it",
                       (unsigned long long)old->node);
     else if (bootstrap->cluster.member_count || node->settings.join)
         buffer_printf(text, "waiting to be added by %s",
-                      node->settings.join ? node->settings.join : "the cluster, which is there already");
+                      node->settings.join ? node->settings.join : "the existing cluster");
     else
         describe_missing_founders(node, text);
     if (node->settings.observer)
         buffer_add_text(text, "; --observer needs a member of version 0.5.0 or later");
     if (old && bootstrap->has_legacy)
-        buffer_printf(
-            text,
-            "; a leader of version 0.1.0 does not do so: upgrade it, or remove the old member (curl "
-            "-X DELETE HOST:7400/v1/cluster/members/%s)",
-            old->name);
+        buffer_printf(text,
+                      "; a leader of version 0.1.0 does not replace members: upgrade it, or remove the old "
+                      "member (curl -X DELETE HOST:7400/v1/cluster/members/%s)",
+                      old->name);
     buffer_add_byte(text, 0);
 }
 
@@ -398,7 +398,7 @@ static void try_bootstrap(struct node *node)
                                      ? node->identity.node
                                      : node->cluster.bootstrap->founders[i].node;
     uint64_t cluster = random_number();
-    LOG(INFO, "founding the cluster", {"cluster", log_hex(cluster)},
+    LOG(INFO, "bootstrapping the cluster", {"cluster", log_hex(cluster)},
         {"members", log_number(config.member_count)});
     enter_cluster(node, cluster, &config);
     members_founded(node);
@@ -414,8 +414,8 @@ static void record_existing_cluster(struct node *node, uint64_t from, const stru
     /* That cluster is dialing a previous user of this node's address. */
     if (!known && from != bootstrap->named_member) return;
     if (!known) {
-        LOG(ERROR, "refused to start: another cluster lives at the addresses of --initial-cluster",
-            {"why", "it has no member that is named there"}, {"name", node->identity.name});
+        LOG(ERROR, "refused to start: another cluster is running at the addresses of --initial-cluster",
+            {"why", "none of its members is named in --initial-cluster"}, {"name", node->identity.name});
         _exit(1);
     }
     /* Log the new reason for waiting immediately. */
@@ -512,10 +512,9 @@ static void check_duplicate_name(const struct node *node)
 {
     const struct raft_member *old = same_name_member(node);
     if (!old || !peers_state(node->peers, old->node).up) return;
-    LOG(ERROR, "refused to start: the cluster has a member of this name, and it is alive",
-        {"name", old->name}, {"peer", old->address}, {"its_id", log_hex(old->node)},
-        {"id", log_hex(node->identity.node)},
-        {"do", "give this node another --name, or stop the other one first: this one takes its place then"});
+    LOG(ERROR, "refused to start: a member with this name is already running", {"name", old->name},
+        {"peer", old->address}, {"its_id", log_hex(old->node)}, {"id", log_hex(node->identity.node)},
+        {"do", "use a different --name, or stop the other node so that this one can replace it"});
     _exit(1);
 }
 

@@ -41,8 +41,7 @@ static void respond(struct node *node, const struct cluster_request *call, enum 
         node_send(node, call->from, WIRE_ANSWER, &wire);
         buffer_free(&data);
     } else if (outcome >= OUTCOME_BAD_REQUEST) {
-        LOG(WARN, "a node that wants to join is not added", {"why", outcome_facts(outcome)->code},
-            {"detail", detail});
+        LOG(WARN, "rejected a join request", {"why", outcome_facts(outcome)->code}, {"detail", detail});
     }
 }
 
@@ -90,7 +89,7 @@ static void reject(struct node *node, const struct cluster_request *call, enum r
         break;
     case RAFT_INVALID_CHANGE:
         respond(node, call, OUTCOME_CHANGE_REFUSED, NULL,
-                "at most 7 voters and 9 members; the last voter cannot be removed");
+                "a cluster has at most 7 voters and 9 members, and its last voter cannot be removed");
         break;
     case RAFT_ACCEPTED:
     case RAFT_NOT_LEADER:
@@ -120,8 +119,8 @@ static void propose_change(struct node *node, struct cluster_request call, const
         reject(node, &call, why);
         return;
     }
-    LOG(INFO, "changing the members", {"operation", call.operation->name}, {"name", call.member.name},
-        {"node", log_hex(call.member.node)}, {"index", log_number(call.index)});
+    LOG(INFO, "changing the cluster membership", {"operation", call.operation->name},
+        {"name", call.member.name}, {"node", log_hex(call.member.node)}, {"index", log_number(call.index)});
     if (call.removes && call.member.node == node->identity.node)
         journal_writer_self_removal(node, &call.member, call.call);
     node_refresh_status(node); /* Later requests in this turn must see the change. */
@@ -202,7 +201,7 @@ static void replace_member(struct node *node, struct cluster_request call, struc
     if (!is_unreachable(node, old.node)) return;
     *member = call.member;
     if (old.membership == RAFT_OBSERVER) member->membership = call.member.membership = RAFT_OBSERVER;
-    LOG(INFO, "a member is gone, and a node with an empty directory takes its place", {"name", old.name},
+    LOG(INFO, "replacing an unreachable member with a new node of the same name", {"name", old.name},
         {"old_id", log_hex(old.node)}, {"id", log_hex(member->node)});
     propose_change(node, call, &next);
 }
@@ -213,7 +212,8 @@ static void add_member(struct node *node, struct cluster_request call)
     const struct raft_member *member = &call.member;
     size_t slot = next.member_count;
     if (!parse_new_member(call.args, &call.member)) {
-        respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL, "id is up to 16 hex digits, peer is HOST:PORT");
+        respond(node, &call, OUTCOME_CHANGE_REFUSED, NULL,
+                "id must be a nonzero number of up to 16 hex digits, and peer must be HOST:PORT");
         return;
     }
     bool joining = is_join_request(&call);
@@ -288,8 +288,8 @@ static void transfer(struct node *node, struct cluster_request call)
     enum raft_refusal why = raft_transfer(node->raft, to ? to->node : 0);
     if (why != RAFT_ACCEPTED) {
         respond(node, &call, OUTCOME_TRANSFER_FAILED, NULL,
-                why == RAFT_TRANSFERRING ? "leadership is being handed over already"
-                                         : "that node does not vote, or does not answer now");
+                why == RAFT_TRANSFERRING ? "a leadership transfer is already in progress"
+                                         : "the target is not a voter, or is unreachable");
         return;
     }
     call.transfer_term = node->status.term;
@@ -420,7 +420,8 @@ void cluster_admin_applied(struct node *node, const struct raft_entry *entry)
             struct cluster_changed result = change_result(node, call);
             respond(node, call, OUTCOME_OK, &result, "");
         } else {
-            respond(node, call, OUTCOME_NO_LEADER, NULL, "leadership changed before it was done");
+            respond(node, call, OUTCOME_NO_LEADER, NULL,
+                    "the leader changed before the request was committed; send it again");
         }
         drop(at);
     }
@@ -435,7 +436,8 @@ static bool tick_transfer(struct node *node, const struct cluster_request *call)
         struct cluster_transferred result = {slice_text(node_member_name(node, leader)), node->status.term};
         respond(node, call, OUTCOME_OK, &result, "");
     } else if (node->leader.term && !raft_transferring(node->raft)) {
-        respond(node, call, OUTCOME_TRANSFER_FAILED, NULL, "this node leads on");
+        respond(node, call, OUTCOME_TRANSFER_FAILED, NULL,
+                "the target did not take over in time, so the leader has not changed");
         finished = true;
     }
     return finished;
@@ -473,7 +475,8 @@ static bool tick_forwarded(struct node *node, struct cluster_request *call)
     if (unsent || is_query)
         respond(node, call, OUTCOME_NO_LEADER, NULL, members_missing(node));
     else
-        respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL, "the leader did not answer");
+        respond(node, call, OUTCOME_OUTCOME_UNKNOWN, NULL,
+                "the leader did not respond; check GET /v1/cluster for the result");
     return true;
 }
 

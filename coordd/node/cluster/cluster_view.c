@@ -136,9 +136,9 @@ bool cluster_view_can_stop(struct node *node, struct slice name, struct cluster_
     bool can = member->membership != RAFT_VOTER || remaining >= quorum;
     struct slice reason =
         member->membership != RAFT_VOTER
-            ? SLICE("it does not vote")
-            : arena_printf(&node->turn, "%zu of %zu voters would be left, %zu are needed%s", remaining,
-                           voters, quorum, voters == 1 ? ": it is the only one" : "");
+            ? SLICE("the member is not a voter")
+            : arena_printf(&node->turn, "%zu of %zu voters would be left, and a quorum needs %zu%s",
+                           remaining, voters, quorum, voters == 1 ? "; it is the only voter" : "");
     *result = (struct cluster_can_stop){name, can, reason};
     return true;
 }

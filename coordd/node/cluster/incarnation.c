@@ -174,13 +174,13 @@ static void begin_incarnation(struct node *node)
 _Noreturn static void exit_rolled_back(const struct node *node, uint64_t from, struct incarnation known)
 {
     LOG(ERROR, "this node stops: its data directory is an older copy of its own data",
-        {"why", "another member knows a later start of this node, of which these data have nothing"},
+        {"why", "another member has seen a later start of this node than this data directory records"},
         {"member", node_member_name(node, from)}, {"run_there", log_number(known.number)},
         {"run_here", log_number(node->cluster.incarnation.incarnations.own[0].number)},
-        {"so", "it does not vote: it has forgotten what it acknowledged"},
-        {"do",
-         "if the others have a leader, empty its data directory and start it with its usual command "
-         "line: it comes back as a learner. If they were put back, too, empty nothing: coordd recover"});
+        {"so", "it must not vote, because it has lost entries or votes that it acknowledged"},
+        {"do", "if the other members have a leader, empty this data directory and start the node with its "
+               "usual command line; it rejoins as a learner. If they also run on older copies, delete "
+               "nothing and use coordd recover"});
     _exit(1);
 }
 
@@ -297,9 +297,9 @@ static void check_duplicate(struct node *node)
     } else if (!state->rejected_ms) {
         state->rejected_ms = node->now_ms;
     } else if (node->now_ms >= state->rejected_ms + timeout_ms) {
-        LOG(ERROR, "this node stops: another process is this node, by a copy of its data directory",
+        LOG(ERROR, "this node stops: another process runs as this node, on a copy of its data directory",
             {"why", link.error}, {"name", node->identity.name},
-            {"do", "stop one of them; a new member begins with an empty directory and a name of its own"});
+            {"do", "stop one of the two; a new member needs an empty data directory and a unique name"});
         _exit(1);
     }
 }

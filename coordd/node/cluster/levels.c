@@ -70,7 +70,7 @@ static void check_build(const struct node *node)
         differ += peer && peer->differs;
     }
     if (differ < voters / 2 + 1) return;
-    LOG(ERROR, "this node cannot go on: its build has other operations or fields than the others run",
+    LOG(ERROR, "this node stops: its build has different operations or fields than the other members",
         {"version", COORDD_VERSION}, {"level", log_number(node->cluster.levels.cluster)},
         {"do", INSTALL_ADVICE});
     _exit(1);
@@ -136,7 +136,8 @@ static void propose_raise(struct node *node, uint64_t cluster)
     if (!node_propose(node, operation_cluster_raise, &args, 0, 0)) return;
     levels->raised_in = node->leader.term;
     levels->raised_to = args.level;
-    LOG(INFO, "all members can do more: raising the cluster's level", {"level", log_number(args.level)});
+    LOG(INFO, "all members support a higher level: raising the cluster level",
+        {"level", log_number(args.level)});
 }
 
 bool levels_fit(const struct node *node, const struct raft_entry *entry, char *error, size_t error_size)
@@ -157,10 +158,11 @@ bool levels_fit(const struct node *node, const struct raft_entry *entry, char *e
                  (unsigned long long)level);
         return node_misconfigured(node);
     }
-    snprintf(
-        error, error_size,
-        "%s is of a cluster at level %llu, and this coordd (%s) knows levels up to %llu; " INSTALL_ADVICE,
-        node->settings.data_dir, (unsigned long long)level, COORDD_VERSION, (unsigned long long)LEVEL_NEWEST);
+    snprintf(error, error_size,
+             "%s belongs to a cluster at level %llu, but this coordd (%s) supports levels up to "
+             "%llu; " INSTALL_ADVICE,
+             node->settings.data_dir, (unsigned long long)level, COORDD_VERSION,
+             (unsigned long long)LEVEL_NEWEST);
     return false;
 }
 
@@ -175,11 +177,11 @@ static void adopt_level(struct node *node, uint64_t cluster)
     char error[512];
     if (cluster == node->cluster.levels.cluster) return;
     if (!levels_fit(node, NULL, error, sizeof error)) {
-        LOG(ERROR, "this node cannot go on", {"why", error});
+        LOG(ERROR, "this node stops: it does not support the cluster level", {"why", error});
         _exit(cluster <= LEVEL_NEWEST ? 2 : 1);
     }
     levels_begin(node);
-    LOG(INFO, "the cluster's level has risen: members of older versions cannot come back",
+    LOG(INFO, "the cluster level has risen: older versions can no longer run in this cluster",
         {"level", log_number(cluster)});
 }
 
@@ -245,12 +247,12 @@ static void reject(struct node *node, struct call *call, uint64_t needed, uint64
                                         arena_copy(&node->turn, slice_text(info.version)), info.level};
         describe_holder(holder, peers_state(node->peers, member->node).up, &names);
     }
-    struct slice detail =
-        arena_printf(&node->turn, "this needs level %llu of the cluster, which is at %llu%s%.*s",
-                     (unsigned long long)needed, (unsigned long long)level,
-                     names.size ? "; upgrade these members, lift their --max-level, or remove them: "
-                                : " and has no leader that raises it",
-                     SLICE_ARGS(buffer_slice(&names)));
+    struct slice detail = arena_printf(
+        &node->turn, "this request needs cluster level %llu, but the cluster is at level %llu%s%.*s",
+        (unsigned long long)needed, (unsigned long long)level,
+        names.size ? "; upgrade these members, lift their --max-level, or remove them: "
+                   : " and has no leader to raise it",
+        SLICE_ARGS(buffer_slice(&names)));
     buffer_free(&names);
     pending_reply(node->pending, call,
                   &(struct answer){.outcome = OUTCOME_CLUSTER_LEVEL,
@@ -292,7 +294,9 @@ bool levels_may_join(struct node *node, uint64_t from, struct slice name)
     if (!node->request.session.id) return false; /* This node may not know the cluster's level yet. */
     if (cluster == LEVEL_OLDEST || (peer && peer->level >= cluster)) return true;
     if (peer && peer->level)
-        LOG(WARN, "a node that wants to join is not added: it can do less than the cluster",
+        LOG(WARN,
+            "rejected a join request: the node does not support the cluster level, or its --max-level is too "
+            "low",
             {"name", (const char *)arena_printf(&node->turn, "%.*s%c", SLICE_ARGS(name), 0).data},
             {"version", peer->version}, {"level", log_number(peer->level)}, {"cluster", log_number(cluster)},
             {"do", INSTALL_ADVICE});

@@ -45,9 +45,10 @@ const char *members_missing(struct node *node)
     }
     const struct raft_member *self = raft_config_member(config, node->identity.node);
     struct slice missing =
-        members_removed(node)   ? arena_printf(&node->turn, "%s%c", MEMBERS_REMOVED, 0)
-        : !config->member_count ? arena_printf(&node->turn, "this node waits to be added to a cluster%c", 0)
-        : !self ? arena_printf(&node->turn, "this node is no member of the cluster (any more)%c", 0)
+        members_removed(node) ? arena_printf(&node->turn, "%s%c", MEMBERS_REMOVED, 0)
+        : !config->member_count
+            ? arena_printf(&node->turn, "this node is waiting to be added to a cluster%c", 0)
+        : !self ? arena_printf(&node->turn, "this node is not a member of the cluster%c", 0)
                 : arena_printf(&node->turn, "%zu of %zu voters can be reached%s%.*s%c", (size_t)reached,
                                (size_t)voters, text.size ? ", missing: " : "", (int)text.size,
                                text.data ? (char *)text.data : "", 0);
@@ -100,8 +101,8 @@ static void log_removal(struct node *node)
     if (removed && !members->logged_removal)
         LOG(WARN, MEMBERS_REMOVED, {"name", node->identity.name}, {"node", log_hex(node->identity.node)},
             {"index", log_number(members->removed_index > index ? members->removed_index : index)},
-            {"so", "it serves nobody; its data are untouched"},
-            {"do", "stop it; to have it back, empty its data directory and start it with --join HOST:7401"});
+            {"so", "it no longer serves requests; its data is unchanged"},
+            {"do", "stop it; to add it again, empty its data directory and start it with --join HOST:7401"});
     members->logged_removal = removed;
 }
 
@@ -200,12 +201,13 @@ static void update_members(struct node *node)
         if (address) {
             memset(member->address, 0, sizeof member->address);
             memcpy(member->address, address, strlen(address));
-            propose_change(node, &next, "a member has a new address: telling the cluster", member);
+            propose_change(node, &next, "a member has a new address: updating the cluster configuration",
+                           member);
             return;
         }
         if (member->node == learner) {
             member->membership = RAFT_VOTER;
-            propose_change(node, &next, "a learner has caught up: it becomes a voter", member);
+            propose_change(node, &next, "a learner has caught up: promoting it to voter", member);
             return;
         }
     }

@@ -66,7 +66,7 @@ static struct call *take_first(struct node *node)
 
 static void reject(struct node *node, const char *why, enum outcome outcome, const char *detail)
 {
-    LOG(ERROR, "a backup cannot be written", {"why", why});
+    LOG(ERROR, "backup failed", {"why", why});
     journal_writer_add(node, JOURNAL_BACKUP, "failed", slice_text(why));
     pending_refuse(node->pending, take_first(node), outcome, detail);
 }
@@ -74,7 +74,7 @@ static void reject(struct node *node, const char *why, enum outcome outcome, con
 static void reject_full(struct node *node, const char *why)
 {
     reject(node, why, OUTCOME_STORAGE_FULL,
-           "a backup is written to the disk of the data directory first; make room there");
+           "the node first writes the backup into its data directory; free some space on that disk");
 }
 
 /* The node must remain able to write, also while the client downloads the backup. */
@@ -88,7 +88,8 @@ static void start_writing(struct node *node)
 {
     if (snapshot_write(node->disk.backups.snapshot)) return;
     discard_snapshot(node);
-    reject(node, "the system gives no thread", OUTCOME_OVERLOADED, "the node gets no thread to write it");
+    reject(node, "cannot create a thread", OUTCOME_OVERLOADED,
+           "the node cannot create a thread to write the backup");
 }
 
 static void begin_backup(struct node *node)
@@ -97,7 +98,7 @@ static void begin_backup(struct node *node)
     struct state_space space = state_space(node->contents.state);
     if (node->disk.saving.blocked || node->disk.committing.blocked ||
         !has_space(node, space.file_bytes - space.free_bytes))
-        reject_full(node, "the disk has no room for it beside the log and the state");
+        reject_full(node, "not enough disk space for a copy of the state");
     else if (state_committed(node->contents.state).applied < node->disk.backups.first->revision)
         return; /* Wait for the next commit of the state, which comes soon. */
     else if ((node->disk.backups.snapshot = snapshot_sender_begin(node, error, sizeof error)))
@@ -117,7 +118,7 @@ static void drop_download(struct backup_download **link)
 static void abort_downloads_if_full(struct node *node)
 {
     if (!node->disk.backups.downloads || has_space(node, 0)) return;
-    LOG_FACT(WARN, "the disk runs full: backups that clients are still taking are broken off");
+    LOG_FACT(WARN, "the disk is almost full: aborting the backups that are being downloaded");
     while (node->disk.backups.downloads) drop_download(&node->disk.backups.downloads);
 }
 
@@ -159,7 +160,7 @@ static void poll_snapshot(struct node *node)
     if (node->disk.backups.unwanted) {
         if (complete || failed) discard_snapshot(node);
     } else if (failed || !has_space(node, 0)) {
-        reject_full(node, "the disk was filled meanwhile");
+        reject_full(node, "the disk became full while the backup was being written");
     } else if (complete) {
         deliver(node);
     }

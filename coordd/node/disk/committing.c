@@ -61,7 +61,7 @@ static void replay(struct node *node)
     while (state_mark(state).applied < node->apply.index) {
         uint64_t index = state_mark(state).applied + 1;
         if (raftlog_read(node->contents.log, index, &arena, &entry))
-            fatal("entry %llu is gone from the log", (unsigned long long)index);
+            fatal("entry %llu is missing from the log", (unsigned long long)index);
         applying_entry(node, state, &entry, false);
         arena_reset(&arena);
         if (!commits || state_pages(state) < PAGES || boottime_ms() >= until_ms) continue;
@@ -78,8 +78,9 @@ static void commit_state(struct node *node)
     disk_time_add(&node->view.disk.commits, steady_us() - began_us);
     if (full) {
         if (!node->disk.committing.blocked)
-            LOG_FACT(ERROR,
-                     "the disk is full: the state is kept in memory and in the log until there is room");
+            LOG_FACT(
+                ERROR,
+                "the disk is full: changes to the state stay in memory and in the log until space is freed");
         replay(node);
     } else {
         trim_log(node);

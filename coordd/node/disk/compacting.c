@@ -27,7 +27,7 @@ static void begin(struct node *node)
     compacting->copy = state_copy_begin(node->directory, node->contents.state);
     compacting->next_check_ms = node->now_ms + RETRY_MS;
     if (compacting->copy)
-        LOG(INFO, "the state's file is mostly empty: copying what is in it",
+        LOG(INFO, "compaction started: the state file is mostly free space",
             {"bytes", log_number(space.file_bytes)}, {"free", log_number(space.free_bytes)});
 }
 
@@ -50,7 +50,7 @@ static void catch_up(struct node *node, struct state *copy)
     arena_free(&arena);
     if (next <= node->apply.index) node_run_again(node);
     if (state_pages(copy) >= PAGES && (state_commit(copy) || state_space(copy).map_exhausted)) {
-        LOG_FACT(WARN, "the disk is full: the state keeps its file for now");
+        LOG_FACT(WARN, "compaction failed: the disk is full; keeping the current file for now");
         end(node);
     }
 }
@@ -61,7 +61,7 @@ static void switch_to_copy(struct node *node)
     if (state_copy_switch(node->disk.compacting.copy, &node->contents)) return;
     node_state_replaced(node);
     node_publish_state(node);
-    LOG(INFO, "the state has a new file: the disk has its room back", {"bytes_before", log_number(before)},
+    LOG(INFO, "compaction finished: the old state file was deleted", {"bytes_before", log_number(before)},
         {"bytes", log_number(state_space(node->contents.state).file_bytes)});
 }
 
@@ -94,7 +94,9 @@ void compacting_turn(struct node *node)
             switch_to_copy(node);
         break;
     case COPY_FAILED:
-        LOG_FACT(WARN, "the state could not be copied for want of room: it keeps its file for now");
+        LOG_FACT(
+            WARN,
+            "compaction failed: not enough disk space to copy the state; keeping the current file for now");
         end(node);
         break;
     case COPY_FINISHED:

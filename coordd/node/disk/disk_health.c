@@ -37,13 +37,13 @@ void disk_health_flushed(struct node *node, uint64_t took_us)
     } else if (node->now_ms >= disk->changing_since_ms + (disk->slow ? FAST_FOR_MS : SLOW_FOR_MS)) {
         disk->slow = !disk->slow;
         disk->changing_since_ms = 0;
-        journal_writer_add(node, JOURNAL_DISK, disk->slow ? "disk_slow" : "disk_quick",
-                           arena_printf(&node->turn, "a write takes %llu ms to be safe",
-                                        (unsigned long long)disk->median_ms));
+        journal_writer_add(
+            node, JOURNAL_DISK, disk->slow ? "disk_slow" : "disk_quick",
+            arena_printf(&node->turn, "a flush takes %llu ms", (unsigned long long)disk->median_ms));
         if (disk->slow)
-            LOG(WARN, "the disk is slow: each write waits for it", {"flush_ms", log_number(disk->median_ms)});
+            LOG(WARN, "the disk is slow: writes are delayed", {"flush_ms", log_number(disk->median_ms)});
         else
-            LOG(INFO, "the disk is quick again", {"flush_ms", log_number(disk->median_ms)});
+            LOG(INFO, "the disk is no longer slow", {"flush_ms", log_number(disk->median_ms)});
     }
 }
 
@@ -91,8 +91,9 @@ void disk_health_refresh(struct node *node)
                                           : arena_printf(&node->turn, "%llu bytes are free",
                                                          (unsigned long long)view->free_bytes));
     if (disk_full)
-        LOG(WARN, "the disk is full: only what frees something is taken",
+        LOG(WARN, "the disk is full: writes that need space are rejected",
             {"free_bytes", log_number(view->free_bytes)});
     else if (!full)
-        LOG(INFO, "the disk has room: all is taken again", {"free_bytes", log_number(view->free_bytes)});
+        LOG(INFO, "the disk has free space again: accepting all writes",
+            {"free_bytes", log_number(view->free_bytes)});
 }

@@ -70,11 +70,12 @@ bool saving_turn(struct node *node)
     bool writes = node->disk.saving.output.save_hard || node->disk.saving.output.entry_count;
     if (writes && !write_log(node)) {
         if (!node->disk.saving.blocked)
-            LOG_FACT(ERROR, "the disk is full: nothing can be committed here until there is room");
+            LOG_FACT(ERROR, "the disk is full: this node cannot append to its log until space is freed");
         node->disk.saving.blocked = true;
         return false;
     }
-    if (node->disk.saving.blocked) LOG_FACT(INFO, "there is room on the disk again: going on");
+    if (node->disk.saving.blocked)
+        LOG_FACT(INFO, "the disk has free space again: resuming writes to the log");
     node->disk.saving.blocked = false;
     if (writes) saving->since_ms = boottime_ms();
     if (saving->flushing) {

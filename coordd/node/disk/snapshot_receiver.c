@@ -48,7 +48,7 @@ static bool begin_receiving(struct node *node)
         LOG(INFO, "receiving a snapshot: this node is far behind",
             {"from", node_member_name(node, receiver->leader)}, {"index", log_number(receiver->index)});
     else
-        LOG(ERROR, "a snapshot cannot be received", {"why", error});
+        LOG(ERROR, "receiving a snapshot failed", {"why", error});
     return receiver->incoming != NULL;
 }
 
@@ -68,12 +68,12 @@ static void store_chunk(struct node *node, const struct wire_chunk *chunk)
         break;
     }
     case INTAKE_BAD:
-        LOG_FACT(WARN, "a chunk of the snapshot was not what it should be: beginning anew");
+        LOG_FACT(WARN, "received an invalid snapshot chunk: restarting the transfer");
         discard(node);
         reply(node, WIRE_BAD);
         break;
     case INTAKE_NO_SPACE:
-        LOG_FACT(ERROR, "the disk is full: the snapshot cannot be received; beginning anew");
+        LOG_FACT(ERROR, "the disk is full: the snapshot cannot be received; restarting the transfer");
         discard(node);
         reply(node, WIRE_BAD);
         break;
@@ -144,7 +144,7 @@ void snapshot_receiver_install(struct node *node)
     watches_switched(node->watches);
     node_publish_state(node);
     reply(node, WIRE_HAS);
-    LOG(INFO, "a received snapshot is this node's state now", {"index", log_number(place.index)},
+    LOG(INFO, "installed a snapshot from the leader", {"index", log_number(place.index)},
         {"term", log_number(place.term)});
 }
 

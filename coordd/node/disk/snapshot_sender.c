@@ -48,7 +48,7 @@ static void begin(struct node *node)
         LOG(INFO, "writing a snapshot for a member that is far behind",
             {"index", log_number(snapshot_place(sender->snapshot)->index)});
     else if (*error)
-        LOG(ERROR, "no snapshot can be made: a member stays behind", {"why", error});
+        LOG(ERROR, "writing a snapshot failed: a member cannot catch up", {"why", error});
 }
 
 static bool is_usable(const struct node *node)
@@ -62,7 +62,7 @@ static void continue_writing(struct node *node)
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
     if (snapshot_step(sender->snapshot, STEP_BYTES)) return;
     if (snapshot_failed(sender->snapshot)) {
-        LOG_FACT(ERROR, "the disk is full: no snapshot for the member that is behind; trying again");
+        LOG_FACT(ERROR, "the disk is full: cannot write a snapshot for a lagging member; retrying");
         sender->failed_ms = node->now_ms;
         discard(node);
     } else {
@@ -91,7 +91,7 @@ static bool send_chunk(struct node *node, const struct transfer *transfer)
                               .number = transfer->sent,
                               .count = snapshot_chunks(snapshot)};
     if (!snapshot_chunk(snapshot, transfer->sent, &node->turn, &wire.bytes)) {
-        LOG_FACT(ERROR, "the snapshot cannot be read back: writing another");
+        LOG_FACT(ERROR, "reading the snapshot failed: writing a new one");
         discard(node);
         return false;
     }

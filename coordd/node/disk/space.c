@@ -15,7 +15,7 @@ const char *space_detail(enum space space)
     if (space == SPACE_MAP_FULL)
         return "the memory map of the state is full and cannot grow; delete data, raise the node's limit on "
                "address space, or wait for a running backup or snapshot to finish";
-    return "make room on the disk of the data directory; no restart is needed";
+    return "free some space on the disk of the data directory; no restart is needed";
 }
 
 /* Workers may finish their tasks in a full store, although results and dead-letter copies need space. A node

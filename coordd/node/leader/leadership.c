@@ -33,10 +33,10 @@ static void journal_election(struct node *node)
     const char *previous = node_member_name(node, election->leader);
     struct buffer text = {0};
     if (!election->reason) return;
-    buffer_printf(&text, "leads in term %llu", (unsigned long long)node->leader.term);
+    buffer_printf(&text, "became leader in term %llu", (unsigned long long)node->leader.term);
     if (*previous) buffer_printf(&text, ", after %s", previous);
     if (*previous && strcmp(election->reason, "leader_silent") == 0)
-        buffer_printf(&text, ", which was not heard for %llu ms", (unsigned long long)election->silent_ms);
+        buffer_printf(&text, ", which was unreachable for %llu ms", (unsigned long long)election->silent_ms);
     if (*previous && strcmp(election->reason, "leader_gone") == 0)
         buffer_printf(&text, ", whose process ended");
     journal_writer_add(node, JOURNAL_LEADER, election->reason, buffer_slice(&text));
@@ -83,7 +83,7 @@ static void step_down(struct node *node)
     /* The next leader records a later term in the journal. */
     if (!node->stopping && strcmp(reason, "later_term") != 0)
         journal_writer_add(node, JOURNAL_LEADER, reason,
-                           arena_printf(&node->turn, "stepped down, having led in term %llu",
+                           arena_printf(&node->turn, "stepped down as leader of term %llu",
                                         (unsigned long long)node->leader.term));
     succession_stop_leading(node);
     node->leader.term = 0;
@@ -115,7 +115,7 @@ static void record_election(struct node *node)
                                                                     : "leader_silent";
     if (raft_config_in_force(node->raft)->member_count == 1) return;
     if (strcmp(reason, "handed_over") == 0) succession_received(node);
-    LOG(INFO, "standing for election", {"why", reason}, {"leader", node_member_name(node, leader)},
+    LOG(INFO, "starting an election", {"why", reason}, {"leader", node_member_name(node, leader)},
         {"silent_for_ms", log_number(silent_ms)}, {"term", log_number(node->status.term)});
     count_reason(node->view.elections, reason);
     node->leader.last_election = (struct last_election){reason, leader, silent_ms};

@@ -73,8 +73,8 @@ void succession_check_disk(struct node *node)
     if (raft_transfer(node->raft, successor) != RAFT_ACCEPTED) return;
     node->leader.succession.reason = disk->full ? "disk_full" : "disk_slow";
     LOG(WARN,
-        disk->full ? "the disk is full: handing leadership to another node"
-                   : "the disk is slow: handing leadership to a node with a quicker one",
+        disk->full ? "the disk is full: transferring leadership to another node"
+                   : "the disk is slow: transferring leadership to a node with a faster disk",
         {"to", node_member_name(node, successor)}, {"flush_ms", log_number(disk->median_ms)});
 }
 
@@ -93,7 +93,7 @@ void succession_check_clock(struct node *node)
     uint64_t successor = succession_pick(node);
     if (!successor || raft_transfer(node->raft, successor) != RAFT_ACCEPTED) return;
     node->leader.succession.reason = "clock_wrong";
-    LOG(WARN, "the clock is wrong: handing leadership to a node whose clock is right",
+    LOG(WARN, "the clock is wrong: transferring leadership to a node with a correct clock",
         {"to", node_member_name(node, successor)});
 }
 

@@ -9,7 +9,7 @@
 #include "coord/primitive/txn.h"
 #include "coordd/log.h"
 
-#define ACTION_MESSAGE "taken or removed on request"
+#define ACTION_MESSAGE "destructive operation performed"
 
 enum {
     PAIRS_MAX = 24,

@@ -47,7 +47,7 @@ bool authorize_holds(struct node *node, struct call *call)
     else if (node->now_ms < call->arrived_ms + node_hold_ms(node))
         postponed_add(node, call);
     else
-        pending_refuse(node->pending, call, OUTCOME_STARTING, "access control has not begun yet");
+        pending_refuse(node->pending, call, OUTCOME_STARTING, "access control is not active yet");
     return true;
 }
 
@@ -91,7 +91,7 @@ static void activate(struct node *node)
     authorization->begun = authorization->on;
     if (node->cluster.levels.cluster < ACCESS_LEVEL) {
         if (!authorization->warned && !levels_coming(node, ACCESS_LEVEL))
-            LOG(WARN, "access control begins when all members of the cluster run this version",
+            LOG(WARN, "access control is not active yet: upgrade all members, and lift their --max-level",
                 {"level", log_number(node->cluster.levels.cluster)});
         authorization->warned = true;
     } else if (!authorization->proposed) {
@@ -132,7 +132,7 @@ void authorize_refresh(struct node *node)
     if (changed == authorization->changed) return;
     bool on = access_is_on(node->rows);
     if (on != authorization->on)
-        LOG(INFO, on ? "access control is on" : "access control is off: everybody may do everything",
+        LOG(INFO, on ? "access control is on" : "access control is off: all clients have full access",
             {"revision", log_number(changed)});
     if (on && !authorization->on && !node->settings.admin)
         LOG(WARN, "access control is on, but this node has no admin token",

@@ -47,7 +47,7 @@ static void record_member_change(struct node *node, const struct raft_member *be
                                  const struct raft_member *now)
 {
     static const char *const roles[] = {[RAFT_VOTER] = "votes",
-                                        [RAFT_LEARNER] = "is to vote once it has caught up",
+                                        [RAFT_LEARNER] = "will vote once it has caught up",
                                         [RAFT_OBSERVER] = "observes"};
     const char *reason = !before                                      ? "added"
                          : before->membership != now->membership      ? "role"

@@ -96,7 +96,8 @@ static void submit_command(struct node *node, struct call *call)
     else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
     else if (node->request.proposals.count >= PROPOSALS_MAX)
-        pending_refuse(node->pending, call, OUTCOME_OVERLOADED, "too many requests wait to be committed");
+        pending_refuse(node->pending, call, OUTCOME_OVERLOADED,
+                       "too many requests are waiting to be committed; retry later");
     else
         proposals_add_call(node, call);
 }
@@ -277,10 +278,11 @@ static void undo_undelivered(struct node *node, const struct call *call)
 
 static void begin_shutdown(struct node *node)
 {
-    LOG(INFO, "stopping: waiting requests are answered 503",
+    LOG(INFO, "stopping: waiting requests fail with 503",
         {"waiting", log_number(pending_waiting(node->pending))});
     if (node->leader.term && raft_config_in_force(node->raft)->member_count > 1)
-        journal_writer_add(node, JOURNAL_LEADER, "stopping", SLICE("stops, and hands leadership over"));
+        journal_writer_add(node, JOURNAL_LEADER, "stopping",
+                           SLICE("is shutting down and transfers its leadership"));
     node_begin_stopping(node);
     watches_stop(node->watches);
     pending_begin_shutdown(node->pending);

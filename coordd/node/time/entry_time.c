@@ -114,6 +114,6 @@ void entry_time_propose_wall_time(struct node *node)
     struct clock_set_args args = {wall_clocks_correct_ms(node)};
     if (!node_propose(node, operation_clock_set, &args, 0, 0)) return;
     node->time.entries.wall_time_set_ms = node->now_ms;
-    LOG(INFO, "the time of day is set as the right clock says",
+    LOG(INFO, "adjusted the cluster's time of day to the median of the voters' clocks",
         {target_ms(node) > time_ms ? "forward_ms" : "back_ms", log_number(error_ms)});
 }

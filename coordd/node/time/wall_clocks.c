@@ -98,7 +98,7 @@ static void update_wrong(const struct node *node, uint64_t id, int64_t ahead_ms,
     if (*wrong ? error_ms >= WRONG_MS / 2 : error_ms < WRONG_MS) return;
     *wrong = !*wrong;
     if (*wrong)
-        LOG(WARN, "the clock of a node is wrong, as those of the others say",
+        LOG(WARN, "the clock of a node is wrong: it differs from the clocks of the other members",
             {"node", node_member_name(node, id)},
             {ahead_ms < 0 ? "behind_ms" : "ahead_ms", log_number(error_ms)});
     else

@@ -10,7 +10,7 @@ struct backup {
     struct slice value;
 };
 static const struct field backup_fields[] = {
-    FIELD(1, BYTES, backup, value, "value", .about = "the file"),
+    FIELD(1, BYTES, backup, value, "value", .about = "Contents of the backup file."),
 };
 static const struct record backup_record = RECORD("backup", backup, backup_fields);
 
@@ -29,7 +29,12 @@ static const struct operation operations[] = {
                 .args = &args_record,
                 .result = &backup_record,
                 .type = "application/octet-stream",
-                .about = "A backup of everything, for coordd restore; coordd backup fetches and checks it."},
+                .about = "Downloads a backup of all data in the cluster.",
+                .description =
+                    "The backup contains every write that was acknowledged before the request, and `coordd "
+                    "restore` reads it. The node first writes it to its own disk, so it needs free space for "
+                    "a second copy of the state. Prefer `coordd backup`, which also verifies the file.",
+                .outcomes = "ok"},
 };
 const struct operation *const operation_backup = &operations[OP_GET];
 

@@ -8,96 +8,118 @@ enum { NAME_MAX = 63, PEER_MAX = 123 };
 static const struct record get_record = {"cluster_get", sizeof(struct cluster_get_args), NULL, 0};
 
 static const struct field member_fields[] = {
-    FIELD(1, TEXT, cluster_member, name, "name", .about = "its name"),
-    FIELD(2, TEXT, cluster_member, id, "id", .about = "its random number, as 16 hex digits"),
+    FIELD(1, TEXT, cluster_member, name, "name", .about = "Name of the member."),
+    FIELD(2, TEXT, cluster_member, id, "id", .about = "Random ID of the node, as 16 hex digits."),
     FIELD(3, TEXT, cluster_member, role, "role",
-          .about = "leader, follower, learner (becomes a voter once it has caught up) or observer"),
-    FIELD(4, TEXT, cluster_member, peer, "peer", .about = "HOST:PORT of its peer port"),
+          .about = "Role of the member: leader, follower, learner (becomes a voter once it has caught up) or "
+                   "observer (does not vote)."),
+    FIELD(4, TEXT, cluster_member, peer, "peer", .about = "Address of the member's peer port, as HOST:PORT."),
     FIELD(5, BOOL, cluster_member, healthy, "healthy",
-          .about = "it answered the leader within an election timeout"),
-    FIELD(6, UINT, cluster_member, match_index, "match_index", .about = "it has the log up to there"),
-    FIELD(7, UINT, cluster_member, lag, "lag", .about = "entries it has still to get"),
-    FIELD(8, UINT, cluster_member, silent_ms, "silent_ms", .about = "since its last answer to the leader"),
-    FIELD(9, TEXT, cluster_member, link, "link", .about = "up, or why the leader has no link to it"),
+          .about = "Whether the member responded to the leader within the last election timeout."),
+    FIELD(6, UINT, cluster_member, match_index, "match_index",
+          .about = "Index of the newest log entry that the member is known to have."),
+    FIELD(7, UINT, cluster_member, lag, "lag",
+          .about = "Number of log entries that the member has yet to receive."),
+    FIELD(8, UINT, cluster_member, silent_ms, "silent_ms",
+          .about = "Time since the member last responded to the leader."),
+    FIELD(9, TEXT, cluster_member, link, "link",
+          .about = "State of the leader's connection to the member: up, or the reason why it is down."),
     FIELD(10, TEXT, cluster_member, version, "version", .flags = FIELD_NULL, .level = 2,
-          .about = "of coordd that it runs; null: it does not tell"),
+          .about = "Version of coordd that the member runs, or null if it is unknown."),
     FIELD(11, UINT, cluster_member, level, "level", .flags = FIELD_NULL, .level = 2,
-          .about = "the most that it can do; null: not known"),
+          .about = "Highest cluster feature level that the member supports and its --max-level allows, or "
+                   "null if it is unknown."),
     FIELD(12, UINT, cluster_member, clock_ahead_ms, "clock_ahead_ms", .flags = FIELD_NULL, .level = 3,
-          .about = "by how much its clock is wrong, as the others' say; null: it is not ahead"),
+          .about = "How far the member's clock is ahead of the other members' clocks, or null if it is not "
+                   "considered wrong in that direction."),
     FIELD(13, UINT, cluster_member, clock_behind_ms, "clock_behind_ms", .flags = FIELD_NULL, .level = 3,
-          .about = "the same, when it is behind"),
+          .about = "How far the member's clock is behind the other members' clocks, or null if it is not "
+                   "considered wrong in that direction."),
 };
 static const struct record member_record = RECORD("cluster_member", cluster_member, member_fields);
 
 static const struct field view_fields[] = {
-    FIELD(1, TEXT, cluster_view, cluster_id, "cluster_id", .about = "of the cluster, as 16 hex digits"),
-    FIELD(2, TEXT, cluster_view, leader, "leader", .flags = FIELD_NULL, .about = "its name"),
-    FIELD(3, UINT, cluster_view, term, "term", .about = "of office"),
-    FIELD(4, UINT, cluster_view, commit_index, "commit_index", .about = "newest committed entry"),
+    FIELD(1, TEXT, cluster_view, cluster_id, "cluster_id", .about = "ID of the cluster, as 16 hex digits."),
+    FIELD(2, TEXT, cluster_view, leader, "leader", .flags = FIELD_NULL,
+          .about = "Name of the Raft leader, or null if no leader is known."),
+    FIELD(3, UINT, cluster_view, term, "term", .about = "Current Raft term."),
+    FIELD(4, UINT, cluster_view, commit_index, "commit_index",
+          .about = "Index of the newest committed log entry."),
     FIELD(5, UINT, cluster_view, change_index, "change_index",
-          .about = "entry of the newest change of members"),
-    FIELD(6, LIST, cluster_view, members, "members", .record = &member_record, .about = "all of them"),
+          .about = "Index of the log entry with the newest membership change."),
+    FIELD(6, LIST, cluster_view, members, "members", .record = &member_record,
+          .about = "All members of the cluster."),
     FIELD(7, TEXT, cluster_view, note, "note", .flags = FIELD_NULL,
-          .about = "what is to be known of the node that answers: that it was removed from the cluster"),
+          .about = "Notice about the responding node, such as that it was removed from the cluster; "
+                   "otherwise null."),
     FIELD(8, UINT, cluster_view, level, "level", .level = 2,
-          .about = "what all members can do: rises by itself when the last one has been upgraded"),
-    FIELD(9, BOOL, cluster_view, access_control, "access_control", .level = 3,
-          .about = "it is on; off: everybody who reaches a node may do everything"),
+          .about =
+              "Feature level of the cluster. It rises automatically once all members support a higher one."),
+    FIELD(
+        9, BOOL, cluster_view, access_control, "access_control", .level = 3,
+        .about =
+            "Whether access control is on. If it is off, any client that can reach a node has full access."),
 };
 static const struct record view_record = RECORD("cluster", cluster_view, view_fields);
 
 static const struct field can_stop_args_fields[] = {
     FIELD(1, NAME, cluster_can_stop_args, node, "node", .flags = FIELD_REQUIRED, .max = NAME_MAX,
-          .about = "name of the member"),
+          .about = "Name of the member that you intend to stop."),
 };
 static const struct record can_stop_args_record =
     RECORD("cluster_can_stop_args", cluster_can_stop_args, can_stop_args_fields);
 
 static const struct field can_stop_fields[] = {
-    FIELD(1, TEXT, cluster_can_stop, node, "node", .about = "name of the member"),
-    FIELD(2, BOOL, cluster_can_stop, can_stop, "can_stop", .about = "a quorum would be left"),
-    FIELD(3, TEXT, cluster_can_stop, reason, "reason", .about = "for people"),
+    FIELD(1, TEXT, cluster_can_stop, node, "node", .about = "Name of the member."),
+    FIELD(2, BOOL, cluster_can_stop, can_stop, "can_stop",
+          .about = "Whether a quorum of reachable voters would remain without this member."),
+    FIELD(3, TEXT, cluster_can_stop, reason, "reason", .about = "Human-readable explanation of the result."),
 };
 static const struct record can_stop_record = RECORD("cluster_can_stop", cluster_can_stop, can_stop_fields);
 
 static const struct field add_args_fields[] = {
     FIELD(1, NAME, cluster_add_args, name, "name", .flags = FIELD_REQUIRED, .max = NAME_MAX,
-          .about = "of the new member"),
+          .about = "Name of the new member, as set with its --name."),
     FIELD(2, TEXT, cluster_add_args, id, "id", .flags = FIELD_REQUIRED, .min = 1, .max = 16,
-          .about = "of the new node, 16 hex digits: it logs them when it waits to be added"),
+          .about =
+              "ID of the new node, as up to 16 hex digits. The node logs it while it waits to be added."),
     FIELD(3, TEXT, cluster_add_args, peer, "peer", .flags = FIELD_REQUIRED, .min = 3, .max = PEER_MAX,
-          .about = "HOST:PORT of its peer port"),
-    FIELD(4, BOOL, cluster_add_args, observer, "observer", .about = "it receives the log and never votes"),
+          .about = "Address of the new node's peer port, as HOST:PORT."),
+    FIELD(4, BOOL, cluster_add_args, observer, "observer",
+          .about = "Add the node as an observer, which replicates the log but does not vote."),
 };
 static const struct record add_args_record = RECORD("cluster_add_args", cluster_add_args, add_args_fields);
 
 static const struct field name_args_fields[] = {
     FIELD(1, NAME, cluster_name_args, name, "name", .flags = FIELD_REQUIRED, .max = NAME_MAX,
-          .about = "of the member"),
+          .about = "Name of the member."),
 };
 static const struct record name_args_record =
     RECORD("cluster_name_args", cluster_name_args, name_args_fields);
 
 static const struct field changed_fields[] = {
-    FIELD(1, TEXT, cluster_changed, name, "name", .about = "of the member"),
-    FIELD(2, TEXT, cluster_changed, id, "id", .about = "its random number, as 16 hex digits"),
-    FIELD(3, TEXT, cluster_changed, role, "role", .about = "follower, learner, observer or removed"),
-    FIELD(4, TEXT, cluster_changed, peer, "peer", .about = "HOST:PORT of its peer port"),
-    FIELD(5, UINT, cluster_changed, change_index, "change_index", .about = "the entry that made the change"),
+    FIELD(1, TEXT, cluster_changed, name, "name", .about = "Name of the member."),
+    FIELD(2, TEXT, cluster_changed, id, "id", .about = "Random ID of the node, as 16 hex digits."),
+    FIELD(3, TEXT, cluster_changed, role, "role",
+          .about = "Role of the member after the change: follower, learner, observer or removed."),
+    FIELD(4, TEXT, cluster_changed, peer, "peer",
+          .about = "Address of the member's peer port, as HOST:PORT."),
+    FIELD(5, UINT, cluster_changed, change_index, "change_index",
+          .about = "Index of the log entry that made the change."),
 };
 static const struct record changed_record = RECORD("cluster_changed", cluster_changed, changed_fields);
 
 static const struct field transfer_args_fields[] = {
     FIELD(1, TEXT, cluster_transfer_args, to, "to", .max = NAME_MAX,
-          .about = "name of the next leader; absent: the voter that is furthest"),
+          .about = "Name of the voter that should become the leader. If omitted, the most up-to-date voter "
+                   "is chosen."),
 };
 static const struct record transfer_args_record =
     RECORD("cluster_transfer_args", cluster_transfer_args, transfer_args_fields);
 
 static const struct field transferred_fields[] = {
-    FIELD(1, TEXT, cluster_transferred, leader, "leader", .about = "the new one"),
-    FIELD(2, UINT, cluster_transferred, term, "term", .about = "of office"),
+    FIELD(1, TEXT, cluster_transferred, leader, "leader", .about = "Name of the new leader."),
+    FIELD(2, UINT, cluster_transferred, term, "term", .about = "Raft term of the new leader."),
 };
 static const struct record transferred_record =
     RECORD("cluster_transferred", cluster_transferred, transferred_fields);
@@ -106,16 +128,21 @@ static const struct record transferred_record =
 enum { OP_GET, OP_CAN_STOP, OP_ADD, OP_PROMOTE, OP_REMOVE, OP_TRANSFER, OP_RAISE };
 
 static const struct operation operations[] = {
-    [OP_GET] = {.code = 60,
-                .name = "cluster.get",
-                .may = MAY_READ,
-                .on = "/cluster",
-                .method = "GET",
-                .path = "/v1/cluster",
-                .kind = OPERATION_CLUSTER,
-                .args = &get_record,
-                .result = &view_record,
-                .about = "The members, who leads, and how far each is."},
+    [OP_GET] =
+        {.code = 60,
+         .name = "cluster.get",
+         .may = MAY_READ,
+         .on = "/cluster",
+         .method = "GET",
+         .path = "/v1/cluster",
+         .kind = OPERATION_CLUSTER,
+         .args = &get_record,
+         .result = &view_record,
+         .about =
+             "Returns the members of the cluster, its leader and the replication progress of each member.",
+         .description = "The leader provides the data, whichever node receives the request. A node that "
+                        "knows no leader returns its own view, in which `leader` is null.",
+         .outcomes = "ok"},
     [OP_CAN_STOP] = {.code = 61,
                      .name = "cluster.can_stop",
                      .may = MAY_READ,
@@ -125,7 +152,11 @@ static const struct operation operations[] = {
                      .kind = OPERATION_CLUSTER,
                      .args = &can_stop_args_record,
                      .result = &can_stop_record,
-                     .about = "Whether the cluster would go on without this node."},
+                     .about = "Checks whether the cluster would keep its quorum if a member were stopped.",
+                     .description =
+                         "Call it before each step of a rolling restart. The status is 200 either way, so "
+                         "read `can_stop`. The call reserves nothing, so stop only one member at a time.",
+                     .outcomes = "ok member_not_found"},
     [OP_ADD] = {.code = 62,
                 .name = "cluster.add",
                 .may = MAY_OPERATE,
@@ -135,8 +166,12 @@ static const struct operation operations[] = {
                 .kind = OPERATION_CLUSTER,
                 .args = &add_args_record,
                 .result = &changed_record,
-                .about =
-                    "Adds a node that waits with an empty data directory; it votes once it has caught up."},
+                .about = "Adds a node that is waiting with an empty data directory.",
+                .description =
+                    "The node starts as a learner and becomes a voter once it has caught up, unless it is an "
+                    "observer. A node started with --join adds itself, so this call is rarely needed. "
+                    "Repeating a successful call returns the existing member.",
+                .outcomes = "ok member_exists change_refused change_pending"},
     [OP_PROMOTE] = {.code = 63,
                     .name = "cluster.promote",
                     .may = MAY_OPERATE,
@@ -146,7 +181,12 @@ static const struct operation operations[] = {
                     .kind = OPERATION_CLUSTER,
                     .args = &name_args_record,
                     .result = &changed_record,
-                    .about = "Makes an observer or learner that has caught up a voter."},
+                    .about = "Promotes an observer or a learner to a voter.",
+                    .description =
+                        "The member must have caught up with the leader. Learners are promoted "
+                        "automatically, but observers only by this call. Promoting a voter changes nothing.",
+                    .outcomes =
+                        "ok member_not_found learner_behind change_refused change_pending quorum_at_risk"},
     [OP_REMOVE] = {.code = 64,
                    .name = "cluster.remove",
                    .may = MAY_OPERATE,
@@ -156,7 +196,12 @@ static const struct operation operations[] = {
                    .kind = OPERATION_CLUSTER,
                    .args = &name_args_record,
                    .result = &changed_record,
-                   .about = "Removes a member for good."},
+                   .about = "Permanently removes a member from the cluster.",
+                   .description =
+                       "The request fails if the remaining reachable voters would not form a quorum, or if "
+                       "the member is the last voter. The removed node keeps running but no longer serves "
+                       "requests. It can join again only with an empty data directory.",
+                   .outcomes = "ok member_not_found change_refused change_pending quorum_at_risk"},
     [OP_TRANSFER] = {.code = 65,
                      .name = "cluster.transfer",
                      .may = MAY_OPERATE,
@@ -166,14 +211,18 @@ static const struct operation operations[] = {
                      .kind = OPERATION_CLUSTER,
                      .args = &transfer_args_record,
                      .result = &transferred_record,
-                     .about = "Hands leadership to another voter."},
+                     .about = "Transfers Raft leadership to another voter.",
+                     .description =
+                         "The response is sent once the new leader has taken over. Locks, leases and waiting "
+                         "requests are not affected. Naming the current leader changes nothing.",
+                     .outcomes = "ok member_not_found transfer_failed"},
     [OP_RAISE] = {.code = 66,
                   .name = "cluster.raise",
                   .kind = OPERATION_COMMAND,
                   .level = 2,
                   .args = &level_raise_record,
                   .apply = level_raise,
-                  .about = "Raises the cluster's level to what all members can do."},
+                  .about = "Raises the cluster feature level to one that all members support."},
 };
 const struct operation *const operation_cluster_get = &operations[OP_GET];
 const struct operation *const operation_cluster_can_stop = &operations[OP_CAN_STOP];

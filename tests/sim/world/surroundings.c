@@ -105,14 +105,14 @@ void log_pairs(enum log_level level, const char *fact, const struct log_pair *pa
     (void)level;
     if (strncmp(fact, "this node stops: its data directory is an older copy", 52) == 0)
         mark(MARK_OLD_DATA_REFUSED);
-    if (strncmp(fact, "a member is gone, and a node", 28) == 0) mark(MARK_DISK_REPLACED);
+    if (strncmp(fact, "replacing an unreachable member", 31) == 0) mark(MARK_DISK_REPLACED);
     if (strncmp(fact, "a member has a new address", 26) == 0) mark(MARK_ADDRESS_CHANGED);
-    if (strncmp(fact, "the snapshot cannot be read back", 32) == 0) mark(MARK_SNAPSHOT_ROT_NOTICED);
-    if (strncmp(fact, "the state has a new file", 24) == 0) mark(MARK_STATE_COPIED);
-    if (strncmp(fact, "the disk is slow: handing", 25) == 0) mark(MARK_SLOW_DISK_LEFT);
-    if (strcmp(fact, "founding the cluster") == 0) mark(MARK_CLUSTER_FOUNDED);
+    if (strncmp(fact, "reading the snapshot failed", 27) == 0) mark(MARK_SNAPSHOT_ROT_NOTICED);
+    if (strncmp(fact, "compaction finished", 19) == 0) mark(MARK_STATE_COPIED);
+    if (strncmp(fact, "the disk is slow: transferring", 30) == 0) mark(MARK_SLOW_DISK_LEFT);
+    if (strcmp(fact, "bootstrapping the cluster") == 0) mark(MARK_CLUSTER_FOUNDED);
     if (strncmp(fact, "a learner has caught up", 23) == 0) mark(MARK_LEARNER_PROMOTED);
-    if (strcmp(fact, "changing the members") == 0 && strcmp(pairs[1].value, "cluster.add") == 0)
+    if (strcmp(fact, "changing the cluster membership") == 0 && strcmp(pairs[1].value, "cluster.add") == 0)
         mark(MARK_NODE_JOINED);
     for (unsigned i = 1; i < count && size < sizeof text; i++)
         size += (size_t)snprintf(text + size, sizeof text - size, " %s=%s", pairs[i].key, pairs[i].value);

@@ -110,7 +110,7 @@ static void what_is_wrong_is_refused_with_its_line(void **state)
     assert_false(reads_bytes("\xfe\xff\0n\0=\0a", 8));
     assert_non_null(strstr(error, "settings is UTF-16: save it as UTF-8"));
     assert_false(reads_bytes("n\0=\0a\0", 6));
-    assert_non_null(strstr(error, "settings:1: it has a byte 0: save the file as UTF-8"));
+    assert_non_null(strstr(error, "settings:1: the line contains a NUL byte; save the file as UTF-8"));
 }
 
 /* Version 0.1.0 took a comment and quotes for part of the name. */
@@ -121,15 +121,14 @@ static void a_directory_of_the_former_name_is_not_passed_over(void **state)
     assert_int_equal(mkdir("'d'", 0700), 0);
     assert_true(reads("\ndata-dir = d  # note\n"));
     assert_string_equal(config.data_dir, "d  # note");
-    assert_warned(
-        "settings:2: data-dir: all of `d  # note` is the name, as in version 0.1.0, since that exists");
+    assert_warned("settings:2: data-dir: using `d  # note` literally");
     assert_true(reads("data-dir = 'd'\n"));
     assert_string_equal(config.data_dir, "'d'");
     assert_warned("rename it to `d`");
     setenv("COORDD_DATA_DIR", "'d'", 1);
     assert_true(reads_flags(0, NULL));
     assert_string_equal(config.data_dir, "'d'");
-    assert_warned("COORDD_DATA_DIR: all of");
+    assert_warned("COORDD_DATA_DIR: using");
     unsetenv("COORDD_DATA_DIR");
     assert_true(reads("data-dir = \"d  # note\"\n"));
     assert_string_equal(config.data_dir, "d  # note");
@@ -150,11 +149,11 @@ static void quotes_that_enclose_nothing_are_taken_with_a_warning(void **state)
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         if (!reads(lines[i][0])) fail_msg("%s: %s", lines[i][0], error);
         assert_string_equal(config.data_dir, lines[i][1]);
-        assert_warned("with its quotes");
+        assert_warned("including its quotes");
     }
     assert_true(reads("name = 'n1'\n"));
     assert_string_equal(config.name, "'n1'");
-    assert_warned("settings:1: name: all of `'n1'` is the name");
+    assert_warned("settings:1: name: using `'n1'` literally");
     assert_true(reads("name = \"n1\"  # never was a name\n"));
     assert_string_equal(config.name, "n1");
 }
@@ -177,7 +176,7 @@ static void what_a_service_tells_is_left_alone(void **state)
     setenv("COORDD_NAME", "n7", 1);
     if (!reads_flags(0, NULL)) fail_msg("%s", error);
     assert_string_equal(config.name, "n7");
-    assert_warned("are of a Service called coordd");
+    assert_warned("from a Service called coordd");
     assert_null(config.warnings->next);
     for (size_t i = 0; i < COUNT; i++) unsetenv(told[i][0]);
     unsetenv("COORDD_NAME");
@@ -211,13 +210,13 @@ static void hosts_are_taken_as_meant(void **state)
         "a;b", "a,\n\tb\n", "\"a\", 'b'"};
     for (size_t i = 0; i < sizeof good / sizeof *good; i++)
         if (!takes("--hosts", good[i]) || config.warnings) fail_msg("%s: %s", good[i], first_warning());
-    static char *const odd[][3] = {{"http://x", ",x", "'http://x' (taken as x)"},
-                                   {"a,https://coord.example:443/v1", ",a,coord.example", "taken as"},
-                                   {"coord.example:7400", ",coord.example", "taken as"},
-                                   {"coord.example.", ",coord.example", "taken as"},
-                                   {"x/", ",x", "taken as"},
-                                   {"fe80::1", ",[fe80::1]", "taken as [fe80::1]"},
-                                   {"http://[fe80::1]:7400/", ",[fe80::1]", "taken as"},
+    static char *const odd[][3] = {{"http://x", ",x", "'http://x' (using x)"},
+                                   {"a,https://coord.example:443/v1", ",a,coord.example", "using"},
+                                   {"coord.example:7400", ",coord.example", "using"},
+                                   {"coord.example.", ",coord.example", "using"},
+                                   {"x/", ",x", "using"},
+                                   {"fe80::1", ",[fe80::1]", "using [fe80::1]"},
+                                   {"http://[fe80::1]:7400/", ",[fe80::1]", "using"},
                                    {"*.example,a", "*.example,a,a", "'*.example' (write each name in full"},
                                    {"*:7400", "*:7400", "* alone for any"},
                                    {"b\u00fccher.example", "b\u00fccher.example", "xn--"}};

@@ -73,8 +73,7 @@ static void die(void)
 static void what_ends_the_process_is_a_line_too(void **state)
 {
     (void)state;
-    assert_says(die,
-                "\"level\":\"error\",\"fact\":\"fatal: ending the process\",\"why\":\"the disk is gone\"}\n");
+    assert_says(die, "\"level\":\"error\",\"fact\":\"fatal error: exiting\",\"why\":\"the disk is gone\"}\n");
 }
 
 static void say_bytes(void)

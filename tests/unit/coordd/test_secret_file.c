@@ -93,7 +93,7 @@ static void refuses(size_t size, char byte, struct slice end)
     memset(text, byte, sizeof text);
     memcpy(text + size, end.data, end.size);
     assert_false(reads(text, size + end.size));
-    assert_non_null(strstr(error, "must hold 16 to 4096 bytes; make one with: head -c 32 /dev/urandom"));
+    assert_non_null(strstr(error, "must hold 16 to 4096 bytes; create one with: head -c 32 /dev/urandom"));
     assert_int_equal(secret.size + former.size, 0);
 }
 
@@ -159,13 +159,13 @@ static void test_tokens(void **state)
         {SLICE("\xef\xbb\xbf \r\n"), " is empty"},
         {SLICE("Bearer abc\n"), " holds more than one word"},
         {SLICE("abc\ndef\n"), " holds more than one word"},
-        {SLICE("\"abc\"\n"), " holds other characters than"},
-        {SLICE("TOKEN=abc\n"), " holds other characters than"},
-        {SLICE("=\n"), " holds other characters than"},
-        {SLICE("a\0b\0c\0"), " holds other characters than"},
+        {SLICE("\"abc\"\n"), " holds characters other than"},
+        {SLICE("TOKEN=abc\n"), " holds characters other than"},
+        {SLICE("=\n"), " holds characters other than"},
+        {SLICE("a\0b\0c\0"), " holds characters other than"},
         {SLICE("\xff\xfe"
                "a\0\xe9\0"),
-         " holds other characters than"},
+         " holds characters other than"},
     };
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         assert_false(reads_token((const char *)refused[i].file.data, refused[i].file.size));
@@ -189,7 +189,7 @@ static void test_readers_are_told(void **state)
     dup2(before, STDERR_FILENO);
     close(ends[1]);
     assert_true(changed == 0 && read(ends[0], said, sizeof said - 1) > 0);
-    assert_non_null(strstr(said, "fact=\"others than this user may read this secret\""));
+    assert_non_null(strstr(said, "fact=\"a secret file is readable by other users\""));
     assert_non_null(strstr(said, "mode=0444"));
     assert_null(strstr(said, "mode=0600"));
     close(ends[0]);

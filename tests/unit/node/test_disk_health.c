@@ -191,8 +191,8 @@ static void a_slow_one_is_said_and_hands_over_once_a_minute(void **state)
     assert_false(node->disk.health.slow);
     flush(node, 2, 200);
     assert_true(node->disk.health.slow && node->view.disk.slow);
-    assert_string_equal(said[0], "WARN the disk is slow: each write waits for it");
-    assert_non_null(strstr(said[1], "WARN the disk is slow: handing leadership"));
+    assert_string_equal(said[0], "WARN the disk is slow: writes are delayed");
+    assert_non_null(strstr(said[1], "WARN the disk is slow: transferring leadership"));
     assert_int_equal(handed, 1);
     assert_int_equal(handed_to, 3); /* it has more of the log */
     flush(node, 50000 / TURN_MS, 200);
@@ -202,7 +202,7 @@ static void a_slow_one_is_said_and_hands_over_once_a_minute(void **state)
     lines = 0;
     flush(node, MOST + 10000 / TURN_MS + 1, 1);
     assert_false(node->disk.health.slow);
-    assert_string_equal(said[0], "INFO the disk is quick again");
+    assert_string_equal(said[0], "INFO the disk is no longer slow");
     assert_int_equal(notes, 2);
     assert_string_equal(noted[0], "disk_slow");
     assert_string_equal(noted[1], "disk_quick");
@@ -260,7 +260,7 @@ static void a_full_one_hands_over_to_who_has_room(void **state)
     assert_non_null(strstr(said[0], "WARN the disk is full: "));
     full = false;
     flush(node, 1, 1);
-    assert_non_null(strstr(said[2], "INFO the disk has room"));
+    assert_non_null(strstr(said[2], "INFO the disk has free space again"));
     assert_string_equal(noted[0], "disk_full");
     assert_string_equal(noted[1], "disk_room");
     full = true;

@@ -57,7 +57,8 @@ struct peer_link_state peers_state(const struct peers *peers, uint64_t node)
 {
     const struct party *party = (const void *)peers;
     bool up = node <= NODES && linked[party - members][node];
-    return (struct peer_link_state){.up = up, .twin = twin, .error = "it runs already, at there:1"};
+    return (struct peer_link_state){
+        .up = up, .twin = twin, .error = "this node is already running at there:1"};
 }
 
 uint64_t peer_info_level(const struct node *node, uint64_t to)

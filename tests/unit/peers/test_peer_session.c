@@ -196,7 +196,7 @@ static void test_itself(void **state)
     make(&dialler, 5, 1, "n1", "");
     make(&accepter, 5, 1, "n1", "");
     begin(1);
-    assert_both_refuse(PEER_REFUSES_SELF, "the node itself");
+    assert_both_refuse(PEER_REFUSES_SELF, "back to this node");
 }
 
 static void test_other_node_at_the_address(void **state)
@@ -206,7 +206,7 @@ static void test_other_node_at_the_address(void **state)
     make(&accepter, 5, 2, "n2", "");
     dialler.session.expected = 3;
     begin(1);
-    assert_both_refuse(PEER_REFUSES_NODE, "lives at this address");
+    assert_both_refuse(PEER_REFUSES_NODE, "is at this address");
     make(&dialler, 5, 1, "n1", "");
     make(&accepter, 5, 2, "n2", "");
     dialler.session.expected = 2;
@@ -233,7 +233,7 @@ static void test_newcomer_at_the_address(void **state)
     make(&accepter, 0, 2, "n2", "");
     dialler.session.expected = 3;
     begin(1);
-    assert_both_refuse(PEER_REFUSES_NODE, "lives at this address");
+    assert_both_refuse(PEER_REFUSES_NODE, "is at this address");
 }
 
 static void test_other_secret(void **state)
@@ -298,7 +298,8 @@ static void test_other_version(void **state)
     assert_int_equal(accepter.session.stage, PEER_OVER);
     assert_int_equal(accepter.session.code, PEER_REFUSES_VERSION);
     move(&accepter, &dialler, 1000);
-    assert_string_equal(dialler.session.why, "the other side refuses: another version of the peer protocol");
+    assert_string_equal(dialler.session.why,
+                        "rejected by the peer: an incompatible version of the peer protocol");
     drop_both();
 }
 
@@ -308,13 +309,13 @@ static void test_garbage(void **state)
     fresh(secrets[1]);
     hear(&accepter, "GET / HT", 8);
     assert_int_equal(accepter.session.stage, PEER_OVER);
-    assert_string_equal(accepter.session.why, "no greeting of a coordd node");
+    assert_string_equal(accepter.session.why, "not a coordd peer handshake");
     assert_int_equal(accepter.session.out.size, 0);
     drop_both();
     fresh(secrets[1]);
     dialler.session.out.data[30] ^= 1;
     talk(1000);
-    assert_string_equal(accepter.session.why, "a damaged greeting");
+    assert_string_equal(accepter.session.why, "a damaged peer handshake");
     drop_both();
 }
 
@@ -383,7 +384,7 @@ static void assert_not_taken(const char *why)
 }
 
 enum { SEALED = PEER_HEAD_SIZE + PEER_MAC_SIZE };
-static const char unsealed[] = "a frame that was not sealed with the cluster secret";
+static const char unsealed[] = "a frame that was not authenticated with the cluster secret";
 
 static void three_frames(const char *secret)
 {
@@ -483,7 +484,7 @@ static void test_frame_instead_of_ready(void **state)
     peer_head_encode(SLICE("early"), head);
     buffer_add(&accepter.came, head, sizeof head);
     buffer_add(&accepter.came, "early", 5);
-    assert_not_taken("a frame before it was agreed to");
+    assert_not_taken("a frame before the handshake was complete");
 }
 
 /* A refusal after the greeting was accepted: so it is with certificates, which the accepter judges later. */
@@ -494,7 +495,8 @@ static void test_late_refusal(void **state)
     accepter.session.out.size = 0;
     accepter.session.theirs.from = 0;
     struct buffer refusal = {0};
-    peer_refusal_encode(PEER_REFUSES_NAME, "the certificate is not of the node that it says", &refusal);
+    peer_refusal_encode(PEER_REFUSES_NAME, "the certificate does not match the name that the node claims",
+                        &refusal);
     struct peer_greeting theirs = {.version = PEER_VERSION, .cluster = 5, .from = 2};
     peer_greeting_encode(&theirs, &dialler.came);
     take(&dialler);
@@ -505,7 +507,7 @@ static void test_late_refusal(void **state)
     assert_int_equal(dialler.session.stage, PEER_OVER);
     assert_int_equal(dialler.session.code, PEER_REFUSES_NAME);
     assert_string_equal(dialler.session.why,
-                        "the other side refuses: the certificate is not of the node that it says");
+                        "rejected by the peer: the certificate does not match the name that the node claims");
     buffer_free(&refusal);
     drop_both();
 }

@@ -118,7 +118,7 @@ static void another_node_at_the_address_is_not_taken(void **state)
     (void)state;
     struct party *a = party_new(1, 7), *b = party_new(2, 7);
     follow(a, 3, b->address);
-    UNTIL(error_says(a, 3, "another node"));
+    UNTIL(error_says(a, 3, "a different node"));
     assert_false(is_up(b, 1));
     assert_int_equal(a->greetings + b->greetings, 0);
 }

@@ -153,7 +153,7 @@ static void a_member_cannot_use_the_id_of_another(void **state)
     struct party *a = with_cert(1, n1, authority), *b = with_cert(2, n2, authority);
     peers_know(a->peers, members, 3);
     follow(b, 1, a->address);
-    UNTIL(error_says(b, 1, "the certificate is of another node"));
+    UNTIL(error_says(b, 1, "the certificate belongs to another member"));
 }
 
 static void a_node_with_a_new_name_cannot_use_the_id_of_a_member(void **state)
@@ -163,7 +163,7 @@ static void a_node_with_a_new_name_cannot_use_the_id_of_a_member(void **state)
     struct party *a = with_cert(1, n1, authority), *b = with_cert(2, n2, authority);
     peers_know(a->peers, members, 2);
     follow(b, 1, a->address);
-    UNTIL(is_up(b, 1) || error_says(b, 1, "the certificate is of another node"));
+    UNTIL(is_up(b, 1) || error_says(b, 1, "the certificate belongs to another member"));
     assert_false(is_up(b, 1));
 }
 

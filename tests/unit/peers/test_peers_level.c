@@ -49,7 +49,7 @@ static void who_can_do_less_is_refused_and_told_so(void **state)
     struct party *member = able(1, 2, &floor), *old = able(2, 0, NULL), *later = able(3, 3, &floor);
     follow(old, 1, member->address);
     follow(later, 1, member->address);
-    UNTIL(error_says(old, 1, "the other side refuses: " TOO_OLD) && is_up(later, 1));
+    UNTIL(error_says(old, 1, "rejected by the peer: " TOO_OLD) && is_up(later, 1));
     follow(member, 2, old->address); /* and the other way round */
     UNTIL(error_says(member, 2, TOO_OLD));
     assert_int_equal(member->frames + old->greetings, 0);

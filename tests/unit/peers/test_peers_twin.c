@@ -34,7 +34,7 @@ static void the_second_process_is_refused_and_told_where_the_first_is(void **sta
     char where[128];
     follow(first, 1, member->address);
     UNTIL(is_up(first, 1) && is_up(member, 2));
-    snprintf(where, sizeof where, "it runs already, at %s", peers_address(first->peers));
+    snprintf(where, sizeof where, "this node is already running at %s", peers_address(first->peers));
     follow(copy, 1, member->address);
     UNTIL(error_says(copy, 1, where));
     assert_true(peers_state(copy->peers, 1).twin);

@@ -110,12 +110,12 @@ static void one_that_was_cut_is_refused(void **state)
     for (size_t i = 0; i < count; i++)
         for (size_t size = at[i] - 5; size < at[i] + 10; size++) {
             const char *fault = fault_of(all.data, size, 100000);
-            snprintf(expected, sizeof expected, "is cut off after %zu bytes", size);
+            snprintf(expected, sizeof expected, "is truncated after %zu bytes", size);
             assert_non_null(fault);
             assert_non_null(strstr(fault, expected));
         }
-    assert_non_null(strstr(fault_of(all.data, all.size - 1, 100000), "is cut off"));
-    assert_non_null(strstr(fault_of(all.data, 3, 3), "is cut off after 3 bytes"));
+    assert_non_null(strstr(fault_of(all.data, all.size - 1, 100000), "is truncated"));
+    assert_non_null(strstr(fault_of(all.data, 3, 3), "is truncated after 3 bytes"));
     assert_string_equal(fault_of(all.data, 0, 1), "is empty");
 }
 
@@ -148,8 +148,8 @@ static void one_that_lacks_a_chunk_or_goes_on_is_refused(void **state)
     size_t at[64] = {0}, count = boundaries(&all, at);
     assert_true(all.size + 1 < 8u << 20);
     all.data[all.size] = 0;
-    assert_non_null(strstr(fault_of(all.data, all.size + 1, 100000), "goes on after its end"));
-    assert_non_null(strstr(fault_of(all.data, all.size + 1, all.size), "goes on after its end"));
+    assert_non_null(strstr(fault_of(all.data, all.size + 1, 100000), "has extra data after its end"));
+    assert_non_null(strstr(fault_of(all.data, all.size + 1, all.size), "has extra data after its end"));
     memmove(all.data + at[2], all.data + at[3], all.size - at[3]);
     assert_non_null(strstr(fault_of(all.data, all.size - (at[3] - at[2]), 100000), "is damaged before byte"));
     assert_true(count > 3);
@@ -161,12 +161,12 @@ static void what_is_none_is_said_to_be_none(void **state)
     struct bytes all = make_backup(f);
     static const char page[] =
         "{\"type\":\"urn:coordd:no_leader\",\"title\":\"there is no leader\",\"status\":503}";
-    assert_string_equal(fault_of((const uint8_t *)page, sizeof page, 10), "is no backup of coordd");
-    assert_string_equal(fault_of((const uint8_t *)page, 20, 10), "is no backup of coordd");
+    assert_string_equal(fault_of((const uint8_t *)page, sizeof page, 10), "is not a coordd backup");
+    assert_string_equal(fault_of((const uint8_t *)page, 20, 10), "is not a coordd backup");
     all.data[8] = 2;
     uint32_t crc = crc32c(crc32c(0, all.data, 12), all.data + 16, BACKUP_HEAD_SIZE - 16);
     memcpy(all.data + 12, &crc, sizeof crc);
-    assert_non_null(strstr(fault_of(all.data, all.size, 100000), "has format 2, and this coordd"));
+    assert_non_null(strstr(fault_of(all.data, all.size, 100000), "has format 2, but this coordd"));
 }
 
 int main(void)

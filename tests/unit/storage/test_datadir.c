@@ -173,7 +173,7 @@ static void an_empty_directory_is_taken_and_parents_are_not_made(void **state)
     close_directory(f);
     remove_tree(f->path);
     strcat(f->path, "/deeper");
-    must_refuse(f, "/data/deeper cannot be made: No such file or directory");
+    must_refuse(f, "/data/deeper cannot be created: No such file or directory");
 }
 
 static void only_one_process_may_have_it(void **state)
@@ -182,8 +182,7 @@ static void only_one_process_may_have_it(void **state)
     char text[200];
     must_open(f);
     snprintf(text, sizeof text,
-             "/data is in use by process %ld; stop that one, or give this node a directory of its own",
-             (long)getpid());
+             "/data is in use by process %ld; stop that process, or use another --data-dir", (long)getpid());
     must_refuse(&other, text);
     arena_free(&other.arena);
     close_directory(f);
@@ -203,8 +202,7 @@ static void the_name_is_kept(void **state)
     must_open(f);
     assert_string_equal(f->contents.found.identity.name, "west");
     f->settings.name = "east";
-    must_refuse(f, "belongs to node west, not east; start with --name west, or give east a directory of its "
-                   "own (--data-dir)");
+    must_refuse(f, "belongs to node west, not east; start with --name west, or give east another --data-dir");
 }
 
 static void names_and_paths_have_limits(void **state)
@@ -214,9 +212,9 @@ static void names_and_paths_have_limits(void **state)
     memset(text, 'n', sizeof text);
     text[64] = 0;
     f->settings.name = text;
-    must_refuse(f, "--name takes 1 to 63 bytes, not 64");
+    must_refuse(f, "--name must have 1 to 63 bytes, not 64");
     f->settings.name = "";
-    must_refuse(f, "--name takes 1 to 63 bytes, not 0");
+    must_refuse(f, "--name must have 1 to 63 bytes, not 0");
     assert_false(exists(f->path, "log"));
     text[63] = 0;
     f->settings.name = text;
@@ -224,11 +222,11 @@ static void names_and_paths_have_limits(void **state)
     assert_int_equal(strlen(f->contents.found.identity.name), 63);
     f->settings.name = NULL;
     f->where = "";
-    must_refuse(f, "--data-dir takes 1 to 399 bytes, not 0");
+    must_refuse(f, "--data-dir must have 1 to 399 bytes, not 0");
     text[63] = text[64] = 'n';
     text[499] = 0;
     f->where = text;
-    must_refuse(f, "--data-dir takes 1 to 399 bytes, not 499");
+    must_refuse(f, "--data-dir must have 1 to 399 bytes, not 499");
 }
 
 static void somebody_elses_directory_is_left_alone(void **state)
@@ -236,7 +234,7 @@ static void somebody_elses_directory_is_left_alone(void **state)
     struct fixture *f = *state;
     assert_int_equal(mkdir(f->path, 0755), 0);
     write_at(path_in(f->path, "thesis.txt"), 0, "x", 1);
-    must_refuse(f, "holds files that are not coordd's, and no data of coordd's; name an empty directory");
+    must_refuse(f, "contains other files and is not a coordd data directory; set --data-dir");
     assert_true(exists(f->path, "thesis.txt"));
     assert_false(exists(f->path, "log"));
     f->where = path_in(f->path, "thesis.txt");
@@ -252,7 +250,7 @@ static void network_file_systems_are_refused(void **state)
     for (size_t i = 0; i < 7; i++) {
         char text[100];
         file_system_type = types[i];
-        snprintf(text, sizeof text, "lies on a network file system (%s)", names[i]);
+        snprintf(text, sizeof text, "is on a network file system (%s)", names[i]);
         must_refuse(f, text);
     }
     file_system_type = 0xEF53;
@@ -271,7 +269,7 @@ static void what_passes_flushes_on_is_taken_and_named(void **state)
         assert_string_equal(datadir_passed_on_by(f->directory), types[i]);
     }
     mounted_type = NULL; /* nothing is known */
-    must_refuse(f, "lies on a network file system (FUSE)");
+    must_refuse(f, "is on a network file system (FUSE)");
     file_system_type = 0;
     must_open(f);
     assert_string_equal(datadir_passed_on_by(f->directory), "");
@@ -413,7 +411,7 @@ static void a_log_and_a_state_that_do_not_belong_together_are_refused(void **sta
     remove_tree(path_in(early, "state-1"));
     copy_file(path_in(other, "state-1"), path_in(early, "state-1"));
     f->where = early;
-    must_refuse(f, "belongs to another node than the log beside it");
+    must_refuse(f, "belongs to another node than the log in this data directory");
 }
 
 static void a_state_older_than_the_log_is_refused(void **state)
@@ -438,7 +436,7 @@ static void a_full_disk_refuses_the_first_start_but_not_the_next(void **state)
 {
     struct fixture *f = *state;
     faults.allocate = (struct fault){.countdown = 1, .error = ENOSPC};
-    must_refuse(f, "No space left on device; make room, or name another directory");
+    must_refuse(f, "No space left on device; free some space, or use another --data-dir");
     faults_clear();
     must_open(f);
     assert_true(f->contents.fresh);

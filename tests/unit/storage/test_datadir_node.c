@@ -194,7 +194,7 @@ static void a_disk_that_fails_gives_no_id(void **state)
     take(f);
     faults.write = (struct fault){.countdown = 1, .error = ENOSPC};
     assert_true(node_of(f) == 0);
-    assert_non_null(strstr(f->error, "/data cannot hold this node's id: No space left on device; check"));
+    assert_non_null(strstr(f->error, "/data cannot store this node's ID: No space left on device; check"));
     faults_clear();
     faults.rename = (struct fault){.countdown = 1, .error = EIO};
     assert_true(node_of(f) == 0);

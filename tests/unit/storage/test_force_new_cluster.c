@@ -96,7 +96,7 @@ static void until_the_switch_nothing_has_changed(void **state)
     copy_of(f, &f->from, &next);
     faults.rename = (struct fault){.countdown = 1, .error = ENOSPC}; /* of the log's new segment */
     assert_false(force_new_cluster(&next, &f->from.contents, other, &self, noon, f->error, sizeof f->error));
-    assert_non_null(strstr(f->error, "make room"));
+    assert_non_null(strstr(f->error, "free some space"));
     faults_clear();
     next_state_drop(&next);
     reopen_side(f, &f->from);
@@ -143,7 +143,7 @@ static void a_clock_that_is_behind_is_not_followed(void **state)
     assert_true(begins(f, mark, noon - HOUR_MS) == mark.applied + NEW_CLUSTER_GAP);
     assert_true(begins(f, mark, noon - 25 * HOUR_MS) == 0 && begins(f, mark, 0) == 0);
     assert_non_null(
-        strstr(f->error, "says 1970-01-01T00:00:00Z, and the newest entry here is of 2027-01-11"));
+        strstr(f->error, "shows 1970-01-01T00:00:00Z, but the newest entry was written at 2027-01-11"));
 }
 
 static void there_is_an_end_of_it(void **state)
@@ -172,7 +172,7 @@ static void a_restore_that_did_not_end_is_no_data(void **state)
         datadir_open(side.directory, &settings, &f->arena, &side.contents, f->error, sizeof f->error));
     close_side(&side);
     assert_false(open_side(f, &side));
-    assert_non_null(strstr(f->error, "its restore did not end; run coordd restore again"));
+    assert_non_null(strstr(f->error, "an incomplete restore; run coordd restore again"));
     side.directory = datadir_take_to_restore(path, f->error, sizeof f->error);
     assert_true(datadir_fresh(side.directory));
     assert_true(

@@ -245,18 +245,18 @@ static void a_disk_that_fails_ends_the_process(void **state)
     struct fixture *f = *state;
     fill(f, 1, 5, 1);
     faults.sync = (struct fault){.countdown = 1, .error = EIO}; /* of the segment */
-    assert_fatal(anew, f, "cannot be begun anew: Input/output error; what is on this disk is uncertain");
+    assert_fatal(anew, f, "cannot be reset: Input/output error; recent writes may not be durable");
     faults_clear();
     reopen(f);
     faults.write = (struct fault){.countdown = 1, .error = EIO};
-    assert_fatal(anew, f, "cannot be begun anew: Input/output error");
+    assert_fatal(anew, f, "cannot be reset: Input/output error");
     faults_clear();
     reopen(f);
     faults.allocate = (struct fault){.countdown = 1, .error = EIO};
     close_log(f);
     remove(path_in(f->dir, "spare"));
     assert_true(open_log(f));
-    assert_fatal(anew, f, "cannot be begun anew: Input/output error");
+    assert_fatal(anew, f, "cannot be reset: Input/output error");
     faults_clear();
     reopen(f);
 }
@@ -267,7 +267,7 @@ static void what_fails_after_the_decision_is_decided(void **state)
     struct fixture *f = *state;
     fill(f, 1, 5, 1);
     faults.sync = (struct fault){.countdown = 2, .error = EIO}; /* of the name */
-    assert_fatal(anew, f, "cannot be begun anew");
+    assert_fatal(anew, f, "cannot be reset");
     faults.sync.countdown = 0;
     f->entries[55] = (struct raft_entry){.index = 55, .term = 2, .chain = 55002};
     f->hard = (struct raft_hard){2, 0, 55};

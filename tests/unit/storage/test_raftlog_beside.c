@@ -109,7 +109,7 @@ static void what_failed_or_is_uncertain_ends_the_process(void **state)
 {
     struct fixture *f = *state;
     sem_init(&ended, 0, 0);
-    assert_fatal(fail_beside, f, "cannot be written: Input/output error; what is on this disk is uncertain");
+    assert_fatal(fail_beside, f, "cannot be written: Input/output error; recent writes may not be durable");
     assert_fatal(write_meanwhile, f, "invariant broken");
     sem_destroy(&ended);
 }

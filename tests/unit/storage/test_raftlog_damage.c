@@ -130,7 +130,7 @@ static void every_flipped_byte_before_the_last_frame_is_refused(void **state)
     size_t count = frame_starts(segment(f, 1), starts);
     for (uint32_t at = starts[0]; at < starts[count - 1]; at++) {
         flip_at(segment(f, 1), at, 0x10);
-        must_refuse(f, "a bad record lies before good ones");
+        must_refuse(f, "valid records follow a bad one");
         assert_non_null(strstr(f->error, "0000000001.log is damaged at byte "));
         flip_at(segment(f, 1), at, 0x10);
     }
@@ -171,10 +171,10 @@ static void a_frame_that_vanished_is_missed(void **state)
         memcpy(holed, whole, sizeof holed);
         memset(holed + starts[i], 0, starts[i + 1] - starts[i]); /* as if never written */
         write_at(segment(f, 1), 0, holed, sizeof holed);
-        must_refuse(f, "a bad record lies before good ones");
+        must_refuse(f, "valid records follow a bad one");
         memcpy(holed + starts[i], whole + starts[i + 1], sizeof holed - starts[i + 1]); /* closed up */
         write_at(segment(f, 1), 0, holed, sizeof holed);
-        must_refuse(f, "a record does not follow the one before");
+        must_refuse(f, "a record is out of sequence");
     }
 }
 
@@ -188,13 +188,13 @@ static void damage_in_an_earlier_segment_is_refused_even_in_its_last_frame(void 
     read_at(segment(f, 2), 0, whole, sizeof whole);
     memcpy(holed, whole, sizeof holed);
     flip_at(segment(f, 2), starts[count - 1] + 50, 4);
-    must_refuse(f, "a bad record lies before good ones");
+    must_refuse(f, "valid records follow a bad one");
     memset(holed + starts[count - 1], 0, starts[count] - starts[count - 1]);
     write_at(segment(f, 2), 0, holed, sizeof holed);
     must_refuse(f, "the segment before it does not end where this one begins");
     write_at(segment(f, 2), 0, whole, sizeof whole);
     write_at(segment(f, 2), SEGMENT - 1, "x", 1);
-    must_refuse(f, "a bad record lies before good ones");
+    must_refuse(f, "valid records follow a bad one");
     write_at(segment(f, 2), 0, whole, sizeof whole);
     reopen(f);
 }
@@ -207,9 +207,10 @@ static void a_bad_header_is_refused(void **state)
         for (off_t at = 0; at < SEGMENT_HEADER_SIZE; at += at < 280 ? 1 : 257) {
             flip_at(segment(f, number), at, 0x20);
             must_refuse(
-                f, at < 8    ? "does not begin as a log does"
-                   : at < 12 ? "has another format than this coordd reads (2); run the version that wrote it"
-                             : "wrong checksum");
+                f, at < 8 ? "has no log header"
+                   : at < 12
+                       ? "has a different format than this coordd reads (2); run the version that wrote it"
+                       : "wrong checksum");
             flip_at(segment(f, number), at, 0x20);
         }
     reopen(f);
@@ -221,18 +222,18 @@ static void segments_that_are_missing_short_or_renamed_are_refused(void **state)
     for (uint64_t i = 1; i <= 45; i++) append(f, i, i, 1, 1000);
     close_log(f);
     assert_int_equal(rename(segment(f, 2), path_in(f->dir, "x")), 0);
-    must_refuse(f, "0000000002.log is missing, but later segments are there");
+    must_refuse(f, "0000000002.log is missing, but later segments exist");
     assert_int_equal(rename(segment(f, 3), segment(f, 2)), 0);
     assert_int_equal(rename(path_in(f->dir, "x"), segment(f, 3)), 0);
-    must_refuse(f, "has the name of another segment");
+    must_refuse(f, "belongs to a different segment number");
     assert_int_equal(rename(segment(f, 3), path_in(f->dir, "x")), 0);
     assert_int_equal(rename(segment(f, 2), segment(f, 3)), 0);
     assert_int_equal(rename(path_in(f->dir, "x"), segment(f, 2)), 0);
     reopen(f);
     assert_int_equal(truncate(segment(f, 2), SEGMENT - 1), 0);
-    must_refuse(f, "the file does not end where it should");
+    must_refuse(f, "the file has the wrong size");
     assert_int_equal(truncate(segment(f, 2), 100), 0);
-    must_refuse(f, "the file ends there");
+    must_refuse(f, "the file is truncated");
 }
 
 static void the_first_segment_may_only_be_missing_when_the_next_begins_there(void **state)
@@ -305,26 +306,26 @@ static void impossible_histories_are_refused(void **state)
     struct frame with = {.entry_count = 1, .hard = {2, 72, 1}}, without = {.hard = {2, 72, 1}};
     write_forged(f, with, &good, NULL);
     bad = good, bad.index = 5;
-    write_forged(f, with, &bad, "does not follow the one before");
+    write_forged(f, with, &bad, "is out of sequence");
     bad = good, bad.index = 1; /* committed */
-    write_forged(f, with, &bad, "does not follow the one before");
+    write_forged(f, with, &bad, "is out of sequence");
     bad = good, bad.chain ^= 1;
-    write_forged(f, with, &bad, "does not fit its chain");
+    write_forged(f, with, &bad, "does not match its checksum chain");
     bad = good, bad.term = 1;
     bad.chain = raft_chain(f->entries[3].chain, &bad);
-    write_forged(f, with, &bad, "does not fit its chain");
+    write_forged(f, with, &bad, "does not match its checksum chain");
     bad = good, bad.kind = RAFT_CONFIG;
     bad.chain = raft_chain(f->entries[3].chain, &bad);
-    write_forged(f, with, &bad, "a configuration cannot be read");
+    write_forged(f, with, &bad, "configuration cannot be decoded");
     without.hard = (struct raft_hard){1, 72, 1};
-    write_forged(f, without, NULL, "term and vote do not fit");
+    write_forged(f, without, NULL, "term and vote contradict");
     without.hard = (struct raft_hard){2, 73, 1};
-    write_forged(f, without, NULL, "term and vote do not fit");
+    write_forged(f, without, NULL, "term and vote contradict");
     bad = good, bad.term = 3;
     bad.chain = raft_chain(f->entries[3].chain, &bad);
-    write_forged(f, with, &bad, "term and vote do not fit");
+    write_forged(f, with, &bad, "term and vote contradict");
     without.hard = (struct raft_hard){2, 72, 4};
-    write_forged(f, without, NULL, "more is committed than there is");
+    write_forged(f, without, NULL, "the commit index is above the last entry");
 }
 
 struct reading {
@@ -347,7 +348,7 @@ static void an_entry_that_rots_while_open_is_not_handed_out(void **state)
     for (off_t at = second; at < second + ENTRY_HEAD_SIZE + 96; at++) {
         flip_at(segment(f, 1), at, 0x80);
         struct reading reading = {f, 2};
-        assert_fatal(read_one, &reading, "is damaged: entry 2 in segment 1 is not what was written");
+        assert_fatal(read_one, &reading, "is damaged: entry 2 in segment 1 fails verification");
         flip_at(segment(f, 1), at, 0x80);
     }
     check_read(f);

@@ -243,12 +243,12 @@ static void a_failing_disk_ends_the_process(void **state)
     append(f, 1, 1, 1, 10);
     faults.write = (struct fault){.countdown = 1, .error = EIO};
     assert_fatal(append_failing, f,
-                 "cannot be written: Input/output error; what is on this disk is uncertain");
+                 "cannot be written: Input/output error; recent writes may not be durable");
     faults_clear();
     const int errors[] = {EIO, ENOSPC, EDQUOT, EROFS};
     for (size_t i = 0; i < 4; i++) {
         faults.sync = (struct fault){.countdown = 1, .error = errors[i]};
-        assert_fatal(append_failing, f, "what is on this disk is uncertain");
+        assert_fatal(append_failing, f, "recent writes may not be durable");
         faults_clear();
         close_log(f);
         assert_true(open_log(f));
@@ -277,7 +277,7 @@ static void making_a_log_on_a_full_disk_leaves_none(void **state)
     assert_int_equal(mkdir(dir, 0700), 0);
     faults.allocate = (struct fault){.countdown = 1, .error = ENOSPC};
     assert_int_equal(raftlog_create(dir, &creation, f->error, sizeof f->error), -ENOSPC);
-    assert_non_null(strstr(f->error, "No space left on device; make room"));
+    assert_non_null(strstr(f->error, "No space left on device; free some space"));
     faults_clear();
     assert_int_equal(raftlog_create(dir, &creation, f->error, sizeof f->error), 0);
 }

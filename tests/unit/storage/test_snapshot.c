@@ -241,7 +241,7 @@ static void a_full_disk_fails_the_snapshot_and_nothing_else(void **state)
     make_rows(&f->from, 5000, 300);
     faults.write = (struct fault){.countdown = 1, .error = ENOSPC};
     assert_false(begin_sending(f));
-    assert_non_null(strstr(f->error, "-1.snap cannot be written: there is no room"));
+    assert_non_null(strstr(f->error, "-1.snap cannot be written: the disk is full"));
     assert_false(exists(f->from.path, "snap/00000000000000000001-1.snap"));
     for (int at = 2; at <= 5; at++) {
         faults_clear();
@@ -266,7 +266,7 @@ static void without_its_directory_there_is_none(void **state)
     make_rows(&f->from, 1, 1);
     write_at(path_in(f->from.path, "snap"), 0, "a file", 6);
     assert_false(begin_sending(f));
-    assert_non_null(strstr(f->error, "cannot be made: Not a directory"));
+    assert_non_null(strstr(f->error, "cannot be created: Not a directory"));
 }
 
 static void send_uncommitted(void *context)

@@ -241,7 +241,7 @@ static void no_room_to_begin(void **state)
             assert_true(at > 1);
             break;
         }
-        assert_non_null(strstr(f->error, "no state can be made in"));
+        assert_non_null(strstr(f->error, "cannot create the state in"));
         faults_clear();
         assert_false(exists(f->to.path, "state-2.new"));
     }

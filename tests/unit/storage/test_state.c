@@ -388,9 +388,9 @@ static void a_full_file_system_is_an_error_and_no_signal(void **state)
     snprintf(command, sizeof command, "umount %s", disk);
     assert_int_equal(system(command), 0);
     assert_int_equal(made, -ENOSPC);
-    assert_non_null(strstr(error, "make room"));
+    assert_non_null(strstr(error, "free some space"));
     assert_true(filled != 0 && !opened);
-    assert_non_null(strstr(f->error, "make room"));
+    assert_non_null(strstr(f->error, "free some space"));
 }
 
 int main(void)

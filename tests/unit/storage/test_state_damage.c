@@ -96,7 +96,8 @@ static void state_cannot_be_made_where_there_is_none(void **state)
     struct fixture *f = *state;
     assert_int_not_equal(
         state_create(path_in(f->root, "none/state-1"), CLUSTER, NODE, f->error, sizeof f->error), 0);
-    assert_non_null(strstr(f->error, "No such file or directory; make room, or name another directory"));
+    assert_non_null(
+        strstr(f->error, "No such file or directory; free some space, or use another --data-dir"));
     faults.write = (struct fault){.countdown = 1, .error = ENOSPC};
     assert_int_equal(state_create(path_in(f->root, "state-2"), CLUSTER, NODE, f->error, sizeof f->error),
                      -ENOSPC);
@@ -138,7 +139,7 @@ static void a_truncated_file_is_refused_at_every_length(void **state)
     assert_int_equal(stat(copy, &facts), 0);
     for (off_t size = facts.st_size - 1; size > 0; size -= size > 20000 ? 100000 : 1999) {
         assert_int_equal(truncate(copy, size), 0);
-        must_refuse(f, size >= 4096 + 152 ? "has been cut short" : "no good meta page");
+        must_refuse(f, size >= 4096 + 152 ? "is truncated" : "no valid meta page");
     }
     remove(copy);
     must_refuse(f, "data.mdb is missing");
@@ -192,18 +193,18 @@ static void damaged_meta_pages_are_refused(void **state)
     read_at(path, 0, whole, sizeof whole);
     for (off_t page = 0; page < 2; page++) {
         write_at(path, page * 4096, zeroes, sizeof zeroes);
-        must_refuse(f, "no good meta page");
+        must_refuse(f, "no valid meta page");
         write_at(path, 0, whole, sizeof whole);
         const off_t places[] = {10, 16, 19, 20, 40, 41, 42, 43};
         for (size_t i = 0; i < sizeof places / sizeof *places; i++)
             for (int bit = 0; bit < 8; bit++) {
                 flip_at(path, page * 4096 + places[i], (uint8_t)(1 << bit));
-                must_refuse(f, "no good meta page");
+                must_refuse(f, "no valid meta page");
                 write_at(path, 0, whole, sizeof whole);
             }
     }
     flip_at(path, 136 + 5, 1), flip_at(path, 4096 + 136 + 5, 1);
-    must_refuse(f, "has been cut short");
+    must_refuse(f, "is truncated");
     write_at(path, 0, whole, sizeof whole);
     reopen(f);
     state_check(f->state);
@@ -297,14 +298,14 @@ static void a_mark_that_cannot_be_read_is_refused(void **state)
     uint32_t crc = crc32c(0, numbers, 56);
     memcpy(&numbers[7], &crc, 4);
     write_mark(f, numbers, 60);
-    must_refuse(f, "has format 3, this coordd reads up to 2; run the version that wrote it");
+    must_refuse(f, "has format 3, but this coordd reads formats up to 2; run the version that wrote it");
     numbers[0] = 1;
     write_mark(f, numbers, 60);
-    must_refuse(f, "no good mark");
+    must_refuse(f, "no valid applied index");
     write_mark(f, numbers, 20);
-    must_refuse(f, "no good mark");
+    must_refuse(f, "no valid applied index");
     write_mark(f, NULL, 0);
-    must_refuse(f, "no good mark");
+    must_refuse(f, "no valid applied index");
 }
 
 int main(void)
