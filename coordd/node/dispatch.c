@@ -106,6 +106,7 @@ static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kin
     case WIRE_INCARNATION:
     case WIRE_RAFT:
     case WIRE_JOIN:
+    case WIRE_JOIN_OBSERVER:
     case WIRE_FOUNDED:
     case WIRE_FOUNDING:
     case WIRE_RESTORED:
@@ -127,8 +128,9 @@ static void dispatch_frame(struct node *node, const struct peer_frame *frame)
     if (!record_decode(record, data, body, &node->turn)) {
         LOG(WARN, "dropped a peer message that cannot be decoded",
             {"from", node_member_name(node, frame->from)});
-    } else if (kind == WIRE_JOIN) {
-        if (members_accept_join(node, frame->from, data)) cluster_admin_add_joiner(node, frame->from, data);
+    } else if (kind == WIRE_JOIN || kind == WIRE_JOIN_OBSERVER) {
+        if (members_accept_join(node, frame->from, data))
+            cluster_admin_add_joiner(node, frame->from, data, kind == WIRE_JOIN_OBSERVER);
     } else if (kind == WIRE_ABOUT) { /* A node that wants to join sends this too. */
         levels_receive(node, frame->from, data);
     } else if (frame->cluster && kind == WIRE_INCARNATION) {

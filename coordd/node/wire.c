@@ -72,7 +72,6 @@ static const struct record answer_record = RECORD("wire_answer", wire_answer, an
 static const struct field join_fields[] = {
     FIELD(1, TEXT, wire_join, name, "name"),
     FIELD(2, TEXT, wire_join, address, "address"),
-    FIELD(3, BOOL, wire_join, observer, "observer"),
 };
 static const struct record join_record = RECORD("wire_join", wire_join, join_fields);
 
@@ -255,6 +254,7 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_CONTACTS] = &contacts_record,
         [WIRE_RESTORED] = &restored_record,
         [WIRE_RELAYED_INCARNATION] = &relayed_incarnation_record,
+        [WIRE_JOIN_OBSERVER] = &join_record,
     };
     // NOLINTNEXTLINE(bugprone-sizeof-expression): the elements of the array are pointers
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;

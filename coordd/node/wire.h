@@ -41,7 +41,9 @@ enum wire_kind {
     WIRE_CONTACTS,         /* The leader responds with those times, or a voter sends them with its vote. */
     WIRE_RESTORED,         /* A node without a cluster reports which backup it holds (cluster/restored.h). */
     /* Also from level 5 on (cluster/incarnation.c): */
-    WIRE_RELAYED_INCARNATION /* A third node forwards a request for a WIRE_INCARNATION, or the response. */
+    WIRE_RELAYED_INCARNATION, /* A third node forwards a request for a WIRE_INCARNATION, or the response. */
+    /* Like WIRE_JOIN, for an observer. Older versions ignore it, so they never add that node as a voter. */
+    WIRE_JOIN_OBSERVER
 };
 
 struct wire_proposal {
@@ -100,8 +102,6 @@ struct wire_answer {
 
 struct wire_join {
     struct slice name, address;
-    bool
-        observer; /* Versions before 0.5.0 drop a request with this field, so they never add it as a voter. */
 };
 
 struct wire_founded {

@@ -74,7 +74,7 @@ def test_all_nodes_roll_back_after_a_full_upgrade(tmp_path):
         for name in cluster.nodes:
             restart(cluster, name, SHIPPED, LIMITED if name == "n1" else {})
         expected = [OLD_LEVEL] + [SHIPPED_LEVEL] * 3
-        until(lambda: [member["level"] for member in cluster.wait_view()["members"]] == expected, "all have reported", pause_s=0.02)
+        until(lambda: [member["level"] for member in cluster.wait_view()["members"]] == expected, "all report", pause_s=0.02)
         assert level(cluster, "n1") == OLD_LEVEL
         restart(cluster, "n1", SHIPPED, {})
         until(lambda: all(level(cluster, name) == SHIPPED_LEVEL for name in cluster.nodes), "the level has risen", pause_s=0.02)

@@ -36,8 +36,8 @@ from tests.support.node import TOP, Node, binary, until
     (["--name", "a b"], "--name"),
     (["--name", "x" * 64], "--name"),
     (["--config", "/nowhere/at/all"], "/nowhere/at/all"),
-    *[(["--listen", listen], "--listen") for listen in ["nonsense", "127.0.0.1", "127.0.0.1:", "127.0.0.1:port", "127.0.0.1:70000",
-                                                      "127.0.0.1:0,", ",".join(["127.0.0.1:0"] * 33)]],
+    *[(["--listen", listen], "--listen") for listen in [
+        "nonsense", "127.0.0.1", "127.0.0.1:", "127.0.0.1:port", "127.0.0.1:70000", "127.0.0.1:0,", ",".join(["[::1]:0"] * 33)]],
     (["--peer-listen", "127.0.0.1"], "--peer-listen"),
     (["--advertise-peer", "x" * 130 + ":1"], "--advertise-peer"),
     (["--peer-cert", "a", "--peer-key", "b"], "--peer-ca"),
@@ -103,7 +103,8 @@ def test_the_help_describes_every_setting():
     entries = {name: " ".join(rest.split()) for name, rest in re.findall(r"^  --([a-z-]+)(.*\n(?:      .*\n)+)", text, re.M)}
     assert len(entries) == text.count("\n  --") > 30
     for name, entry in entries.items():
-        assert re.fullmatch(rf"\S+ [A-Z].+\. \(default: .+; variable: COORDD_{name.upper().replace('-', '_')}(;.+)?\)", entry), entry
+        variable = "COORDD_" + name.upper().replace("-", "_")
+        assert re.fullmatch(rf"\S+ [A-Z].+\. \(default: .+; variable: {variable}(;.+)?\)", entry), entry
     assert entries["log-level"].startswith("debug|info|warn|error ") and "SIGHUP" in entries["log-level"]
     assert entries["log-format"].startswith("text|json ") and "SIGHUP" not in entries["listen"]
 

@@ -3,8 +3,8 @@
     /usr/bin/python3 tests/support/zone_table.py | clang-format > lib/coord/calendar/zone_table.c
 
 A zone file (RFC 8536) ends in the rule that holds after its last listed change. If the offsets from today until then differ from
-that rule, they are listed after it, in the stored form of lib/coord/calendar/zone.h. A zone with too many such changes (its clocks
-follow Ramadan) gets an empty rule. The result is checked against Python's zoneinfo."""
+that rule, they are listed after it, in the stored form of lib/coord/calendar/zone.h. A zone with too many such changes (its
+clocks follow Ramadan) gets an empty rule. The result is checked against Python's zoneinfo."""
 
 import os
 import struct

@@ -536,12 +536,11 @@ static void request_join(struct node *node)
     bool joins = node->settings.join || bootstrap->cluster.member_count;
     if (!joins || !bootstrap->member || node->now_ms < bootstrap->join_sent_ms + RESEND_MS) return;
     bootstrap->join_sent_ms = node->now_ms;
-    struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers)),
-                             node->settings.observer};
+    struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers))};
     uint64_t member = next_member(node);
     /* The member checks this node's feature level before it accepts the request. */
     levels_send(node, member);
-    node_send(node, member, WIRE_JOIN, &join);
+    node_send(node, member, node->settings.observer ? WIRE_JOIN_OBSERVER : WIRE_JOIN, &join);
 }
 
 /* A node that discards its restored copy reconnects, so that it learns about the others as any empty node

@@ -357,12 +357,12 @@ void cluster_admin_take(struct node *node, struct call *call)
     route(node, (struct cluster_request){.operation = call->operation, .call = call, .args = call->args});
 }
 
-void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join)
+void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join, bool observer)
 {
     struct cluster_add_args args = {.name = join->name,
                                     .id = cluster_view_format_id(node, from),
                                     .peer = join->address,
-                                    .observer = join->observer};
+                                    .observer = observer};
     route(node, (struct cluster_request){.operation = operation_cluster_add, .args = &args});
 }
 

@@ -33,7 +33,7 @@ struct cluster_admin {
 void cluster_admin_open(struct node *node, uint64_t last_number);
 void cluster_admin_take(struct node *node, struct call *call);
 /* Adds a node that has asked to join. No client waits for the result. */
-void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join);
+void cluster_admin_add_joiner(struct node *node, uint64_t from, const struct wire_join *join, bool observer);
 void cluster_admin_receive(struct node *node, uint64_t from, const struct wire_call *wire);
 void cluster_admin_receive_response(struct node *node, const struct wire_answer *wire);
 void cluster_admin_applied(struct node *node, const struct raft_entry *entry);
