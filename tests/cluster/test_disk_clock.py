@@ -126,7 +126,7 @@ def test_a_hanging_disk_of_the_leader_moves_the_leadership(tmp_path):
             cluster.wait_leader(but="n1", among=["n2", "n3"])
             load.goes_on()
             assert cluster["n1"].wait_exit() == 1
-            assert "hangs" in cluster["n1"].log_text()
+            assert "is stuck" in cluster["n1"].log_text()
             trigger.unlink()
             cluster.restart("n1")
             load.goes_on()

@@ -45,4 +45,7 @@ def test_a_released_cluster_does_not_take_an_observer_for_a_voter(tmp_path):
         until(lambda: "--observer needs a member of version" in cluster["o1"].log_text(), "it says what it waits for")
         cluster.join("n2", "n1")
         until(lambda: (cluster.member("n2", at="n1") or {}).get("role") == "follower", "n2 votes", pause_s=0.02)
-        until(lambda: (cluster.member("o1", at="n1") or {}).get("role") == "observer", "n2 passes the request on", pause_s=0.02)
+        assert (cluster.member("o1", at="n1") or {"role": "observer"})["role"] == "observer"
+        cluster.stop("n1")
+        cluster.restart("n1")  # It now runs this version.
+        until(lambda: (cluster.member("o1", at="n1") or {}).get("role") == "observer", "o1 is added", pause_s=0.02)

@@ -321,7 +321,7 @@ def test_a_hanging_disk_is_answered_and_ended_by_the_watchdog(tmp_path):
     status, _, answer = answers[0]
     assert status == 504 and answer["code"] == "outcome_unknown" and answer["retryable"]
     assert node.wait_exit() == 1
-    assert "hangs" in node.log_text()
+    assert "is stuck" in node.log_text()
     trigger.unlink()
     node.start()
     assert node.stop() == 0

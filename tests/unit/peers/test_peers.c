@@ -240,7 +240,7 @@ static void a_node_does_not_talk_to_itself(void **state)
     (void)state;
     struct party *a = party_new(1, 7);
     follow(a, 0, a->address);
-    UNTIL(error_says(a, 0, "itself"));
+    UNTIL(error_says(a, 0, "back to this node"));
     assert_int_equal(a->greetings, 0);
 }
 
