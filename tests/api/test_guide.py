@@ -82,8 +82,6 @@ def commits(node, _):
 
 # page: how many lines it has at least, what they print, and what they leave behind
 PAGES = {
-    "access": (9, ['"name":"ci-42"', '"identity":"ci"'], None),
-    "audit": (4, ['"arguments":{"name":"reports","policies":["payroll"],"ttl":3600000}', "ticket 4711", "ARGUMENTS"], None),
     "once": (8, ["the report is made", "each night", '"rows":7'], once),
     "counters": (7, ['"value":1000,"previous":0'], counters),
     "latches": (6, ['"count":0,"open":true'], None),
@@ -91,13 +89,10 @@ PAGES = {
     "rates": (7, ["not now", '"burst":20'], None),
     "breakers": (8, ["open: nobody calls"], breakers),
     "commits": (7, ['"state":"committed"'], commits),
-    "backup": (4, ["continues from revision", "is now a new cluster of one"], None),
     "groups": (30, ['"state":"satisfied"', "n1 10.0.0.1:80 alive"], groups),
-    "jwt": (15, ['"identity":"jwt:demo:builder"', '"by":"jwt:demo:builder"', "the JWT has expired"], None),
     "queues": (40, ['"cancel_requested"'], queues),
     "schedules": (8, [], schedules),
     "theory": (22, ['"leader"', '"succeeded":true', '"id":"n1"', '"state":"blocked"', '"state":"aborted"'], None),
-    "security": (20, ['"owner":"alice"', "over TLS", "DNS:localhost"], None),
 }
 
 

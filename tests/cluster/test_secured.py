@@ -1,30 +1,55 @@
-"""The lines of api/guide/secured-cluster.md, as they stand."""
+"""The commands of api/guide/secured-cluster.md set up a cluster with TLS and tokens, and rotate all its credentials."""
 
-import os
-import subprocess
-from pathlib import Path
+import re
 
-from tests.cluster.test_operations import free_decades
-from tests.support.node import TOP, binary
+import pytest
 
-PAGE = Path(TOP) / "api" / "guide" / "secured-cluster.md"
+from tests.cluster.machines import GUIDE, Machines
+
+SETUP = ["1. Create the certificates and secrets", "2. Configure and start the nodes", "3. Check the cluster",
+         "4. Give an application a token"]
+ROTATION = ["Rotation", "Certificates and CAs", "Cluster secret and admin token", "Switch to the new credentials",
+            "Remove the old credentials"]
 
 
-def test_every_line_runs(tmp_path):
-    http, peers = free_decades()
-    lines = "\n".join(line[4:] for line in PAGE.read_text().splitlines() if line.startswith("    "))
-    lines = lines.replace(":744", f":{http}").replace(":741", f":{peers}")
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("COORDD_")}
-    environment["PATH"] = f"{Path(binary()).resolve().parent}:{environment['PATH']}"
-    script = """set -e -o pipefail
-trap 'kill -9 $(jobs -p) 2>/dev/null || true' EXIT
-curl() { command curl -fsS "$@"; }
-""" + lines
-    done = subprocess.run(["bash", "-c", script], cwd=tmp_path, env=environment, capture_output=True, text=True, timeout=120)
-    logs = "".join(log.read_text() for log in tmp_path.glob("log-*"))
-    assert done.returncode == 0, done.stdout + done.stderr + logs
-    assert "still one at a time" in done.stdout and "may not use /kv/greeting" in done.stderr
+def call_by_name(machines, ca="secrets", token="secrets"):
+    return machines.run(f"""curl -s --noproxy '*' --connect-to ::10.0.0.1: https://coordd.example.com:7400/v1/auth/me \\
+        --cacert {ca}/clients.pem -H "Authorization: Bearer $(cat {token}/admin-token)" || echo "exit $?" """)
+
+
+def assert_no_certificate_warnings(machines):
+    logs = "".join((machines.machine(number) / "log").read_text() for number in (1, 2, 3))
     assert "may be able to join" not in logs and "will reject" not in logs and "does not trust" not in logs
-    # Python 3.13 verifies certificates as strictly as this.
-    for ca, certificate in ("node-cas.pem", "n1.pem"), ("client-cas.pem", "builder.pem"):
-        subprocess.run(["openssl", "verify", "-x509_strict", "-CAfile", ca, certificate], cwd=tmp_path, check=True)
+
+
+def test_the_page_secures_a_cluster(tmp_path):
+    with Machines(tmp_path, 3) as machines:
+        for heading in SETUP:
+            machines.follow("secured-cluster.md", heading)
+        assert '"identity":"admin"' in call_by_name(machines)
+        assert_no_certificate_warnings(machines)
+        # Python 3.13 verifies certificates as strictly as this.
+        machines.run("openssl verify -x509_strict -CAfile secrets/clients.pem secrets/n1/tls.pem secrets/clients/*/client.pem")
+
+
+@pytest.mark.campaign
+def test_the_page_rotates_all_credentials(tmp_path):
+    with Machines(tmp_path, 3) as machines:
+        machines.follow("secured-cluster.md")
+        assert '"identity":"admin"' in call_by_name(machines)
+        assert "unauthenticated" in call_by_name(machines, token="old")
+        assert "exit 60" in call_by_name(machines, ca="old")
+        assert_no_certificate_warnings(machines)
+
+
+@pytest.mark.campaign
+def test_the_page_rotates_only_the_cluster_secret(tmp_path):
+    keep_the_others = re.search(r"`(mkdir -m 700 new .*?)`", (GUIDE / "secured-cluster.md").read_text())[1]
+    with Machines(tmp_path, 3) as machines:
+        for heading in SETUP:
+            machines.follow("secured-cluster.md", heading)
+        machines.run(keep_the_others)
+        for heading in ROTATION:
+            machines.follow("secured-cluster.md", heading)
+        assert '"identity":"admin"' in call_by_name(machines, ca="old", token="old")
+        assert (machines.machine(1) / "etc" / "cluster-secret").read_text() != (tmp_path / "old" / "cluster-secret").read_text()

@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.campaign,
                                  reason="needs kube-apiserver and etcd")]
 
 ADMIN, KUBERNETES_ADMIN = "an-admin-token-for-tests", "a-kubernetes-admin-token"
-REGISTER, LOCK, ROTATE = re.findall(r"(?ms)^```sh\n(.*?)^```$", (TOP / "api" / "guide" / "jwt.md").read_text())
+REGISTER, LOCK, ROTATE = re.findall(r"(?ms)^```bash\n(.*?)^```$", (TOP / "api" / "guide" / "jwt.md").read_text())
 
 
 @contextmanager
