@@ -8,7 +8,7 @@ import pytest
 from tests.support.node import binary, until
 
 ADMIN = "an-admin-token-for-tests"
-ACTION = "destructive operation performed"
+ACTION = "privileged operation performed"
 
 
 @pytest.fixture
