@@ -83,23 +83,6 @@ def test_a_fence_needs_a_right_on_its_lock_or_election(guarded):
     assert statuses("locker", ("/locks/", "use")) == [201, 412, 412, 412]
 
 
-def test_a_fence_needs_a_right_on_its_lock_or_election(guarded):
-    held = ask(guarded, ADMIN, "POST", "/v1/locks/payroll/acquire?ttl=1h")[2]["token"]
-    term = ask(guarded, ADMIN, "POST", "/v1/elections/db/campaign?ttl=1h")[2]["token"]
-
-    def statuses(name, *rules):
-        token = make_token(guarded, name, ("/kv/", "use"), *rules)
-        fences = [f"payroll:{held}", f"payroll:{held + 1}", f"election/db:{term}", f"election/db:{term + 1}"]
-        return [ask(guarded, token, "PUT", f"/v1/kv/{name}/{number}", "x", **{"Coord-Fence": fence})[0]
-                for number, fence in enumerate(fences)]
-
-    assert statuses("stranger") == [403, 403, 403, 403]
-    assert statuses("reader", ("/locks/payroll", "read")) == [201, 412, 403, 403]
-    assert statuses("candidate", ("/elections/db", "use")) == [403, 403, 201, 412]
-    # "election/db" can also name a lock, but a right on all locks must not reveal the election's token.
-    assert statuses("locker", ("/locks/", "use")) == [201, 412, 412, 412]
-
-
 def test_streams_show_what_may_be_read_and_end_with_the_token(guarded):
     token = make_token(guarded, "app", ("/kv/app", "read"))
     streams = [Stream(guarded.port, f"/v1/watch?prefix=/kv/{more}", headers=bearer(token)) for more in ("", "&initial=true")]
