@@ -46,6 +46,7 @@ pkg_check_modules(CURL REQUIRED libcurl) # its headers: coordd/client/curl.h
 find_package(OpenSSL REQUIRED)
 find_package(Threads REQUIRED)
 include(deploy/h2o/h2o.cmake)
+include(deploy/embed.cmake)
 
 # Each directory is one library that sees only what it may: the include path is the permission.
 function(layer name)
