@@ -11,6 +11,16 @@ static const struct outcome_facts all[] = {
 #undef X
 };
 
+/* This fails to compile if an outcome has no entry in outcome_advice.h, or more than one. */
+enum {
+#define ADVICE(name, cause, action) ADVICE_##name = OUTCOME_##name,
+#include "coord/outcome_advice.h"
+#undef ADVICE
+};
+#define X(name, number, status, code, retryable, title) _Static_assert(ADVICE_##name == (number), code);
+OUTCOMES(X)
+#undef X
+
 bool outcome_exists(uint64_t number)
 {
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)

@@ -93,7 +93,7 @@ def waits(client, name, count):
 def test_423_the_lock_is_held(client, name):
     held = acquire(client, name, "ttl=45s&owner=ci-42")
     document = problem(client.request("POST", f"/v1/locks/{name}/acquire?owner=other"), 423, "lock_held")
-    assert document["title"] == "the lock is held"
+    assert document["title"] == "lock is held"
     assert document["holder"]["owner"] == "ci-42" and TIME.match(document["holder"]["since"])
     assert 0 < document["holder"]["expires_in_ms"] <= 45000
     assert document["holder"]["token"] == held["token"]

@@ -26,7 +26,7 @@ def test_exit_codes(node, client):
     assert [end["reason"] for end in node.request("GET", "/v1/locks/a%2Fb%20c")[2]["history"]] == ["released"] * 4
     node.request("POST", "/v1/locks/job/acquire?ttl=1h&owner=ann")
     code, _, said = ended(client("lock", "job", "--wait", "10ms", "--", "true"))
-    assert code == 124 and "the lock is held" in said
+    assert code == 124 and "lock is held" in said
     assert ended(client("lock", "job", "--mode", "odd", "--", "true"))[0] == 125
     assert "ttl must be" in ended(client("lock", "job", "--ttl", "1ms", "--", "true"))[2]
     code, _, said = ended(client("lock", "job", "--wait", "0s", "--endpoints", "http://127.0.0.1:1", "--", "true"))
@@ -124,7 +124,7 @@ def test_once(node, client, tmp_path):
     assert ended(client("once", "odd", "--", "echo", "again"))[:2] == (0, "")
     node.request("POST", "/v1/once/long/begin?ttl=1h&owner=ann")
     code, _, said = ended(client("once", "long", "--wait", "10ms", "--", "true"))
-    assert code == 124 and "somebody is at it" in said
+    assert code == 124 and "work is in progress" in said
     assert not [lease for lease in node.request("GET", "/v1/leases")[2]["leases"] if lease["owner"] != "ann"]
 
 
@@ -377,7 +377,7 @@ def test_call(node, client, tmp_path):
     assert call("kv.put", "long", f"value={long}", "ttl=1h")[0] == 0 and call("kv.get", "long")[1] == long
     assert call("kv.put", "long", "if_exists:=true")[0] == 2 and call("kv.put", "long", "value=x", "@-")[0] == 2
     assert call("breaker.put", "pay", "turn=open", "--json")[0] == 0
-    assert call("breaker.ask", "pay", "--field", "token") == (1, "", "coordd call breaker.ask: the circuit breaker is open\n")
+    assert call("breaker.ask", "pay", "--field", "token") == (1, "", "coordd call breaker.ask: circuit breaker is open\n")
     assert call("limit.take", "mail", "rate=1", "per=1h")[0] == 0 and call("limit.take", "mail", "rate=1", "per=1h")[0] == 1
     hold = client("call", "lock.hold", "job", "--field", "type")
     assert hold.stdout.readline() == "held\n"

@@ -18,10 +18,9 @@ static void problems_have_the_members_of_rfc_9457(void **state)
     (void)state;
     struct buffer out = {0};
     problem_json(&(struct problem){.outcome = OUTCOME_NO_LEADER}, &out);
-    expect_text(
-        &out, "{\"type\":\"urn:coordd:no_leader\",\"title\":\"no leader is known; nothing was changed\","
-              "\"status\":503,\"code\":\"no_leader\",\"detail\":\"no leader is known; nothing was changed\","
-              "\"retryable\":true}\n");
+    expect_text(&out, "{\"type\":\"urn:coordd:no_leader\",\"title\":\"no leader is available\","
+                      "\"status\":503,\"code\":\"no_leader\",\"detail\":\"no leader is available\","
+                      "\"retryable\":true}\n");
     buffer_free(&out);
 }
 
@@ -36,7 +35,7 @@ static void problems_carry_facts(void **state)
                                    .shape = &refusal_record,
                                    .facts = &refusal},
                  &out);
-    expect_text(&out, "{\"type\":\"urn:coordd:lock_held\",\"title\":\"the lock is held\",\"status\":423,"
+    expect_text(&out, "{\"type\":\"urn:coordd:lock_held\",\"title\":\"lock is held\",\"status\":423,"
                       "\"code\":\"lock_held\",\"detail\":\"held by \\\"a\\\"\",\"retryable\":false,"
                       "\"holder\":{\"owner\":\"a\\\"b\",\"token\":812,\"expires_in_ms\":29000,"
                       "\"since\":\"1970-01-01T00:00:01.000Z\"},\"waiters\":3}\n");
