@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "coord/access_admins.h"
 #include "coord/level.h"
+#include "coord/old_detail.h"
 #include "coord/primitive/auth_delegation.h"
 #include "coord/primitive/auth_secrets.h"
 #include "coord/primitive/journal.h"
@@ -41,12 +42,14 @@ static const struct record none_record = {"auth_args", sizeof(struct auth_begin_
 
 static const struct field me_fields[] = {
     FIELD(1, TEXT, auth_me, identity, "identity",
-          .about = "name of the token, cert:NAME, jwt:ISSUER:SUBJECT, admin, or anonymous"),
+          .about = "The caller's identity: the name of its access token, cert:NAME, jwt:ISSUER:SUBJECT, "
+                   "admin or anonymous."),
     FIELD(2, BOOL, auth_me, access_control, "access_control",
-          .about = "on; off: everybody may do everything"),
-    FIELD(3, BOOL, auth_me, all, "all", .about = "may do everything"),
-    FIELD(4, TEXTS, auth_me, policies, "policies", .about = "that say what else"),
-    FIELD(5, LIST, auth_me, rules, "rules", .record = &access_rule_record, .about = "of those policies"),
+          .about = "Whether access control is on. If it is off, every client has all permissions."),
+    FIELD(3, BOOL, auth_me, all, "all", .about = "Whether the caller has all permissions."),
+    FIELD(4, TEXTS, auth_me, policies, "policies", .about = "The names of the caller's policies."),
+    FIELD(5, LIST, auth_me, rules, "rules", .record = &access_rule_record,
+          .about = "The rules of all of the caller's policies."),
 };
 static const struct record me_record = RECORD("auth_me", auth_me, me_fields);
 
@@ -69,20 +72,22 @@ struct policy {
     uint64_t revision;
 };
 static const struct field policy_args_fields[] = {
-    FIELD(1, NAME, policy, name, "name", .flags = FIELD_REQUIRED, .max = 255, .about = "of the policy"),
+    FIELD(1, NAME, policy, name, "name", .flags = FIELD_REQUIRED, .max = 255,
+          .about = "The name of the policy."),
     FIELD(2, LIST, policy, rules, "rules", .record = &access_rule_record, .max = ACCESS_RULES_MAX,
-          .about = "each allows something; what none allows is refused"),
+          .about = "The rules that grant permissions. A request that no rule allows is denied."),
 };
 static const struct record policy_args_record = RECORD("policy_args", policy, policy_args_fields);
 static const struct record policy_name_record = {"policy_name", sizeof(struct policy), policy_args_fields, 1};
 static const struct field policy_fields[] = {
-    FIELD(1, NAME, policy, name, "name", .about = "of the policy"),
-    FIELD(2, LIST, policy, rules, "rules", .record = &access_rule_record, .about = "what it allows"),
-    FIELD(3, UINT, policy, revision, "revision", .about = "of its newest change"),
+    FIELD(1, NAME, policy, name, "name", .about = "The name of the policy."),
+    FIELD(2, LIST, policy, rules, "rules", .record = &access_rule_record,
+          .about = "The rules that grant permissions."),
+    FIELD(3, UINT, policy, revision, "revision", .about = "The revision of the policy's latest change."),
 };
 static const struct record policy_record = RECORD("policy", policy, policy_fields);
 static const struct field policies_fields[] = {
-    PAGE_FIELDS("policies", policy_record, "in the order of their names")};
+    PAGE_FIELDS("policies", policy_record, "The policies, sorted by name.")};
 static const struct record policies_record = RECORD("policies", page, policies_fields);
 static const struct record policy_list_record = PAGE_ARGS("policy_list");
 
@@ -155,8 +160,9 @@ struct token {
 };
 static const struct field token_args_fields[] = {
     FIELD(1, NAME, token, name, "name", .flags = FIELD_REQUIRED, .max = 255,
-          .about = "by which others know who uses it"),
-    FIELD(2, TEXTS, token, policies, "policies", .max = ACCESS_POLICIES_MAX, .about = "what it may do"),
+          .about = "The name of the token. It is the identity that appears in logs and in the audit trail."),
+    FIELD(2, TEXTS, token, policies, "policies", .max = ACCESS_POLICIES_MAX,
+          .about = "The names of existing policies that determine what the token may do."),
     FIELD(3, DURATION, token, ttl_ms, "ttl", .max = TTL_MAX_MS,
           .about = "The lifetime of the token (default: as long as the caller's own token, or unlimited)."),
     FIELD(4, BYTES, token, token, "token", .flags = FIELD_HIDDEN | FIELD_SECRET),
@@ -175,26 +181,29 @@ static const struct field rotate_fields[] = {
 static const struct record rotate_record = RECORD("token_rotate", token, rotate_fields);
 #define ROTATION_FIELDS                                                                                      \
     FIELD(7, TIME, token, rotated_ms, "rotated", .level = 5,                                                 \
-          .about = "When its secret was last rotated; null if it never was."),                               \
+          .about = "When the token's secret was last rotated, or null if it never was."),                    \
         FIELD(8, TIME, token, grace_ends_ms, "grace_ends", .level = 5,                                       \
               .about = "When the last old secret stops being valid; null if none is valid.")
 #define TOKEN_FIELDS                                                                                         \
-    FIELD(1, NAME, token, name, "name", .about = "of the token"),                                            \
-        FIELD(2, TEXTS, token, policies, "policies", .about = "what it may do"),                             \
-        FIELD(3, TIME, token, created_ms, "created", .about = "when it was made"),                           \
-        FIELD(4, TIME, token, expires_ms, "expires", .about = "when it expires; null: never"),               \
-        FIELD(5, TEXT, token, by, "by", .about = "who made it")
+    FIELD(1, NAME, token, name, "name", .about = "The name of the token."),                                  \
+        FIELD(2, TEXTS, token, policies, "policies",                                                         \
+              .about = "The policies that determine what the token may do."),                                \
+        FIELD(3, TIME, token, created_ms, "created", .about = "When the token was created."),                \
+        FIELD(4, TIME, token, expires_ms, "expires",                                                         \
+              .about = "When the token expires, or null if it never does."),                                 \
+        FIELD(5, TEXT, token, by, "by", .about = "The identity that created the token.")
 static const struct field token_fields[] = {TOKEN_FIELDS, ROTATION_FIELDS};
 static const struct record token_record = RECORD("token", token, token_fields);
 static const struct field secret_fields[] = {
     TOKEN_FIELDS,
     FIELD(6, TEXT, token, token, "token", .flags = FIELD_NULL | FIELD_SECRET,
-          .about = "for Authorization: Bearer TOKEN; shown this once"),
+          .about = "The secret to send in the header Authorization: Bearer TOKEN. It is shown only in this "
+                   "response."),
     ROTATION_FIELDS,
 };
 static const struct record secret_record = RECORD("token_made", token, secret_fields);
 static const struct field tokens_fields[] = {
-    PAGE_FIELDS("tokens", token_record, "in the order of their names")};
+    PAGE_FIELDS("tokens", token_record, "The access tokens, sorted by name.")};
 static const struct record tokens_record = RECORD("tokens", page, tokens_fields);
 static const struct record token_list_record = PAGE_ARGS("token_list");
 
@@ -219,17 +228,23 @@ static bool may_create(struct apply *apply, const struct token *args)
     const struct slice *policies = args->policies.items;
     struct slice value;
     if (args->token.size != ACCESS_DIGEST_SIZE) {
-        reject_invalid(apply, SLICE("a token is made by a request of its own, in no transaction"));
+        reject_invalid(
+            apply, detail_or_old(apply, "a token cannot be created in a transaction; send a separate request",
+                                 "a token is made by a request of its own, in no transaction"));
         return false;
     }
     if (slice_is(args->name, ACCESS_ADMIN) || slice_is(args->name, ACCESS_ANONYMOUS) ||
         slice_starts_with(args->name, SLICE("cert:"))) {
-        reject_invalid(apply, SLICE("admin, anonymous and cert:... are names of others than tokens"));
+        reject_invalid(apply, detail_or_old(apply,
+                                            "name must not be admin or anonymous or start with cert:, "
+                                            "because these names are reserved; choose a different name",
+                                            "admin, anonymous and cert:... are names of others than tokens"));
         return false;
     }
     if (rule_holds(apply, RULE_JWT_NAMES_RESERVED) &&
         slice_starts_with(args->name, SLICE(ISSUER_IDENTITY_PREFIX))) {
-        reject_invalid(apply, SLICE("names that start with jwt: are reserved for the identities of JWTs"));
+        reject_invalid(apply, SLICE("names that start with jwt: are reserved for the identities of JWTs; "
+                                    "choose a different name"));
         return false;
     }
     if (rows_get(apply->rows, key_slice(&key), &value)) {
@@ -241,7 +256,11 @@ static bool may_create(struct apply *apply, const struct token *args)
         if (!rows_get(apply->rows, key_slice(&policy), &value)) {
             apply_answer_detail(
                 apply, OUTCOME_POLICY_NOT_FOUND, NULL, NULL,
-                arena_printf(apply->arena, "there is no policy %.*s", SLICE_ARGS(policies[i])));
+                arena_printf(apply->arena,
+                             rule_holds(apply, RULE_CORE_DETAILS_REWORDED)
+                                 ? "there is no policy %.*s; create it first, or remove it from policies"
+                                 : "there is no policy %.*s",
+                             SLICE_ARGS(policies[i])));
             return false;
         }
         if (!auth_may_grant_policy(apply, policies[i])) return false;
@@ -390,7 +409,10 @@ static const struct operation operations[] = {
      .level = 3,
      .args = &none_record,
      .apply = end,
-     .about = "Turns access control off, until a node starts with an admin token again."},
+     .about = "Turns access control off.",
+     .description = "Every client then has all permissions. Access control turns on again when a node starts "
+                    "with an admin token.",
+     .outcomes = "nothing"},
     {.code = 402,
      .name = "auth.me",
      .may = MAY_ANYBODY,
@@ -402,7 +424,8 @@ static const struct operation operations[] = {
      .result = &me_record,
      .apply = who_am_i,
      .plain = "identity",
-     .about = "Who asks, and what it may do."},
+     .about = "Returns the caller's identity and permissions.",
+     .outcomes = "ok"},
     {.code = 403,
      .name = "policy.put",
      .may = MAY_MANAGE,
@@ -416,9 +439,11 @@ static const struct operation operations[] = {
      .result = &policy_record,
      .shown = &policy_record,
      .apply = policy_put,
-     .about =
-         "Sets what a policy allows. That of cert:NAME is the one of a client's certificate, anonymous of "
-         "requests without a credential."},
+     .about = "Creates or replaces a policy.",
+     .description = "The policy named cert:NAME applies to clients with a certificate of that name, and the "
+                    "policy named anonymous applies to requests without a credential. A caller can grant "
+                    "only permissions that it has itself.",
+     .outcomes = "ok senseless"},
     {.code = 404,
      .name = "policy.get",
      .may = MAY_READ,
@@ -430,7 +455,8 @@ static const struct operation operations[] = {
      .args = &policy_name_record,
      .result = &policy_record,
      .apply = policy_get,
-     .about = "A policy."},
+     .about = "Returns a policy with its rules.",
+     .outcomes = "ok policy_not_found"},
     {.code = 405,
      .name = "policy.delete",
      .may = MAY_MANAGE,
@@ -441,7 +467,9 @@ static const struct operation operations[] = {
      .level = 3,
      .args = &policy_name_record,
      .apply = policy_delete,
-     .about = "Deletes a policy: tokens that name it lose what it allowed."},
+     .about = "Deletes a policy.",
+     .description = "Tokens that refer to the policy stay valid, but lose the permissions that it granted.",
+     .outcomes = "nothing policy_not_found"},
     {.code = 406,
      .name = "policy.list",
      .may = MAY_LIST,
@@ -453,7 +481,8 @@ static const struct operation operations[] = {
      .args = &policy_list_record,
      .result = &policies_record,
      .apply = policy_list,
-     .about = "The policies."},
+     .about = "Lists the policies with their rules.",
+     .outcomes = "ok"},
     {.code = 407,
      .name = "token.create",
      .may = MAY_MANAGE,
@@ -466,7 +495,11 @@ static const struct operation operations[] = {
      .args = &token_args_record,
      .result = &secret_record,
      .apply = token_create,
-     .about = "Makes a token, and shows it this once."},
+     .about = "Creates an access token and returns its secret.",
+     .description = "coordd stores only a digest of the secret, so it cannot show the secret again. The "
+                    "caller must have, or be allowed to manage, each of the policies. The token cannot "
+                    "outlive the caller's own credential.",
+     .outcomes = "created token_exists policy_not_found senseless secret_not_replayed"},
     {.code = 408,
      .name = "token.get",
      .may = MAY_READ,
@@ -478,7 +511,8 @@ static const struct operation operations[] = {
      .args = &token_name_record,
      .result = &token_record,
      .apply = token_get,
-     .about = "What a token may do, and until when; never the token."},
+     .about = "Returns the policies and the expiry of an access token, without its secret.",
+     .outcomes = "ok token_not_found"},
     {.code = 409,
      .name = "token.delete",
      .may = MAY_MANAGE,
@@ -489,7 +523,8 @@ static const struct operation operations[] = {
      .level = 3,
      .args = &token_name_record,
      .apply = token_delete,
-     .about = "Revokes a token, at once and everywhere."},
+     .about = "Revokes an access token immediately on all nodes.",
+     .outcomes = "nothing token_not_found"},
     {.code = 410,
      .name = "token.list",
      .may = MAY_LIST,
@@ -501,7 +536,8 @@ static const struct operation operations[] = {
      .args = &token_list_record,
      .result = &tokens_record,
      .apply = token_list,
-     .about = "The tokens, without what is secret."},
+     .about = "Lists the access tokens, without their secrets.",
+     .outcomes = "ok"},
     {.code = 418,
      .name = "token.rotate",
      .may = MAY_MANAGE,
@@ -513,8 +549,10 @@ static const struct operation operations[] = {
      .args = &rotate_record,
      .result = &secret_record,
      .apply = token_rotate,
-     .about = "Gives a token a new secret and shows it once. The identity stays the same, and the old secret "
-              "stays valid for a grace period."},
+     .about = "Gives an access token a new secret and returns it.",
+     .description = "The identity stays the same, and the old secret stays valid for the grace period. "
+                    "coordd cannot show the new secret again.",
+     .outcomes = "ok token_not_found senseless secret_not_replayed"},
     {.code = AUTH_ADMINS_CODE,
      .name = "auth.admins",
      .kind = OPERATION_COMMAND,

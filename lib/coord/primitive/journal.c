@@ -5,6 +5,7 @@
 #include "coord/access.h"
 #include "coord/event.h"
 #include "coord/level.h"
+#include "coord/old_detail.h"
 #include "coord/codec/number_text.h"
 #include "coord/primitive/journal_rows.h"
 #include "coord/primitive/watch.h"
@@ -19,20 +20,28 @@ static const char *const kind_choices[] = {"leader", "member", "level", "disk", 
 
 /* The arguments of journal.note are all of these fields except the first. */
 static const struct field entry_fields[] = {
-    FIELD(1, UINT, journal_entry, revision, "revision", .about = "of the entry in which it was written down"),
+    FIELD(1, UINT, journal_entry, revision, "revision",
+          .about = "The revision at which the event was recorded."),
     FIELD(2, TIME, journal_entry, time_ms, "time",
-          .about = "when it happened; it may have been written down later, when there was a leader again"),
-    FIELD(3, CHOICE, journal_entry, kind, "kind", .choices = kind_choices, .about = "what it is about"),
+          .about =
+              "When the event happened. If the cluster had no leader then, the event was recorded later."),
+    FIELD(3, CHOICE, journal_entry, kind, "kind", .choices = kind_choices,
+          .about = "The category of the event."),
     FIELD(4, BYTES, journal_entry, path, "path", .max = EVENT_PATH_MAX,
-          .about = "of the object: /locks/deploy, /cluster/members/n1, /cluster"),
+          .about =
+              "The path of the affected object, such as /locks/deploy, /cluster/members/n1 or /cluster."),
     FIELD(5, TEXT, journal_entry, operation, "operation", .flags = FIELD_NULL,
-          .about = "that somebody asked for, as transactions call it"),
-    FIELD(6, TEXT, journal_entry, by, "by", .flags = FIELD_NULL, .about = "who: the identity"),
-    FIELD(7, TEXT, journal_entry, address, "address", .flags = FIELD_NULL, .about = "of the client"),
+          .about = "The name of the operation that a client requested, such as lock.break."),
+    FIELD(6, TEXT, journal_entry, by, "by", .flags = FIELD_NULL,
+          .about = "The identity of the client that made the request."),
+    FIELD(7, TEXT, journal_entry, address, "address", .flags = FIELD_NULL,
+          .about = "The network address of the client."),
     FIELD(8, TEXT, journal_entry, reason, "reason", .flags = FIELD_NULL,
-          .about = "as who asked gave it; else a word for programs, such as disk_full"),
-    FIELD(9, TEXT, journal_entry, request, "request", .flags = FIELD_NULL, .about = "its id elsewhere"),
-    FIELD(10, TEXT, journal_entry, detail, "detail", .flags = FIELD_NULL, .about = "for people"),
+          .about = "The reason that the client gave, or a machine-readable cause such as disk_full."),
+    FIELD(9, TEXT, journal_entry, request, "request", .flags = FIELD_NULL,
+          .about = "The ID of the request, for finding it in logs and traces."),
+    FIELD(10, TEXT, journal_entry, detail, "detail", .flags = FIELD_NULL,
+          .about = "A human-readable description of the event."),
     FIELD(11, UINT, journal_entry, noted_ms, "noted_ms", .flags = FIELD_HIDDEN),
     FIELD(12, JSON, journal_entry, arguments, "arguments", .level = 5,
           .about = "The arguments of an action, such as the rules of a policy, without secrets and payloads. "
@@ -136,13 +145,14 @@ struct list_args {
     struct slice cursor;
 };
 static const struct field list_args_fields[] = {
-    FIELD(1, UINT, list_args, since, "since", .about = "only what came after that revision"),
-    FIELD(2, CHOICE, list_args, kind, "kind", .choices = kind_choices, .about = "only of that kind"),
+    FIELD(1, UINT, list_args, since, "since", .about = "Returns only the events after this revision."),
+    FIELD(2, CHOICE, list_args, kind, "kind", .choices = kind_choices,
+          .about = "Returns only the events of this category."),
     FIELD(3, UINT, list_args, limit, "limit", .min = 1, .max = 1000, .initial = 100,
-          .about = "at most that many"),
-    FIELD(4, TEXT, list_args, cursor, "cursor", .max = 20, .about = "of the page before"),
+          .about = "The maximum number of events to return."),
+    FIELD(4, TEXT, list_args, cursor, "cursor", .max = 20, .about = "The cursor from the previous page."),
     FIELD(5, DURATION, list_args, wait_ms, "wait", .max = 600000,
-          .about = "for the first one since then, at most that long"),
+          .about = "How long to wait for an event after the revision in since."),
 };
 static const struct record list_args_record = RECORD("journal_list_args", list_args, list_args_fields);
 
@@ -152,10 +162,11 @@ struct journal {
     uint64_t revision;
 };
 static const struct field journal_fields[] = {
-    FIELD(1, LIST, journal, events, "events", .record = &journal_entry_record, .about = "newest first"),
+    FIELD(1, LIST, journal, events, "events", .record = &journal_entry_record,
+          .about = "The events, newest first."),
     FIELD(2, TEXT, journal, cursor, "cursor", .flags = FIELD_NULL,
-          .about = "for the next page; null at the end"),
-    FIELD(3, UINT, journal, revision, "revision", .about = "of the state that was read"),
+          .about = "The cursor for the next page, or null on the last page."),
+    FIELD(3, UINT, journal, revision, "revision", .about = "The revision of the state that was read."),
 };
 static const struct record journal_record = RECORD("journal", journal, journal_fields);
 
@@ -197,7 +208,9 @@ static void list(struct apply *apply, const void *arguments)
     struct journal_entry *events = arena_alloc(apply->arena, args->limit * sizeof *events), next;
     uint64_t number = UINT64_MAX, last = 0;
     if (args->cursor.size && !number_from_text(args->cursor, &number)) {
-        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL, SLICE("cursor is none of a page before"));
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            detail_or_old(apply, "cursor is invalid; use the cursor from the previous page",
+                                          "cursor is none of a page before"));
         return;
     }
     *journal = (struct journal){{events, 0}, {0}, apply->index};
@@ -233,7 +246,7 @@ static const struct operation operations[] = {
                  .level = 3,
                  .args = &note_record,
                  .apply = note,
-                 .about = "A node tells of itself or of the cluster."},
+                 .about = "Records an event that a node reports about itself or the cluster."},
     {.code = 381,
      .name = "journal.list",
      .may = MAY_READ,
@@ -249,7 +262,11 @@ static const struct operation operations[] = {
      .watch = list_watch,
      .object = "/events/*",
      .plain = "events: time\tkind\tpath\toperation\tby\treason\tdetail",
-     .about = "What happened to the cluster itself: leaders, members, disks, backups, and what people did."},
+     .about = "Lists the cluster's events and its audit trail.",
+     .description =
+         "The events include leader changes, membership changes, disk problems, backups and administrative "
+         "actions. If since is set and there is no newer event, the response is 304.",
+     .outcomes = "ok unchanged senseless"},
 };
 const struct operation *const operation_journal_note = &operations[OP_NOTE];
 

@@ -21,18 +21,20 @@
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/offer.h"
+#include "coord/old_detail.h"
 #include "coord/primitive/retry_scope.h"
 
 enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100 };
 
 static const struct field guarded_fields[] = {
-    FIELD(1, TEXT, guarded_args, retry_key, "retry_key", .max = RETRY_KEY_MAX, .about = "Idempotency-Key"),
+    FIELD(1, TEXT, guarded_args, retry_key, "retry_key", .max = RETRY_KEY_MAX,
+          .about = "The value of the Idempotency-Key header."),
     FIELD(2, TEXT, guarded_args, fence_lock, "fence_lock", .max = FENCE_MAX, .max_first = 255, .max_level = 3,
-          .about = "lock of the Coord-Fence, or election/ and its name"),
-    FIELD(3, UINT, guarded_args, fence_token, "fence_token", .about = "token of the Coord-Fence"),
+          .about = "The lock that Coord-Fence names, or election/ followed by the name of an election."),
+    FIELD(3, UINT, guarded_args, fence_token, "fence_token", .about = "The fencing token in Coord-Fence."),
     FIELD(4, OPERATIONS, guarded_args, operation, "operation", .flags = FIELD_REQUIRED, .max = 1,
-          .among = primitives, .about = "what is to be done"),
-    FIELD(5, RECORD, guarded_args, by, "by", .record = &caller_record, .level = 3, .about = "who asks"),
+          .among = primitives, .about = "The operation to run."),
+    FIELD(5, RECORD, guarded_args, by, "by", .record = &caller_record, .level = 3, .about = "The caller."),
 };
 const struct record guarded_record = RECORD("guarded", guarded_args, guarded_fields);
 
@@ -47,12 +49,14 @@ struct retry_row {
     uint64_t created;   /* Of that scope, as in struct identity. */
 };
 static const struct field row_fields[] = {
-    FIELD(1, UINT, retry_row, asked, "asked", .about = "digest of what was asked"),
-    FIELD(2, UINT, retry_row, index, "index", .about = "of the first entry"),
-    FIELD(3, UINT, retry_row, forget_ms, "forget_ms", .about = "when its timer is"),
-    FIELD(4, RESULTS, retry_row, answer, "answer", .among = primitives, .about = "to the first entry"),
-    FIELD(5, UINT, retry_row, large, "large", .level = 2, .about = "bytes of a large answer"),
-    FIELD(6, TEXT, retry_row, by, "by", .level = 3, .about = "who asked"),
+    FIELD(1, UINT, retry_row, asked, "asked", .about = "A digest of the request."),
+    FIELD(2, UINT, retry_row, index, "index", .about = "The log index of the first attempt."),
+    FIELD(3, UINT, retry_row, forget_ms, "forget_ms", .about = "When the key expires."),
+    FIELD(4, RESULTS, retry_row, answer, "answer", .among = primitives,
+          .about = "The response to the first attempt."),
+    FIELD(5, UINT, retry_row, large, "large", .level = 2,
+          .about = "The size of the response, if it counts as large."),
+    FIELD(6, TEXT, retry_row, by, "by", .level = 3, .about = "The caller's identity."),
     FIELD(7, BOOL, retry_row, scoped, "scoped", .level = 5),
     FIELD(8, UINT, retry_row, created, "created", .level = 5),
 };
@@ -144,9 +148,12 @@ static void keep(struct apply *apply, struct slice name, struct retry_row *row,
     }
     record_encode_at(&row_record, row, apply->level, &bytes);
     if (!has_room(apply, row, bytes.size))
-        *answer = (struct operation_result){.operation = answer->operation,
-                                            .outcome = answer->outcome,
-                                            .detail = SLICE("done; the answer was too large to be kept")};
+        *answer = (struct operation_result){
+            .operation = answer->operation,
+            .outcome = answer->outcome,
+            .detail = detail_or_old(
+                apply, "the request succeeded, but its response was too large to store for retries",
+                "done; the answer was too large to be kept")};
     row_put(apply, key_slice(&key), &row_record, row);
     buffer_free(&bytes);
 }
@@ -206,9 +213,13 @@ static uint64_t digest_of(const struct operation_item *item)
 static void answer_again(struct apply *apply, const struct operation_result *answer)
 {
     if (rule_holds(apply, RULE_RETRY_GRANT_ENDED) && grant_has_ended(apply, answer, true))
-        apply_answer_detail(apply, OUTCOME_LEASE_OVER, NULL, NULL,
-                            SLICE("this Idempotency-Key was granted something that is over by now; what else "
-                                  "was done stays done: ask anew with another key"));
+        apply_answer_detail(
+            apply, OUTCOME_LEASE_OVER, NULL, NULL,
+            detail_or_old(apply,
+                          "the grant that this Idempotency-Key received has ended, but the other effects of "
+                          "the request remain; use a new key to request a new grant",
+                          "this Idempotency-Key was granted something that is over by now; what else was "
+                          "done stays done: ask anew with another key"));
     else
         answer_as(apply, answer, true);
 }

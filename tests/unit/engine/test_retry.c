@@ -96,7 +96,7 @@ static void a_grant_that_is_over_is_no_success(void **state)
     DO("election.resign", "{\"name\":\"e\",\"token\":11}");
     DO("lease.revoke", "{\"id\":\"Lc00000\"}");
     assert_int_equal(keyed(world, "lock", "lock.acquire", on_lease), OUTCOME_LEASE_OVER);
-    SAYS("ask anew with another key");
+    SAYS("use a new key");
     assert_int_equal(keyed(world, "many", "lock.acquire_many", many), OUTCOME_LEASE_OVER);
     assert_int_equal(keyed(world, "leads", "election.campaign", "{\"name\":\"e\",\"candidate\":\"x\"}"),
                      OUTCOME_LEASE_OVER);
@@ -388,7 +388,7 @@ static void large_answers_have_a_limit_together(void **state)
     keyed_unchecked(world, "txn", txn);
     SAYS("0007");
     keyed_unchecked(world, "txn", txn);
-    SAYS("done; the answer was too large to be kept");
+    SAYS("too large to store");
     assert_true(world->replayed);
     rows_set_number(world->rows, key_slice(&key), bytes);
     world->time_ms += RETRY_KEPT_MS;

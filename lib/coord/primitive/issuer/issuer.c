@@ -70,7 +70,8 @@ static bool reject(struct apply *apply, enum outcome outcome, struct slice detai
 static bool check_name(struct apply *apply, struct slice name)
 {
     if (memchr(name.data, ':', name.size))
-        return reject(apply, OUTCOME_SENSELESS, SLICE("the name of an issuer must not contain a colon"));
+        return reject(apply, OUTCOME_SENSELESS,
+                      SLICE("the name of an issuer must not contain a colon; choose a different name"));
     struct slice prefix = arena_printf(apply->arena, ISSUER_IDENTITY_PREFIX "%.*s:", SLICE_ARGS(name));
     struct key from = key_with(KEY_TOKEN, prefix);
     struct slice key, value;
@@ -138,7 +139,8 @@ static bool check_policy(struct apply *apply, struct slice name)
     struct slice value;
     if (rows_get(apply->rows, key_slice(&key), &value)) return auth_may_grant_policy(apply, name);
     return reject(apply, OUTCOME_POLICY_NOT_FOUND,
-                  arena_printf(apply->arena, "bindings refers to the policy %.*s, which does not exist",
+                  arena_printf(apply->arena,
+                               "bindings refers to the policy %.*s, which does not exist; create it first",
                                SLICE_ARGS(name)));
 }
 
@@ -245,7 +247,11 @@ static const struct operation operations[] = {
      .result = &issuer_record,
      .shown = &issuer_record,
      .apply = issuer_put,
-     .about = "Creates or replaces a trusted issuer of JWTs."},
+     .about = "Creates or replaces a trusted issuer of JWTs.",
+     .description = "coordd does not fetch keys, so repeat this request when the issuer rotates them. The "
+                    "caller's own credential must not expire, and the caller must have, or be allowed to "
+                    "manage, every policy in the bindings.",
+     .outcomes = "ok issuer_conflict policy_not_found senseless"},
     {.code = 416,
      .name = "issuer.get",
      .may = MAY_READ,
@@ -257,7 +263,8 @@ static const struct operation operations[] = {
      .args = &name_record,
      .result = &issuer_record,
      .apply = issuer_get,
-     .about = "Returns a trusted issuer with its keys and bindings."},
+     .about = "Returns a trusted issuer with its keys and bindings.",
+     .outcomes = "ok issuer_not_found"},
     {.code = 417,
      .name = "issuer.delete",
      .may = MAY_MANAGE,
@@ -268,7 +275,8 @@ static const struct operation operations[] = {
      .level = ISSUER_LEVEL,
      .args = &name_record,
      .apply = issuer_delete,
-     .about = "Deletes a trusted issuer, which revokes all of its JWTs."},
+     .about = "Deletes a trusted issuer, which revokes all of its JWTs.",
+     .outcomes = "nothing issuer_not_found"},
     {.code = 414,
      .name = "issuer.list",
      .may = MAY_LIST,
@@ -280,7 +288,8 @@ static const struct operation operations[] = {
      .args = &list_record,
      .result = &page_record,
      .apply = issuer_list,
-     .about = "Lists the trusted issuers, without their keys and bindings."},
+     .about = "Lists the trusted issuers, without their keys and bindings.",
+     .outcomes = "ok"},
 };
 
 const struct primitive issuer_primitive = {
