@@ -67,6 +67,8 @@ if(TARGET storage)
 endif()
 if(TARGET api)
   target_include_directories(api PUBLIC ${CMAKE_SOURCE_DIR})
+  file(GLOB_RECURSE manual_pages CONFIGURE_DEPENDS api/guide/*.md)
+  embed_files(api manual_pages api/guide ${manual_pages})
 endif()
 
 file(GLOB daemon_sources CONFIGURE_DEPENDS coordd/*.c coordd/*/*.c coordd/node/*/*.c)

@@ -1,6 +1,6 @@
 /* Files that are built into the program. embed_files() of deploy/embed.cmake defines the tables. */
-#ifndef API_EMBEDDED_H
-#define API_EMBEDDED_H
+#ifndef COORDD_API_EMBEDDED_H
+#define COORDD_API_EMBEDDED_H
 
 #include <stddef.h>
 

@@ -171,7 +171,8 @@ static void send_response(struct exchange *exchange, struct call *call)
     struct request *request = request_of(exchange);
     struct loop *loop = request->connection->loop;
     if (call_allows_page(call))
-        serve_page(loop, request->req, call->page, slice_of_iovec(request->req->input.method));
+        serve_page(loop, request->req, call->page, slice_of_iovec(request->req->input.method),
+                   slice_text(call->page->path));
     else if (call->file_size)
         file_send(loop, request->req, call);
     else if (loop->reply.status == 401 || problem_facts(call->outcome)->status == 403)

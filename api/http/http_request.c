@@ -38,7 +38,8 @@ bool request_admit(struct request *request, const struct caller *caller, struct 
 
 /* --- pages --- */
 
-void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method)
+void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method,
+                struct slice path)
 {
     size_t row = metrics_row_of_pages(loop->metrics);
     if (!slice_is(method, "GET") && !slice_is(method, "HEAD")) {
@@ -50,8 +51,8 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
     }
     enum outcome outcome = OUTCOME_OK;
     loop->scratch.size = 0;
-    struct reply reply =
-        page->write(&loop->api->pages, loop_view(loop), loop_now_ms(loop), &outcome, &loop->scratch);
+    struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path};
+    struct reply reply = page->write(&request, &outcome, &loop->scratch);
     if (!page->vital && !capacity_has_bytes(loop->api->shared.capacity, loop->scratch.size)) {
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
         refuse(loop, req, row, &(struct problem){.outcome = OUTCOME_OVERLOADED});
@@ -247,7 +248,7 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     } else if (page && page->metrics && loop_view(loop)->metrics_protected) {
         serve_protected_page(request, &head, page);
     } else if (page) {
-        serve_page(loop, req, page, head.method);
+        serve_page(loop, req, page, head.method, path);
     } else if (loop->draining) {
         refuse(loop, req, none, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
     } else if (slice_is(path, "/mcp")) {

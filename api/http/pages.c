@@ -1,6 +1,6 @@
 #include "api/http/pages.h"
 
-#include "api/openapi/openapi.h"
+#include "api/http/manual.h"
 
 #include <stdio.h>
 
@@ -32,57 +32,56 @@ static void add_health(struct json *json, const struct node_view *view, uint64_t
     json_uint(json, turn_age_ms(view, now_ms));
 }
 
-static struct reply healthy(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
-                            struct buffer *body)
+static struct reply healthy(const struct page_request *request, struct buffer *body)
 {
     struct json json = {body, false};
     json_open(&json, '{');
     json_key(&json, "status");
     json_text(&json, SLICE("ok"));
     json_key(&json, "node");
-    json_text(&json, slice_text(pages->node));
-    add_health(&json, view, now_ms);
+    json_text(&json, slice_text(request->pages->node));
+    add_health(&json, request->view, request->now_ms);
     json_close(&json, '}');
     buffer_add_byte(body, '\n');
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
-static struct reply unhealthy(const char *detail, enum outcome outcome, struct buffer *body)
+static struct reply error_reply(const char *detail, enum outcome outcome, struct buffer *body)
 {
     struct problem problem = {.outcome = outcome, .detail = slice_text(detail)};
     return reply_to_problem(&problem, body);
 }
 
-static struct reply write_ready(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
-                                enum outcome *outcome, struct buffer *body)
+static struct reply write_ready(const struct page_request *request, enum outcome *outcome,
+                                struct buffer *body)
 {
-    if (view->phase == NODE_STOPPING)
-        return unhealthy("the node is shutting down", *outcome = OUTCOME_SHUTTING_DOWN, body);
-    if (view->phase == NODE_STARTING)
-        return unhealthy("the node is starting", *outcome = OUTCOME_STARTING, body);
-    if (turn_age_ms(view, now_ms) >= TURN_FRESH_MS)
-        return unhealthy("the node's main thread is unresponsive", *outcome = OUTCOME_OVERLOADED, body);
-    if (view->storage_full && !view->ready)
-        return unhealthy("the disk is full", *outcome = OUTCOME_OVERLOADED, body);
-    if (!view->ready)
-        return unhealthy("the node cannot serve linearizable requests", *outcome = OUTCOME_NO_LEADER, body);
-    return healthy(pages, view, now_ms, body);
+    if (request->view->phase == NODE_STOPPING)
+        return error_reply("the node is shutting down", *outcome = OUTCOME_SHUTTING_DOWN, body);
+    if (request->view->phase == NODE_STARTING)
+        return error_reply("the node is starting", *outcome = OUTCOME_STARTING, body);
+    if (turn_age_ms(request->view, request->now_ms) >= TURN_FRESH_MS)
+        return error_reply("the node's main thread is unresponsive", *outcome = OUTCOME_OVERLOADED, body);
+    if (request->view->storage_full && !request->view->ready)
+        return error_reply("the disk is full", *outcome = OUTCOME_OVERLOADED, body);
+    if (!request->view->ready)
+        return error_reply("the node cannot serve linearizable requests", *outcome = OUTCOME_NO_LEADER, body);
+    return healthy(request, body);
 }
 
-static struct reply write_live(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
-                               enum outcome *outcome, struct buffer *body)
+static struct reply write_live(const struct page_request *request, enum outcome *outcome, struct buffer *body)
 {
-    if (turn_age_ms(view, now_ms) >= TURN_FRESH_MS)
-        return unhealthy("the node's main thread is unresponsive", *outcome = OUTCOME_OVERLOADED, body);
-    return healthy(pages, view, now_ms, body);
+    if (turn_age_ms(request->view, request->now_ms) >= TURN_FRESH_MS)
+        return error_reply("the node's main thread is unresponsive", *outcome = OUTCOME_OVERLOADED, body);
+    return healthy(request, body);
 }
 
-static struct reply write_version(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
-                                  enum outcome *outcome, struct buffer *body)
+static struct reply write_version(const struct page_request *request, enum outcome *outcome,
+                                  struct buffer *body)
 {
     char cluster[17] = "";
-    (void)now_ms, (void)outcome;
-    if (view->cluster) snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)view->cluster);
+    (void)outcome;
+    if (request->view->cluster)
+        snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)request->view->cluster);
     struct json json = {body, false};
     json_open(&json, '{');
     json_key(&json, "name");
@@ -90,9 +89,9 @@ static struct reply write_version(const struct pages *pages, const struct node_v
     json_key(&json, "version");
     json_text(&json, SLICE(COORDD_VERSION));
     json_key(&json, "node");
-    json_text(&json, slice_text(pages->node));
+    json_text(&json, slice_text(request->pages->node));
     json_key(&json, "cluster_id");
-    if (view->cluster)
+    if (request->view->cluster)
         json_text(&json, slice_text(cluster));
     else
         json_write_null(&json);
@@ -101,30 +100,48 @@ static struct reply write_version(const struct pages *pages, const struct node_v
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
-static struct reply write_metrics(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
-                                  enum outcome *outcome, struct buffer *body)
+static struct reply write_metrics(const struct page_request *request, enum outcome *outcome,
+                                  struct buffer *body)
 {
-    (void)now_ms, (void)outcome;
-    metrics_text(pages->metrics, pages->metrics_count, pages->routes, view, pages->node, body);
+    (void)outcome;
+    metrics_text(request->pages->metrics, request->pages->metrics_count, request->pages->routes,
+                 request->view, request->pages->node, body);
     return (struct reply){.status = 200, .type = "text/plain; version=0.0.4; charset=utf-8"};
 }
 
-static struct reply write_stats(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
-                                enum outcome *outcome, struct buffer *body)
+static struct reply write_stats(const struct page_request *request, enum outcome *outcome,
+                                struct buffer *body)
 {
-    (void)view, (void)outcome;
-    stats_json(pages->stats, pages->node, now_ms, body);
+    (void)outcome;
+    stats_json(request->pages->stats, request->pages->node, request->now_ms, body);
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
-static struct reply write_openapi(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
-                                  enum outcome *outcome, struct buffer *body)
+static struct reply write_openapi(const struct page_request *request, enum outcome *outcome,
+                                  struct buffer *body)
 {
-    char cluster[17] = "";
-    (void)now_ms, (void)outcome;
-    if (view->cluster) snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)view->cluster);
-    buffer_add_slice(body, pages->openapi);
+    (void)outcome;
+    buffer_add_slice(body, request->pages->openapi);
     return (struct reply){.status = 200, .type = "application/json"};
+}
+
+static struct reply write_manual_index(const struct page_request *request, enum outcome *outcome,
+                                       struct buffer *body)
+{
+    (void)request, (void)outcome;
+    manual_index(manual_pages, body);
+    return (struct reply){.status = 200, .type = MANUAL_TYPE};
+}
+
+static struct reply write_manual_page(const struct page_request *request, enum outcome *outcome,
+                                      struct buffer *body)
+{
+    const struct embedded_file *page = manual_find(manual_pages, request->path);
+    if (!page)
+        return error_reply("the manual has no page with this path; GET /llms.txt lists all pages",
+                           *outcome = OUTCOME_ROUTE_NOT_FOUND, body);
+    buffer_add(body, page->bytes, page->size);
+    return (struct reply){.status = 200, .type = MANUAL_TYPE};
 }
 
 static const struct page all[] = {
@@ -135,11 +152,15 @@ static const struct page all[] = {
     {"/metrics", .vital = true, .metrics = true, .write = write_metrics},
     {"/v1/openapi.json", .write = write_openapi},
     {"/v1/stats", .metrics = true, .write = write_stats},
+    {"/llms.txt", .write = write_manual_index},
+    {"/guide", .write = write_manual_page},
+    {MANUAL_PATH, .prefix = true, .write = write_manual_page},
 };
 
 const struct page *page_find(struct slice path)
 {
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
-        if (slice_is(path, all[i].path)) return &all[i];
+        if (all[i].prefix ? slice_starts_with(path, slice_text(all[i].path)) : slice_is(path, all[i].path))
+            return &all[i];
     return NULL;
 }

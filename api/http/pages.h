@@ -1,5 +1,5 @@
-/* The pages that an API thread serves without the state machine: health, version, metrics and the OpenAPI
- * specification. They support only GET and HEAD. */
+/* The pages that an API thread serves without the state machine: health, version, metrics, the OpenAPI
+ * specification and the manual. They support only GET and HEAD. */
 #ifndef COORDD_API_HTTP_PAGES_H
 #define COORDD_API_HTTP_PAGES_H
 
@@ -17,13 +17,20 @@ struct pages {
     struct stats *stats;
 };
 
+struct page_request {
+    const struct pages *pages;
+    const struct node_view *view;
+    uint64_t now_ms;
+    struct slice path; /* without the query string */
+};
+
 struct page {
     const char *path;
+    bool prefix;  /* It serves every path that starts with `path`. */
     bool open;    /* a health endpoint, which probes may request with any Host */
     bool vital;   /* It is served even when the limits reject other requests. */
     bool metrics; /* A policy can protect it (coord/metrics_access.h). */
-    struct reply (*write)(const struct pages *pages, const struct node_view *view, uint64_t now_ms,
-                          enum outcome *outcome, struct buffer *body);
+    struct reply (*write)(const struct page_request *request, enum outcome *outcome, struct buffer *body);
 };
 
 /* Returns NULL if there is no page at this path. */

@@ -1,0 +1,73 @@
+#include "api/http/manual.h"
+
+#include <string.h>
+
+const struct embedded_file *manual_find(const struct embedded_file *pages, struct slice path)
+{
+    if (!slice_starts_with(path, SLICE(MANUAL_PATH))) return NULL;
+    struct slice wanted = slice_skip(path, sizeof MANUAL_PATH - 1);
+    bool directory = path.data[path.size - 1] == '/';
+    for (const struct embedded_file *page = pages; page->name; page++) {
+        struct slice name = slice_text(page->name);
+        if (slice_starts_with(name, wanted) &&
+            slice_is(slice_skip(name, wanted.size), directory ? "README.md" : ""))
+            return page;
+    }
+    return NULL;
+}
+
+static const char *next_line(const char *text)
+{
+    text += strcspn(text, "\n");
+    return text + (*text == '\n');
+}
+
+/* Skips blank lines, headings and comments. */
+static const char *first_paragraph(const char *text)
+{
+    while (*text && strchr("\r\n#<", *text)) text = next_line(text);
+    return text;
+}
+
+/* Appends the sentence on one line. Links become plain text, because they are relative to their page. */
+static void add_sentence(const char *text, struct buffer *out)
+{
+    bool in_code = false;
+    for (; *text; text++) {
+        if (*text == '`') in_code = !in_code;
+        if (*text == '\r' || (!in_code && *text == '[')) continue;
+        if (!in_code && text[0] == ']' && text[1] == '(' && strchr(text, ')')) {
+            text = strchr(text, ')');
+            continue;
+        }
+        if (*text == '\n' && strchr("\r\n", text[1])) return; /* strchr also finds the end of the page. */
+        buffer_add_byte(out, *text == '\n' ? ' ' : (uint8_t)*text);
+        if (!in_code && strchr(".?!", *text) && strchr(" \r\n", text[1])) return;
+    }
+}
+
+static void add_section(const struct embedded_file *pages, const char *heading, bool reference,
+                        struct buffer *out)
+{
+    buffer_printf(out, "\n## %s\n\n", heading);
+    for (const struct embedded_file *page = pages; page->name; page++) {
+        if (slice_starts_with(slice_text(page->name), SLICE("reference/")) != reference) continue;
+        const char *title = page->bytes + strspn(page->bytes, "# ");
+        buffer_printf(out, "- [%.*s](guide/%s): ", (int)strcspn(title, "\r\n"), title, page->name);
+        add_sentence(first_paragraph(page->bytes), out);
+        buffer_add_byte(out, '\n');
+    }
+}
+
+void manual_index(const struct embedded_file *pages, struct buffer *out)
+{
+    buffer_add_text(
+        out,
+        "# coordd\n\n"
+        "> coordd is a replicated coordination service with locks, leases, elections, task queues and keys "
+        "over HTTP.\n\n"
+        "This is the manual of version " COORDD_VERSION
+        ", which this node runs. The [OpenAPI specification](v1/openapi.json) describes every operation.\n");
+    add_section(pages, "Guide", false, out);
+    add_section(pages, "Reference", true, out);
+}

@@ -1,0 +1,18 @@
+/* The manual (api/guide/), which is built into the program so that it always matches the version. */
+#ifndef COORDD_API_HTTP_MANUAL_H
+#define COORDD_API_HTTP_MANUAL_H
+
+#include "api/embedded.h"
+#include "base/buffer.h"
+
+#define MANUAL_PATH "/guide/"
+#define MANUAL_TYPE "text/markdown; charset=utf-8"
+
+extern const struct embedded_file manual_pages[];
+
+/* Returns the page at a path such as /guide/locks.md, or NULL. A directory yields its README.md. */
+const struct embedded_file *manual_find(const struct embedded_file *pages, struct slice path);
+/* Appends /llms.txt, which lists every page with its title and its first sentence. */
+void manual_index(const struct embedded_file *pages, struct buffer *out);
+
+#endif

@@ -1,0 +1,55 @@
+"""A node serves its own manual at /llms.txt and /guide/."""
+
+import http.client
+import re
+import secrets
+from contextlib import closing
+
+from tests.support.node import TOP, Node
+
+GUIDE = TOP / "api/guide"
+PAGES = {str(path.relative_to(GUIDE)): path.read_bytes() for path in GUIDE.rglob("*.md")}
+MARKDOWN = "text/markdown; charset=utf-8"
+
+
+def test_every_page_is_served_byte_for_byte(node):
+    assert "locks.md" in PAGES and "reference/errors.md" in PAGES
+    aliases = {"": PAGES["README.md"], "reference/": PAGES["reference/README.md"], "locks.md?a=b": PAGES["locks.md"]}
+    with closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=60)) as connection:
+        for name, text in (PAGES | aliases).items():
+            connection.request("GET", f"/guide/{name}")
+            response = connection.getresponse()
+            assert (response.status, response.getheader("Content-Type")) == (200, MARKDOWN), name
+            assert response.read() == text, f"{name} has changed since coordd was built"
+
+
+def test_the_index_lists_every_page_with_its_title_and_first_sentence(node):
+    status, headers, index = node.request("GET", "/llms.txt")
+    assert (status, headers["Content-Type"]) == (200, MARKDOWN) and index.startswith("# coordd\n\n> ")
+    entries = re.findall(r"(?m)^- \[(.+)\]\(guide/(\S+)\): (.+)$", index)
+    assert sorted(name for _, name, _ in entries) == sorted(PAGES)
+    for title, name, sentence in entries:
+        text = PAGES[name].decode()
+        assert text.startswith(f"# {title}\n"), name
+        assert sentence in re.sub(r"\]\(.*?\)|\[", "", text.replace("\n", " ")) or sentence in text.replace("\n", " "), name
+    assert ("Settings", "reference/settings.md", "This page lists every setting of `coordd serve`.") in entries
+
+
+def test_an_unknown_page_points_to_the_index(node):
+    for path in ("/guide", "/guide/locks", "/guide/none.md", "/guide/../README.md", "/guide/locks.md/", "/guide//"):
+        status, _, problem = node.request("GET", path)
+        assert (status, problem["code"]) == (404, "route_not_found") and "/llms.txt" in problem["detail"], path
+
+
+def test_the_method_and_the_host_are_checked(node):
+    for path in ("/llms.txt", "/guide/locks.md"):
+        assert node.request("HEAD", path)[::2] == (200, "")
+        assert node.request("POST", path)[0] == 405
+        assert node.request("GET", path, headers={"Host": "elsewhere.example"})[2]["code"] == "bad_host"
+
+
+def test_the_manual_needs_no_token(tmp_path):
+    (tmp_path / "admin").write_text(secrets.token_hex(32))
+    (tmp_path / "admin").chmod(0o600)
+    with Node(tmp_path, "--admin-token-file", str(tmp_path / "admin")) as node:
+        assert [node.request("GET", path)[0] for path in ("/v1/locks", "/llms.txt", "/guide/locks.md")] == [401, 200, 200]
