@@ -6,6 +6,8 @@ import re
 import subprocess
 from pathlib import Path
 
+import links
+
 FILE_LINES_MAX, FUNCTION_LINES_MAX = 600, 70
 
 TOP_DIRECTORIES = {"coordd", "lib", "api", "storage", "tests", "deploy", ".ci", ".github"}
@@ -144,6 +146,10 @@ def readmes(top):
             if not (Path(top) / directory / "README.md").is_file()]
 
 
+def working_links(top):
+    return list(links.broken_links(top, [name for name in written(top) if name.endswith(".md")]))
+
+
 NODE = "coordd/node/"
 NODE_MODULES = {"apply", "request", "leader", "cluster", "disk", "time", "readiness"}  # All else is the context.
 NODE_SHARED = {"arena", "turn", "payload", "view"}  # Scratch space and metrics, which every module may write.
@@ -212,4 +218,4 @@ def formatted(top):
 
 
 RULES = (known_places, permitted_includes, engine_names_no_primitive, short_files, short_functions, nothing_left_over, readmes,
-         node_state_has_one_writer, formatted)
+         working_links, node_state_has_one_writer, formatted)

@@ -42,7 +42,8 @@ def test_the_archives_are_read_at_all():
 GOOD = {
     ".clang-format": (TOP / ".clang-format").read_text(),
     "README.md": "x\n",
-    "lib/README.md": "x\n",
+    "lib/README.md": "# The `a.b` rule\n## Twice\n## Twice\n```\n# Comment\n[x](gone.md)\n```\n"
+                     "[a](#the-ab-rule) [b](#twice-1) [c](base/x.c) [d](../README.md) [e](https://example.com) `[f](gone.md)`\n",
     "lib/base/README.md": "x\n",
     "lib/base/x.c": '#include "base/x.h"\n\n#include <string.h>\n\nint x(void)\n{\n    return 1;\n}\n',
 }
@@ -77,6 +78,9 @@ BROKEN = [
     (rules.nothing_left_over, "api/y.c", "/* " + "TO" + "DO: all of it */\n", "api/y.c:1"),
     (rules.nothing_left_over, "deploy/y.sh", "# " + "FIX" + "ME\n", "deploy/y.sh:1"),
     (rules.readmes, "api/y.c", "int y;\n", "api: no README.md"),
+    (rules.working_links, "api/y.md", "```\n```\n[`x`](gone.md)\n", "api/y.md:3"),
+    (rules.working_links, "api/y.md", "[x](../lib/README.md#comment)\n", "api/y.md:1"),
+    (rules.working_links, "api/y.md", "# Here\n[x](#there)\n", "api/y.md:2"),
     (rules.formatted, "api/y.c", "int y( void );\n", "api/y.c"),
 ]
 
