@@ -1,0 +1,69 @@
+"""Writes the pages of api/guide/reference/. README.md explains how to run it."""
+
+import re
+import tempfile
+from pathlib import Path
+
+from tests.reference.errors import errors_page
+from tests.reference.help_texts import commands_page, settings_page
+from tests.reference.limits import limits_page
+from tests.reference.markup import page, paragraph, table
+from tests.reference.metrics import metrics_page
+from tests.support.node import TOP, Node
+
+try:
+    from tests.reference.operations import pages as operation_pages
+except ModuleNotFoundError as error:
+    if error.name != "tests.reference.operations":
+        raise
+
+    def operation_pages(node):
+        return {}
+
+REFERENCE = TOP / "api/guide/reference"
+
+
+def index_table(pages):
+    rows = []
+    for name, text in pages.items():
+        title, *blocks = re.sub(r"(?s)<!--.*?-->", "", text).strip().split("\n\n")
+        first = " ".join(next(block for block in blocks if block.strip()).split())
+        rows.append((f"[{title.strip('# ').strip()}]({name})", re.split(r"(?<=\.) ", first)[0]))
+    return table(("Page", "Contents"), rows)
+
+
+def all_pages(directory):
+    """Maps each file name to its text. The node keeps its data in the directory."""
+    with Node(directory) as node:
+        general = {"errors.md": errors_page(), "settings.md": settings_page(), "commands.md": commands_page(),
+                   "metrics.md": metrics_page(node), "limits.md": limits_page(node)}
+        operations = dict(sorted(operation_pages(node).items()))
+    assert not general.keys() & operations.keys(), "a page of operations has the name of another page"
+    index = page(
+        "Reference",
+        paragraph("""The reference lists every operation, error code, setting, command, metric and limit. The
+            [API conventions](../conventions.md) describe what all operations have in common, and the [guide](../README.md)
+            shows how to use them."""),
+        "## General", index_table(general), *(["## Operations", index_table(operations)] if operations else []))
+    return general | operations | {"README.md": index}
+
+
+def stale_pages(pages, directory):
+    """Returns the names of the pages that are outdated, missing or no longer generated."""
+    stored = {path.name: path.read_text("utf-8") for path in directory.glob("*.md")}
+    return sorted(name for name in pages | stored if pages.get(name) != stored.get(name))
+
+
+def main():
+    with tempfile.TemporaryDirectory() as directory:
+        pages = all_pages(Path(directory))
+    for name in stale_pages(pages, REFERENCE):
+        if name in pages:
+            (REFERENCE / name).write_text(pages[name], "utf-8")
+        else:
+            (REFERENCE / name).unlink()
+        print(f"{'wrote' if name in pages else 'removed'} {REFERENCE / name}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,38 @@
+"""The committed reference equals what the generator writes, and the generator rejects an entry without a description."""
+
+import pytest
+
+from tests.reference import generate, help_texts, limits, metrics, source
+from tests.reference.markup import COMMAND
+
+
+def test_the_reference_is_current(tmp_path):
+    stale = generate.stale_pages(generate.all_pages(tmp_path), generate.REFERENCE)
+    if stale:
+        pytest.fail(f"Stale pages in api/guide/reference: {', '.join(stale)}. Regenerate them with:\n{COMMAND}", pytrace=False)
+
+
+def test_changed_missing_and_obsolete_pages_are_stale(tmp_path):
+    for name in ("same.md", "changed.md", "obsolete.md"):
+        (tmp_path / name).write_text("old")
+    pages = {"same.md": "old", "changed.md": "new", "missing.md": "new"}
+    assert generate.stale_pages(pages, tmp_path) == ["changed.md", "missing.md", "obsolete.md"]
+
+
+def test_a_setting_needs_a_description():
+    with pytest.raises(AssertionError, match="--name needs a description"):
+        help_texts.setting("name", "NAME", "(default: n1; variable: COORDD_NAME)")
+
+
+def test_constants_are_computed(tmp_path):
+    header = tmp_path / "a.h"
+    header.write_text("enum { A_MAX = 2 * 1024, /* B = 1, */ B = A_MAX + 1 };\n#define C ((size_t)3ull << 20)\n")
+    assert [source.constant(header, name) for name in ("A_MAX", "B", "C")] == [2048, 2049, 3 << 20]
+    assert [limits.amount(value, "bytes") for value in (2048, 2049, 3 << 20)] == ["2 KiB", "2,049 bytes", "3 MiB"]
+    with pytest.raises(AssertionError, match="does not define MAX"):
+        source.constant(header, "MAX")
+
+
+def test_the_labels_of_metrics_without_samples_are_found():
+    labels = dict(metrics.figure_labels(source.code("api/metrics/lock_metrics.c")))
+    assert (labels["locks_held"], labels["lock_ended_total"]) == ([], ["lock", "reason"])
