@@ -3,9 +3,10 @@
 import http.client
 import re
 import secrets
-from contextlib import closing
+from contextlib import closing, suppress
 
-from tests.support.node import TOP, Node
+from tests.support.cluster import free_ports
+from tests.support.node import TOP, Node, until
 
 GUIDE = TOP / "api/guide"
 PAGES = {str(path.relative_to(GUIDE)): path.read_bytes() for path in GUIDE.rglob("*.md")}
@@ -53,3 +54,18 @@ def test_the_manual_needs_no_token(tmp_path):
     (tmp_path / "admin").chmod(0o600)
     with Node(tmp_path, "--admin-token-file", str(tmp_path / "admin")) as node:
         assert [node.request("GET", path)[0] for path in ("/v1/locks", "/llms.txt", "/guide/locks.md")] == [401, 200, 200]
+
+
+def test_the_manual_needs_no_leader(tmp_path):
+    port, *peers = free_ports(4)
+    members = ",".join(f"n{number}=127.0.0.1:{peer}" for number, peer in enumerate(peers, 1))
+    with Node(tmp_path, "--listen", f"127.0.0.1:{port}", "--peer-listen", f"127.0.0.1:{peers[0]}",
+              "--name", "n1", "--initial-cluster", members).launch() as node:
+        node.port = port
+
+        def readiness():
+            with suppress(ConnectionError):
+                return node.request("GET", "/readyz")[0]
+
+        assert until(readiness, "the node responds", pause_s=0.02) == 503
+        assert [node.request("GET", path)[0] for path in ("/llms.txt", "/guide/locks.md")] == [200, 200]

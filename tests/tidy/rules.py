@@ -111,7 +111,7 @@ def engine_names_no_primitive(top):
 def short_files(top):
     """A long file is only a warning, so that a file is split by its jobs and not by its line count."""
     return [f"{name}: {count} lines; check whether it does more than one job" for name in written(top)
-            if (count := len(lines_of(top, name))) >= FILE_LINES_MAX]
+            if (count := len(lines_of(top, name))) >= FILE_LINES_MAX and not name.startswith("api/guide/reference/")]
 
 
 def short_functions(top):
