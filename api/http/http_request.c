@@ -49,16 +49,15 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
                                  .allow = "GET, HEAD"});
         return;
     }
-    enum outcome outcome = OUTCOME_OK;
     loop->scratch.size = 0;
-    struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path};
-    struct reply reply = page->write(&request, &outcome, &loop->scratch);
+    struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path, OUTCOME_OK};
+    struct reply reply = page->write(&request, &loop->scratch);
     if (!page->vital && !capacity_has_bytes(loop->api->shared.capacity, loop->scratch.size)) {
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
         refuse(loop, req, row, &(struct problem){.outcome = OUTCOME_OVERLOADED});
         return;
     }
-    metrics_request(loop->metrics, row, outcome, 0);
+    metrics_request(loop->metrics, row, request.outcome, 0);
     send_reply(loop, req, &reply, buffer_slice(&loop->scratch));
 }
 

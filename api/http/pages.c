@@ -52,34 +52,34 @@ static struct reply error_reply(const char *detail, enum outcome outcome, struct
     return reply_to_problem(&problem, body);
 }
 
-static struct reply write_ready(const struct page_request *request, enum outcome *outcome,
-                                struct buffer *body)
+static struct reply write_ready(struct page_request *request, struct buffer *body)
 {
     if (request->view->phase == NODE_STOPPING)
-        return error_reply("the node is shutting down", *outcome = OUTCOME_SHUTTING_DOWN, body);
+        return error_reply("the node is shutting down", request->outcome = OUTCOME_SHUTTING_DOWN, body);
     if (request->view->phase == NODE_STARTING)
-        return error_reply("the node is starting", *outcome = OUTCOME_STARTING, body);
+        return error_reply("the node is starting", request->outcome = OUTCOME_STARTING, body);
     if (turn_age_ms(request->view, request->now_ms) >= TURN_FRESH_MS)
-        return error_reply("the node's main thread is unresponsive", *outcome = OUTCOME_OVERLOADED, body);
+        return error_reply("the node's main thread is unresponsive", request->outcome = OUTCOME_OVERLOADED,
+                           body);
     if (request->view->storage_full && !request->view->ready)
-        return error_reply("the disk is full", *outcome = OUTCOME_OVERLOADED, body);
+        return error_reply("the disk is full", request->outcome = OUTCOME_OVERLOADED, body);
     if (!request->view->ready)
-        return error_reply("the node cannot serve linearizable requests", *outcome = OUTCOME_NO_LEADER, body);
+        return error_reply("the node cannot serve linearizable requests",
+                           request->outcome = OUTCOME_NO_LEADER, body);
     return healthy(request, body);
 }
 
-static struct reply write_live(const struct page_request *request, enum outcome *outcome, struct buffer *body)
+static struct reply write_live(struct page_request *request, struct buffer *body)
 {
     if (turn_age_ms(request->view, request->now_ms) >= TURN_FRESH_MS)
-        return error_reply("the node's main thread is unresponsive", *outcome = OUTCOME_OVERLOADED, body);
+        return error_reply("the node's main thread is unresponsive", request->outcome = OUTCOME_OVERLOADED,
+                           body);
     return healthy(request, body);
 }
 
-static struct reply write_version(const struct page_request *request, enum outcome *outcome,
-                                  struct buffer *body)
+static struct reply write_version(struct page_request *request, struct buffer *body)
 {
     char cluster[17] = "";
-    (void)outcome;
     if (request->view->cluster)
         snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)request->view->cluster);
     struct json json = {body, false};
@@ -100,46 +100,38 @@ static struct reply write_version(const struct page_request *request, enum outco
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
-static struct reply write_metrics(const struct page_request *request, enum outcome *outcome,
-                                  struct buffer *body)
+static struct reply write_metrics(struct page_request *request, struct buffer *body)
 {
-    (void)outcome;
     metrics_text(request->pages->metrics, request->pages->metrics_count, request->pages->routes,
                  request->view, request->pages->node, body);
     return (struct reply){.status = 200, .type = "text/plain; version=0.0.4; charset=utf-8"};
 }
 
-static struct reply write_stats(const struct page_request *request, enum outcome *outcome,
-                                struct buffer *body)
+static struct reply write_stats(struct page_request *request, struct buffer *body)
 {
-    (void)outcome;
     stats_json(request->pages->stats, request->pages->node, request->now_ms, body);
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
-static struct reply write_openapi(const struct page_request *request, enum outcome *outcome,
-                                  struct buffer *body)
+static struct reply write_openapi(struct page_request *request, struct buffer *body)
 {
-    (void)outcome;
     buffer_add_slice(body, request->pages->openapi);
     return (struct reply){.status = 200, .type = "application/json"};
 }
 
-static struct reply write_manual_index(const struct page_request *request, enum outcome *outcome,
-                                       struct buffer *body)
+static struct reply write_manual_index(struct page_request *request, struct buffer *body)
 {
-    (void)request, (void)outcome;
+    (void)request;
     manual_index(manual_pages, body);
     return (struct reply){.status = 200, .type = MANUAL_TYPE};
 }
 
-static struct reply write_manual_page(const struct page_request *request, enum outcome *outcome,
-                                      struct buffer *body)
+static struct reply write_manual_page(struct page_request *request, struct buffer *body)
 {
     const struct embedded_file *page = manual_find(manual_pages, request->path);
     if (!page)
         return error_reply("the manual has no page with this path; GET /llms.txt lists all pages",
-                           *outcome = OUTCOME_ROUTE_NOT_FOUND, body);
+                           request->outcome = OUTCOME_ROUTE_NOT_FOUND, body);
     buffer_add(body, page->bytes, page->size);
     return (struct reply){.status = 200, .type = MANUAL_TYPE};
 }

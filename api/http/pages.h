@@ -21,7 +21,8 @@ struct page_request {
     const struct pages *pages;
     const struct node_view *view;
     uint64_t now_ms;
-    struct slice path; /* without the query string */
+    struct slice path;    /* without the query string */
+    enum outcome outcome; /* OUTCOME_OK, unless `write` changes it */
 };
 
 struct page {
@@ -30,7 +31,7 @@ struct page {
     bool open;    /* a health endpoint, which probes may request with any Host */
     bool vital;   /* It is served even when the limits reject other requests. */
     bool metrics; /* A policy can protect it (coord/metrics_access.h). */
-    struct reply (*write)(const struct page_request *request, enum outcome *outcome, struct buffer *body);
+    struct reply (*write)(struct page_request *request, struct buffer *body);
 };
 
 /* Returns NULL if there is no page at this path. */
