@@ -1,0 +1,78 @@
+// Acquires a lock, a list of locks, a leadership term or a membership, and undoes an attempt that was interrupted.
+
+import { messageOf } from "./config.js";
+import { Held, Refused } from "./errors.js";
+import type { Keeper } from "./keeper.js";
+import type { Reply, SendOptions } from "./nodes.js";
+import { Request, type Fields } from "./request.js";
+import { either } from "./signals.js";
+import { Tenure, type Granted } from "./tenure.js";
+import { now } from "./time.js";
+
+export const WAIT_MAX = 600_000; // The longest wait that a node accepts in one request.
+const CLEANUP_LIMIT = 15_000; // A node that has died keeps its waiting requests for 10 s.
+const OPERATIONS = { lock: "lock.acquire", locks: "lock.acquire_many", election: "election.campaign", member: "group.join" };
+
+export interface Goal {
+  kind: keyof typeof OPERATIONS;
+  name: string;
+  args: Fields;
+  wait: number;
+}
+
+/** Repeats an interrupted request with its key and without waiting, to learn what it was granted. */
+export async function recover<T>(keeper: Keeper, request: Request): Promise<Reply<T> | undefined> {
+  request.wait = 0;
+  try {
+    return await keeper.nodes.send<T>(request, { patience: CLEANUP_LIMIT });
+  } catch (error) {
+    if (!(error instanceof Held || error instanceof Refused)) {
+      keeper.warn(`could not undo an interrupted ${request.operation}; its grant, if any, expires: ${messageOf(error)}`);
+    }
+    return undefined;
+  }
+}
+
+/** Returns a grant that the keeper is not renewing yet. */
+export async function acquire(keeper: Keeper, goal: Goal, options: SendOptions): Promise<Tenure> {
+  const [signal, detach] = either(keeper.closing, options.signal);
+  try {
+    let start = now();
+    for (const end = start + goal.wait; ; start = now()) {
+      const left = Math.max(Math.round(end - start), 0);
+      const request = new Request(OPERATIONS[goal.kind], { ...goal.args, wait: Math.min(left, WAIT_MAX) || undefined });
+      try {
+        const tenure = await attempt(keeper, goal, request, { ...options, signal });
+        if (tenure) return tenure;
+      } catch (error) {
+        // `lease_over` means that an attempt whose response was lost had been granted, and that the grant has ended.
+        const expired = error instanceof Refused && error.code === "lease_over" && request.mayHaveRun;
+        if (!expired && !(error instanceof Held && left > WAIT_MAX)) throw error;
+      }
+    }
+  } finally {
+    detach();
+  }
+}
+
+/** Returns nothing if the grant ended before it could be confirmed. */
+async function attempt(keeper: Keeper, goal: Goal, request: Request, options: SendOptions): Promise<Tenure | undefined> {
+  const tenureOf = ({ value, sent }: Reply<Granted>) => new Tenure(goal.kind, goal.name, goal.args, value, sent);
+  let tenure: Tenure | undefined;
+  try {
+    tenure = tenureOf(await keeper.nodes.send(request, options));
+    const confirmed = await keeper.confirm(tenure, options);
+    options.signal?.throwIfAborted();
+    return confirmed ? tenure : undefined;
+  } catch (error) {
+    const decided = error instanceof Held || error instanceof Refused;
+    if (tenure || (request.mayHaveRun && !decided)) {
+      keeper.later(async () => {
+        const reply = tenure ? undefined : await recover<Granted>(keeper, request);
+        if (reply) tenure = tenureOf(reply);
+        if (tenure) await keeper.release(tenure);
+      });
+    }
+    throw error;
+  }
+}

@@ -1,0 +1,122 @@
+// Endpoints and credentials, from options or from the variables of the command line.
+
+import { X509Certificate } from "node:crypto";
+import { readFileSync, statSync } from "node:fs";
+import { createSecureContext, type SecureContext } from "node:tls";
+import type { ClientOptions } from "./api.js";
+import { milliseconds } from "./time.js";
+
+export interface Endpoint {
+  url: string;
+  socketPath: string;
+  tls: boolean;
+  host: string;
+  port: number;
+  authority: string;
+  prefix: string;
+}
+
+export const PRINTABLE = /^[\x20-\x7e]*$/;
+
+export function messageOf(error: unknown): string {
+  if (error instanceof AggregateError && !error.message) return error.errors.map(messageOf).join(", ");
+  return error instanceof Error ? error.message : String(error);
+}
+
+function parseEndpoint(url: string): Endpoint {
+  const socketPath = url.startsWith("unix:") ? url.slice("unix:".length) : "";
+  const full = socketPath ? "http://localhost" : url.includes("://") ? url : `http://${url}`;
+  if (/^\w+:\/\/[^/]*@/.test(full)) throw new TypeError("an endpoint must not contain credentials; use token or tokenFile");
+  const parts = URL.canParse(full) ? new URL(full) : undefined;
+  if (!parts || !["http:", "https:"].includes(parts.protocol) || parts.search || parts.hash || url === "unix:") {
+    throw new TypeError(`invalid endpoint ${JSON.stringify(url)}; use http://HOST:PORT, https://HOST:PORT or unix:/PATH`);
+  }
+  const tls = parts.protocol === "https:";
+  const host = parts.hostname.replace(/^\[|\]$/g, "");
+  const port = Number(parts.port || (tls ? 443 : 80));
+  return { url, socketPath, tls, host, port, authority: parts.host, prefix: parts.pathname.replace(/\/+$/, "") };
+}
+
+function variable(name: string): string | undefined {
+  return process.env[name] || undefined;
+}
+
+function cleanToken(text: string, source: string): string {
+  const token = text.trim(); // This also removes a byte order mark.
+  if (!PRINTABLE.test(token)) throw new TypeError(`${source} must be a single line of printable ASCII characters`);
+  return token;
+}
+
+function readToken(path: string): string {
+  const token = cleanToken(readFileSync(path, "utf8"), `the token file ${path}`);
+  if (!token) throw new TypeError(`the token file ${path} is empty`);
+  return token;
+}
+
+function loadTls(ca: string | undefined, cert: string | undefined, key: string | undefined): SecureContext {
+  const read = (path: string | undefined) => (path ? readFileSync(path, "utf8").trimStart() : undefined);
+  const files = { ca: read(ca), cert: read(cert), key: read(key ?? cert) };
+  if (files.ca !== undefined) new X509Certificate(files.ca); // Node would silently ignore a file without certificates.
+  if (files.cert === "" || files.key === "") throw new Error("a file is empty");
+  return createSecureContext(files);
+}
+
+export class Config {
+  readonly endpoints: [Endpoint, ...Endpoint[]];
+  readonly timeout: number;
+  readonly #onWarning: NonNullable<ClientOptions["onWarning"]>;
+  readonly #tokenFile: string | undefined;
+  readonly #tlsFiles: Parameters<typeof loadTls>;
+  #token: string;
+  #tls: { versions: string; context: SecureContext } | undefined;
+
+  constructor(urls: string | readonly string[] | undefined, options: ClientOptions) {
+    urls ??= variable("COORDD_ENDPOINTS") ?? "http://127.0.0.1:7400";
+    const list = typeof urls === "string" ? urls.split(",") : urls;
+    const [first, ...others] = list.map((url) => url.trim()).filter(Boolean).map(parseEndpoint);
+    if (!first) throw new TypeError("the list of endpoints is empty");
+    this.endpoints = [first, ...others];
+    this.timeout = milliseconds(options.timeout ?? "30s", "timeout");
+    if (!this.timeout) throw new TypeError("timeout must be greater than 0");
+    this.#onWarning = options.onWarning ?? ((message, cause) => console.warn("coordd: %s", message, ...(cause ? [cause] : [])));
+    this.#tokenFile = options.tokenFile ?? (options.token === undefined ? variable("COORDD_TOKEN_FILE") : undefined);
+    const token = options.token ?? variable("COORDD_ACCESS_TOKEN") ?? variable("COORDD_TOKEN") ?? "";
+    this.#token = this.#tokenFile ? readToken(this.#tokenFile) : cleanToken(token, "the access token");
+    const { ca = variable("COORDD_CA"), cert = variable("COORDD_CERT"), key = variable("COORDD_KEY") } = options;
+    if (key && !cert) throw new TypeError("key needs cert, the client certificate that belongs to it");
+    if ([ca, cert, key].some((path) => path !== undefined && (typeof path !== "string" || path.includes("-----BEGIN")))) {
+      throw new TypeError("ca, cert and key must be the paths of PEM files, and not their contents");
+    }
+    this.#tlsFiles = [ca, cert, key];
+    if (this.endpoints.some((endpoint) => endpoint.tls)) this.tlsContext();
+  }
+
+  warn(message: string, cause?: unknown): void {
+    try {
+      this.#onWarning(message, cause);
+    } catch {
+      // A broken logger must not interrupt a renewal or a release.
+    }
+  }
+
+  token(): string {
+    try {
+      if (this.#tokenFile) this.#token = readToken(this.#tokenFile);
+    } catch {
+      // The file is being replaced, so the previous token stays in use.
+    }
+    return this.#token;
+  }
+
+  /** Reloads the files when they have changed. If the new files are unusable, the previous ones stay in effect. */
+  tlsContext(): SecureContext {
+    try {
+      const versions = this.#tlsFiles.map((path) => path && statSync(path).mtimeMs).join();
+      if (this.#tls?.versions !== versions) this.#tls = { versions, context: loadTls(...this.#tlsFiles) };
+    } catch (cause) {
+      const paths = this.#tlsFiles.filter(Boolean).join(", ");
+      if (!this.#tls) throw new TypeError(`cannot load the TLS files ${paths}: ${messageOf(cause)}`, { cause });
+    }
+    return this.#tls.context;
+  }
+}

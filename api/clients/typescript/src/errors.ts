@@ -1,0 +1,95 @@
+// The errors that the library throws, and those with which a task handler ends an attempt.
+
+import type { Duration, ElectionLeader, LockHolder } from "./types.js";
+
+/** The body of an error response. */
+export interface Problem {
+  status: number;
+  code?: string;
+  detail?: string;
+  retryable?: boolean;
+  [field: string]: unknown;
+}
+
+function describe(problem: Problem): string {
+  return `${problem.detail ?? "the request was rejected"} (${problem.status} ${problem.code ?? "without a code"})`;
+}
+
+/** The base class of the five errors that the library throws. */
+export class CoorddError extends Error {}
+
+/** Another client holds the lock or leads the election, and the wait has ended. */
+export class Held extends CoorddError {
+  override readonly name = "Held";
+  /** The holder or leader, if the node reported one. */
+  readonly holder: Partial<LockHolder & ElectionLeader> | null;
+
+  constructor(readonly problem: Problem) {
+    super(describe(problem));
+    const holder = problem.holder ?? problem.leader;
+    this.holder = typeof holder === "object" ? holder : null;
+  }
+}
+
+/** The cluster rejected the request and changed nothing. `code` identifies the cause. */
+export class Refused extends CoorddError {
+  override readonly name = "Refused";
+  readonly status: number;
+  readonly code: string;
+
+  constructor(readonly problem: Problem) {
+    super(describe(problem));
+    this.status = problem.status;
+    this.code = problem.code ?? "";
+  }
+}
+
+/** The grant has ended or may end soon, so the work that it protects must stop. */
+export class Lost extends CoorddError {
+  override readonly name = "Lost";
+
+  constructor(grant: string, readonly reason: string) {
+    super(`lost ${grant}: ${reason}`);
+  }
+}
+
+/** No node could serve the request. It was certainly not executed. */
+export class Unavailable extends CoorddError {
+  override readonly name = "Unavailable";
+}
+
+/** The request may have been executed. Repeat it with `idempotencyKey` within 10 minutes to find out. */
+export class Unknown extends CoorddError {
+  override readonly name = "Unknown";
+
+  constructor(message: string, readonly idempotencyKey: string | undefined) {
+    super(message);
+  }
+}
+
+/** Fails the attempt. The task runs again `after` the given time instead of after the queue's backoff. */
+export class Retry extends Error {
+  override readonly name = "Retry";
+  readonly after: Duration | undefined;
+
+  constructor(message?: string, options: { after?: Duration | undefined; cause?: unknown } = {}) {
+    super(message, options);
+    this.after = options.after;
+  }
+}
+
+/** Returns the task to the queue without counting a failure. */
+export class Release extends Error {
+  override readonly name = "Release";
+  readonly delay: Duration | undefined;
+
+  constructor(options: { delay?: Duration | undefined } = {}) {
+    super("the handler released the task");
+    this.delay = options.delay;
+  }
+}
+
+/** Fails the task without further attempts. */
+export class Permanent extends Error {
+  override readonly name = "Permanent";
+}

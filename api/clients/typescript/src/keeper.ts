@@ -1,0 +1,229 @@
+// Keeps the grants of a client: one timer fires their stop signals and starts their renewals. It also releases them.
+
+import { messageOf } from "./config.js";
+import { Lost, Refused, Unavailable } from "./errors.js";
+import { RESPONSE_LIMIT, type Nodes, type SendOptions } from "./nodes.js";
+import { Request } from "./request.js";
+import type { Renewal, Tenure } from "./tenure.js";
+import { now, settle } from "./time.js";
+
+const CONCURRENT_RENEWALS = 16;
+const CONCURRENT_CLEANUPS = 16;
+const BATCH_MAX = 2000;
+const TICK_LIMIT = 1000; // Timers stop during a suspend. Regular ticks also spare most new grants a timer of their own.
+const CLOSE_LIMIT = 5000;
+const CLOSED = "the client was closed";
+
+/** Whether a node has reported that the grant does not exist any more. */
+export function hasEnded(error: unknown): error is Refused {
+  return error instanceof Refused && [404, 409, 410].includes(error.status);
+}
+
+/** How long one node may take to respond to a request for this grant. */
+export function responseLimit(ttl: number, atLeast = 0): number {
+  return Math.min(Math.max(ttl / 6, atLeast), RESPONSE_LIMIT);
+}
+
+/** Groups the renewals to start now, the most urgent first. A batch includes grants that are halfway to their renewal. */
+function dueRenewals(tenures: Tenure[], time: number): Tenure[][] {
+  const idle = tenures.filter((each) => !each.renewing);
+  const groups = idle.filter((each) => !each.ownsLease && each.renewAt <= time).map((each) => [each]);
+  if (idle.some((each) => each.ownsLease && each.renewAt <= time)) {
+    const batch = idle.filter((each) => each.ownsLease && (each.renewedAt + each.renewAt) / 2 <= time);
+    while (batch.length) groups.push(batch.splice(0, BATCH_MAX));
+  }
+  const urgency = (group: Tenure[]) => Math.min(...group.map((each) => each.stopAt));
+  return groups.sort((a, b) => urgency(a) - urgency(b));
+}
+
+export class Keeper {
+  readonly #tenures = new Set<Tenure>();
+  readonly #closing = new AbortController();
+  readonly #cleanups: (() => Promise<unknown>)[] = [];
+  readonly #pending = new Set<Promise<unknown>>();
+  #runningCleanups = 0;
+  #renewals = 0;
+  #scopes = 0;
+  #timer: NodeJS.Timeout | undefined;
+  #tickAt = Infinity;
+
+  constructor(readonly nodes: Nodes) {}
+
+  /** Aborted when the client is closed. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  warn(message: string, cause?: unknown): void {
+    this.nodes.config.warn(message, cause);
+  }
+
+  keep(tenure: Tenure): void {
+    if (this.closing.aborted) return tenure.lose(CLOSED);
+    this.#tenures.add(tenure);
+    const due = Math.min(tenure.renewAt, tenure.limit, now() + TICK_LIMIT);
+    if (due < this.#tickAt) this.#schedule(due);
+    tenure.tickAt = this.#tickAt;
+  }
+
+  drop(tenure: Tenure): void {
+    this.#tenures.delete(tenure);
+  }
+
+  /** The timer keeps the process alive only while such a scope runs, since its work may wait for nothing but the stop signal. */
+  async scope<T>(work: () => T | PromiseLike<T>): Promise<T> {
+    this.#scopes++;
+    this.#timer?.ref();
+    try {
+      return await work();
+    } finally {
+      if (--this.#scopes === 0) this.#timer?.unref();
+    }
+  }
+
+  #schedule(time: number): void {
+    clearTimeout(this.#timer);
+    this.#tickAt = time;
+    this.#timer = time < Infinity ? setTimeout(() => this.#tick(), Math.max(1, Math.ceil(time - now()))) : undefined;
+    if (!this.#scopes) this.#timer?.unref();
+  }
+
+  /** Fires the stop signals and starts the renewals that are due. It never waits for a request. */
+  #tick(): void {
+    for (const tenure of this.#tenures) if (!tenure.valid()) this.drop(tenure);
+    const tenures = [...this.#tenures];
+    const time = now();
+    const groups = dueRenewals(tenures, time).slice(0, CONCURRENT_RENEWALS - this.#renewals);
+    let next = tenures.length || (this.#scopes && !this.closing.aborted) ? time + TICK_LIMIT : Infinity;
+    for (const each of tenures) next = Math.min(next, each.stopAt, each.limit, each.renewAt > time ? each.renewAt : Infinity);
+    for (const each of tenures) {
+      each.stall = Math.max(each.stall, time - each.tickAt);
+      each.tickAt = next;
+    }
+    this.#schedule(next);
+    for (const group of groups) void this.#renewInBackground(group);
+  }
+
+  async #renewInBackground(group: Tenure[]): Promise<void> {
+    this.#renewals++;
+    for (const tenure of group) tenure.renewing = true;
+    await this.renew(group);
+    for (const tenure of group) tenure.renewing = false;
+    this.#renewals--;
+    this.#tick();
+  }
+
+  /** Makes one attempt to renew a single grant, or a batch of grants that own their leases. It never fails. */
+  async renew(group: Tenure[]): Promise<void> {
+    const limit = responseLimit(Math.min(...group.map((each) => each.ttl)));
+    const options = { patience: 0, limit, signal: this.closing };
+    const single = group.length === 1 ? group[0] : undefined;
+    const token = single?.data.token;
+    try {
+      await (single ? this.#renewOne(single, options) : this.#renewBatch(group, options));
+    } catch (error) {
+      if (single && hasEnded(error) && !single.changes && single.data.token === token) single.lose(error.message, error.code);
+      const retryAt = now() + (0.1 + Math.random() / 5) * limit;
+      for (const tenure of group) {
+        tenure.lastError = messageOf(error);
+        tenure.renewAt = retryAt;
+      }
+    }
+  }
+
+  async #renewOne(tenure: Tenure, options: SendOptions): Promise<void> {
+    const start = now();
+    const responses = [];
+    for (const name of tenure.names) responses.push((await this.nodes.send<Renewal>(tenure.renewal(name), options)).value);
+    for (const response of responses) tenure.renewed(start, response);
+  }
+
+  async #renewBatch(group: Tenure[], options: SendOptions): Promise<void> {
+    const request = new Request("lease.renew_many", { ids: group.map((each) => each.data.lease) });
+    const { value, sent } = await this.nodes.send<{ renewed: (Renewal & { lease: string })[] }>(request, options);
+    const renewed = new Map(value.renewed.map((each) => [each.lease, each]));
+    for (const tenure of group) {
+      const response = renewed.get(tenure.data.lease);
+      if (response) tenure.renewed(sent, response);
+      else tenure.lose("its lease has ended", "lease_over");
+    }
+  }
+
+  /** Renews a grant that may be as old as the wait for it. Returns false if it has already ended. */
+  async confirm(tenure: Tenure, options: SendOptions = {}): Promise<boolean> {
+    const limit = responseLimit(tenure.ttl, 100);
+    try {
+      while (now() >= tenure.renewAt) {
+        const { value, sent } = await this.nodes.send<Renewal>(tenure.renewal(), { ...options, limit });
+        tenure.countFrom(sent, value);
+        if (now() < tenure.stopAt) break;
+      }
+      return true;
+    } catch (error) {
+      if (hasEnded(error)) return false;
+      throw error;
+    }
+  }
+
+  /** Never fails. Returns a reason if the response proves that the grant had ended before the release. */
+  async release(tenure: Tenure): Promise<string | undefined> {
+    if (now() > tenure.expiresAt + tenure.ttl) return undefined;
+    const request = tenure.release();
+    const patience = Math.min(Math.max(tenure.expiresAt - now(), 0), this.nodes.config.timeout);
+    try {
+      const { value } = await this.nodes.send<{ names: string[] }>(request, { patience, limit: responseLimit(tenure.ttl, 500) });
+      const incomplete = tenure.kind === "locks" && value.names.length < tenure.names.length;
+      if (incomplete && !request.mayHaveRun) return "one of the locks was no longer held";
+    } catch (error) {
+      if (hasEnded(error)) return request.mayHaveRun ? undefined : error.message;
+      this.warn(`could not release ${tenure.label}, which expires by itself: ${messageOf(error)}`);
+    }
+    return undefined;
+  }
+
+  /** Ends a scope. Returns the error to throw if the grant ended before the work did. */
+  async end(tenure: Tenure): Promise<Lost | undefined> {
+    this.drop(tenure);
+    if (!tenure.valid()) {
+      this.later(() => this.release(tenure));
+      return tenure.error;
+    }
+    tenure.lose("it was released");
+    const reason = await this.track(this.release(tenure));
+    return reason === undefined ? undefined : new Lost(tenure.label, reason);
+  }
+
+  /** Makes `close` wait for the promise. */
+  track<T>(promise: Promise<T>): Promise<T> {
+    const forget = () => this.#pending.delete(promise);
+    this.#pending.add(promise);
+    promise.then(forget, forget);
+    return promise;
+  }
+
+  /** Runs a cleanup in the background, where the cancellation of its caller cannot interrupt it. */
+  later(cleanup: () => Promise<unknown>): void {
+    this.#cleanups.push(cleanup);
+    if (this.#runningCleanups < CONCURRENT_CLEANUPS) void this.track(this.#cleanUp());
+  }
+
+  async #cleanUp(): Promise<void> {
+    this.#runningCleanups++;
+    for (let cleanup; (cleanup = this.#cleanups.shift()); ) {
+      await cleanup().catch((error) => this.warn("a cleanup failed", error));
+    }
+    this.#runningCleanups--;
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort(new Unavailable(CLOSED));
+    for (const tenure of this.#tenures) tenure.lose(CLOSED); // The work may still be running, so its scope does the release.
+    this.#tick();
+    const end = now() + CLOSE_LIMIT;
+    do {
+      await settle(this.#pending, end - now());
+      await new Promise(setImmediate); // This lets the interrupted operations start their cleanups.
+    } while (this.#pending.size && now() < end);
+    for (const node of this.nodes.all) node.close();
+  }
+}

@@ -1,0 +1,147 @@
+// A place in a group: it reports load and health, and joins again after its membership has expired.
+
+import { acquire, type Goal } from "./acquire.js";
+import type { Member, MemberOptions, Membership } from "./api.js";
+import { messageOf } from "./config.js";
+import { Lost, Refused } from "./errors.js";
+import { GrantHandle, type Scoped } from "./grants.js";
+import { responseLimit, type Keeper } from "./keeper.js";
+import { KEY_RETENTION } from "./nodes.js";
+import { snakeCase, type Fields } from "./request.js";
+import { either, LazyAbort, onAbort } from "./signals.js";
+import { Tenure, type Renewal } from "./tenure.js";
+import { sleep } from "./time.js";
+
+const HEALTH = ["pass", "warn", "fail"];
+const GONE_CODES = ["member_gone", "member_unknown", "group_not_found"];
+const REPLACED_CODES = ["member_fenced", "member_alive"];
+
+export async function join(keeper: Keeper, group: string, id: string, options: MemberOptions): Promise<MemberHandle> {
+  const { load, health, rejoin = true, signal, ...others } = options;
+  const goal: Goal = { kind: "member", name: `${group}/${id}`, args: { ...snakeCase(others), group, id }, wait: 0 };
+  const heartbeat = (): Fields => {
+    try {
+      const fields = { load: load && Math.round(load()), health: health?.() };
+      if (!Number.isSafeInteger(fields.load ?? 0)) throw new TypeError("load must return a finite number");
+      if (!HEALTH.includes(fields.health ?? "pass")) throw new TypeError(`health must return one of ${HEALTH.join(", ")}`);
+      return fields;
+    } catch (error) {
+      keeper.warn(`the load or health function of member ${goal.name} failed`, error);
+      return {};
+    }
+  };
+  return new MemberHandle(keeper, await acquire(keeper, goal, { signal }), goal, heartbeat, rejoin);
+}
+
+export class MemberHandle implements Member, Scoped {
+  readonly stop = new LazyAbort();
+  readonly #drained = new AbortController();
+  readonly #leaving = new AbortController();
+  readonly #keeper: Keeper;
+  readonly #goal: Goal;
+  readonly #heartbeat: () => Fields;
+  readonly #rejoin: boolean;
+  #current: GrantHandle<Membership["data"]>;
+  /** Set when the place is lost permanently. */
+  #lost: Lost | undefined;
+
+  constructor(keeper: Keeper, tenure: Tenure, goal: Goal, heartbeat: () => Fields, rejoin: boolean) {
+    this.#keeper = keeper;
+    // With a takeover, two processes that use the same ID would keep displacing each other.
+    this.#goal = { ...goal, args: { ...goal.args, on_conflict: "reject" } };
+    this.#heartbeat = heartbeat;
+    this.#rejoin = rejoin;
+    this.#current = this.#adopt(tenure);
+  }
+
+  get current(): Membership {
+    return this.#current;
+  }
+
+  get token(): number {
+    return this.#current.token;
+  }
+
+  get signal(): AbortSignal {
+    return this.stop.signal;
+  }
+
+  get yieldSignal(): AbortSignal {
+    return this.#drained.signal;
+  }
+
+  check(): void {
+    this.stop.throwIfAborted();
+    this.#current.check();
+  }
+
+  async end(): Promise<Lost | undefined> {
+    const first = !this.#leaving.signal.aborted;
+    this.#leaving.abort();
+    this.stop.abort(() => this.#lost ?? new Lost(this.#current.tenure.label, "it has left the group"));
+    const lost = await this.#current.end();
+    return first ? (this.#lost ?? (this.#rejoin ? undefined : lost)) : undefined;
+  }
+
+  async leave(): Promise<void> {
+    const lost = await this.end();
+    if (lost) throw lost;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.leave();
+  }
+
+  #adopt(tenure: Tenure): GrantHandle<Membership["data"]> {
+    tenure.heartbeat = this.#heartbeat;
+    tenure.onLost = () => {
+      if (this.#leaving.signal.aborted) return;
+      if (this.#rejoin && tenure.code !== "member_fenced" && !this.#keeper.closing.aborted) void this.#joinAgain(tenure);
+      else this.#lose(tenure.error);
+    };
+    onAbort(tenure.yield.signal, () => this.#drained.abort(tenure.yield.signal.reason));
+    return new GrantHandle(this.#keeper, tenure);
+  }
+
+  #lose(error: Lost): void {
+    this.#lost = error;
+    this.stop.abort(() => error);
+  }
+
+  async #joinAgain(previous: Tenure): Promise<void> {
+    const keeper = this.#keeper;
+    const [signal, detach] = either(keeper.closing, this.#leaving.signal);
+    keeper.warn(`${previous.error.message}; joining again`);
+    while (!this.#lost && !this.#leaving.signal.aborted) {
+      try {
+        const next = (await this.#resume(previous, signal))
+          ?? (await acquire(keeper, this.#goal, { patience: KEY_RETENTION, signal, background: true }));
+        if (this.#leaving.signal.aborted) keeper.later(() => keeper.release(next));
+        else this.#current = this.#adopt(next);
+        break;
+      } catch (error) {
+        if (this.#leaving.signal.aborted) break;
+        if (signal.aborted || (error instanceof Refused && REPLACED_CODES.includes(error.code))) {
+          this.#lose(new Lost(previous.label, messageOf(error)));
+        } else {
+          keeper.warn(`${previous.label} could not join again and keeps trying: ${messageOf(error)}`);
+          await sleep(1000, signal, true);
+        }
+      }
+    }
+    detach();
+  }
+
+  /** Continues the previous membership as a new grant, unless it has ended. */
+  async #resume(previous: Tenure, signal: AbortSignal): Promise<Tenure | undefined> {
+    if (GONE_CODES.includes(previous.code)) return undefined;
+    try {
+      const options = { limit: responseLimit(previous.ttl), signal, background: true };
+      const { value, sent } = await this.#keeper.nodes.send<Renewal>(previous.renewal(), options);
+      return new Tenure("member", previous.name, previous.args, { ...previous.data, ...value }, sent);
+    } catch (error) {
+      if (error instanceof Refused && (error.status === 404 || error.status === 410)) return undefined;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,162 @@
+// Decides which node gets a request, what its response means, and when to give up.
+
+import type { Config } from "./config.js";
+import { Connections, PROBE_INTERVAL, type Failure, type Response } from "./connection.js";
+import { Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
+import type { Request } from "./request.js";
+import { now, sleep } from "./time.js";
+
+export const RESPONSE_LIMIT = 6000; // A node responds with 504 after 5 s.
+export const KEY_RETENTION = 590_000; // Nodes keep idempotency keys for 10 minutes.
+// These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
+const OBJECT_STATES = ["queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"];
+
+export interface Reply<T> {
+  value: T;
+  /** When the attempt that succeeded was sent. */
+  sent: number;
+}
+
+/** An attempt that should be repeated. */
+export interface Setback {
+  cause: string;
+  /** The attempt may have been executed. */
+  doubtful?: boolean;
+  pause?: number;
+  /** The node is healthy, so the next attempt goes there, too. */
+  stay?: boolean;
+  tlsRejected?: boolean;
+}
+
+export interface SendOptions {
+  /** How long the nodes may fail before the request does (default: the client's timeout). */
+  patience?: number | undefined;
+  /** How long one node may take to respond. */
+  limit?: number | undefined;
+  signal?: AbortSignal | undefined;
+  /** The pauses between attempts do not keep the process alive. */
+  background?: boolean | undefined;
+}
+
+function problemOf({ status, body }: Response): Problem {
+  try {
+    return { ...JSON.parse(body), status };
+  } catch {
+    return { status, detail: body.slice(0, 200) };
+  }
+}
+
+/** Returns the result or a setback, or throws Held or Refused. */
+export function interpret(request: Request, outcome: Response | Failure): { value: unknown } | Setback {
+  if ("cause" in outcome) {
+    return { cause: outcome.cause, doubtful: outcome.sent && !outcome.tlsRejected, tlsRejected: outcome.tlsRejected };
+  }
+  const { status, body, retryAfter: pause } = outcome;
+  if (!outcome.fromNode) {
+    const cause = `status ${status} without a Coord-Node header: ${JSON.stringify(body.slice(0, 120))}`;
+    return { cause, doubtful: true, pause };
+  }
+  if (status === 304) return { value: null };
+  if (status < 300) {
+    try {
+      return { value: request.returnsText ? body : body ? JSON.parse(body) : null };
+    } catch {
+      return { cause: "the response is not valid JSON", doubtful: true };
+    }
+  }
+  const problem = problemOf(outcome);
+  const code = problem.code ?? "";
+  if (!OBJECT_STATES.includes(code) && (problem.retryable || [500, 503, 504].includes(status))) {
+    const doubtful = status === 500 || status === 504 || code === "duplicate_in_flight";
+    return { cause: new Refused(problem).message, doubtful, pause, stay: status === 429 };
+  }
+  throw status === 423 && code.endsWith("_held") ? new Held(problem) : new Refused(problem);
+}
+
+function exhausted(request: Request, setbacks: Map<Connections, Setback>): Error {
+  const details = [...setbacks].map(([node, { cause }]) => `${node.endpoint.url}: ${cause}`).join("; ");
+  return request.mayHaveRun
+    ? new Unknown(`${request.operation} may have been executed: ${details}`, request.key)
+    : new Unavailable(`no node could serve ${request.operation}: ${details}`);
+}
+
+/** The nodes of a client. All requests go to one node until that node fails. */
+export class Nodes {
+  readonly all: Connections[];
+  current: Connections;
+
+  constructor(readonly config: Config) {
+    const [first, ...others] = config.endpoints;
+    this.current = new Connections(first, config);
+    this.all = [this.current, ...others.map((endpoint) => new Connections(endpoint, config))];
+  }
+
+  leave(node: Connections): void {
+    if (node === this.current) this.current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node;
+  }
+
+  /** The pause is short until every node has been tried, and then grows to at most one second. */
+  backoff(failures: number): number {
+    return (0.5 + Math.random() / 2) * Math.min(10 * 4 ** Math.floor(failures / this.all.length), 1000);
+  }
+
+  /** Repeats the request until a node decides it, or until the nodes have failed for `patience`. */
+  async send<T>(request: Request, options: SendOptions = {}): Promise<Reply<T>> {
+    const { patience = this.config.timeout, signal, background } = options;
+    const limit = options.limit ?? Math.min(RESPONSE_LIMIT, (patience || this.config.timeout) / 3);
+    const setbacks = new Map<Connections, Setback>();
+    let sent = now();
+    let wait = request.wait;
+    const waitEnd = sent + wait;
+    let giveUp = sent + patience;
+    let keyEnd = Infinity;
+    for (let failures = 1; ; failures++) {
+      const node = this.current;
+      const result = await this.#attempt(request, node, wait, limit, signal);
+      if ("value" in result) return { value: result.value as T, sent };
+      setbacks.set(node, result);
+      if (!result.stay) this.leave(node);
+      if (result.doubtful && request.key) keyEnd = Math.min(keyEnd, sent + Math.max(KEY_RETENTION, wait + limit));
+      const wasWaiting = now() - sent > limit + PROBE_INTERVAL && sent < waitEnd && request.canShortenWait;
+      if (wasWaiting) giveUp = now() + patience;
+      const pause = Math.max(result.pause ?? 0, this.backoff(failures));
+      if (now() + pause >= Math.min(giveUp, keyEnd) || this.all.every((each) => setbacks.get(each)?.tlsRejected)) {
+        throw exhausted(request, setbacks);
+      }
+      await sleep(pause, signal, background);
+      sent = now();
+      if (request.canShortenWait) wait = Math.max(0, Math.ceil(waitEnd - sent));
+    }
+  }
+
+  /**
+   * A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt has used the key,
+   * the node rejects the retry, and only the arguments of that attempt bring back its response.
+   */
+  async #attempt(request: Request, node: Connections, wait: number, limit: number, signal: AbortSignal | undefined) {
+    const { doubtfulWaits } = request;
+    const earlier = request.canShortenWait ? [...doubtfulWaits].filter((each) => each !== wait) : [];
+    for (let asked = wait; ; ) {
+      signal?.throwIfAborted();
+      const message = request.encode(asked);
+      const known = doubtfulWaits.has(asked);
+      doubtfulWaits.add(asked); // It stays in the set if the caller cancels during the exchange.
+      const outcome = await node.exchange(message, wait, limit, signal);
+      if (!known) doubtfulWaits.delete(asked);
+      try {
+        const result = interpret(request, outcome);
+        if ("cause" in result && result.doubtful) doubtfulWaits.add(asked);
+        return result;
+      } catch (error) {
+        if (!(error instanceof Refused)) throw error;
+        // These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
+        if ((error.status === 401 || error.status === 403) && request.mayHaveRun) {
+          throw new Unknown(`${request.operation} may have been executed; its retry failed: ${error.message}`, request.key);
+        }
+        const next = earlier.pop();
+        if (error.code !== "idempotency_key_reused" || next === undefined) throw error;
+        asked = next;
+      }
+    }
+  }
+}

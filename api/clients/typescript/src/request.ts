@@ -1,0 +1,169 @@
+// Turns an operation and its arguments into an HTTP request. This module does no I/O.
+
+import { randomUUID } from "node:crypto";
+import { PRINTABLE } from "./config.js";
+import { OPERATIONS } from "./operations.js";
+import { milliseconds } from "./time.js";
+
+export type Fields = Record<string, unknown>;
+type Conversion = "duration" | "time" | "bytes" | "operation" | Conversions;
+interface Conversions {
+  [argument: string]: Conversion;
+}
+
+/** A row of the generated table. An operation without a method exists only inside transactions. */
+export interface Operation {
+  method?: string;
+  path?: string;
+  /** It accepts an idempotency key and a fence. */
+  keyed?: boolean;
+  /** The argument that is sent as the body. */
+  rawBody?: string;
+  returnsText?: boolean;
+  defaultWait?: number;
+  conversions?: Conversions;
+}
+
+export interface Message {
+  method: string;
+  target: string;
+  headers: Record<string, string>;
+  body?: string | Uint8Array;
+}
+
+interface RequestOptions {
+  key?: string | undefined;
+  fence?: string | undefined;
+  /** The write is harmless to execute twice, and gets no key. */
+  repeatable?: boolean;
+}
+
+const WATCH: Operation = { method: "GET", path: "/v1/watch" };
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+export function fromBytesField(value: string | { base64: string }): Buffer {
+  return typeof value === "string" ? Buffer.from(value) : Buffer.from(value.base64, "base64");
+}
+
+/** Converts the names of options to those of the API. */
+export function snakeCase(options: object): Fields {
+  const fields: Fields = {};
+  for (const [name, value] of Object.entries(options)) fields[name.replace(/[A-Z]/g, (each) => `_${each.toLowerCase()}`)] = value;
+  return fields;
+}
+
+function bytes(value: unknown, name: string): string | Uint8Array {
+  if (value instanceof Uint8Array) return value;
+  if (typeof value !== "string") throw new TypeError(`${name} must be a string or a Uint8Array, not of type ${typeof value}`);
+  if (LONE_SURROGATE.test(value)) throw new TypeError(`${name} is not valid Unicode: it contains half of a surrogate pair`);
+  return value;
+}
+
+function convert(value: unknown, how: Conversion | undefined, name: string): unknown {
+  if (how === undefined) return value;
+  if (value === undefined || value === null) return undefined;
+  if (Array.isArray(value)) return value.map((item) => convert(item, how, name));
+  if (how === "duration") return `${milliseconds(value, name)}ms`;
+  if (how === "time") return value instanceof Date ? value.toISOString() : value;
+  if (how === "bytes") {
+    const raw = bytes(value, name);
+    return typeof raw === "string" && PRINTABLE.test(raw) ? raw : { base64: Buffer.from(raw).toString("base64") };
+  }
+  const conversions = how === "operation" ? OPERATIONS.get(String((value as Fields).op))?.conversions : how;
+  const converted: Fields = {};
+  for (const [field, item] of Object.entries(value)) converted[field] = convert(item, conversions?.[field], field);
+  return converted;
+}
+
+function escape(value: unknown, name: string): string {
+  if (Array.isArray(value)) return value.map((item) => escape(item, name)).join(",");
+  const raw = typeof value === "string" || value instanceof Uint8Array ? bytes(value, name) : JSON.stringify(value);
+  return typeof raw === "string" ? encodeURIComponent(raw) : Buffer.from(raw).toString("hex").replace(/../g, "%$&");
+}
+
+function header(name: string, value: string): string {
+  if (typeof value !== "string" || !value || !PRINTABLE.test(value)) {
+    throw new TypeError(`${name} must consist of printable ASCII characters, but it is ${JSON.stringify(value)}`);
+  }
+  return value;
+}
+
+/** Proxies may drop the body of a GET or DELETE, so it is used only for lists that a query cannot express. */
+function fitsQuery(value: unknown): boolean {
+  return !Array.isArray(value) || !value.some((item) => /,|^\s|\s$/.test(String(item)));
+}
+
+/** One operation with its arguments. All attempts to send it use the same idempotency key. */
+export class Request {
+  readonly method: string;
+  readonly returnsText: boolean;
+  readonly key: string | undefined;
+  /** A caller who repeats the request with its own key must find the same arguments under that key. */
+  readonly canShortenWait: boolean;
+  /** The `wait` of each attempt that may have been executed. */
+  readonly doubtfulWaits = new Set<number>();
+  wait: number;
+  readonly #row: Operation;
+  readonly #args: Fields;
+  readonly #headers: Record<string, string>;
+  #encoded: { wait: number; message: Message } | undefined;
+
+  constructor(readonly operation: string, args: object, { key, fence, repeatable }: RequestOptions = {}) {
+    const row = operation === "watch" ? WATCH : OPERATIONS.get(operation);
+    if (!row?.method) throw new TypeError(`${JSON.stringify(operation)} is not an operation that can be called`);
+    if (!row.keyed && (key !== undefined || fence !== undefined)) {
+      throw new TypeError(`${operation} accepts neither an idempotency key nor a fence`);
+    }
+    this.#row = row;
+    this.#args = { ...args };
+    this.method = row.method;
+    this.returnsText = row.returnsText ?? false;
+    this.key = key ?? (row.keyed && !repeatable ? randomUUID() : undefined);
+    this.wait = milliseconds(((this.#args.claim ?? args) as Fields).wait ?? row.defaultWait ?? 0, "wait");
+    this.canShortenWait = key === undefined && this.#args.wait !== undefined;
+    this.#headers = { accept: row === WATCH ? "application/x-ndjson" : row.returnsText ? "text/plain" : "application/json" };
+    if (this.key !== undefined) this.#headers["idempotency-key"] = header("idempotencyKey", this.key);
+    if (fence !== undefined) this.#headers["coord-fence"] = header("fence", fence);
+  }
+
+  get mayHaveRun(): boolean {
+    return this.doubtfulWaits.size > 0 && this.method !== "GET";
+  }
+
+  /** A retry sends the same bytes, even if the caller has modified a payload in the meantime. */
+  encode(wait: number): Message {
+    if (!this.#encoded || (this.canShortenWait && this.#encoded.wait !== wait)) {
+      this.#encoded = { wait, message: this.#build(this.canShortenWait ? { ...this.#args, wait } : { ...this.#args }) };
+    }
+    return this.#encoded.message;
+  }
+
+  #build(args: Fields): Message {
+    const { path = "", rawBody, conversions = {} } = this.#row;
+    let target = path.replace(/\{(\w+)\}/g, (_, name: string) => {
+      const segment = escape(args[name] ?? "", name);
+      if (!segment) throw new TypeError(`${this.operation} needs the argument "${name}"`);
+      args[name] = undefined;
+      return segment;
+    });
+    const useQuery = rawBody !== undefined || this.method === "GET" || this.method === "DELETE";
+    let fields: Fields | undefined;
+    for (const [name, value] of Object.entries(args)) {
+      if (value === undefined || name === rawBody) continue;
+      const how = conversions[name];
+      if (!useQuery || !fitsQuery(value)) {
+        (fields ??= {})[name] = convert(value, how, name);
+      } else if (value !== null) {
+        const text = escape(how === "bytes" ? bytes(value, name) : convert(value, how, name), name);
+        target += `${target.includes("?") ? "&" : "?"}${encodeURIComponent(name)}=${text}`;
+      }
+    }
+    const body = rawBody ? Buffer.from(bytes(args[rawBody] ?? "", rawBody)) : fields ? JSON.stringify(fields) : "";
+    const headers = { ...this.#headers };
+    if (body.length || this.method !== "GET") {
+      headers["content-type"] = rawBody ? "application/octet-stream" : "application/json";
+      headers["content-length"] = String(Buffer.byteLength(body));
+    }
+    return { method: this.method, target, headers, body };
+  }
+}

@@ -1,0 +1,164 @@
+// The state of a grant, and the times at which it is renewed and given up. This module does no I/O.
+
+import { Lost } from "./errors.js";
+import { Request, type Fields } from "./request.js";
+import { LazyAbort } from "./signals.js";
+import { now } from "./time.js";
+
+const RENEW_AT = 1 / 3; // These are fractions of the TTL.
+const STOP_AT = 3 / 4;
+const OPERATIONS = {
+  lock: { renew: "lock.renew", release: "lock.release" },
+  locks: { renew: "lock.renew", release: "lock.release_many" },
+  election: { renew: "election.renew", release: "election.resign" },
+  task: { renew: "queue.extend", release: "queue.release" },
+  member: { renew: "group.heartbeat", release: "group.leave" },
+};
+
+export type Kind = keyof typeof OPERATIONS;
+
+/** The fields that the library reads from the response to a renewal. */
+export interface Renewal {
+  expires_in_ms: number;
+  heartbeat_in_ms?: number;
+  max_hold_left_ms?: number | null;
+  yield?: unknown;
+  cancel_requested?: boolean;
+  draining?: boolean;
+}
+
+/** The fields that the library reads from the response that grants something. */
+export interface Granted extends Renewal {
+  token: number;
+  lease: string;
+  id?: string;
+  locks?: { name: string }[];
+  timeout_ms?: number;
+}
+
+function seconds(duration: number): string {
+  return `${Number((duration / 1000).toFixed(2))} s`;
+}
+
+/** One lock, list of locks, leadership term, task claim or membership. */
+export class Tenure {
+  readonly names: string[];
+  readonly stop = new LazyAbort();
+  readonly yield = new LazyAbort();
+  /** Renewing the lease proves that the grant exists only if nothing else keeps that lease alive. */
+  ownsLease: boolean;
+  ttl = 0;
+  renewedAt = 0;
+  renewAt = 0;
+  stopAt = 0;
+  expiresAt = 0;
+  /** An end that no renewal postpones. */
+  limit = Infinity;
+  limitReason = "";
+  /** Why the grant has ended. */
+  reason: string | undefined;
+  /** The error code with which a node reported the end. */
+  code = "";
+  lastError = "";
+  renewing = false;
+  /** The number of upgrades and downgrades in flight. They can invalidate the token before their response arrives. */
+  changes = 0;
+  /** When the renewal timer should fire next, and the most that it has been late since the last renewal. */
+  tickAt = Infinity;
+  stall = 0;
+  /** Returns what a member reports with its heartbeat. */
+  heartbeat: (() => Fields) | undefined;
+  onLost: (() => void) | undefined;
+  #error: Lost | undefined;
+
+  /** `args` belong to the request that acquired the grant, and `data` is its response. */
+  constructor(readonly kind: Kind, readonly name: string, readonly args: Fields, public data: Granted, sent: number) {
+    this.names = data.locks?.map((each) => each.name) ?? [name];
+    this.ownsLease = kind === "lock" || kind === "election";
+    this.countFrom(sent, data);
+  }
+
+  get label(): string {
+    return `${this.kind} ${JSON.stringify(this.name)}`;
+  }
+
+  get error(): Lost {
+    return (this.#error ??= new Lost(this.label, this.reason ?? ""));
+  }
+
+  countFrom(sent: number, response: Renewal): void {
+    const lifetime = response.expires_in_ms;
+    this.ttl = Math.max(this.ttl, lifetime);
+    this.renewedAt = sent;
+    this.renewAt = sent + Math.min(lifetime * RENEW_AT, response.heartbeat_in_ms ?? Infinity);
+    this.stopAt = sent + lifetime * STOP_AT;
+    this.expiresAt = sent + lifetime;
+    this.lastError = "";
+    this.stall = 0;
+    if (typeof response.max_hold_left_ms === "number") {
+      this.limit = sent + 0.99 * response.max_hold_left_ms - this.ttl * (1 - STOP_AT); // Clocks may differ by 1%.
+      this.limitReason = "its maxHold is about to end";
+    }
+  }
+
+  renewed(sent: number, response: Renewal): void {
+    if (this.valid()) this.countFrom(sent, response);
+    if (this.kind === "member") this.data = { ...this.data, ...response };
+    if (response.yield) this.askToYield("another client asks the holder to yield");
+    if (response.cancel_requested) this.askToYield("a client has cancelled the task");
+    if (response.draining) this.askToYield("the member is being drained");
+  }
+
+  askToYield(why: string): void {
+    this.yield.abort(() => new DOMException(why, "AbortError"));
+  }
+
+  /** Reads the clock, because the timer has not fired yet if the process was paused or the event loop is blocked. */
+  valid(): boolean {
+    if (this.reason !== undefined) return false;
+    const time = now();
+    if (time >= this.limit) {
+      this.lose(this.limitReason);
+    } else if (time >= this.stopAt) {
+      const stall = Math.max(this.stall, time - Math.min(this.tickAt, this.stopAt));
+      const blocked = `the event loop was blocked or the process was paused for at least ${seconds(stall)}`;
+      const cause = [stall > this.ttl / 10 && blocked, this.lastError].filter(Boolean).join("; ") || "no node responded";
+      this.lose(`not renewed for ${seconds(time - this.renewedAt)} of a ${seconds(this.ttl)} TTL: ${cause}`);
+    }
+    return this.reason === undefined;
+  }
+
+  check(): void {
+    if (!this.valid()) throw this.error;
+  }
+
+  lose(reason: string, code = ""): void {
+    if (this.reason !== undefined) return;
+    this.reason = reason;
+    this.code = code;
+    this.stop.abort(() => this.error);
+    this.onLost?.();
+  }
+
+  fence(name = this.names[0] ?? ""): string {
+    if (!this.names.includes(name)) throw new TypeError(`this grant does not include ${JSON.stringify(name)}`);
+    return `${this.kind === "election" ? "election/" : ""}${encodeURIComponent(name)}:${this.data.token}`;
+  }
+
+  /** The arguments that identify the grant in a request. */
+  identity(name = this.name): Fields {
+    const { token, id } = this.data;
+    if (this.kind === "task") return { queue: this.args.queue, id, token };
+    return this.kind === "member" ? { group: this.args.group, id, token } : { name, token };
+  }
+
+  /** Each lock of a list can be broken separately, so each one has its own renewal. */
+  renewal(name = this.names[0]): Request {
+    return new Request(OPERATIONS[this.kind].renew, { ...this.heartbeat?.(), ...this.identity(name) }, { repeatable: true });
+  }
+
+  release(): Request {
+    const args = this.kind === "locks" ? { lease: this.data.lease, token: this.data.token } : this.identity();
+    return new Request(OPERATIONS[this.kind].release, args, { repeatable: true });
+  }
+}

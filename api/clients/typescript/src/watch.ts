@@ -1,0 +1,136 @@
+// Reads the stream of a watch, groups its events into revisions, and resumes at any node.
+
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import type { Batch, WatchEvent, WatchOptions } from "./api.js";
+import { messageOf } from "./config.js";
+import { responseOf, type Connections } from "./connection.js";
+import { Refused } from "./errors.js";
+import type { Keeper } from "./keeper.js";
+import { interpret, RESPONSE_LIMIT, type Setback } from "./nodes.js";
+import { fromBytesField, Request } from "./request.js";
+import { either, onAbort } from "./signals.js";
+import { deadline, sleep } from "./time.js";
+
+const SILENCE_LIMIT = 15_000; // A node sends a bookmark every 5 s.
+
+type BytesField = Parameters<typeof fromBytesField>[0];
+
+interface Line {
+  type: string;
+  revision: number;
+  more: boolean;
+  path?: BytesField;
+  data?: { value?: BytesField | null } | null;
+}
+
+function eventOf({ type, revision, data = null }: Line, pathField: BytesField): WatchEvent {
+  const rawPath = fromBytesField(pathField);
+  const path = rawPath.toString();
+  const field = path.startsWith("/kv/") ? (data?.value ?? null) : null;
+  const value = field === null ? null : fromBytesField(field);
+  return { type, path, rawPath, revision, data, value, text: value && value.toString() };
+}
+
+/** Remembers where to resume. */
+class Position {
+  streamEnded = false;
+  /** The number of streams that have ended since the last line arrived. */
+  failures = 0;
+  #revision: number | undefined;
+  #reset: boolean;
+  #events: WatchEvent[] = [];
+
+  constructor(private readonly options: Omit<WatchOptions, "signal">) {
+    this.#revision = options.since;
+    this.#reset = !!options.initial && options.since === undefined;
+  }
+
+  /** Starts a new stream. The events of an incomplete revision are dropped, because the stream repeats them. */
+  request(): Request {
+    this.#events = [];
+    this.streamEnded = false;
+    const initial = (this.options.initial && this.#revision === undefined) || undefined;
+    return new Request("watch", { ...this.options, since: this.#revision, initial });
+  }
+
+  historyGone(): void {
+    this.#revision = undefined;
+    this.#reset = this.streamEnded = true;
+  }
+
+  feed(line: Line): Batch | undefined {
+    this.failures = 0;
+    if (line.path !== undefined) {
+      this.#events.push(eventOf(line, line.path));
+      if (line.more) return undefined;
+    } else if (line.type !== "bookmark") {
+      if (line.type === "reset") this.historyGone();
+      if (line.type === "end") this.streamEnded = true;
+      return undefined;
+    }
+    const batch = { revision: line.revision, events: this.#events, reset: this.#reset };
+    this.#revision = Math.max(line.revision, this.#revision ?? 0);
+    this.#events = [];
+    this.#reset = false;
+    return batch.events.length || batch.reset ? batch : undefined;
+  }
+}
+
+/** Yields the batches of one stream, and returns why it ended. The time that the caller spends on a batch is not silence. */
+async function* stream(node: Connections, position: Position, signal: AbortSignal): AsyncGenerator<Batch, Setback> {
+  const request = position.request();
+  const outgoing = node.open(request.encode(0)).on("error", () => {}); // The pending read reports the error.
+  const forget = onAbort(signal, () => outgoing.destroy());
+  const within = <T>(limit: number, promise: Promise<T>) =>
+    promise.finally(deadline(limit, () => outgoing.destroy(new Error("timed out"))));
+  try {
+    const [incoming] = (await within(RESPONSE_LIMIT, once(outgoing, "response"))) as [IncomingMessage];
+    const { status, fromNode } = responseOf(incoming, "");
+    const chunks = incoming.setEncoding("utf8")[Symbol.asyncIterator]();
+    let pending = "";
+    for (let chunk; !(chunk = await within(SILENCE_LIMIT, chunks.next())).done; ) {
+      pending += chunk.value;
+      if (status !== 200 || !fromNode || !chunk.value.includes("\n")) continue;
+      const lines = pending.split("\n");
+      pending = lines.pop() ?? "";
+      for (const line of lines) {
+        const batch = line.trim() && position.feed(JSON.parse(line));
+        if (batch) yield batch;
+        if (position.streamEnded || signal.aborted) return { cause: "the stream ended" };
+      }
+    }
+    const result = interpret(request, responseOf(incoming, pending));
+    return "cause" in result ? result : { cause: "the stream ended" };
+  } catch (error) {
+    if (!(error instanceof Refused)) return { cause: messageOf(error) };
+    if (error.code !== "revision_gone") throw error;
+    position.historyGone();
+    return { cause: error.message, stay: true };
+  } finally {
+    forget();
+    outgoing.destroy();
+  }
+}
+
+/** Reconnects until the caller stops reading, a signal is aborted, or a node rejects the request. */
+export async function* watch(keeper: Keeper, { signal: stop, ...options }: WatchOptions): AsyncGenerator<Batch, void, undefined> {
+  const { nodes } = keeper;
+  const position = new Position(options);
+  keeper.closing.throwIfAborted();
+  const [signal, detach] = either(keeper.closing, stop);
+  try {
+    while (!signal.aborted) {
+      const node = nodes.current;
+      const { cause, stay, pause = 0 } = yield* stream(node, position, signal);
+      if (signal.aborted) break;
+      if (!stay) nodes.leave(node);
+      if (++position.failures === 3 * nodes.all.length) {
+        keeper.warn(`a watch cannot reach any node and keeps trying: ${node.endpoint.url}: ${cause}`);
+      }
+      await sleep(Math.max(pause, nodes.backoff(position.failures)), signal);
+    }
+  } finally {
+    detach();
+  }
+}

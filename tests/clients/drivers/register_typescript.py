@@ -1,0 +1,68 @@
+"""Registers the TypeScript library. It is compiled once for all test files, into build/typescript."""
+
+import fcntl
+import hashlib
+import json
+import shutil
+import subprocess
+from pathlib import Path
+
+from tests.support.node import TOP
+from tests.support.npm import npm_install
+
+LIBRARY = TOP / "api" / "clients" / "typescript"
+README = LIBRARY / "README.md"
+FENCE = "ts"
+TOOLS = ["node", "npm"]
+
+
+def compiler():
+    """Returns the node_modules directory with the development dependencies of the library."""
+    versions = json.loads((LIBRARY / "package.json").read_text())["devDependencies"]
+    return npm_install(*(f"{name}@{version}" for name, version in versions.items())) / "node_modules"
+
+
+def tsc(directory, *options):
+    command = [compiler() / ".bin" / "tsc", "--project", directory, "--typeRoots", compiler() / "@types", *options]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def package():
+    """Compiles the library in strict mode unless it is unchanged, and returns a directory laid out like the installed package."""
+    inputs = [LIBRARY / "package.json", LIBRARY / "tsconfig.json", *sorted((LIBRARY / "src").iterdir())]
+    digest = hashlib.sha256(b"".join(path.name.encode() + path.read_bytes() for path in inputs)).hexdigest()
+    directory = TOP / "build" / "typescript"
+    directory.mkdir(parents=True, exist_ok=True)
+    stamp = directory / "digest"
+    with open(directory / "lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not stamp.exists() or stamp.read_text() != digest:
+            stamp.unlink(missing_ok=True)
+            shutil.rmtree(directory / "dist", ignore_errors=True)
+            tsc(LIBRARY, "--outDir", directory / "dist")
+            shutil.copy(LIBRARY / "package.json", directory)
+            stamp.write_text(digest)
+    return directory
+
+
+def project(directory):
+    """Makes the directory an ES module project that can import "coordd"."""
+    (directory / "package.json").write_text('{"type": "module"}\n')
+    (directory / "node_modules").mkdir()
+    (directory / "node_modules" / "coordd").symlink_to(package())
+    return directory
+
+
+def drivers(directory):
+    return {"typescript": ["node", shutil.copy(Path(__file__).with_name("typescript.mjs"), project(directory))]}
+
+
+def examples(directory, sources):
+    for number, source in enumerate(sources):
+        (directory / f"example{number}.ts").write_text(source)
+    options = {"strict": True, "target": "es2022", "lib": ["es2022"], "module": "nodenext", "types": ["node"],
+               "skipLibCheck": True}
+    (project(directory) / "tsconfig.json").write_text(json.dumps({"compilerOptions": options}))
+    tsc(directory)
+    return [["node", str(directory / f"example{number}.js")] for number in range(len(sources))]

@@ -1,0 +1,115 @@
+// The conformance driver of the TypeScript library. ../README.md describes the protocol.
+
+import { existsSync } from "node:fs";
+import { createInterface } from "node:readline";
+import { Coordd, Held, Lost, Permanent, Refused, Release, Retry, Unavailable, Unknown } from "coordd";
+
+const KINDS = { held: Held, lost: Lost, refused: Refused, unavailable: Unavailable, unknown: Unknown, invalid: TypeError };
+const DURATIONS = ["ttl", "wait", "max_hold", "grace", "timeout"];
+const clients = new Map();
+const scopes = new Map();
+
+function emit(id, event, fields = {}) {
+  process.stdout.write(JSON.stringify({ id, event, ...fields }) + "\n");
+}
+
+function whenAborted(signal, action) {
+  if (signal.aborted) action();
+  else signal.addEventListener("abort", action);
+}
+
+class Scope {
+  cancel = new AbortController();
+  finished = new Promise((resolve) => (this.finish = resolve));
+
+  constructor(id) {
+    this.id = id;
+  }
+
+  /** Reports the signals of a grant until the suite ends the work. */
+  async hold(grant) {
+    this.grant = grant;
+    whenAborted(grant.yieldSignal, () => emit(this.id, "yield"));
+    const stopped = new Promise((resolve) => whenAborted(grant.signal, () => resolve(grant.signal.reason)));
+    if ((await Promise.race([this.finished, stopped])) instanceof Lost) emit(this.id, "lost");
+  }
+
+  granted = (grant) => {
+    emit(this.id, "granted", { token: grant.token, names: grant.names });
+    return this.hold(grant);
+  };
+
+  handle = (task) => {
+    const { payload } = task;
+    emit(this.id, "task", { task: task.id });
+    if (payload.do === "hold") return this.hold(task);
+    if (payload.do === "fail") throw new Error(payload.message);
+    if (payload.do === "permanent") throw new Permanent(payload.message);
+    if (payload.do === "retry") throw new Retry("later", { after: payload.after * 1000 });
+    if (payload.do === "release") throw new Release({ delay: payload.delay * 1000 });
+    return payload.size ? "x".repeat(payload.size) : payload.result;
+  };
+}
+
+async function lockMany(scope, c, { prefix, count, ttl }) {
+  const locks = [];
+  for (let number = 0; number < count; number++) locks.push(await c.lock(prefix + number, { ttl }));
+  emit(scope.id, "granted");
+  await Promise.race(locks.map((lock) => scope.hold(lock)));
+  for (const lock of locks) await lock.release();
+}
+
+const COMMANDS = {
+  client: (scope, _, { urls, ...options }) => void clients.set(scope.id, new Coordd(urls, options)),
+  close: (_, c) => c.close(),
+  lock: (scope, c, { name, names, ...options }) =>
+    c.withLock(names ?? name, { ...options, signal: scope.cancel.signal }, scope.granted),
+  lock_many: lockMany,
+  lead: (scope, c, { name, ...options }) => c.lead(name, { ...options, signal: scope.cancel.signal }, scope.granted),
+  member: (scope, c, { group, member, load, ...options }) =>
+    c.withMember(group, member, { ...options, load: load && (() => load), signal: scope.cancel.signal }, scope.granted),
+  work: (scope, c, { queue, ...options }) => c.work(queue, { ...options, signal: scope.cancel.signal }, scope.handle),
+  async watch(scope, c, options) {
+    for await (const { revision, reset, events } of c.watch({ ...options, signal: scope.cancel.signal })) {
+      emit(scope.id, "batch", { revision, reset, events: events.map(({ type, path }) => ({ type, path })) });
+    }
+  },
+  get: (_, c, { key }) => c.get(key).then((entry) => entry && { value: entry.text, revision: entry.revision }),
+  put: (_, c, { key, value, ...options }) => c.put(key, value, options),
+  delete: (_, c, { key }) => c.delete(key),
+  txn: (_, c, { fence, ...transaction }) => c.txn(transaction, { fence }),
+  enqueue: (_, c, { queue, payload }) => c.enqueue(queue, payload),
+  call: (_, c, { operation, arguments: args, ...options }) => c.call(operation, args, options),
+  finish: (_, target) => target.finish(),
+  cancel: (_, target) => target.cancel.abort(),
+  stop: (_, target) => target.cancel.abort(),
+  check: (_, target) => target.grant.check(),
+  spin(scope, target, { file }) {
+    emit(scope.id, "spinning");
+    while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+    target.grant.check();
+  },
+  upgrade: (_, { grant }, options) => grant.upgrade(options).then(() => grant.token),
+  downgrade: (_, { grant }, options) => grant.downgrade(options).then(() => grant.token),
+  proclaim: (_, { grant }, { value }) => grant.proclaim(value),
+};
+
+async function run({ id, do: command, client, target, ...fields }) {
+  const scope = new Scope(id);
+  scopes.set(id, scope);
+  const options = {};
+  for (const [name, value] of Object.entries(fields)) {
+    const converted = DURATIONS.includes(name) ? value * 1000 : name === "fence" ? scopes.get(value).grant : value;
+    options[name.replace(/_(.)/g, (_, letter) => letter.toUpperCase())] = converted;
+  }
+  try {
+    emit(id, "done", { result: (await COMMANDS[command](scope, clients.get(client) ?? scopes.get(target), options)) ?? null });
+  } catch (error) {
+    const known = Object.keys(KINDS).find((name) => error instanceof KINDS[name]);
+    const kind = error === scope.cancel.signal.reason ? "cancelled" : (known ?? "other");
+    const { code, holder, idempotencyKey } = error;
+    emit(id, "error", { kind, message: String(error), code, holder, idempotency_key: idempotencyKey });
+  }
+}
+
+createInterface({ input: process.stdin }).on("line", (line) => void run(JSON.parse(line))).on("close", () => process.exit());

@@ -1,0 +1,21 @@
+"""Runs typescript_cases.mjs, which tests what only the TypeScript library has, against one node."""
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.clients.driver import environment, missing_tools
+from tests.clients.drivers import register_typescript as typescript
+from tests.support.node import Node
+
+pytestmark = pytest.mark.skipif(bool(missing_tools("typescript")), reason=missing_tools("typescript"))
+
+
+def test_the_cases_pass_and_the_process_exits_by_itself(tmp_path):
+    script = shutil.copy(Path(__file__).with_name("typescript_cases.mjs"), typescript.project(tmp_path))
+    with Node(tmp_path / "node") as node:
+        done = subprocess.run(["node", script], capture_output=True, text=True, timeout=240, check=False,
+                              env=environment(COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}"))
+    assert done.returncode == 0 and not done.stderr, done.stdout + done.stderr
