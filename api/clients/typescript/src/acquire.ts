@@ -35,14 +35,17 @@ export async function recover<T>(keeper: Keeper, request: Request): Promise<Repl
 
 /** Returns a grant that the keeper is not renewing yet. */
 export async function acquire(keeper: Keeper, goal: Goal, options: SendOptions): Promise<Tenure> {
+  const { patience, background } = options;
   const [signal, detach] = either(keeper.closing, options.signal);
   try {
     let start = now();
     for (const end = start + goal.wait; ; start = now()) {
       const left = Math.max(Math.round(end - start), 0);
-      const request = new Request(OPERATIONS[goal.kind], { ...goal.args, wait: Math.min(left, WAIT_MAX) || undefined });
+      // In Node 20, a spread that is followed by more properties is much slower than Object.assign.
+      const args = Object.assign({}, goal.args, { wait: Math.min(left, WAIT_MAX) || undefined });
+      const request = new Request(OPERATIONS[goal.kind], args);
       try {
-        const tenure = await attempt(keeper, goal, request, { ...options, signal });
+        const tenure = await attempt(keeper, goal, request, { patience, background, signal });
         if (tenure) return tenure;
       } catch (error) {
         // `lease_over` means that an attempt whose response was lost had been granted, and that the grant has ended.

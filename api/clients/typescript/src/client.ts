@@ -188,7 +188,7 @@ export class Coordd implements AsyncDisposable {
   /** Calls any operation by its name, with the usual retries. It does not renew what it acquires. */
   call<Name extends keyof Results>(operation: Name, ...rest: CallParameters<Arguments[Name]>): Promise<Results[Name]>;
   call(operation: string, args: object = {}, options: api.WriteOptions = {}): Promise<unknown> {
-    return this.#call(operation, args, options);
+    return this.#call(operation, { ...args }, options);
   }
 
   #write<T>(operation: string, args: object, options: api.WriteOptions): Promise<T> {
@@ -231,7 +231,8 @@ export class Coordd implements AsyncDisposable {
 
   /** `holder` is the argument that names this process. */
   #goal(kind: Goal["kind"], name: string, target: object, options: api.LockOptions | api.CampaignOptions, holder: string): Goal {
-    const args: Goal["args"] = { ...snakeCase(options), ...target, ttl: options.ttl ?? DEFAULT_TTL, signal: undefined };
+    const args = snakeCase(options);
+    Object.assign(args, target, { ttl: options.ttl ?? DEFAULT_TTL, signal: undefined });
     if (args.lease !== undefined || args.reentrant !== undefined) {
       throw new TypeError("each grant has its own lease and is not reentrant; to manage a lease yourself, use call");
     }

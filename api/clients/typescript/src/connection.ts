@@ -11,7 +11,7 @@ import { deadline, now } from "./time.js";
 export const PROBE_INTERVAL = 3000;
 const IDLE_LIMIT = 60_000; // By default, a node closes a connection after 75 idle seconds.
 const IDLE_CONNECTIONS = 16;
-const PROBE: Message = { method: "GET", target: "/livez", headers: {} };
+const PROBE: Message = { method: "GET", target: "/livez", headers: [] };
 
 export interface Response {
   status: number;
@@ -61,9 +61,9 @@ export class Connections {
 
   /** Sends a request. The caller must listen for its `error` event. */
   open({ method, target, headers, body }: Message): ClientRequest {
-    const all: Record<string, string> = { host: this.endpoint.authority, ...headers };
+    const all = ["host", this.endpoint.authority, ...headers];
     const token = this.config.token();
-    if (token) all.authorization = `Bearer ${token}`;
+    if (token) all.push("authorization", `Bearer ${token}`);
     return request({ agent: this.#agent, method, path: this.endpoint.prefix + target, headers: all }).end(body);
   }
 

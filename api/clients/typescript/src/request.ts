@@ -27,7 +27,8 @@ export interface Operation {
 export interface Message {
   method: string;
   target: string;
-  headers: Record<string, string>;
+  /** Names and values in alternation, which is the form that Node sends fastest. */
+  headers: string[];
   body?: string | Uint8Array;
 }
 
@@ -40,6 +41,18 @@ interface RequestOptions {
 
 const WATCH: Operation = { method: "GET", path: "/v1/watch" };
 const LONE_SURROGATE = /\p{Surrogate}/u;
+const paths = new Map<Operation, { start: string; parameters: Map<string, string> }>();
+
+/** Splits the operation's path into its start, and the text that follows each parameter. */
+function pathOf(row: Operation) {
+  let path = paths.get(row);
+  if (!path) {
+    const [start = "", ...parts] = (row.path ?? "").split("{");
+    path = { start, parameters: new Map(parts.map((part) => part.split("}") as [string, string])) };
+    paths.set(row, path);
+  }
+  return path;
+}
 
 export function fromBytesField(value: string | { base64: string }): Buffer {
   return typeof value === "string" ? Buffer.from(value) : Buffer.from(value.base64, "base64");
@@ -105,7 +118,7 @@ export class Request {
   wait: number;
   readonly #row: Operation;
   readonly #args: Fields;
-  readonly #headers: Record<string, string>;
+  readonly #headers: string[];
   #encoded: { wait: number; message: Message } | undefined;
 
   constructor(readonly operation: string, args: object, { key, fence, repeatable }: RequestOptions = {}) {
@@ -115,15 +128,15 @@ export class Request {
       throw new TypeError(`${operation} accepts neither an idempotency key nor a fence`);
     }
     this.#row = row;
-    this.#args = { ...args };
+    this.#args = args as Fields;
     this.method = row.method;
     this.returnsText = row.returnsText ?? false;
     this.key = key ?? (row.keyed && !repeatable ? randomUUID() : undefined);
     this.wait = milliseconds(((this.#args.claim ?? args) as Fields).wait ?? row.defaultWait ?? 0, "wait");
     this.canShortenWait = key === undefined && this.#args.wait !== undefined;
-    this.#headers = { accept: row === WATCH ? "application/x-ndjson" : row.returnsText ? "text/plain" : "application/json" };
-    if (this.key !== undefined) this.#headers["idempotency-key"] = header("idempotencyKey", this.key);
-    if (fence !== undefined) this.#headers["coord-fence"] = header("fence", fence);
+    this.#headers = ["accept", row === WATCH ? "application/x-ndjson" : row.returnsText ? "text/plain" : "application/json"];
+    if (this.key !== undefined) this.#headers.push("idempotency-key", header("idempotencyKey", this.key));
+    if (fence !== undefined) this.#headers.push("coord-fence", header("fence", fence));
   }
 
   get mayHaveRun(): boolean {
@@ -133,24 +146,27 @@ export class Request {
   /** A retry sends the same bytes, even if the caller has modified a payload in the meantime. */
   encode(wait: number): Message {
     if (!this.#encoded || (this.canShortenWait && this.#encoded.wait !== wait)) {
-      this.#encoded = { wait, message: this.#build(this.canShortenWait ? { ...this.#args, wait } : { ...this.#args }) };
+      this.#encoded = { wait, message: this.#build(wait) };
     }
     return this.#encoded.message;
   }
 
-  #build(args: Fields): Message {
-    const { path = "", rawBody, conversions = {} } = this.#row;
-    let target = path.replace(/\{(\w+)\}/g, (_, name: string) => {
+  #build(wait: number): Message {
+    const { rawBody, conversions } = this.#row;
+    const { start, parameters } = pathOf(this.#row);
+    const args = this.#args;
+    let target = start;
+    for (const [name, rest] of parameters) {
       const segment = escape(args[name] ?? "", name);
       if (!segment) throw new TypeError(`${this.operation} needs the argument "${name}"`);
-      args[name] = undefined;
-      return segment;
-    });
+      target += segment + rest;
+    }
     const useQuery = rawBody !== undefined || this.method === "GET" || this.method === "DELETE";
     let fields: Fields | undefined;
-    for (const [name, value] of Object.entries(args)) {
-      if (value === undefined || name === rawBody) continue;
-      const how = conversions[name];
+    for (const name of Object.keys(args)) {
+      const value = name === "wait" && this.canShortenWait ? wait : args[name];
+      if (value === undefined || name === rawBody || parameters.has(name)) continue;
+      const how = conversions?.[name];
       if (!useQuery || !fitsQuery(value)) {
         (fields ??= {})[name] = convert(value, how, name);
       } else if (value !== null) {
@@ -159,10 +175,10 @@ export class Request {
       }
     }
     const body = rawBody ? Buffer.from(bytes(args[rawBody] ?? "", rawBody)) : fields ? JSON.stringify(fields) : "";
-    const headers = { ...this.#headers };
+    const headers = this.#headers.slice();
     if (body.length || this.method !== "GET") {
-      headers["content-type"] = rawBody ? "application/octet-stream" : "application/json";
-      headers["content-length"] = String(Buffer.byteLength(body));
+      headers.push("content-type", rawBody ? "application/octet-stream" : "application/json");
+      headers.push("content-length", String(Buffer.byteLength(body)));
     }
     return { method: this.method, target, headers, body };
   }
