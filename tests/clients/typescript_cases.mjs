@@ -6,6 +6,7 @@ import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { Coordd, Lost, Refused, Unavailable } from "coordd";
+import { Response } from "./node_modules/coordd/dist/response.js";
 
 const ttl = "10m";
 const client = (warnings = []) => new Coordd({ timeout: "100s", onWarning: (message) => warnings.push(message) });
@@ -38,6 +39,13 @@ describe("the TypeScript library", { concurrency: true }, () => {
     });
     await assert.rejects(work, RangeError);
     assert.deepEqual(await holders("cancelled"), []);
+  });
+
+  it("asks only the right lock of a batch of renewals to yield", async () => {
+    const [asked, other] = [await c.lock("asked", { ttl }), await c.lock("not asked", { ttl })];
+    await c.call("lock.yield", { name: "asked" });
+    await asked.keeper.renew([asked.tenure, other.tenure]); // This avoids a short TTL, which a busy machine would miss.
+    assert.deepEqual([asked.yieldSignal.aborted, other.yieldSignal.aborted], [true, false]);
   });
 
   it("does not mistake an error of a leader's work for its own", async () => {
@@ -98,6 +106,34 @@ describe("the TypeScript library", { concurrency: true }, () => {
     await c.put(key(1001), key(1001));
     const expected = Array.from({ length: 1002 }, (_, number) => [key(number), key(number)]);
     assert.deepEqual((await c.entries(key(0).subarray(0, 2))).map((each) => [each.rawKey, each.value]), expected);
+  });
+
+  it("parses responses however they are split, and rejects damaged ones", () => {
+    const parse = (text, step) => {
+      const [response, bytes] = [new Response(), Buffer.from(text)];
+      for (let start = 0; start < bytes.length; start += step) {
+        assert.equal(response.complete, false);
+        response.feed(bytes.subarray(start, start + step));
+      }
+      if (!response.complete) response.end();
+      return [response.status, response.take().toString(), response.reusable];
+    };
+    const ok = "HTTP/1.1 200 OK\r\n";
+    const chunked = `${ok}Transfer-Encoding: chunked\r\n\r\n`;
+    const valid = [
+      [`HTTP/1.1 100 Continue\r\n\r\n${ok}CONTENT-LENGTH: 3\r\n\r\näb`, 200, "äb", true],
+      [`${chunked}2;x=y\r\n\r\n\r\nA\r\n0\r\n\r\n56789\r\n0\r\nTrailer: 1\r\n\r\n`, 200, "\r\n0\r\n\r\n56789", true],
+      [`${chunked}0\r\n\r\n`, 200, "", true],
+      [`${ok}\r\nuntil the end`, 200, "until the end", false],
+      [`${ok}Connection: close\r\nContent-Length: 0\r\n\r\n`, 200, "", false],
+      ["HTTP/1.1 304 Not Modified\r\nContent-Length: 9\r\n\r\n", 304, "", true],
+    ];
+    const damaged = ["", "SSH-2.0", ok, `${ok}Content-Length: 3\r\n\r\nab`, `${ok}Content-Length: -1\r\n\r\n`,
+      `${chunked}1\r\na\r\n`, `${chunked}1\r\nab\r\n0\r\n\r\n`, `${chunked}x\r\n`];
+    for (const step of [1, 2, 3, 7, 1000]) {
+      for (const [text, ...expected] of valid) assert.deepEqual(parse(text, step), expected);
+      for (const text of damaged) assert.throws(() => parse(text, step), /not valid HTTP|closed before/, text);
+    }
   });
 
   it("rejects invalid arguments", async () => {

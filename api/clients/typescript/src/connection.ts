@@ -1,24 +1,18 @@
-// The pool of connections to one node, and single exchanges on it.
+// The pool of connections to one node, and single exchanges on it. It uses plain sockets, because a request through
+// node:http takes much more CPU time.
 
-import { Agent, request, type ClientRequest, type IncomingMessage } from "node:http";
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls, TLSSocket } from "node:tls";
 import { messageOf, type Config, type Endpoint } from "./config.js";
 import type { Message } from "./request.js";
+import { Response } from "./response.js";
 import { onAbort } from "./signals.js";
 import { deadline, now } from "./time.js";
 
 export const PROBE_INTERVAL = 3000;
 const IDLE_LIMIT = 60_000; // By default, a node closes a connection after 75 idle seconds.
 const IDLE_CONNECTIONS = 16;
-const PROBE: Message = { method: "GET", target: "/livez", headers: [] };
-
-export interface Response {
-  status: number;
-  fromNode: boolean;
-  retryAfter: number;
-  body: string;
-}
+const PROBE: Message = { method: "GET", target: "/livez", headers: "", body: "" };
 
 export interface Failure {
   cause: string;
@@ -28,43 +22,61 @@ export interface Failure {
   tlsRejected: boolean;
 }
 
-export function responseOf(incoming: IncomingMessage, body: string): Response {
-  const { "coord-node": node, "retry-after": seconds = "" } = incoming.headers;
-  const retryAfter = /^\d+$/.test(seconds) ? Number(seconds) * 1000 : 0;
-  return { status: incoming.statusCode ?? 0, fromNode: node !== undefined, retryAfter, body };
+interface Link {
+  socket: Socket;
+  established: boolean;
+  idleSince: number;
+  /** The exchange that is using the socket. It receives null when the connection has closed. */
+  receive: ((input: Buffer | Error | null) => void) | undefined;
 }
 
 /** With TLS 1.3, the rejection of a client certificate arrives only after the request has been written. */
-function isTlsRejection(error: NodeJS.ErrnoException, socket: Socket | null): boolean {
+function isTlsRejection(error: NodeJS.ErrnoException, socket: Socket): boolean {
   return /ALERT.*(CERTIFICATE|UNKNOWN_CA)/.test(error.code ?? "") || (socket instanceof TLSSocket && !!socket.authorizationError);
 }
 
-/** Each connection carries one request at a time, so a renewal never queues behind a wait. Idle ones let the process exit. */
+/** Each connection carries one request at a time, so a renewal never queues behind a wait. */
 export class Connections {
-  readonly #agent = new Agent({ keepAlive: true, maxFreeSockets: IDLE_CONNECTIONS, timeout: IDLE_LIMIT });
-  readonly #established = new WeakSet<Socket>();
+  readonly #idle: Link[] = [];
+  #closed = false;
   #lastResponse = -Infinity;
   #probe: Promise<boolean> | undefined;
 
-  constructor(readonly endpoint: Endpoint, private readonly config: Config) {
-    Object.assign(this.#agent, { createConnection: () => this.#connect() });
-  }
+  constructor(readonly endpoint: Endpoint, private readonly config: Config) {}
 
-  #connect(): Socket {
+  /** Opens a connection, and sends the request when the node's certificate has been verified. The caller handles `error`. */
+  open(message: Message, onSend?: () => void): Socket {
     const { socketPath, tls, host, port } = this.endpoint;
     const servername = isIP(host) ? "" : host;
     const socket = tls
       ? connectTls({ host, port, servername, secureContext: this.config.tlsContext(), rejectUnauthorized: true })
       : connect(socketPath ? { path: socketPath } : { host, port });
-    return socket.setNoDelay().once(tls ? "secureConnect" : "connect", () => this.#established.add(socket));
+    return socket.setNoDelay().once(tls ? "secureConnect" : "connect", () => {
+      onSend?.();
+      this.#write(socket, message);
+    });
   }
 
-  /** Sends a request. The caller must listen for its `error` event. */
-  open({ method, target, headers, body }: Message): ClientRequest {
-    const all = ["host", this.endpoint.authority, ...headers];
+  #write(socket: Socket, { method, target, headers, body }: Message): void {
+    const { prefix, authority } = this.endpoint;
     const token = this.config.token();
-    if (token) all.push("authorization", `Bearer ${token}`);
-    return request({ agent: this.#agent, method, path: this.endpoint.prefix + target, headers: all }).end(body);
+    const authorization = token && `Authorization: Bearer ${token}\r\n`;
+    const head = `${method} ${prefix}${target} HTTP/1.1\r\nHost: ${authority}\r\n${headers}${authorization}\r\n`;
+    socket.write(typeof body === "string" ? head + body : Buffer.concat([Buffer.from(head), body]));
+  }
+
+  /** The sockets do not keep the process alive. During an exchange, its timer does. */
+  #send(message: Message): Link {
+    for (let idle; (idle = this.#idle.pop()); idle.socket.destroy()) {
+      if (idle.socket.destroyed || now() - idle.idleSince > IDLE_LIMIT) continue;
+      this.#write(idle.socket, message);
+      return idle;
+    }
+    const socket = this.open(message, () => (link.established = true)).unref();
+    const link: Link = { socket, established: false, idleSince: 0, receive: undefined };
+    const receive = (input: Buffer | Error | null) => (link.receive ? link.receive(input) : socket.destroy());
+    socket.on("data", receive).on("error", receive).on("end", () => receive(null)).on("close", () => receive(null));
+    return link;
   }
 
   /**
@@ -73,42 +85,48 @@ export class Connections {
    */
   exchange(message: Message, wait: number, limit: number, signal?: AbortSignal): Promise<Response | Failure> {
     return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
       const start = now();
-      const outgoing = this.open(message);
-      const sent = () => outgoing.socket !== null && this.#established.has(outgoing.socket);
+      const link = this.#send(message);
+      const response = new Response();
       let active = true;
-      const finish = () => {
+      const finish = (keep: boolean) => {
         active = false;
+        link.receive = undefined;
         cancelTimer();
         forgetSignal();
+        if (keep && !this.#closed && this.#idle.length < IDLE_CONNECTIONS) this.#idle.push(link);
+        else link.socket.destroy();
       };
       const fail = (error: Error) => {
         if (!active) return;
-        finish();
-        resolve({ cause: messageOf(error).trim(), sent: sent(), tlsRejected: isTlsRejection(error, outgoing.socket) });
-        outgoing.destroy();
+        resolve({ cause: messageOf(error).trim(), sent: link.established, tlsRejected: isTlsRejection(error, link.socket) });
+        finish(false);
       };
       const review = () => {
-        const left = start + limit + (sent() ? wait : 0) - now();
+        const left = start + limit + (link.established ? wait : 0) - now();
         if (left <= 0) return fail(new Error("timed out"));
         if (left > limit) void this.#responds(limit).then((alive) => alive || fail(new Error("the node stopped responding")));
         cancelTimer = deadline(Math.min(left, PROBE_INTERVAL), review);
       };
       let cancelTimer = deadline(Math.min(limit, PROBE_INTERVAL), review);
       const forgetSignal = onAbort(signal, () => {
-        active = false;
-        cancelTimer();
+        finish(false);
         reject(signal?.reason);
-        outgoing.destroy();
       });
-      outgoing.on("error", fail).on("response", (incoming) => {
-        const chunks: Buffer[] = [];
-        incoming.on("error", fail).on("data", (chunk: Buffer) => chunks.push(chunk)).on("end", () => {
-          finish();
-          this.#lastResponse = now();
-          resolve(responseOf(incoming, Buffer.concat(chunks).toString()));
-        });
-      });
+      link.receive = (input) => {
+        if (input instanceof Error) return fail(input);
+        try {
+          if (input) response.feed(input);
+          else response.end();
+        } catch (error) {
+          return fail(error as Error);
+        }
+        if (!response.complete) return;
+        this.#lastResponse = link.idleSince = now();
+        finish(response.reusable && !link.socket.writableLength);
+        resolve(response);
+      };
     });
   }
 
@@ -117,14 +135,14 @@ export class Connections {
     if (now() - this.#lastResponse < PROBE_INTERVAL) return true;
     this.#probe ??= this.exchange(PROBE, 0, limit).then((outcome) => {
       this.#probe = undefined;
-      return "status" in outcome;
+      return outcome instanceof Response;
     });
     return this.#probe;
   }
 
   /** Closes the idle connections now, and the others when their requests have ended. */
   close(): void {
-    this.#agent.maxFreeSockets = 0;
-    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
+    this.#closed = true;
+    for (const { socket } of this.#idle.splice(0)) socket.destroy();
   }
 }

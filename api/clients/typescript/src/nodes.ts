@@ -1,9 +1,10 @@
 // Decides which node gets a request, what its response means, and when to give up.
 
 import type { Config } from "./config.js";
-import { Connections, PROBE_INTERVAL, type Failure, type Response } from "./connection.js";
+import { Connections, PROBE_INTERVAL, type Failure } from "./connection.js";
 import { Held, Refused, Unavailable, Unknown, type Problem } from "./errors.js";
 import type { Request } from "./request.js";
+import type { Response } from "./response.js";
 import { now, sleep } from "./time.js";
 
 export const RESPONSE_LIMIT = 6000; // A node responds with 504 after 5 s.
@@ -38,7 +39,7 @@ export interface SendOptions {
   background?: boolean | undefined;
 }
 
-function problemOf({ status, body }: Response): Problem {
+function problemOf(status: number, body: string): Problem {
   try {
     return { ...JSON.parse(body), status };
   } catch {
@@ -51,7 +52,8 @@ export function interpret(request: Request, outcome: Response | Failure): { valu
   if ("cause" in outcome) {
     return { cause: outcome.cause, doubtful: outcome.sent && !outcome.tlsRejected, tlsRejected: outcome.tlsRejected };
   }
-  const { status, body, retryAfter: pause } = outcome;
+  const { status, retryAfter: pause } = outcome;
+  const body = outcome.take().toString();
   if (!outcome.fromNode) {
     const cause = `status ${status} without a Coord-Node header: ${JSON.stringify(body.slice(0, 120))}`;
     return { cause, doubtful: true, pause };
@@ -64,7 +66,7 @@ export function interpret(request: Request, outcome: Response | Failure): { valu
       return { cause: "the response is not valid JSON", doubtful: true };
     }
   }
-  const problem = problemOf(outcome);
+  const problem = problemOf(status, body);
   const code = problem.code ?? "";
   if (!OBJECT_STATES.includes(code) && (problem.retryable || [500, 503, 504].includes(status))) {
     const doubtful = status === 500 || status === 504 || code === "duplicate_in_flight";

@@ -27,9 +27,9 @@ export interface Operation {
 export interface Message {
   method: string;
   target: string;
-  /** Names and values in alternation, which is the form that Node sends fastest. */
-  headers: string[];
-  body?: string | Uint8Array;
+  /** Complete header lines. */
+  headers: string;
+  body: string | Uint8Array;
 }
 
 interface RequestOptions {
@@ -118,7 +118,7 @@ export class Request {
   wait: number;
   readonly #row: Operation;
   readonly #args: Fields;
-  readonly #headers: string[];
+  readonly #headers: string;
   #encoded: { wait: number; message: Message } | undefined;
 
   constructor(readonly operation: string, args: object, { key, fence, repeatable }: RequestOptions = {}) {
@@ -134,9 +134,10 @@ export class Request {
     this.key = key ?? (row.keyed && !repeatable ? randomUUID() : undefined);
     this.wait = milliseconds(((this.#args.claim ?? args) as Fields).wait ?? row.defaultWait ?? 0, "wait");
     this.canShortenWait = key === undefined && this.#args.wait !== undefined;
-    this.#headers = ["accept", row === WATCH ? "application/x-ndjson" : row.returnsText ? "text/plain" : "application/json"];
-    if (this.key !== undefined) this.#headers.push("idempotency-key", header("idempotencyKey", this.key));
-    if (fence !== undefined) this.#headers.push("coord-fence", header("fence", fence));
+    const accept = row === WATCH ? "application/x-ndjson" : row.returnsText ? "text/plain" : "application/json";
+    this.#headers = `Accept: ${accept}\r\n`;
+    if (this.key !== undefined) this.#headers += `Idempotency-Key: ${header("idempotencyKey", this.key)}\r\n`;
+    if (fence !== undefined) this.#headers += `Coord-Fence: ${header("fence", fence)}\r\n`;
   }
 
   get mayHaveRun(): boolean {
@@ -175,10 +176,10 @@ export class Request {
       }
     }
     const body = rawBody ? Buffer.from(bytes(args[rawBody] ?? "", rawBody)) : fields ? JSON.stringify(fields) : "";
-    const headers = this.#headers.slice();
+    let headers = this.#headers;
     if (body.length || this.method !== "GET") {
-      headers.push("content-type", rawBody ? "application/octet-stream" : "application/json");
-      headers.push("content-length", String(Buffer.byteLength(body)));
+      headers += `Content-Type: application/${rawBody ? "octet-stream" : "json"}\r\n`;
+      headers += `Content-Length: ${Buffer.byteLength(body)}\r\n`;
     }
     return { method: this.method, target, headers, body };
   }

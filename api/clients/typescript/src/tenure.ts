@@ -22,7 +22,8 @@ export interface Renewal {
   expires_in_ms: number;
   heartbeat_in_ms?: number;
   max_hold_left_ms?: number | null;
-  yield?: unknown;
+  /** A request to yield, or a list of them in a batch of renewals. */
+  yield?: object | null;
   cancel_requested?: boolean;
   draining?: boolean;
 }
@@ -104,7 +105,8 @@ export class Tenure {
   renewed(sent: number, response: Renewal): void {
     if (this.valid()) this.countFrom(sent, response);
     if (this.kind === "member") this.data = { ...this.data, ...response };
-    if (response.yield) this.askToYield("another client asks the holder to yield");
+    const asked = Array.isArray(response.yield) ? response.yield.length > 0 : response.yield;
+    if (asked) this.askToYield("another client asks the holder to yield");
     if (response.cancel_requested) this.askToYield("a client has cancelled the task");
     if (response.draining) this.askToYield("the member is being drained");
   }

@@ -1,14 +1,14 @@
 // Reads the stream of a watch, groups its events into revisions, and resumes at any node.
 
-import { once } from "node:events";
-import type { IncomingMessage } from "node:http";
+import { StringDecoder } from "node:string_decoder";
 import type { Batch, WatchEvent, WatchOptions } from "./api.js";
 import { messageOf } from "./config.js";
-import { responseOf, type Connections } from "./connection.js";
+import type { Connections } from "./connection.js";
 import { Refused } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import { interpret, RESPONSE_LIMIT, type Setback } from "./nodes.js";
 import { fromBytesField, Request } from "./request.js";
+import { Response } from "./response.js";
 import { either, onAbort } from "./signals.js";
 import { deadline, sleep } from "./time.js";
 
@@ -80,18 +80,21 @@ class Position {
 /** Yields the batches of one stream, and returns why it ended. The time that the caller spends on a batch is not silence. */
 async function* stream(node: Connections, position: Position, signal: AbortSignal): AsyncGenerator<Batch, Setback> {
   const request = position.request();
-  const outgoing = node.open(request.encode(0)).on("error", () => {}); // The pending read reports the error.
-  const forget = onAbort(signal, () => outgoing.destroy());
-  const within = <T>(limit: number, promise: Promise<T>) =>
-    promise.finally(deadline(limit, () => outgoing.destroy(new Error("timed out"))));
+  const socket = node.open(request.encode(0)).on("error", () => {}); // The next read reports the error.
+  const forget = onAbort(signal, () => socket.destroy());
+  const chunks = socket[Symbol.asyncIterator]();
+  const response = new Response();
+  const decoder = new StringDecoder();
   try {
-    const [incoming] = (await within(RESPONSE_LIMIT, once(outgoing, "response"))) as [IncomingMessage];
-    const { status, fromNode } = responseOf(incoming, "");
-    const chunks = incoming.setEncoding("utf8")[Symbol.asyncIterator]();
-    let pending = "";
-    for (let chunk; !(chunk = await within(SILENCE_LIMIT, chunks.next())).done; ) {
-      pending += chunk.value;
-      if (status !== 200 || !fromNode || !chunk.value.includes("\n")) continue;
+    for (let pending = ""; !response.complete; ) {
+      const limit = response.status ? SILENCE_LIMIT : RESPONSE_LIMIT;
+      const chunk = await chunks.next().finally(deadline(limit, () => socket.destroy(new Error("timed out"))));
+      if (chunk.done) response.end();
+      else response.feed(chunk.value);
+      if (response.status !== 200 || !response.fromNode) continue;
+      const text = decoder.write(response.take());
+      pending += text;
+      if (!text.includes("\n")) continue;
       const lines = pending.split("\n");
       pending = lines.pop() ?? "";
       for (const line of lines) {
@@ -100,7 +103,7 @@ async function* stream(node: Connections, position: Position, signal: AbortSigna
         if (position.streamEnded || signal.aborted) return { cause: "the stream ended" };
       }
     }
-    const result = interpret(request, responseOf(incoming, pending));
+    const result = interpret(request, response);
     return "cause" in result ? result : { cause: "the stream ended" };
   } catch (error) {
     if (!(error instanceof Refused)) return { cause: messageOf(error) };
@@ -109,7 +112,7 @@ async function* stream(node: Connections, position: Position, signal: AbortSigna
     return { cause: error.message, stay: true };
   } finally {
     forget();
-    outgoing.destroy();
+    socket.destroy();
   }
 }
 
