@@ -17,6 +17,7 @@ import { watch } from "./watch.js";
 import { Worker } from "./worker.js";
 
 type Names = string | readonly string[];
+type StoredKey = KvEntry | KvEntries["keys"][number];
 type Work<Handle, T> = (handle: Handle) => T | PromiseLike<T>;
 /** The arguments may be left out if none of them is required. */
 type CallParameters<Args> = Record<never, never> extends Args
@@ -32,7 +33,7 @@ function requireCallback(options: unknown, callback: unknown): void {
   }
 }
 
-function entryOf({ key, value, revision, create_revision: createRevision, version, lease }: KvEntry): api.Entry {
+function entryOf({ key, value, revision, create_revision: createRevision, version, lease }: StoredKey): api.Entry {
   const rawKey = fromBytesField(key);
   const bytes = fromBytesField(value ?? "");
   return { key: rawKey.toString(), rawKey, value: bytes, text: bytes.toString(), revision, createRevision, version, lease };
