@@ -18,11 +18,12 @@ export interface BarrierListArgs { prefix?: string | undefined; limit?: number |
 export interface BarrierState { name: string; parties: number; token: number | null; ended: number | null; broken: number | null; broken_by: string | null; revision: number }
 export interface BarrierList { barriers: Array<BarrierState>; cursor: string | null; revision: number; warning?: string }
 export interface BreakerAskArgs { name: string }
-export interface Breaker { name: string; state: "closed" | "open" | "half_open" | null; token: number; retry_after_ms: number; ok: number; failed: number; window_ms: number; percent: number; requests: number; open_for_ms: number; probes: number; revision: number; warning?: string }
+export interface Breaker { name: string; state: "closed" | "open" | "half_open" | null; token: number; retry_after_ms: number; ok: number; failed: number; window_ms: number; percent: number; requests: number; open_for_ms: number; probes: number; revision: number; consecutive: number; consecutive_failures: number; held: boolean; warning?: string }
 export interface BreakerGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface BreakerListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface BreakerList { breakers: Array<Breaker>; cursor: string | null; revision: number; warning?: string }
-export interface BreakerPutArgs { name: string; window?: Duration | undefined; percent?: number | undefined; requests?: number | undefined; open_for?: Duration | undefined; probes?: number | undefined; turn?: "closed" | "open" | "half_open" | undefined }
+export interface BreakerPatchArgs { name: string; window?: Duration | null | undefined; percent?: number | null | undefined; requests?: number | null | undefined; open_for?: Duration | null | undefined; probes?: number | null | undefined; turn?: "closed" | "open" | "half_open" | "held_open" | null | undefined; consecutive?: number | null | undefined }
+export interface BreakerPutArgs { name: string; window?: Duration | undefined; percent?: number | undefined; requests?: number | undefined; open_for?: Duration | undefined; probes?: number | undefined; turn?: "closed" | "open" | "half_open" | "held_open" | undefined; consecutive?: number | undefined }
 export interface BreakerReportArgs { name: string; ok?: number | undefined; failed?: number | undefined; slow?: number | undefined; token?: number | undefined }
 export interface ClusterAddArgs { name: string; id: string; peer: string; observer?: boolean | undefined }
 export interface ClusterChanged { name: string; id: string; role: string; peer: string; change_index: number; warning?: string }
@@ -43,13 +44,13 @@ export interface CommitGetArgs { name: string; consistency?: "linearizable" | "s
 export interface CommitListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface CommitList { commits: Array<Commit>; cursor: string | null; revision: number; warning?: string }
 export interface CommitVoteArgs { name: string; participant: string; vote: "yes" | "no" }
-export interface CounterAddArgs { name: string; by?: number | undefined; min?: number | undefined; max?: number | undefined }
-export interface Counter { name: string; value: number; previous: number; revision: number; warning?: string }
+export interface CounterAddArgs { name: string; by?: number | undefined; min?: number | undefined; max?: number | undefined; ttl?: Duration | undefined }
+export interface Counter { name: string; value: number; previous: number; revision: number; expires: string | null; warning?: string }
 export interface CounterDeleteArgs { name: string }
 export interface CounterGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface CounterListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface CounterList { counters: Array<Counter>; cursor: string | null; revision: number; warning?: string }
-export interface CounterSetArgs { name: string; value: number }
+export interface CounterSetArgs { name: string; value: number; ttl?: Duration | undefined }
 export interface ElectionBreakArgs { name: string; reason?: string | undefined }
 export interface ElectionBroken { name: string; candidate: string; token: number; warning?: string }
 export interface ElectionCampaignArgs { name: string; candidate: string; value?: unknown | undefined; ttl?: Duration | undefined; lease?: string | undefined; priority?: number | undefined; wait?: Duration | undefined; on_conflict?: "takeover" | "reject" | undefined; preempt?: boolean | undefined; max_hold?: Duration | undefined }
@@ -160,17 +161,19 @@ export interface KvDeletePrefixArgs { prefix?: string | Uint8Array | undefined; 
 export interface KvDeletePrefixResult { deleted: number; more: boolean; revision: number; warning?: string }
 export interface KvGetArgs { key: string | Uint8Array; at?: number | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface KvEntry { key: string | { base64: string }; value: string | { base64: string }; size: number; revision: number; create_revision: number; version: number; lease: string | null; expires_in_ms: number | null; warning?: string }
-export interface KvListArgs { prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; limit?: number | undefined; cursor?: string | Uint8Array | undefined; at?: number | undefined; keys_only?: boolean | undefined; count_only?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
-export interface KvEntries { keys: Array<KvEntry>; count: number; more: boolean; cursor: string | { base64: string } | null; revision: number; warning?: string }
+export interface KvListArgs { prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; limit?: number | undefined; cursor?: string | Uint8Array | undefined; at?: number | undefined; keys_only?: boolean | undefined; count_only?: boolean | undefined; separator?: string | Uint8Array | undefined; reverse?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
+export interface KvListedEntry { key: string | { base64: string }; value: string | { base64: string } | null; size: number; revision: number; create_revision: number; version: number; lease: string | null; expires_in_ms: number | null }
+export interface KvPrefix { prefix: string | { base64: string } }
+export interface KvEntries { keys: Array<KvListedEntry>; count: number; more: boolean; cursor: string | { base64: string } | null; revision: number; prefixes: Array<KvPrefix>; warning?: string }
 export interface KvPutArgs { key: string | Uint8Array; value?: string | Uint8Array | undefined; ttl?: Duration | undefined; lease?: string | undefined; if_match?: number | undefined; if_none_match?: boolean | undefined; prev?: boolean | undefined; if_exists?: boolean | undefined }
 export interface KvPutResult { key: string | { base64: string }; revision: number; create_revision: number; version: number; lease: string | null; expires_in_ms: number | null; created: boolean; prev: KvPrev | null; warning?: string }
 export interface LatchDeleteArgs { name: string }
-export interface Latch { name: string; count: number; open: boolean; revision: number; warning?: string }
+export interface Latch { name: string; count: number; open: boolean; revision: number; expires: string | null; warning?: string }
 export interface LatchDownArgs { name: string; by?: number | undefined }
 export interface LatchGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface LatchListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface LatchList { latches: Array<Latch>; cursor: string | null; revision: number; warning?: string }
-export interface LatchSetArgs { name: string; count: number }
+export interface LatchSetArgs { name: string; count: number; ttl?: Duration | undefined }
 export interface LeaseCreateArgs { ttl?: Duration | undefined; owner?: string | undefined; meta?: unknown | undefined; on_expire?: ReadonlyArray<Step> | undefined }
 export interface LeaseMade { lease: string | null; owner: string; ttl_ms: number; expires_in_ms: number | null; waiters: number; meta: unknown; warning?: string }
 export interface LeaseGetArgs { id: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
@@ -190,6 +193,7 @@ export interface LimitGetArgs { name: string; consistency?: "linearizable" | "st
 export interface Limit { name: string; rate: number | null; per_ms: number | null; burst: number | null; left: number; retry_after_ms: number; revision: number; warning?: string }
 export interface LimitListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface LimitList { limits: Array<Limit>; cursor: string | null; revision: number; warning?: string }
+export interface LimitResetArgs { name: string }
 export interface LimitTakeArgs { name: string; rate: number; per?: Duration | undefined; burst?: number | undefined; cost?: number | undefined; wait?: Duration | undefined }
 export interface LockAcquireArgs { name: string; ttl?: Duration | undefined; lease?: string | undefined; owner?: string | undefined; wait?: Duration | undefined; mode?: "exclusive" | "shared" | "semaphore" | undefined; permits?: number | undefined; limit?: number | undefined; priority?: number | undefined; delay?: Duration | undefined; meta?: unknown | undefined; reentrant?: boolean | undefined; on_conflict?: "takeover" | "reject" | undefined; max_hold?: Duration | undefined }
 export interface LockGrant { name: string; token: number; lease: string | null; owner: string; mode: "exclusive" | "shared" | "semaphore" | null; permits: number; count: number; expires_in_ms: number | null; waited_ms: number; max_hold_left_ms?: number | null; warning?: string }
@@ -218,8 +222,8 @@ export interface LockRenew { name: string; token: number; lease: string | null; 
 export interface LockTransferArgs { name: string; token: number; to: string }
 export interface LockYieldArgs { name: string; owner?: string | undefined; reason?: string | undefined }
 export interface LockYielding { name: string; holders: number; waiters: number; warning?: string }
-export interface OnceBeginArgs { name: string; window?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined; owner?: string | undefined; wait?: Duration | undefined; at_most_once?: boolean | undefined }
-export interface Once { name: string; state: "open" | "running" | "done" | "lost" | null; token: number | null; lease: string | null; owner: string; since: string | null; ended: string | null; reopens: string | null; result: unknown; at_most_once: boolean; window_ms: number; revision: number; by: string | null; expires_in_ms: number | null; warning?: string }
+export interface OnceBeginArgs { name: string; window?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined; owner?: string | undefined; wait?: Duration | undefined; at_most_once?: boolean | undefined; period?: Duration | undefined }
+export interface Once { name: string; state: "open" | "running" | "done" | "lost" | null; token: number | null; lease: string | null; owner: string; since: string | null; ended: string | null; reopens: string | null; result: unknown; at_most_once: boolean; window_ms: number; revision: number; by: string | null; expires_in_ms: number | null; period_ms: number; warning?: string }
 export interface OnceCompleteArgs { name: string; token: number; result?: unknown | undefined }
 export interface OnceFailArgs { name: string; token: number }
 export interface OnceForgetArgs { name: string }
@@ -237,7 +241,7 @@ export interface QueueCancelArgs { queue: string; id: string; reason?: string | 
 export interface TaskTold { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; attempts: number; failures: number; losses: number; releases: number; not_before: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; warning?: string }
 export interface QueueClaimArgs { queue: string; worker?: string | undefined; max?: number | undefined; wait?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined }
 export interface TaskInput { id: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; result: unknown }
-export interface ClaimedTask { id: string; token: number; payload: unknown; attempt: number; attempts: number; failures: number; losses: number; priority: number; key: string | null; group: string | null; lease: string | null; expires_in_ms: number | null; enqueued_at: string | null; timeout_ms: number; deadline: string | null; progress: unknown; origin: string | null; inputs: Array<TaskInput> }
+export interface ClaimedTask { id: string; token: number; payload: unknown; attempt: number; attempts: number; failures: number; losses: number; priority: number; key: string | null; group: string | null; lease: string | null; expires_in_ms: number | null; enqueued_at: string | null; timeout_ms: number; deadline: string | null; progress: unknown; origin: string | null; inputs: Array<TaskInput>; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null }
 export interface QueueClaimed { queue: string; token: number | null; lease: string | null; expires_in_ms: number | null; tasks: Array<ClaimedTask>; warning?: string }
 export interface QueueCompleteArgs { queue: string; id: string; token: number; result?: unknown | undefined }
 export interface QueueDeleteArgs { queue: string; force?: boolean | undefined }
@@ -278,7 +282,7 @@ export interface QueueProgressArgs { queue: string; id: string; token: number; p
 export interface QueuePurgeArgs { queue: string; state?: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | undefined; group?: string | undefined; limit?: number | undefined; cursor?: string | undefined; dry_run?: boolean | undefined }
 export interface QueuePurged { queue: string; purged: number; kept: number; more: boolean; cursor: string | null; warning?: string }
 export interface QueuePutArgs { queue: string; lease?: Duration | undefined; max_attempts?: number | undefined; max_losses?: number | undefined; backoff?: Duration | undefined; backoff_max?: Duration | undefined; backoff_factor?: number | undefined; backoff_jitter?: number | undefined; retain_done?: Duration | undefined; retain_cancelled?: Duration | undefined; retain_dead?: Duration | undefined; retain_max?: number | undefined; concurrency?: number | undefined; group_concurrency?: number | undefined; key_concurrency?: number | undefined; rate?: number | undefined; group_rate?: number | undefined; key_rate?: number | undefined; rate_per?: Duration | undefined; rate_burst?: number | undefined; max_len?: number | undefined; aging?: Duration | undefined; ttl?: Duration | undefined; timeout?: Duration | undefined; group_on_fail?: "block" | "skip" | undefined; dedup?: "live" | "waiting" | "off" | undefined; dead_letter?: string | undefined; paused?: boolean | undefined; draining?: boolean | undefined; if_match?: number | undefined }
-export interface QueueRedriveArgs { queue: string; id?: string | undefined; group?: string | undefined; limit?: number | undefined; cursor?: string | undefined; state?: "dead" | "scheduled" | undefined }
+export interface QueueRedriveArgs { queue: string; id?: string | undefined; group?: string | undefined; limit?: number | undefined; cursor?: string | undefined; state?: "dead" | "scheduled" | undefined; force?: boolean | undefined }
 export interface QueueRedriven { queue: string; redriven: number; kept: number; more: boolean; cursor: string | null; warning?: string }
 export interface QueueReleaseArgs { queue: string; id: string; token: number; delay?: Duration | undefined }
 export interface QueueResumeArgs { queue: string }
@@ -325,6 +329,7 @@ export interface Arguments {
   "breaker.ask": BreakerAskArgs;
   "breaker.get": BreakerGetArgs;
   "breaker.list": BreakerListArgs;
+  "breaker.patch": BreakerPatchArgs;
   "breaker.put": BreakerPutArgs;
   "breaker.report": BreakerReportArgs;
   "cluster.add": ClusterAddArgs;
@@ -409,6 +414,7 @@ export interface Arguments {
   "lease.revoke": LeaseRevokeArgs;
   "limit.get": LimitGetArgs;
   "limit.list": LimitListArgs;
+  "limit.reset": LimitResetArgs;
   "limit.take": LimitTakeArgs;
   "lock.acquire": LockAcquireArgs;
   "lock.acquire_many": LockAcquireManyArgs;
@@ -482,6 +488,7 @@ export interface Results {
   "breaker.ask": Breaker;
   "breaker.get": Breaker | null;
   "breaker.list": BreakerList | null;
+  "breaker.patch": Breaker;
   "breaker.put": Breaker;
   "breaker.report": Breaker;
   "cluster.add": ClusterChanged;
@@ -565,6 +572,7 @@ export interface Results {
   "lease.revoke": null;
   "limit.get": Limit | null;
   "limit.list": LimitList | null;
+  "limit.reset": Limit;
   "limit.take": Limit;
   "lock.acquire": LockGrant;
   "lock.acquire_many": LockManyGrant;
