@@ -69,10 +69,10 @@ struct bootstrap {
     struct founder founders[RAFT_VOTERS_MAX]; /* Parallel to addresses.named. */
     uint64_t listened_ms; /* How long the members of an existing cluster have had to connect to this node. */
     struct raft_config cluster; /* The configuration of an existing cluster; empty if none is known. */
-    uint64_t member;            /* The last peer that greeted as a member of a cluster. */
-    uint64_t config_pending;    /* The same peer, until it has sent its configuration; then 0. */
-    uint64_t named_member;      /* The last such peer whose address is in --initial-cluster. */
-    uint64_t founded; /* The ID of a cluster that another node has bootstrapped with this one, or 0. */
+    uint64_t greeters[RAFT_MEMBERS_MAX]; /* The peers that greeted as members of a cluster, latest first. */
+    uint64_t config_pending; /* The latest of them, until it has sent its configuration; then 0. */
+    uint64_t named_member;   /* The last such peer whose address is in --initial-cluster. */
+    uint64_t founded;        /* The ID of a cluster that another node has bootstrapped with this one, or 0. */
     struct raft_config founding;
     bool has_legacy;             /* The existing cluster has members that support only feature level 1. */
     bool lists_differ;           /* Another node has reported a different --initial-cluster. */
@@ -460,7 +460,10 @@ static void receive_greeting(struct node *node, const struct peer_frame *frame)
                                   .was_empty = other->was_empty || !frame->cluster};
     bootstrap->announced_ms = 0;
     if (!frame->cluster) return;
-    bootstrap->member = bootstrap->config_pending = frame->from;
+    size_t older = 0;
+    while (older < RAFT_MEMBERS_MAX - 1 && bootstrap->greeters[older] != frame->from) older++;
+    memmove(&bootstrap->greeters[1], bootstrap->greeters, older * sizeof *bootstrap->greeters);
+    bootstrap->greeters[0] = bootstrap->config_pending = frame->from;
     if (is_named_address(node, frame->address)) bootstrap->named_member = frame->from;
     bootstrap->has_legacy |= frame->level == LEVEL_OLDEST;
 }
@@ -518,7 +521,9 @@ static void check_duplicate_name(const struct node *node)
     _exit(1);
 }
 
-/* Picks the connected members in rotation. */
+/* Picks the connected members in rotation. Until the configuration has arrived, only the greetings show who is
+ * a member. A greeter may have dialed this node although this node has no link to it. Returns 0 if no member
+ * is connected. */
 static uint64_t next_member(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
@@ -527,17 +532,20 @@ static uint64_t next_member(struct node *node)
         uint64_t member = cluster->members[bootstrap->join_attempts++ % cluster->member_count].node;
         if (peers_state(node->peers, member).up) return member;
     }
-    return bootstrap->member;
+    for (size_t i = 0; i < RAFT_MEMBERS_MAX && bootstrap->greeters[i]; i++)
+        if (peers_state(node->peers, bootstrap->greeters[i]).up) return bootstrap->greeters[i];
+    return 0;
 }
 
 static void request_join(struct node *node)
 {
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     bool joins = node->settings.join || bootstrap->cluster.member_count;
-    if (!joins || !bootstrap->member || node->now_ms < bootstrap->join_sent_ms + RESEND_MS) return;
+    if (!joins || node->now_ms < bootstrap->join_sent_ms + RESEND_MS) return;
+    uint64_t member = next_member(node);
+    if (!member) return;
     bootstrap->join_sent_ms = node->now_ms;
     struct wire_join join = {slice_text(node->identity.name), slice_text(peers_address(node->peers))};
-    uint64_t member = next_member(node);
     /* The member checks this node's feature level before it accepts the request. */
     levels_send(node, member);
     node_send(node, member, node->settings.observer ? WIRE_JOIN_OBSERVER : WIRE_JOIN, &join);
