@@ -1,0 +1,128 @@
+package coordd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"coordd/api"
+)
+
+// NoWait is the Wait of a caller that only wants to try. Every negative duration has this meaning.
+const NoWait time.Duration = -1
+
+const (
+	defaultTTL   = 15 * time.Second
+	longestWait  = 10 * time.Minute // A node accepts no longer wait in one request.
+	cleanupLimit = 15 * time.Second // A node that has died keeps its waiting requests for 10 s.
+)
+
+var hostName = sync.OnceValue(func() string {
+	name, _ := os.Hostname()
+	return either(name, "localhost")
+})
+
+var processName = sync.OnceValue(func() string { return fmt.Sprintf("%s:%d", hostName(), os.Getpid()) })
+
+func waitOf(option time.Duration) time.Duration { return min(max(either(option, never), 0), never) }
+
+func optionalDocument(value any) any {
+	if value == nil {
+		return nil
+	}
+	return document{value}
+}
+
+// An acquisition obtains a lock, a set of locks, a leadership term or a membership.
+type acquisition struct {
+	client    *Client
+	kind      *kind
+	name      string
+	arguments api.Args
+	wait      time.Duration
+
+	patience time.Duration // It replaces Config.Timeout.
+
+	request *request // The latest request, unless a node has rejected it.
+	grant   *Grant
+}
+
+// acquire returns a grant that is being renewed. If it fails, it undoes what may have been granted.
+func (c *Client) acquire(parent context.Context, a acquisition) (*Grant, error) {
+	a.client = c
+	c.addBusy(1)
+	defer c.addBusy(-1)
+	ctx, unbind := c.bind(parent)
+	defer unbind()
+	err := a.obtain(ctx)
+	if err == nil && ctx.Err() == nil {
+		c.keep(a.grant)
+		return a.grant, nil
+	}
+	if a.grant != nil || a.request != nil && a.request.doubtful() {
+		c.later(a.undo)
+	}
+	if ctx.Err() != nil && !errors.Is(err, ErrUnavailable) {
+		return nil, interruption(ctx)
+	}
+	return nil, err
+}
+
+func (a *acquisition) obtain(ctx context.Context) error {
+	start := now()
+	for end := start + a.wait; ; start = now() {
+		a.grant, a.request = nil, newRequest(a.kind.acquire, a.arguments)
+		if wait := min(end-start, longestWait); wait > 0 && a.request.err == nil {
+			a.request.arguments["wait"], a.request.wait, a.request.canShortenWait = duration(wait), wait, true
+		}
+		response, err := a.client.send(ctx, a.request, either(a.patience, a.client.config.Timeout), 0)
+		if held := errors.Is(err, ErrHeld); held || errors.Is(err, ErrRefused) {
+			// This code means that an attempt whose response was lost had been granted, and that the grant has ended.
+			expired := refusal(err).Code == "lease_over" && a.request.doubtful()
+			if a.request = nil; expired || held && end-start > longestWait {
+				continue
+			}
+		}
+		if err == nil {
+			err = a.accept(ctx, response)
+		}
+		if err != nil {
+			return err
+		}
+		if confirmed, err := a.grant.confirm(ctx); confirmed || err != nil {
+			return err
+		}
+	}
+}
+
+func (a *acquisition) accept(ctx context.Context, response reply) error {
+	var t terms
+	if err := response.decode(&t); err != nil {
+		return err
+	}
+	a.grant = a.client.newGrant(ctx, a.kind, a.name, a.arguments, t, response.sentAt)
+	a.grant.data = response.body
+	return nil
+}
+
+func (a *acquisition) undo(ctx context.Context) {
+	if a.grant == nil {
+		if response, granted := a.client.repeat(ctx, a.request); !granted || a.accept(ctx, response) != nil {
+			return
+		}
+	}
+	_ = a.grant.sendRelease(ctx)
+}
+
+// repeat sends an interrupted request again, with its key and without waiting, to learn what it was granted.
+func (c *Client) repeat(ctx context.Context, r *request) (reply, bool) {
+	r.wait = 0
+	response, err := c.send(ctx, r, cleanupLimit, 0)
+	if unreachable(err) {
+		c.log().Warn("coordd: could not undo an interrupted request; what it was granted expires", "operation", r.name, "error", err)
+	}
+	return response, err == nil
+}

@@ -1,0 +1,133 @@
+// Package coordd is a client for coordd with locks, leader election, task queues, group membership, watches and keys.
+//
+// It renews leases, fails over between nodes, and cancels the context of your work before a lease can expire.
+// README.md has an example of each feature.
+package coordd
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	closeLimit         = 5 * time.Second
+	concurrentCleanups = 16
+)
+
+// A Client is safe for concurrent use. Create one with New, share it, and close it before the program exits.
+type Client struct {
+	config      Config
+	credentials credentials
+	endpoints   []*endpoint
+	current     atomic.Pointer[endpoint] // All requests go to this node until it fails.
+
+	open         context.Context // It ends when Close is called.
+	markClosed   context.CancelFunc
+	background   context.Context // It ends when Close stops waiting for cleanups.
+	abort        context.CancelFunc
+	cleanupSlots chan struct{}
+
+	mu       sync.Mutex // It guards the following fields and the state of all grants.
+	idle     sync.Cond
+	busy     int // The number of calls and goroutines that Close waits for.
+	grants   map[*Grant]struct{}
+	renewals int
+	timer    *time.Timer
+	nextTick time.Duration
+}
+
+// New checks the configuration and returns a client. It does not connect to a node yet.
+func New(config Config) (*Client, error) {
+	config = config.withDefaults()
+	if config.Timeout < 0 {
+		return nil, invalid("Timeout must not be negative")
+	}
+	if config.Key != "" && config.Cert == "" {
+		return nil, invalid("Key needs Cert, the client certificate that belongs to it")
+	}
+	c := &Client{config: config, grants: map[*Grant]struct{}{}, nextTick: never}
+	c.credentials.config = config
+	if err := c.credentials.loadToken(); err != nil {
+		return nil, err
+	}
+	for _, address := range config.URLs {
+		if address = strings.TrimSpace(address); address != "" {
+			node, err := newEndpoint(address, &c.credentials)
+			if err != nil {
+				return nil, err
+			}
+			c.endpoints = append(c.endpoints, node)
+		}
+	}
+	if len(c.endpoints) == 0 {
+		return nil, invalid("the list of endpoints is empty")
+	}
+	c.current.Store(c.endpoints[0])
+	c.idle.L = &c.mu
+	c.cleanupSlots = make(chan struct{}, concurrentCleanups)
+	c.open, c.markClosed = context.WithCancel(context.Background())
+	c.background, c.abort = context.WithCancel(context.Background())
+	return c, nil
+}
+
+// Close interrupts running calls, signals the grants that are still held, gives pending releases 5 seconds to finish,
+// and closes all connections. It does not release grants, because their work may still be running. It always returns nil.
+func (c *Client) Close() error {
+	limit := time.AfterFunc(closeLimit, c.abort)
+	defer limit.Stop()
+	c.mu.Lock()
+	c.markClosed()
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+	for g := range c.grants {
+		g.loseLocked(reasonClosed, "")
+	}
+	for c.busy > 0 {
+		c.idle.Wait()
+	}
+	c.mu.Unlock()
+	c.abort()
+	for _, node := range c.endpoints {
+		node.transport.CloseIdleConnections()
+	}
+	return nil
+}
+
+func (c *Client) closed() bool { return c.open.Err() != nil }
+
+func (c *Client) log() *slog.Logger { return either(c.config.Logger, slog.Default()) }
+
+// bind returns a context that also ends when the client is closed.
+func (c *Client) bind(parent context.Context) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(parent)
+	if c.closed() {
+		cancel(ErrClosed)
+	}
+	stop := context.AfterFunc(c.open, func() { cancel(ErrClosed) })
+	return ctx, func() { stop(); cancel(nil) }
+}
+
+// addBusy makes Close wait from addBusy(1) until addBusy(-1).
+func (c *Client) addBusy(change int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.busy += change; c.busy == 0 {
+		c.idle.Broadcast()
+	}
+}
+
+// later runs a cleanup that neither delays its caller nor ends with the caller's context.
+func (c *Client) later(cleanup func(context.Context)) {
+	c.addBusy(1)
+	go func() {
+		defer c.addBusy(-1)
+		c.cleanupSlots <- struct{}{}
+		defer func() { <-c.cleanupSlots }()
+		cleanup(c.background)
+	}()
+}

@@ -1,0 +1,3 @@
+module coordd
+
+go 1.21

@@ -1,0 +1,169 @@
+package coordd
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"coordd/api"
+)
+
+// MemberOptions are the optional settings of a group member.
+type MemberOptions struct {
+	Address, Zone, Version string
+	Tags                   []string
+	Meta                   any           // A JSON value that other clients see.
+	Weight                 int           // Its share of the calls and shards, relative to the other members.
+	TTL                    time.Duration // How long the membership lasts without a heartbeat (default: that of the group).
+	RejectIfAlive          bool          // Fail with the code "member_alive" instead of replacing a member with the same ID.
+	NoRejoin               bool          // End the work when the membership may expire, instead of joining again.
+	Load                   func() int64  // Its result is sent with the heartbeats. It is called from another goroutine.
+	Health                 func() string // Like Load. It returns "pass", "warn" or "fail".
+}
+
+// A Member is a place in a group. It outlasts a single membership, because the library joins again after one has expired.
+type Member struct {
+	current atomic.Pointer[Grant]
+	yield   chan struct{}
+	drain   func()
+}
+
+// Current returns the grant of the current membership. Its context ends before that membership can expire.
+func (m *Member) Current() *Grant { return m.current.Load() }
+
+// Check returns a *LostError while this process is not certain to be a member.
+func (m *Member) Check() error { return m.Current().Check() }
+
+// Yield returns a channel that is closed when an operator drains the member.
+func (m *Member) Yield() <-chan struct{} { return m.yield }
+
+func (m *Member) adopt(g *Grant) {
+	g.client.mu.Lock()
+	defer g.client.mu.Unlock()
+	if g.onYield = m.drain; g.askedToYield {
+		m.drain()
+	}
+	m.current.Store(g)
+}
+
+// Member is a member of the group while serve runs, and returns the error of serve. The context of serve ends with ctx,
+// and when another process has taken the same ID. In that case the error also matches ErrLost.
+func (c *Client) Member(ctx context.Context, group, id string, options MemberOptions,
+	serve func(context.Context, *Member) error) (err error) {
+	first, err := c.acquire(ctx, acquisition{kind: memberKind, name: group + "/" + id, arguments: withoutZeros(api.Args{
+		"group": group, "id": id, "address": options.Address, "zone": options.Zone, "version": options.Version,
+		"tags": options.Tags, "meta": optionalDocument(options.Meta), "weight": options.Weight, "ttl": options.TTL,
+		"on_conflict": onConflict(options.RejectIfAlive, "reject"),
+	})})
+	if err != nil {
+		return err
+	}
+	m := &Member{yield: make(chan struct{})}
+	m.drain = sync.OnceFunc(func() { close(m.yield) })
+	m.adopt(first)
+	serving, stopServing := context.WithCancelCause(ctx)
+	defer stopServing(nil)
+	if options.NoRejoin {
+		first.cancelOnLoss(stopServing)
+	}
+	// The membership must outlast ctx, because serve may need time to shut down.
+	upkeep, stopUpkeep := c.bind(context.WithoutCancel(ctx))
+	ended := make(chan error, 1)
+	go func() {
+		lost := m.stay(upkeep, options)
+		stopServing(lost)
+		ended <- lost
+	}()
+	defer func() {
+		stopUpkeep()
+		lost, released := <-ended, m.Current().Release()
+		if options.NoRejoin {
+			lost = released
+		}
+		err = scopeError(err, lost)
+	}()
+	return serve(serving, m)
+}
+
+// stay joins again after each loss until ctx ends. It returns the loss after which it could not do that.
+func (m *Member) stay(ctx context.Context, options MemberOptions) error {
+	for {
+		g := m.Current()
+		g.sample(ctx, options)
+		if g.client.closed() {
+			return g.lose(reasonClosed, "")
+		}
+		lost, ended := g.Check().(*LostError)
+		if !ended {
+			return nil
+		}
+		if options.NoRejoin || lost.code == "member_fenced" || lost.Reason == reasonReleased {
+			return lost
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		g.client.log().Warn("coordd: joining again", "error", lost)
+		next, err := g.rejoin(ctx, lost)
+		switch problem := refusal(err); {
+		case err == nil:
+			m.adopt(next)
+		case problem.Code == "member_fenced" || problem.Code == "member_alive":
+			return &LostError{g.Name, problem.describe(), problem.Code}
+		case ctx.Err() == nil:
+			g.client.log().Warn("coordd: a member could not join again and keeps trying", "name", g.Name, "error", err)
+			sleep(ctx, time.Second)
+		}
+	}
+}
+
+// sample supplies the heartbeats with fresh values until ctx or the membership ends.
+func (g *Grant) sample(parent context.Context, options MemberOptions) {
+	ctx, cancel := context.WithCancel(parent)
+	defer cancel()
+	defer context.AfterFunc(g.ctx, cancel)()
+	for {
+		values := api.Args{}
+		if options.Load != nil {
+			values["load"] = options.Load()
+		}
+		if options.Health != nil {
+			values["health"] = options.Health()
+		}
+		g.client.mu.Lock()
+		g.heartbeat = values
+		interval := g.heartbeatInterval
+		g.client.mu.Unlock()
+		if !sleep(ctx, interval/2) {
+			return
+		}
+	}
+}
+
+// rejoin returns the next membership. If the node still has the previous one, it continues with the same token.
+func (g *Grant) rejoin(ctx context.Context, lost *LostError) (*Grant, error) {
+	c := g.client
+	if lost.code != "member_gone" && lost.code != "member_unknown" && lost.code != "group_not_found" {
+		r, limit := g.renewal(g.Name)
+		response, err := c.send(ctx, r, c.config.Timeout, limit)
+		t := terms{Token: g.Token, Lease: g.lease}
+		if err == nil {
+			err = response.decode(&t)
+		}
+		if err == nil {
+			next := c.newGrant(ctx, memberKind, g.Name, g.arguments, t, response.sentAt)
+			next.data = response.body
+			c.keep(next)
+			return next, nil
+		}
+		if status := refusal(err).Status; status != 404 && status != 410 {
+			return nil, err
+		}
+	}
+	// With a takeover, two processes that use the same ID would keep displacing each other.
+	arguments := maps.Clone(g.arguments)
+	arguments["on_conflict"] = "reject"
+	return c.acquire(ctx, acquisition{kind: memberKind, name: g.Name, arguments: arguments, patience: keyRetention})
+}

@@ -1,0 +1,219 @@
+package coordd
+
+import (
+	"context"
+	"maps"
+	"sort"
+	"time"
+
+	"coordd/api"
+)
+
+const (
+	concurrentRenewals = 16
+	renewalBatch       = 2000
+	tickLimit          = time.Second // Timers stop during a suspend. Regular ticks also spare most new grants a timer reset.
+)
+
+// keep starts to renew a grant. One timer serves all grants of the client, and a goroutine runs only during a renewal.
+func (c *Client) keep(g *Grant) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed() {
+		g.loseLocked(reasonClosed, "")
+		return
+	}
+	c.grants[g] = struct{}{}
+	if next := min(g.renewAt, g.limit, now()+tickLimit); next < c.nextTick {
+		c.scheduleLocked(next)
+	}
+}
+
+func (c *Client) scheduleLocked(at time.Duration) {
+	if c.nextTick = at; c.timer == nil {
+		c.timer = time.AfterFunc(at-now(), c.tick)
+	} else {
+		c.timer.Reset(at - now())
+	}
+}
+
+// tick fires the stop signals and starts the renewals that are due. It never waits for a request.
+func (c *Client) tick() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	at := now()
+	next := at + tickLimit
+	var idle []*Grant
+	for g := range c.grants {
+		if !g.validLocked(at) {
+			continue
+		}
+		if next = min(next, g.stopAt, g.limit); g.renewAt > at {
+			next = min(next, g.renewAt)
+		}
+		if !g.renewing {
+			idle = append(idle, g)
+		}
+	}
+	groups := dueRenewals(idle, at)
+	for _, group := range groups[:min(len(groups), concurrentRenewals-c.renewals)] {
+		for _, g := range group {
+			g.renewing = true
+		}
+		c.renewals++
+		c.busy++
+		go c.renewInBackground(group)
+	}
+	if c.nextTick = never; len(c.grants) > 0 {
+		c.scheduleLocked(next)
+	}
+}
+
+// dueRenewals groups the renewals to start now, the most urgent first. A batch includes grants that are halfway to theirs.
+func dueRenewals(idle []*Grant, at time.Duration) (groups [][]*Grant) {
+	var batch []*Grant
+	batchIsDue := false
+	for _, g := range idle {
+		if g.ownsLease && (g.renewedAt+g.renewAt)/2 <= at {
+			batch, batchIsDue = append(batch, g), batchIsDue || g.renewAt <= at
+		} else if g.renewAt <= at {
+			groups = append(groups, []*Grant{g})
+		}
+	}
+	if batchIsDue {
+		sort.Slice(batch, func(i, j int) bool { return batch[i].stopAt < batch[j].stopAt })
+		for start := 0; start < len(batch); start += renewalBatch {
+			groups = append(groups, batch[start:min(start+renewalBatch, len(batch))])
+		}
+	}
+	sort.Slice(groups, func(i, j int) bool { return groups[i][0].stopAt < groups[j][0].stopAt })
+	return groups
+}
+
+func (c *Client) renewInBackground(group []*Grant) {
+	defer c.addBusy(-1)
+	if len(group) == 1 {
+		_ = group[0].renew(c.open, 0)
+	} else {
+		c.renewLeases(group)
+	}
+	c.mu.Lock()
+	for _, g := range group {
+		g.renewing = false
+	}
+	c.renewals--
+	c.mu.Unlock()
+	c.tick()
+}
+
+// renewalLimit is how long a node may take to respond to a renewal.
+func renewalLimit(ttl time.Duration) time.Duration {
+	return min(max(ttl/6, 50*time.Millisecond), responseLimit)
+}
+
+// renewal returns the request that renews one of the grant's names, and the time that a node has to respond.
+func (g *Grant) renewal(name string) (*request, time.Duration) {
+	g.client.mu.Lock()
+	defer g.client.mu.Unlock()
+	arguments := g.identityLocked(name)
+	maps.Copy(arguments, g.heartbeat)
+	return repeatableRequest(g.kind.renew, arguments), renewalLimit(g.ttl)
+}
+
+// renew renews each lock of a set, because each can be broken separately.
+func (g *Grant) renew(ctx context.Context, patience time.Duration) error {
+	c, sent := g.client, never
+	all := make([]terms, len(g.names))
+	var response reply
+	for i, name := range g.names {
+		r, limit := g.renewal(name)
+		var err error
+		if response, err = c.send(ctx, r, patience, limit); err == nil {
+			err = response.decode(&all[i])
+		}
+		if err != nil {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			// A concurrent upgrade replaces the token, so the rejection of the previous token is not a loss.
+			if problem := refusal(err); grantEnded(err) && r.arguments["token"] == g.token {
+				return g.loseLocked(problem.describe(), problem.Code)
+			}
+			g.lastError, g.renewAt = either(r.lastFailure, err.Error()), now()+between(limit/10, limit*3/10)
+			return err
+		}
+		sent = min(sent, response.sentAt)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if g.kind == memberKind {
+		g.data = response.body
+	}
+	for _, t := range all {
+		g.renewedLocked(sent, t)
+	}
+	return nil
+}
+
+// renewLeases makes one attempt to renew a batch of grants that own their leases.
+func (c *Client) renewLeases(group []*Grant) {
+	ids, limit := make([]string, len(group)), responseLimit
+	c.mu.Lock()
+	for i, g := range group {
+		ids[i], limit = g.lease, min(limit, renewalLimit(g.ttl))
+	}
+	c.mu.Unlock()
+	r := repeatableRequest("lease.renew_many", api.Args{"ids": ids})
+	var result struct{ Renewed []terms }
+	response, err := c.send(c.open, r, 0, limit)
+	if err == nil {
+		err = response.decode(&result)
+	}
+	renewed := make(map[string]terms, len(result.Renewed))
+	for _, t := range result.Renewed {
+		renewed[t.Lease] = t
+	}
+	retryAt := now() + between(limit/10, limit*3/10)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, g := range group {
+		if t, found := renewed[g.lease]; err != nil {
+			g.lastError, g.renewAt = either(r.lastFailure, err.Error()), retryAt
+		} else if found {
+			g.renewedLocked(response.sentAt, t)
+		} else {
+			g.loseLocked("its lease has ended", "lease_over")
+		}
+	}
+}
+
+func (g *Grant) renewedLocked(sent time.Duration, t terms) {
+	if g.validLocked(now()) {
+		g.countFrom(sent, t)
+		g.lastError = ""
+	}
+	if t.Yield != nil && t.Yield != false || t.CancelRequested || t.Draining {
+		g.askToYieldLocked()
+	}
+}
+
+// confirm renews a new grant that may be as old as the wait for it. It returns false if the grant has already ended.
+func (g *Grant) confirm(ctx context.Context) (bool, error) {
+	for now() >= g.renewAt {
+		r, limit := g.renewal(g.names[0])
+		response, err := g.client.send(ctx, r, g.client.config.Timeout, limit)
+		if grantEnded(err) {
+			return false, nil
+		}
+		var t terms
+		if err == nil {
+			err = response.decode(&t)
+		}
+		if err != nil {
+			return false, err
+		}
+		if g.countFrom(response.sentAt, t); now() < g.stopAt {
+			break
+		}
+	}
+	return true, nil
+}

@@ -1,0 +1,185 @@
+package coordd
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"sort"
+	"strings"
+	"time"
+
+	"coordd/api"
+)
+
+// An operation is a row of the generated table.
+type operation struct {
+	name, method, path string
+	keyed              bool   // It accepts an idempotency key and a fence.
+	rawBody            string // The argument that is sent as the body.
+	returnsText        bool
+	defaultWaitMs      int64
+}
+
+var operations = func() map[string]*operation {
+	byName := make(map[string]*operation, len(operationTable))
+	for i := range operationTable {
+		byName[operationTable[i].name] = &operationTable[i]
+	}
+	return byName
+}()
+
+// A request is one operation with its arguments. All attempts to send it use the same idempotency key.
+type request struct {
+	*operation
+	arguments      api.Args
+	key, fence     string
+	wait           time.Duration
+	canShortenWait bool
+	doubtfulWaits  []time.Duration // The wait of each attempt that may have been executed.
+	lastFailure    string
+	err            error // An invalid request fails with this error when it is sent.
+}
+
+// repeatableRequest returns a request without a key, for reads and for writes that are harmless to execute twice.
+func repeatableRequest(name string, arguments api.Args) *request {
+	row := operations[name]
+	if row == nil {
+		return &request{operation: &operation{name: name}, err: invalid("%q is not an operation that can be called", name)}
+	}
+	return requestFor(row, arguments)
+}
+
+func requestFor(row *operation, arguments api.Args) *request {
+	r := &request{operation: row, wait: milliseconds(row.defaultWaitMs)}
+	var err error
+	if r.arguments, err = convertAll(arguments); err != nil {
+		r.err = invalid("%s: %w", row.name, err)
+	}
+	waiting := r.arguments
+	if claim, ok := r.arguments["claim"].(api.Args); ok {
+		waiting = claim
+	}
+	if value, given := waiting["wait"]; given {
+		wait, ok := value.(duration)
+		if !ok {
+			r.err = invalid("%s: wait must be a time.Duration, not %T", row.name, value)
+		}
+		r.wait, r.canShortenWait = time.Duration(wait), r.arguments["wait"] != nil
+	}
+	return r
+}
+
+func newRequest(name string, arguments api.Args) *request {
+	r := repeatableRequest(name, arguments)
+	if r.keyed {
+		var random [16]byte
+		if _, err := rand.Read(random[:]); err != nil {
+			r.err = fmt.Errorf("coordd: cannot create an idempotency key: %w", err)
+		}
+		r.key = hex.EncodeToString(random[:])
+	}
+	return r
+}
+
+func (r *request) doubtful() bool { return len(r.doubtfulWaits) > 0 }
+
+func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
+
+// takePath fills in the path, and removes the arguments that it has used.
+func (r *request) takePath(arguments api.Args) (string, error) {
+	path, rest := "", r.path
+	for {
+		before, after, found := strings.Cut(rest, "{")
+		if path += before; !found {
+			return path, nil
+		}
+		var name string
+		name, rest, _ = strings.Cut(after, "}")
+		text, _ := plainText(arguments[name])
+		if text == "" {
+			return "", invalid("%s needs the argument %q", r.name, name)
+		}
+		path += escape(text)
+		delete(arguments, name)
+	}
+}
+
+// takeQuery returns the query, and removes the arguments that it has used.
+func takeQuery(arguments api.Args) string {
+	var pairs []string
+	for name, value := range arguments {
+		if text, ok := plainText(value); ok {
+			pairs = append(pairs, escape(name)+"="+escape(text))
+			delete(arguments, name)
+		}
+	}
+	sort.Strings(pairs)
+	return strings.Join(pairs, "&")
+}
+
+func (r *request) encode(node *endpoint, token string, wait time.Duration) (*http.Request, error) {
+	if r.err != nil {
+		return nil, r.err
+	}
+	arguments := maps.Clone(r.arguments)
+	if r.canShortenWait {
+		arguments["wait"] = duration(wait)
+	}
+	path, err := r.takePath(arguments)
+	if err != nil {
+		return nil, err
+	}
+	var body []byte
+	query, contentType := "", "application/json"
+	if r.rawBody != "" {
+		text, _ := plainText(arguments[r.rawBody])
+		delete(arguments, r.rawBody)
+		body, contentType = []byte(text), "application/octet-stream"
+	}
+	// Proxies may drop the body of a GET or DELETE, so it is used only for what a query cannot express.
+	if r.rawBody != "" || r.method == "GET" || r.method == "DELETE" {
+		query = takeQuery(arguments)
+	}
+	for name := range arguments {
+		if r.rawBody != "" {
+			return nil, invalid("%s: %s must be a string, number, boolean or duration", r.name, name)
+		}
+	}
+	if len(arguments) > 0 {
+		if body, err = encodeJSON(arguments); err != nil {
+			return nil, invalid("%s: %w", r.name, err)
+		}
+	}
+	encoded := node.newRequest(r.method, path, query)
+	if len(body) > 0 {
+		encoded.Body, encoded.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	}
+	if len(body) > 0 || r.method != "GET" {
+		encoded.Header["Content-Type"] = []string{contentType}
+	}
+	r.setHeaders(encoded.Header, token)
+	return encoded, nil
+}
+
+func (r *request) setHeaders(header http.Header, token string) {
+	header["Accept"] = []string{"application/json"}
+	if r.returnsText {
+		header["Accept"][0] = "text/plain"
+	}
+	if token != "" {
+		header["Authorization"] = []string{"Bearer " + token}
+	}
+	if r.fence != "" {
+		header["Coord-Fence"] = []string{r.fence}
+	}
+	// net/http silently repeats a request whose header map has the entry "Idempotency-Key". The error of the repetition would
+	// then hide that the first attempt may have been executed. It does not recognize the entry in lower case.
+	if r.key != "" {
+		header["idempotency-key"] = []string{r.key}
+	}
+}

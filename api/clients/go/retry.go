@@ -1,0 +1,173 @@
+package coordd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const keyRetention = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
+
+// These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
+var objectStates = []string{"queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"}
+
+type reply struct {
+	outcome
+	sentAt time.Duration // When the attempt that succeeded was sent.
+}
+
+func (r reply) decode(result any) error {
+	if err := json.Unmarshal(r.body, result); err != nil {
+		return fmt.Errorf("coordd: the request was executed, but its response cannot be decoded: %w", err)
+	}
+	return nil
+}
+
+// A setback is an attempt that should be repeated.
+type setback struct {
+	cause    string
+	doubtful bool // The attempt may have been executed.
+	pause    time.Duration
+	stay     bool // The node is healthy, so the next attempt goes there, too.
+}
+
+// interpret returns a setback, the error with which the node has decided the request, or neither for a success.
+func interpret(r *request, o outcome) (*setback, error) {
+	if o.err != nil {
+		return &setback{cause: o.err.Error(), doubtful: o.sent && !o.tlsRejected()}, nil
+	}
+	fromNode := o.header["Coord-Node"] != nil
+	if fromNode && (o.status < 300 || o.status == 304) {
+		if r.returnsText || len(o.body) == 0 || json.Valid(o.body) {
+			return nil, nil
+		}
+		return &setback{cause: "the response is not valid JSON", doubtful: true}, nil
+	}
+	seconds, _ := strconv.ParseUint(o.header.Get("Retry-After"), 10, 30)
+	pause, excerpt := time.Duration(seconds)*time.Second, string(o.body[:min(len(o.body), 120)])
+	if !fromNode {
+		cause := fmt.Sprintf("status %d without a Coord-Node header: %q", o.status, excerpt)
+		return &setback{cause: cause, doubtful: true, pause: pause}, nil
+	}
+	var body struct {
+		Problem
+		Retryable      bool
+		Holder, Leader Holder
+	}
+	_ = json.Unmarshal(o.body, &body) // Fields that are missing or have another type stay empty.
+	problem := Problem{Status: o.status, Code: body.Code, Detail: either(body.Detail, excerpt), Body: o.body}
+	mayHaveRun := o.status == 500 || o.status == 504
+	if (body.Retryable || mayHaveRun || o.status == 503) && !slices.Contains(objectStates, problem.Code) {
+		return &setback{problem.describe(), mayHaveRun || problem.Code == "duplicate_in_flight", pause, o.status == 429}, nil
+	}
+	if o.status == 423 && strings.HasSuffix(problem.Code, "_held") {
+		return nil, &HeldError{problem, either(body.Holder, body.Leader)}
+	}
+	return nil, &RefusedError{problem}
+}
+
+func (c *Client) leave(node *endpoint) {
+	c.current.CompareAndSwap(node, c.endpoints[(slices.Index(c.endpoints, node)+1)%len(c.endpoints)])
+}
+
+// backoff is short until every node has been tried, and then grows to at most one second.
+func (c *Client) backoff(failures int) time.Duration {
+	longest := min(10*time.Millisecond<<(2*min(failures/len(c.endpoints), 4)), time.Second)
+	return between(longest/2, longest)
+}
+
+// attempt asks one node. A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt
+// has used the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
+func (c *Client) attempt(ctx context.Context, r *request, node *endpoint, wait, limit time.Duration) (outcome, *setback, error) {
+	var earlier []time.Duration
+	if r.canShortenWait {
+		earlier = slices.DeleteFunc(slices.Clone(r.doubtfulWaits), func(each time.Duration) bool { return each == wait })
+	}
+	for asked := wait; ; asked, earlier = earlier[len(earlier)-1], earlier[:len(earlier)-1] {
+		encoded, err := r.encode(node, c.credentials.token(), asked)
+		if err != nil {
+			return outcome{}, nil, err
+		}
+		encoded.Close = c.closed()
+		result := node.exchange(ctx, encoded, wait, limit)
+		failed, err := interpret(r, result)
+		if failed != nil && failed.doubtful && !slices.Contains(r.doubtfulWaits, asked) {
+			r.doubtfulWaits = append(r.doubtfulWaits, asked)
+		}
+		if len(earlier) == 0 || refusal(err).Code != "idempotency_key_reused" {
+			return result, failed, err
+		}
+	}
+}
+
+// send repeats the request until a node decides it, ctx ends, or the nodes have failed for the time given in patience.
+// Each node has the time given in limit to respond. A limit of 0 selects the default.
+func (c *Client) send(ctx context.Context, r *request, patience, limit time.Duration) (reply, error) {
+	limit = either(limit, min(responseLimit, either(patience, c.config.Timeout)/3))
+	sent := now()
+	wait, waitEnd, giveUp, keyEnd := r.wait, sent+r.wait, sent+patience, never
+	causes, rejected := map[*endpoint]string{}, map[*endpoint]bool{}
+	for failures := 1; ctx.Err() == nil; failures++ {
+		node := c.current.Load()
+		result, failed, err := c.attempt(ctx, r, node, wait, limit)
+		if failed == nil {
+			// These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
+			if (result.status == 401 || result.status == 403) && r.doubtful() && r.method != "GET" {
+				err = &UnknownError{r.key, fmt.Sprintf("%s may have been executed; its retry failed: %v", r.name, err), nil}
+			}
+			return reply{result, sent}, err
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		causes[node], r.lastFailure = failed.cause, node.address+": "+failed.cause
+		if result.tlsRejected() {
+			rejected[node] = true
+		}
+		if !failed.stay {
+			c.leave(node)
+		}
+		if failed.doubtful && r.key != "" {
+			keyEnd = min(keyEnd, sent+max(keyRetention, wait+limit))
+		}
+		if now()-sent > limit+probeInterval && sent < waitEnd && r.canShortenWait {
+			giveUp = now() + patience // The request was waiting normally until now.
+		}
+		pause := max(failed.pause, c.backoff(failures))
+		if now()+pause >= min(giveUp, keyEnd) || len(rejected) == len(c.endpoints) || !sleep(ctx, pause) {
+			break
+		}
+		if sent = now(); r.canShortenWait {
+			wait = max(0, waitEnd-sent)
+		}
+	}
+	return reply{}, c.failure(r, causes, interruption(ctx))
+}
+
+// failure returns the error of a request that no node has decided.
+func (c *Client) failure(r *request, causes map[*endpoint]string, interrupted error) error {
+	var details []string
+	for _, node := range c.endpoints {
+		if cause, failed := causes[node]; failed {
+			details = append(details, node.address+": "+cause)
+		}
+	}
+	switch {
+	case r.doubtful() && r.method != "GET":
+		if interrupted != nil {
+			details = append(details, interrupted.Error())
+		}
+		return &UnknownError{r.key, r.name + " may have been executed: " + strings.Join(details, "; "), interrupted}
+	case len(details) == 0:
+		return interrupted
+	}
+	err := fmt.Errorf("%w: no node could serve %s: %s", ErrUnavailable, r.name, strings.Join(details, "; "))
+	if interrupted != nil {
+		return fmt.Errorf("%w; %w", err, interrupted)
+	}
+	return err
+}

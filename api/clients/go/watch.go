@@ -1,0 +1,174 @@
+package coordd
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"strings"
+	"time"
+
+	"coordd/api"
+)
+
+const silenceLimit = 15 * time.Second // A node sends a bookmark every 5 s.
+
+var watchOperation = &operation{name: "watch", method: "GET", path: "/v1/watch"}
+
+// WatchOptions select the events of a watch.
+type WatchOptions struct {
+	Prefix  string   // Watch all objects whose path starts with this, such as "/kv/app/".
+	Path    string   // Watch one object.
+	Types   []string // Deliver only these event types.
+	Initial bool     // Start with a snapshot, and deliver another one after each reset.
+	Since   *int64   // Start after this revision (default: the current one).
+}
+
+// An Event is one change of one object.
+type Event struct {
+	Type     string
+	Path     string
+	Revision int64
+	Data     json.RawMessage
+}
+
+// Value returns the value of a key, or nil if the event has no value.
+func (e Event) Value() []byte {
+	var data struct{ Value *api.Bytes }
+	if !strings.HasPrefix(e.Path, "/kv/") || json.Unmarshal(e.Data, &data) != nil || data.Value == nil {
+		return nil
+	}
+	return []byte(*data.Value)
+}
+
+// A Batch has all events of one revision. If Reset is true, discard the state from earlier batches before you apply them.
+type Batch struct {
+	Revision int64
+	Events   []Event
+	Reset    bool
+}
+
+// Watch calls apply for each revision, in order and without gaps or repeats. It reconnects to any node by itself.
+// It returns the first error of apply, ErrRefused if the cluster rejects the watch, and nil after ctx has been cancelled.
+func (c *Client) Watch(ctx context.Context, options WatchOptions, apply func(Batch) error) error {
+	ctx, unbind := c.bind(ctx)
+	defer unbind()
+	w := &watch{client: c, WatchOptions: options, apply: apply, reset: options.Initial && options.Since == nil}
+	for ctx.Err() == nil {
+		node := c.current.Load()
+		failed, err := w.stream(ctx, node)
+		if err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			break
+		}
+		if !failed.stay {
+			c.leave(node)
+		}
+		if w.failures++; w.failures == 3*len(c.endpoints) {
+			c.log().Warn("coordd: a watch cannot reach any node and keeps trying", "node", node.address, "error", failed.cause)
+		}
+		sleep(ctx, max(failed.pause, c.backoff(w.failures)))
+	}
+	return loopResult(ctx)
+}
+
+type watch struct {
+	WatchOptions // Since advances with each complete revision.
+	client       *Client
+	apply        func(Batch) error
+	reset        bool
+	failures     int
+}
+
+// stream follows one node. It returns the reason to reconnect, or the error that ends the watch.
+func (w *watch) stream(parent context.Context, node *endpoint) (*setback, error) {
+	r := requestFor(watchOperation, withoutZeros(api.Args{
+		"prefix": w.Prefix, "path": w.Path, "types": w.Types, "since": w.Since, "initial": w.Initial && w.Since == nil,
+	}))
+	encoded, err := r.encode(node, w.client.credentials.token(), 0)
+	if err != nil {
+		return nil, err
+	}
+	encoded.Header.Set("Accept", "application/x-ndjson")
+	ctx, cancel := context.WithCancel(parent)
+	defer cancel()
+	silence := time.AfterFunc(responseLimit, cancel)
+	defer silence.Stop()
+	response, err := node.transport.RoundTrip(encoded.WithContext(ctx))
+	if err != nil {
+		if ctx.Err() != nil {
+			err = errSilent
+		}
+		return &setback{cause: err.Error()}, nil
+	}
+	if response.StatusCode == 200 && response.Header["Coord-Node"] != nil {
+		defer response.Body.Close()
+		return &setback{cause: "the stream ended"}, w.read(parent, bufio.NewReader(guardedReader{response.Body, silence}))
+	}
+	failed, err := interpret(r, readOutcome(response))
+	if refusal(err).Code == "revision_gone" {
+		w.Since, w.reset = nil, true
+		return &setback{cause: err.Error(), stay: true}, nil
+	}
+	return either(failed, &setback{cause: response.Status}), err
+}
+
+// A guardedReader runs its timer only while it waits for data, so a slow consumer does not look like a silent node.
+type guardedReader struct {
+	reader  io.Reader
+	silence *time.Timer
+}
+
+func (g guardedReader) Read(buffer []byte) (int, error) {
+	g.silence.Reset(silenceLimit)
+	defer g.silence.Stop()
+	return g.reader.Read(buffer)
+}
+
+// read delivers batches until the stream ends. It drops an incomplete revision, because the next stream repeats it.
+func (w *watch) read(ctx context.Context, lines *bufio.Reader) error {
+	var events []Event
+	for ctx.Err() == nil {
+		text, err := lines.ReadBytes('\n')
+		if err == nil && len(bytes.TrimSpace(text)) == 0 {
+			continue
+		}
+		var line struct {
+			Type     string
+			Path     *api.Bytes
+			Revision int64
+			More     bool
+			Data     json.RawMessage
+		}
+		if err != nil || json.Unmarshal(text, &line) != nil {
+			return nil
+		}
+		w.failures = 0
+		switch {
+		case line.Path != nil:
+			if events = append(events, Event{line.Type, string(*line.Path), line.Revision, line.Data}); line.More {
+				continue
+			}
+		case line.Type == "reset":
+			w.Since, w.reset = nil, true
+			return nil
+		case line.Type == "end":
+			return nil
+		case line.Type != "bookmark":
+			continue
+		}
+		if w.Since == nil || *w.Since < line.Revision {
+			w.Since = &line.Revision
+		}
+		if len(events) > 0 || w.reset {
+			if err := w.apply(Batch{line.Revision, events, w.reset}); err != nil {
+				return err
+			}
+		}
+		events, w.reset = nil, false
+	}
+	return nil
+}

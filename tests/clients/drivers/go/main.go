@@ -1,0 +1,305 @@
+// The conformance driver of the Go library. Each command runs in a goroutine. ../../README.md describes the protocol.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"coordd"
+	"coordd/api"
+)
+
+type fields = map[string]any
+
+type seconds float64
+
+func (s seconds) duration() time.Duration { return time.Duration(float64(s) * float64(time.Second)) }
+
+// waitOf converts an optional wait, for which 0 and absence have different meanings.
+func waitOf(s *seconds) time.Duration {
+	if s == nil {
+		return 0
+	} else if *s == 0 {
+		return coordd.NoWait
+	}
+	return s.duration()
+}
+
+type command struct {
+	ID, Client, Target, Fence                int
+	Do, Name, Owner, Prefix, Path, Candidate string
+	Group, Member, Address, Queue, Key, File string
+	Operation, Token, CA, Cert               string
+	TokenFile                                string `json:"token_file"`
+	IdempotencyKey                           string `json:"idempotency_key"`
+	URLs, Names                              []string
+	Mode                                     coordd.Mode
+	TTL, Timeout                             seconds
+	MaxHold                                  seconds `json:"max_hold"`
+	Wait, Grace                              *seconds
+	Limit, Permits, Count, Concurrency       int
+	Load                                     int64
+	Since                                    *int64
+	IfMatch                                  *int64 `json:"if_match"`
+	Any, Initial                             bool
+	Value, Payload                           any
+	Arguments                                api.Args
+	If, Then, Else                           []api.Args
+
+	ctx              context.Context
+	cancel, finish   context.CancelFunc
+	finished         context.Context
+	client           *coordd.Client
+	grant            atomic.Pointer[coordd.Grant]
+	target, fencedBy *command
+}
+
+var output sync.Mutex
+
+func (c *command) emit(event string, more fields) {
+	line := fields{"id": c.ID, "event": event}
+	for name, value := range more {
+		line[name] = value
+	}
+	output.Lock()
+	defer output.Unlock()
+	if err := json.NewEncoder(os.Stdout).Encode(line); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func describe(err error) fields {
+	var held *coordd.HeldError
+	var refused *coordd.RefusedError
+	var unknown *coordd.UnknownError
+	switch {
+	case errors.As(err, &held):
+		return fields{"kind": "held", "holder": held.Holder}
+	case errors.Is(err, coordd.ErrLost):
+		return fields{"kind": "lost"}
+	case errors.As(err, &refused):
+		return fields{"kind": "refused", "code": refused.Code}
+	case errors.As(err, &unknown):
+		return fields{"kind": "unknown", "idempotency_key": unknown.IdempotencyKey}
+	case errors.Is(err, context.Canceled):
+		return fields{"kind": "cancelled"}
+	case errors.Is(err, coordd.ErrUnavailable):
+		return fields{"kind": "unavailable"}
+	case errors.Is(err, coordd.ErrInvalid):
+		return fields{"kind": "invalid"}
+	}
+	return fields{"kind": "other"}
+}
+
+// hold reports the signals of a grant until the suite ends the work.
+func (c *command) hold(ctx context.Context, yield <-chan struct{}) error {
+	for {
+		select {
+		case <-c.finished.Done():
+			return nil
+		case <-yield:
+			yield = nil
+			c.emit("yield", nil)
+		case <-ctx.Done():
+			if !errors.Is(context.Cause(ctx), coordd.ErrLost) {
+				return ctx.Err()
+			}
+			c.emit("lost", nil)
+			return nil
+		}
+	}
+}
+
+func (c *command) granted(ctx context.Context, g *coordd.Grant) error {
+	c.grant.Store(g)
+	c.emit("granted", fields{"token": g.Token, "names": g.Names()})
+	return c.hold(ctx, g.Yield())
+}
+
+type payload struct {
+	Do, Message  string
+	Result       any
+	Size         int
+	After, Delay seconds
+}
+
+func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, error) {
+	c.emit("task", fields{"task": task.ID})
+	switch p := task.Payload; {
+	case p.Do == "hold":
+		return nil, c.hold(ctx, task.Yield())
+	case p.Do == "fail":
+		return nil, errors.New(p.Message)
+	case p.Do == "permanent":
+		return nil, coordd.Permanent(errors.New(p.Message))
+	case p.Do == "retry":
+		return nil, coordd.Retry(nil, p.After.duration())
+	case p.Do == "release":
+		return nil, coordd.Release(p.Delay.duration())
+	case p.Size > 0:
+		return strings.Repeat("x", p.Size), nil
+	}
+	return task.Payload.Result, nil
+}
+
+func (c *command) lockMany(client *coordd.Client) error {
+	for number := 0; number < c.Count; number++ {
+		held, err := client.Lock(c.ctx, fmt.Sprint(c.Prefix, number), coordd.LockOptions{TTL: c.TTL.duration()})
+		if err != nil {
+			return err
+		}
+		defer held.Release()
+		defer context.AfterFunc(held.Context(), func() { c.emit("lost", nil) })()
+	}
+	c.emit("granted", nil)
+	return c.hold(c.ctx, nil)
+}
+
+func (c *command) emitBatch(batch coordd.Batch) error {
+	events := []fields{}
+	for _, event := range batch.Events {
+		events = append(events, fields{"type": event.Type, "path": event.Path})
+	}
+	c.emit("batch", fields{"revision": batch.Revision, "reset": batch.Reset, "events": events})
+	return nil
+}
+
+func steps(list []api.Args) (converted []api.Step) {
+	for _, step := range list {
+		converted = append(converted, step)
+	}
+	return converted
+}
+
+func (c *command) options() (options []coordd.Option) {
+	if c.fencedBy != nil {
+		options = append(options, coordd.WithFence(c.fencedBy.grant.Load()))
+	}
+	if c.IfMatch != nil {
+		options = append(options, coordd.IfMatch(*c.IfMatch))
+	}
+	if c.IdempotencyKey != "" {
+		options = append(options, coordd.WithIdempotencyKey(c.IdempotencyKey))
+	}
+	return options
+}
+
+func (c *command) useClient(client *coordd.Client) (result any, err error) {
+	ttl := c.TTL.duration()
+	switch c.Do {
+	case "close":
+		return nil, client.Close()
+	case "lock":
+		options := coordd.LockOptions{TTL: ttl, Wait: waitOf(c.Wait), Mode: c.Mode, Limit: c.Limit, Permits: c.Permits,
+			Any: c.Any, Owner: c.Owner, MaxHold: c.MaxHold.duration()}
+		if c.Names != nil {
+			return nil, client.WithLocks(c.ctx, c.Names, options, c.granted)
+		}
+		return nil, client.WithLock(c.ctx, c.Name, options, c.granted)
+	case "lock_many":
+		return nil, c.lockMany(client)
+	case "lead":
+		return nil, client.Lead(c.ctx, c.Name, coordd.LeadOptions{Candidate: c.Candidate, Value: c.Value, TTL: ttl}, c.granted)
+	case "member":
+		options := coordd.MemberOptions{Address: c.Address, TTL: ttl, Load: func() int64 { return c.Load }}
+		return nil, client.Member(c.ctx, c.Group, c.Member, options, func(ctx context.Context, me *coordd.Member) error {
+			c.grant.Store(me.Current())
+			c.emit("granted", fields{"token": me.Current().Token})
+			return c.hold(ctx, me.Yield())
+		})
+	case "work":
+		options := coordd.WorkOptions{Concurrency: c.Concurrency, TTL: ttl, Grace: waitOf(c.Grace)}
+		return nil, coordd.Work(c.ctx, client, c.Queue, options, c.handle)
+	case "watch":
+		options := coordd.WatchOptions{Prefix: c.Prefix, Path: c.Path, Initial: c.Initial, Since: c.Since}
+		return nil, client.Watch(c.ctx, options, c.emitBatch)
+	case "get":
+		entry, found, err := client.Get(c.ctx, c.Key)
+		if !found {
+			return nil, err
+		}
+		return fields{"value": string(entry.Value), "revision": entry.Revision}, err
+	case "put":
+		return client.Put(c.ctx, c.Key, []byte(c.Value.(string)), c.options()...)
+	case "delete":
+		return client.Delete(c.ctx, c.Key, c.options()...)
+	case "txn":
+		return client.Txn(c.ctx, api.TxnArgs{If: steps(c.If), Then: steps(c.Then), Else: steps(c.Else)}, c.options()...)
+	case "enqueue":
+		return client.Enqueue(c.ctx, c.Queue, c.Payload, c.options()...)
+	case "call":
+		err = client.Call(c.ctx, c.Operation, c.Arguments, &result, c.options()...)
+		return result, err
+	}
+	return nil, fmt.Errorf("unknown command %q", c.Do)
+}
+
+func (c *command) useTarget() (result any, err error) {
+	switch g := c.target.grant.Load(); c.Do {
+	case "finish":
+		c.target.finish()
+	case "cancel", "stop":
+		c.target.cancel()
+	case "check":
+		err = g.Check()
+	case "spin":
+		c.emit("spinning", nil)
+		for _, err := os.Stat(c.File); err != nil; _, err = os.Stat(c.File) {
+			time.Sleep(5 * time.Millisecond)
+		}
+		err = g.Check()
+	case "upgrade":
+		err = g.Upgrade(c.ctx, coordd.UpgradeOptions{Permits: c.Permits, Wait: waitOf(c.Wait)})
+		result = g.Token
+	case "downgrade":
+		err = g.Downgrade(c.ctx, c.Permits)
+		result = g.Token
+	case "proclaim":
+		err = g.Proclaim(c.ctx, c.Value)
+	default:
+		err = fmt.Errorf("unknown command %q", c.Do)
+	}
+	return result, err
+}
+
+func (c *command) end(result any, err error) {
+	if err == nil {
+		c.emit("done", fields{"result": result})
+		return
+	}
+	description := describe(err)
+	description["message"] = err.Error()
+	c.emit("error", description)
+}
+
+func main() {
+	commands := map[int]*command{}
+	for input := json.NewDecoder(os.Stdin); input.More(); {
+		c := &command{}
+		if err := input.Decode(c); err != nil {
+			log.Fatal(err)
+		}
+		c.ctx, c.cancel = context.WithCancel(context.Background())
+		c.finished, c.finish = context.WithCancel(context.Background())
+		commands[c.ID], c.target, c.fencedBy = c, commands[c.Target], commands[c.Fence]
+		if c.Do == "client" {
+			var err error
+			c.client, err = coordd.New(coordd.Config{URLs: c.URLs, Token: c.Token, TokenFile: c.TokenFile, CA: c.CA, Cert: c.Cert,
+				Key: c.Key, Timeout: c.Timeout.duration()})
+			c.end(nil, err)
+		} else if c.target != nil {
+			go func() { c.end(c.useTarget()) }()
+		} else {
+			client := commands[c.Client].client
+			go func() { c.end(c.useClient(client)) }()
+		}
+	}
+}
