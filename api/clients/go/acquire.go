@@ -122,7 +122,7 @@ func (c *Client) repeat(ctx context.Context, r *request) (reply, bool) {
 	r.wait = 0
 	response, err := c.send(ctx, r, cleanupLimit, 0)
 	if unreachable(err) {
-		c.log().Warn("coordd: could not undo an interrupted request; what it was granted expires", "operation", r.name, "error", err)
+		c.log().Warn("coordd: could not undo an interrupted request, whose grant expires", "operation", r.name, "error", err)
 	}
 	return response, err == nil
 }

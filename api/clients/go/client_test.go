@@ -169,7 +169,8 @@ func TestAScopeReleasesAfterAPanicAndKeepsBothErrors(t *testing.T) {
 		defer func() { _ = recover() }()
 		_ = c.WithLock(background, t.Name(), coordd.LockOptions{}, func(context.Context, *coordd.Grant) error { panic("bug") })
 	}()
-	err := c.WithLock(background, t.Name(), coordd.LockOptions{Wait: coordd.NoWait}, func(ctx context.Context, _ *coordd.Grant) error {
+	try := coordd.LockOptions{Wait: coordd.NoWait}
+	err := c.WithLock(background, t.Name(), try, func(ctx context.Context, _ *coordd.Grant) error {
 		_, err := coordd.Call(ctx, c, api.LockBreakArgs{Name: t.Name()})
 		expect(t, err)
 		return io.EOF
@@ -188,8 +189,9 @@ func TestABadTaskFailsOnlyItself(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(background)
 	result := make(chan error)
+	var options coordd.WorkOptions
 	go func() {
-		result <- coordd.Work(ctx, c, t.Name(), coordd.WorkOptions{}, func(ctx context.Context, task *coordd.Task[int]) (any, error) {
+		result <- coordd.Work(ctx, c, t.Name(), options, func(ctx context.Context, task *coordd.Task[int]) (any, error) {
 			switch task.Payload {
 			case 0:
 				panic("bug")
@@ -248,7 +250,8 @@ func TestArgumentsAndResults(t *testing.T) {
 	revision, err := c.Put(background, prefix, nil, coordd.IfAbsent())
 	expect(t, err)
 	var refused *coordd.RefusedError
-	if _, err = c.Put(background, prefix, value, coordd.IfAbsent()); !errors.As(err, &refused) || refused.Code != "precondition_failed" {
+	_, err = c.Put(background, prefix, value, coordd.IfAbsent())
+	if !errors.As(err, &refused) || refused.Code != "precondition_failed" {
 		t.Fatal(err)
 	}
 	_, err = coordd.Call(background, c, &api.KvGetArgs{Key: prefix, Since: &revision, Wait: api.Duration(time.Millisecond)})

@@ -10,7 +10,8 @@ import (
 func now() time.Duration {
 	const clockBoottime = 7
 	var reading syscall.Timespec
-	if _, _, errno := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clockBoottime, uintptr(unsafe.Pointer(&reading)), 0); errno != 0 {
+	_, _, errno := syscall.RawSyscall(syscall.SYS_CLOCK_GETTIME, clockBoottime, uintptr(unsafe.Pointer(&reading)), 0)
+	if errno != 0 {
 		return time.Since(processStart)
 	}
 	return time.Duration(reading.Nano())

@@ -239,7 +239,8 @@ func (g *Grant) validLocked(at time.Duration) bool {
 		if !g.renewing && g.lastError == "" || at-g.stopAt > g.ttl/10 {
 			cause = fmt.Sprintf("the process was paused for at least %v", (at - g.stopAt).Round(time.Millisecond))
 		}
-		g.loseLocked(fmt.Sprintf("not renewed for %v of a %v TTL: %s", (at-g.renewedAt).Round(time.Millisecond), g.ttl, cause), "")
+		elapsed := (at - g.renewedAt).Round(time.Millisecond)
+		g.loseLocked(fmt.Sprintf("not renewed for %v of a %v TTL: %s", elapsed, g.ttl, cause), "")
 	}
 	return g.lost == nil
 }

@@ -81,7 +81,8 @@ func (c *Client) WithLock(ctx context.Context, name string, options LockOptions,
 }
 
 // WithLocks is like WithLock for a set of locks.
-func (c *Client) WithLocks(ctx context.Context, names []string, options LockOptions, work func(context.Context, *Grant) error) error {
+func (c *Client) WithLocks(ctx context.Context, names []string, options LockOptions,
+	work func(context.Context, *Grant) error) error {
 	held, err := c.Locks(ctx, names, options)
 	if err != nil {
 		return err

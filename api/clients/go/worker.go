@@ -324,7 +324,7 @@ func (w *worker) conclude(g *Grant, result any, failure error) {
 		release = func(ctx context.Context) {
 			r := newRequest("queue.release", g.identityWith(withoutZeros(api.Args{"delay": *end.delay})))
 			if _, err := c.send(ctx, r, c.config.Timeout, 0); err != nil {
-				c.log().Warn("coordd: could not release a task, which runs again when its lease expires", "task", g.Name, "error", err)
+				c.log().Warn("coordd: could not release a task, whose claim expires by itself", "task", g.Name, "error", err)
 			}
 		}
 	default:
