@@ -29,6 +29,7 @@ type endpoint struct {
 	address      string
 	base         url.URL
 	transport    *http.Transport
+	alarms       alarms
 	lastResponse atomic.Int64
 }
 
@@ -106,15 +107,16 @@ func readOutcome(response *http.Response) outcome {
 
 // exchange sends a request once. The node may keep it waiting for wait, and must respond within limit after that.
 func (e *endpoint) exchange(parent context.Context, request *http.Request, wait, limit time.Duration) outcome {
-	ctx, cancel := context.WithTimeout(parent, wait+limit)
+	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
+	defer e.alarms.cancel(e.alarms.after(wait+limit, cancel))
 	if wait > probeInterval {
-		probes := time.AfterFunc(probeInterval, func() {
+		probes := e.alarms.after(probeInterval, func() {
 			for e.responds(ctx, limit) && sleep(ctx, probeInterval) {
 			}
 			cancel()
 		})
-		defer probes.Stop()
+		defer e.alarms.cancel(probes)
 	}
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
