@@ -50,8 +50,13 @@ func (c *Client) Entries(ctx context.Context, prefix string, options ...Option) 
 	arguments := api.KvListArgs{Prefix: prefix, Limit: api.Int(1000)}
 	var entries []Entry
 	for {
-		page, err := Call(ctx, c, arguments, options...)
-		if err != nil {
+		var page struct {
+			Keys     []api.KvEntry
+			More     bool
+			Cursor   api.Bytes
+			Revision int64
+		}
+		if err := c.Call(ctx, "kv.list", argumentsOf(arguments), &page, options...); err != nil {
 			return nil, err
 		}
 		for _, each := range page.Keys {

@@ -105,19 +105,22 @@ type BreakerAskArgs struct {
 }
 
 type Breaker struct {
-	Name         string `json:"name"`
-	State        string `json:"state"`
-	Token        int64  `json:"token"`
-	RetryAfterMs int64  `json:"retry_after_ms"`
-	OK           int64  `json:"ok"`
-	Failed       int64  `json:"failed"`
-	WindowMs     int64  `json:"window_ms"`
-	Percent      int64  `json:"percent"`
-	Requests     int64  `json:"requests"`
-	OpenForMs    int64  `json:"open_for_ms"`
-	Probes       int64  `json:"probes"`
-	Revision     int64  `json:"revision"`
-	Warning      string `json:"warning,omitempty"`
+	Name                string `json:"name"`
+	State               string `json:"state"`
+	Token               int64  `json:"token"`
+	RetryAfterMs        int64  `json:"retry_after_ms"`
+	OK                  int64  `json:"ok"`
+	Failed              int64  `json:"failed"`
+	WindowMs            int64  `json:"window_ms"`
+	Percent             int64  `json:"percent"`
+	Requests            int64  `json:"requests"`
+	OpenForMs           int64  `json:"open_for_ms"`
+	Probes              int64  `json:"probes"`
+	Revision            int64  `json:"revision"`
+	Consecutive         int64  `json:"consecutive"`
+	ConsecutiveFailures int64  `json:"consecutive_failures"`
+	Held                bool   `json:"held"`
+	Warning             string `json:"warning,omitempty"`
 }
 
 type BreakerGetArgs struct {
@@ -145,14 +148,26 @@ type BreakerList struct {
 	Warning  string    `json:"warning,omitempty"`
 }
 
+type BreakerPatchArgs struct {
+	Name        string         `json:"name"`
+	Window      *time.Duration `json:"window,omitempty"`
+	Percent     *int64         `json:"percent,omitempty"`
+	Requests    *int64         `json:"requests,omitempty"`
+	OpenFor     *time.Duration `json:"open_for,omitempty"`
+	Probes      *int64         `json:"probes,omitempty"`
+	Turn        string         `json:"turn,omitempty"`
+	Consecutive *int64         `json:"consecutive,omitempty"`
+}
+
 type BreakerPutArgs struct {
-	Name     string         `json:"name"`
-	Window   *time.Duration `json:"window,omitempty"`
-	Percent  *int64         `json:"percent,omitempty"`
-	Requests *int64         `json:"requests,omitempty"`
-	OpenFor  *time.Duration `json:"open_for,omitempty"`
-	Probes   *int64         `json:"probes,omitempty"`
-	Turn     string         `json:"turn,omitempty"`
+	Name        string         `json:"name"`
+	Window      *time.Duration `json:"window,omitempty"`
+	Percent     *int64         `json:"percent,omitempty"`
+	Requests    *int64         `json:"requests,omitempty"`
+	OpenFor     *time.Duration `json:"open_for,omitempty"`
+	Probes      *int64         `json:"probes,omitempty"`
+	Turn        string         `json:"turn,omitempty"`
+	Consecutive *int64         `json:"consecutive,omitempty"`
 }
 
 type BreakerReportArgs struct {
@@ -302,10 +317,11 @@ type CommitVoteArgs struct {
 }
 
 type CounterAddArgs struct {
-	Name string `json:"name"`
-	By   *int64 `json:"by,omitempty"`
-	Min  *int64 `json:"min,omitempty"`
-	Max  *int64 `json:"max,omitempty"`
+	Name string         `json:"name"`
+	By   *int64         `json:"by,omitempty"`
+	Min  *int64         `json:"min,omitempty"`
+	Max  *int64         `json:"max,omitempty"`
+	TTL  *time.Duration `json:"ttl,omitempty"`
 }
 
 type Counter struct {
@@ -313,6 +329,7 @@ type Counter struct {
 	Value    int64  `json:"value"`
 	Previous int64  `json:"previous"`
 	Revision int64  `json:"revision"`
+	Expires  string `json:"expires"`
 	Warning  string `json:"warning,omitempty"`
 }
 
@@ -346,8 +363,9 @@ type CounterList struct {
 }
 
 type CounterSetArgs struct {
-	Name  string `json:"name"`
-	Value int64  `json:"value"`
+	Name  string         `json:"name"`
+	Value int64          `json:"value"`
+	TTL   *time.Duration `json:"ttl,omitempty"`
 }
 
 type ElectionBreakArgs struct {
@@ -731,10 +749,10 @@ type GroupMember struct {
 	Version        string            `json:"version"`
 	Tags           []string          `json:"tags"`
 	Meta           json.RawMessage   `json:"meta"`
-	Load           int64             `json:"load"`
+	Load           float64           `json:"load"`
 	Health         string            `json:"health"`
-	Inflight       int64             `json:"inflight"`
-	Capacity       int64             `json:"capacity"`
+	Inflight       float64           `json:"inflight"`
+	Capacity       float64           `json:"capacity"`
 	Metrics        json.RawMessage   `json:"metrics"`
 	AsOf           string            `json:"as_of"`
 	Token          int64             `json:"token"`
@@ -756,14 +774,14 @@ type GroupMember struct {
 }
 
 type GroupHeartbeatArgs struct {
-	Group    string `json:"group"`
-	ID       string `json:"id"`
-	Token    int64  `json:"token"`
-	Load     *int64 `json:"load,omitempty"`
-	Health   string `json:"health,omitempty"`
-	Inflight *int64 `json:"inflight,omitempty"`
-	Capacity *int64 `json:"capacity,omitempty"`
-	Metrics  any    `json:"metrics,omitempty"`
+	Group    string   `json:"group"`
+	ID       string   `json:"id"`
+	Token    int64    `json:"token"`
+	Load     *float64 `json:"load,omitempty"`
+	Health   string   `json:"health,omitempty"`
+	Inflight *float64 `json:"inflight,omitempty"`
+	Capacity *float64 `json:"capacity,omitempty"`
+	Metrics  any      `json:"metrics,omitempty"`
 }
 
 type GroupHeartbeatResult struct {
@@ -782,14 +800,14 @@ type GroupHeartbeatResult struct {
 }
 
 type GroupHeartbeatsArgsMembersItem struct {
-	Group    string `json:"group"`
-	ID       string `json:"id"`
-	Token    int64  `json:"token"`
-	Load     *int64 `json:"load,omitempty"`
-	Health   string `json:"health,omitempty"`
-	Inflight *int64 `json:"inflight,omitempty"`
-	Capacity *int64 `json:"capacity,omitempty"`
-	Metrics  any    `json:"metrics,omitempty"`
+	Group    string   `json:"group"`
+	ID       string   `json:"id"`
+	Token    int64    `json:"token"`
+	Load     *float64 `json:"load,omitempty"`
+	Health   string   `json:"health,omitempty"`
+	Inflight *float64 `json:"inflight,omitempty"`
+	Capacity *float64 `json:"capacity,omitempty"`
+	Metrics  any      `json:"metrics,omitempty"`
 }
 
 type GroupHeartbeatsArgs struct {
@@ -1373,19 +1391,37 @@ type KvListArgs struct {
 	At          *int64         `json:"at,omitempty"`
 	KeysOnly    *bool          `json:"keys_only,omitempty"`
 	CountOnly   *bool          `json:"count_only,omitempty"`
+	Separator   string         `json:"separator,omitempty"`
+	Reverse     *bool          `json:"reverse,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
 	Wait        *time.Duration `json:"wait,omitempty"`
 }
 
+type KvListedEntry struct {
+	Key            Bytes  `json:"key"`
+	Value          Bytes  `json:"value"`
+	Size           int64  `json:"size"`
+	Revision       int64  `json:"revision"`
+	CreateRevision int64  `json:"create_revision"`
+	Version        int64  `json:"version"`
+	Lease          string `json:"lease"`
+	ExpiresInMs    *int64 `json:"expires_in_ms"`
+}
+
+type KvPrefix struct {
+	Prefix Bytes `json:"prefix"`
+}
+
 type KvEntries struct {
-	Keys     []KvEntry `json:"keys"`
-	Count    int64     `json:"count"`
-	More     bool      `json:"more"`
-	Cursor   Bytes     `json:"cursor"`
-	Revision int64     `json:"revision"`
-	Warning  string    `json:"warning,omitempty"`
+	Keys     []KvListedEntry `json:"keys"`
+	Count    int64           `json:"count"`
+	More     bool            `json:"more"`
+	Cursor   Bytes           `json:"cursor"`
+	Revision int64           `json:"revision"`
+	Prefixes []KvPrefix      `json:"prefixes"`
+	Warning  string          `json:"warning,omitempty"`
 }
 
 type KvPutArgs struct {
@@ -1420,6 +1456,7 @@ type Latch struct {
 	Count    int64  `json:"count"`
 	Open     bool   `json:"open"`
 	Revision int64  `json:"revision"`
+	Expires  string `json:"expires"`
 	Warning  string `json:"warning,omitempty"`
 }
 
@@ -1454,8 +1491,9 @@ type LatchList struct {
 }
 
 type LatchSetArgs struct {
-	Name  string `json:"name"`
-	Count int64  `json:"count"`
+	Name  string         `json:"name"`
+	Count int64          `json:"count"`
+	TTL   *time.Duration `json:"ttl,omitempty"`
 }
 
 type LeaseCreateArgs struct {
@@ -1599,6 +1637,10 @@ type LimitList struct {
 	Cursor   string  `json:"cursor"`
 	Revision int64   `json:"revision"`
 	Warning  string  `json:"warning,omitempty"`
+}
+
+type LimitResetArgs struct {
+	Name string `json:"name"`
 }
 
 type LimitTakeArgs struct {
@@ -1870,6 +1912,7 @@ type OnceBeginArgs struct {
 	Owner      string         `json:"owner,omitempty"`
 	Wait       *time.Duration `json:"wait,omitempty"`
 	AtMostOnce *bool          `json:"at_most_once,omitempty"`
+	Period     *time.Duration `json:"period,omitempty"`
 }
 
 type Once struct {
@@ -1887,6 +1930,7 @@ type Once struct {
 	Revision    int64           `json:"revision"`
 	By          string          `json:"by"`
 	ExpiresInMs *int64          `json:"expires_in_ms"`
+	PeriodMs    int64           `json:"period_ms"`
 	Warning     string          `json:"warning,omitempty"`
 }
 
@@ -2028,6 +2072,8 @@ type ClaimedTask struct {
 	Progress    json.RawMessage `json:"progress"`
 	Origin      string          `json:"origin"`
 	Inputs      []TaskInput     `json:"inputs"`
+	Error       string          `json:"error"`
+	DeadReason  string          `json:"dead_reason"`
 }
 
 type QueueClaimed struct {
@@ -2091,32 +2137,32 @@ type QueueRates struct {
 }
 
 type QueueConfig struct {
-	LeaseMs           int64  `json:"lease_ms"`
-	MaxAttempts       int64  `json:"max_attempts"`
-	MaxLosses         int64  `json:"max_losses"`
-	BackoffMs         int64  `json:"backoff_ms"`
-	BackoffMaxMs      int64  `json:"backoff_max_ms"`
-	BackoffFactor     int64  `json:"backoff_factor"`
-	BackoffJitter     int64  `json:"backoff_jitter"`
-	RetainDoneMs      int64  `json:"retain_done_ms"`
-	RetainCancelledMs int64  `json:"retain_cancelled_ms"`
-	RetainDeadMs      int64  `json:"retain_dead_ms"`
-	RetainMax         int64  `json:"retain_max"`
-	Concurrency       int64  `json:"concurrency"`
-	GroupConcurrency  int64  `json:"group_concurrency"`
-	KeyConcurrency    int64  `json:"key_concurrency"`
-	Rate              int64  `json:"rate"`
-	GroupRate         int64  `json:"group_rate"`
-	KeyRate           int64  `json:"key_rate"`
-	RatePerMs         int64  `json:"rate_per_ms"`
-	RateBurst         int64  `json:"rate_burst"`
-	MaxLen            int64  `json:"max_len"`
-	AgingMs           int64  `json:"aging_ms"`
-	TTLMs             int64  `json:"ttl_ms"`
-	TimeoutMs         int64  `json:"timeout_ms"`
-	GroupOnFail       string `json:"group_on_fail"`
-	Dedup             string `json:"dedup"`
-	DeadLetter        string `json:"dead_letter"`
+	LeaseMs           int64   `json:"lease_ms"`
+	MaxAttempts       int64   `json:"max_attempts"`
+	MaxLosses         int64   `json:"max_losses"`
+	BackoffMs         int64   `json:"backoff_ms"`
+	BackoffMaxMs      int64   `json:"backoff_max_ms"`
+	BackoffFactor     float64 `json:"backoff_factor"`
+	BackoffJitter     int64   `json:"backoff_jitter"`
+	RetainDoneMs      int64   `json:"retain_done_ms"`
+	RetainCancelledMs int64   `json:"retain_cancelled_ms"`
+	RetainDeadMs      int64   `json:"retain_dead_ms"`
+	RetainMax         int64   `json:"retain_max"`
+	Concurrency       int64   `json:"concurrency"`
+	GroupConcurrency  int64   `json:"group_concurrency"`
+	KeyConcurrency    int64   `json:"key_concurrency"`
+	Rate              int64   `json:"rate"`
+	GroupRate         int64   `json:"group_rate"`
+	KeyRate           int64   `json:"key_rate"`
+	RatePerMs         int64   `json:"rate_per_ms"`
+	RateBurst         int64   `json:"rate_burst"`
+	MaxLen            int64   `json:"max_len"`
+	AgingMs           int64   `json:"aging_ms"`
+	TTLMs             int64   `json:"ttl_ms"`
+	TimeoutMs         int64   `json:"timeout_ms"`
+	GroupOnFail       string  `json:"group_on_fail"`
+	Dedup             string  `json:"dedup"`
+	DeadLetter        string  `json:"dead_letter"`
 }
 
 type Queue struct {
@@ -2426,7 +2472,7 @@ type QueuePatchArgs struct {
 	MaxLosses        *int64         `json:"max_losses,omitempty"`
 	Backoff          *time.Duration `json:"backoff,omitempty"`
 	BackoffMax       *time.Duration `json:"backoff_max,omitempty"`
-	BackoffFactor    *int64         `json:"backoff_factor,omitempty"`
+	BackoffFactor    *float64       `json:"backoff_factor,omitempty"`
 	BackoffJitter    *int64         `json:"backoff_jitter,omitempty"`
 	RetainDone       *time.Duration `json:"retain_done,omitempty"`
 	RetainCancelled  *time.Duration `json:"retain_cancelled,omitempty"`
@@ -2488,7 +2534,7 @@ type QueuePutArgs struct {
 	MaxLosses        *int64         `json:"max_losses,omitempty"`
 	Backoff          *time.Duration `json:"backoff,omitempty"`
 	BackoffMax       *time.Duration `json:"backoff_max,omitempty"`
-	BackoffFactor    *int64         `json:"backoff_factor,omitempty"`
+	BackoffFactor    *float64       `json:"backoff_factor,omitempty"`
 	BackoffJitter    *int64         `json:"backoff_jitter,omitempty"`
 	RetainDone       *time.Duration `json:"retain_done,omitempty"`
 	RetainCancelled  *time.Duration `json:"retain_cancelled,omitempty"`
@@ -2521,6 +2567,7 @@ type QueueRedriveArgs struct {
 	Limit  *int64 `json:"limit,omitempty"`
 	Cursor string `json:"cursor,omitempty"`
 	State  string `json:"state,omitempty"`
+	Force  *bool  `json:"force,omitempty"`
 }
 
 type QueueRedriven struct {
@@ -2905,6 +2952,14 @@ func (BreakerListArgs) OperationName() string {
 
 func (BreakerListArgs) NewResult() *BreakerList {
 	return new(BreakerList)
+}
+
+func (BreakerPatchArgs) OperationName() string {
+	return "breaker.patch"
+}
+
+func (BreakerPatchArgs) NewResult() *Breaker {
+	return new(Breaker)
 }
 
 func (BreakerPutArgs) OperationName() string {
@@ -3573,6 +3628,14 @@ func (LimitListArgs) OperationName() string {
 
 func (LimitListArgs) NewResult() *LimitList {
 	return new(LimitList)
+}
+
+func (LimitResetArgs) OperationName() string {
+	return "limit.reset"
+}
+
+func (LimitResetArgs) NewResult() *Limit {
+	return new(Limit)
 }
 
 func (LimitTakeArgs) OperationName() string {
