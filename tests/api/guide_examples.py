@@ -9,12 +9,15 @@
 - The output must have the same fields, strings and list lengths as the page. Numbers are compared only in the fields that
   EXACT_NUMBERS names, because tokens, revisions and times differ from run to run.
 - A page that passes only if the machine responds in time contains the comment <!-- timing -->.
+- A page that contains the comment <!-- starts its own nodes --> gets no node. A plain `coordd serve` listens on the ports
+  that replace 7400 and 7401.
 
 This command fills in the output blocks of pages. It leaves the blocks that are still right as they are:
 
     TEST_COORDD=build/coordd /usr/bin/python3 -m tests.api.guide_examples api/guide/locks.md
 """
 
+import contextlib
 import os
 import re
 import signal
@@ -31,6 +34,7 @@ from tests.support.node import Node, binary
 EXAMPLE = re.compile(r"(?ms)^```sh\n(?P<script>.*?)^```\n"
                      r"(?:\n*```(?P<form>json|text)(?: events=(?P<events>\d+))?\n(?P<shown>.*?)^```$)?")
 PORT = re.compile(r"(?<=:)74\d\d\b")
+UNREPLACED_PORT = re.compile(r"(?<![\w.])740[01]\b|:74\d?[$\[{]")
 EXACT_NUMBERS = {"status", "value", "previous", "count", "attempt", "attempts", "permits", "version", "waiters", "position"}
 VARYING = re.compile(r"\b(?:[\w-]*_[\w-]{30,}|L?[0-9a-fA-F]*[0-9][0-9a-fA-F]*)\b|\d+")  # secrets, IDs and numbers
 
@@ -109,22 +113,25 @@ def run_page(text, directory):
     script = PRELUDE + "".join(
         f"EVENTS={example.match['events'] or 1}\n{{\n{example.match['script']}}} >\"$OUTPUTS/{number}\" 2>&1\n"
         for number, example in enumerate(examples))
-    node = Node(directory / "node").start()
-    others = sorted(set(PORT.findall(script)) - {"7400"})
-    ports = {"7400": str(node.port)} | {port: str(free_ports(1)[0]) for port in others}
-    try:
+    assert not UNREPLACED_PORT.search(PORT.sub("", script)), "write each port in full after a colon, so that it can be replaced"
+    with contextlib.ExitStack() as stack:
+        ports = {port: str(free_ports(1)[0]) for port in sorted({"7400", "7401", *PORT.findall(script)})}
+        if "<!-- starts its own nodes -->" not in text:
+            node = Node(directory / "node").start()
+            stack.callback(node.check_log)
+            stack.callback(node.kill9)
+            ports["7400"] = str(node.port)
         status = run_script(PORT.sub(lambda port: ports[port[0]], script), work, {
-            "OUTPUTS": str(outputs), "COORDD_ENDPOINTS": f"http://localhost:{node.port}",
+            "OUTPUTS": str(outputs), "TMPDIR": str(directory), "COORDD_ENDPOINTS": f"http://localhost:{ports['7400']}",
+            "COORDD_LISTEN": f"127.0.0.1:{ports['7400']}", "COORDD_PEER_LISTEN": f"127.0.0.1:{ports['7401']}",
             "PATH": f"{Path(binary()).resolve().parent}:{os.environ['PATH']}"})
-    finally:
-        node.kill9()
-    node.check_log()
     started = [(example, outputs / str(number)) for number, example in enumerate(examples) if (outputs / str(number)).exists()]
     for example, output in started:
         example.printed = output.read_text(errors="replace").replace(f"{work}/", "")
         for shown, used in ports.items():
             example.printed = re.sub(rf":{used}\b", f":{shown}", example.printed)
     assert status == 0, f"an example ended with status {status}:{started[-1][0] if started else script}"
+    assert len(started) == len(examples), f"an example ended the shell, so the later ones did not run:{started[-1][0]}"
     return examples
 
 
