@@ -1,10 +1,10 @@
-"""coordd beside etcd, ZooKeeper, beanstalkd and redis: one command, one table, one picture.
+"""Compares coordd with etcd, ZooKeeper, beanstalkd and Redis.
 
     /usr/bin/python3 tests/bench/compare/compare.py [--build DIRECTORY] [--rounds N] [--seconds S] [--parts rates,failover]
 
-Installs what is missing (deploy/setup.sh bench), builds, starts all systems on loopback, and drives them with the same
-generators, one after the other, N times. Medians go into ../README.md and ../compare.svg. It stops only what it started, and
-removes its data.
+The script installs missing packages (deploy/setup.sh bench), builds, and starts all systems on loopback. It drives them
+with the same load generators, one after the other, N times. The medians go into ../README.md, ../compare.svg and the
+project's README. It stops only the processes that it started, and removes their data.
 """
 
 import argparse
@@ -29,30 +29,34 @@ SYSTEMS = {
     "etcd, JSON": ("etcd, gRPC", "etcd", None),
     "ZooKeeper": (servers.ZooKeeper, "zookeeper", None),
     "beanstalkd": (servers.Beanstalkd, None, "beanstalkd"),
-    "redis": (servers.Redis, None, "redis"),
+    "Redis": (servers.Redis, None, "redis"),
 }
 WARM_S = 6
-# row -> (workload of bench_load or tasks in a request of bench_queue, clients, requests that are one)
+# row -> (workload of bench_load or tasks in a request of bench_queue, clients, requests per operation)
 WORK = {
-    "lock and unlock, 1 client": ("pairs", 1, 2),
-    "lock and unlock, 64 clients": ("pairs", 64, 2),
-    "one lock handed on, 64 clients": ("contended", 64, 2),
-    "write a key, 64 clients": ("puts", 64, 1),
-    "read a key, 64 clients": ("gets", 64, 1),
-    "a task put, claimed, done, 1 client": (1, 1, 1),
-    "a task put, claimed, done, 64 clients": (1, 64, 1),
-    "the same by 100, 16 clients": (100, 16, 1),
+    "Acquire and release a lock, 1 client": ("pairs", 1, 2),
+    "Acquire and release a lock, 64 clients": ("pairs", 64, 2),
+    "Hand off one contended lock, 64 clients": ("contended", 64, 2),
+    "Write a key, 64 clients": ("puts", 64, 1),
+    "Read a key, 64 clients": ("gets", 64, 1),
+    "Process a task, 1 client": (1, 1, 1),
+    "Process a task, 64 clients": (1, 64, 1),
+    "Process a task in batches of 100, 16 clients": (100, 16, 1),
 }
-PICTURE = {"lock and unlock, 1 client": "Lock and unlock, 1 client, a second",
-           "lock and unlock, 64 clients": "Lock and unlock, 64 clients, a second",
-           "one lock handed on, 64 clients": "One lock, 64 clients, hand-overs a second",
-           "write a key, 64 clients": "Write a key, 64 clients, a second",
-           "read a key, 64 clients": "Read a key, 64 clients, a second",
-           "a task put, claimed, done, 64 clients": "Tasks put, claimed, done, 64 clients, a second"}
+PICTURE = [work for work, (kind, clients, _) in WORK.items() if isinstance(kind, str) or clients == 64]
+HEADLINE = ["Acquire and release a lock, 64 clients", "Write a key, 64 clients", "Read a key, 64 clients"]
+# row -> (row of WORK, field of its result)
+COSTS = {
+    "Acquire latency, 1 client, median (ms)": ("Acquire and release a lock, 1 client", "p50_ms"),
+    "Acquire latency, 64 clients, median (ms)": ("Acquire and release a lock, 64 clients", "p50_ms"),
+    "Acquire latency, 64 clients, p99 (ms)": ("Acquire and release a lock, 64 clients", "p99_ms"),
+    "CPU time per acquire and release, 64 clients (µs)": ("Acquire and release a lock, 64 clients", "cpu_us"),
+    "CPU time per task, 64 clients (µs)": ("Process a task, 64 clients", "cpu_us"),
+}
 
 
 def measure(build, server, system, work, seconds):
-    """{rate, p50_ms, p99_ms of taking a lock or of any request, cpu_us} or None: it has no such thing."""
+    """Returns {rate, p50_ms, p99_ms, cpu_us}, or None if the system does not support the workload."""
     kind, clients, requests = WORK[work]
     _, load, queue = SYSTEMS[system]
     if not (load if isinstance(kind, str) else queue):
@@ -84,7 +88,7 @@ def rates(build, rounds, seconds, directory):
                 continue
             (directory / kind.__name__).mkdir()
             started[system] = kind(directory / kind.__name__)
-        for work in ("write a key, 64 clients", "lock and unlock, 64 clients"):  # Java is slow until it has compiled what it does
+        for work in ("Write a key, 64 clients", "Acquire and release a lock, 64 clients"):  # This warms up the JVM.
             measure(build, started["ZooKeeper"], "ZooKeeper", work, WARM_S)
         for _ in range(rounds):
             for work in WORK:
@@ -106,38 +110,33 @@ def versions():
         return re.search(r"\d+\.\d+(\.\d+)?", done.stdout)[0]
     zookeeper = said("dpkg-query", "-W", "-f", "${Version}", "zookeeper")
     return [f"etcd {said('etcd', '--version')}", f"ZooKeeper {zookeeper}", f"beanstalkd {said('beanstalkd', '-v')}",
-            f"redis {said('redis-server', '-v')}"]
+            f"Redis {said('redis-server', '-v')}"]
 
 
-def cells(row, better=max):
-    """A cell a system; behind others' figures: how many times as good coordd's is."""
-    own = row.get("coordd")
-    for system in SYSTEMS:
-        value = row.get(system)
-        if value is None:
-            yield ""
-        elif system.startswith("coordd") or not own or not value:
-            yield figures.number(value)
-        else:
-            yield f"{figures.number(value)} ({figures.number(own / value if better is max else value / own, 2)} x)"
+def table(heading, rows, systems=tuple(SYSTEMS)):
+    """rows maps the title of each row to {system: value}."""
+    return figures.table([heading, *systems], [
+        [title, *(figures.number(row[system]) if system in row else "" for system in systems)] for title, row in rows.items()])
 
 
 def show(found):
-    rows = [[work, *cells({system: one["rate"] for system, one in found[work].items()})] for work in WORK if work in found]
-    for work, key, title in (("lock and unlock, 1 client", "p50_ms", "ms to take a lock, 1 client, p50"),
-                             ("lock and unlock, 64 clients", "p50_ms", "the same, 64 clients"),
-                             ("lock and unlock, 64 clients", "p99_ms", "the same, p99"),
-                             ("lock and unlock, 64 clients", "cpu_us", "us of the servers' CPU to lock and unlock, 64 clients"),
-                             ("a task put, claimed, done, 64 clients", "cpu_us", "the same for a task")):
-        rows.append([title, *cells({system: one[key] for system, one in found.get(work, {}).items()}, min)])
-    rows.append(["MB of the servers' memory after all this", *cells(found.get("memory", {}), min)])
-    if "failover" in found:
-        rows.append(["s from the leader's kill -9 to the next write", *cells(found["failover"], min)])
-    text = figures.table(["a second; (how many times as good coordd is)", *SYSTEMS], rows)
-    figures.write("compare", f"{found['where']}\n\n{text}")
-    figures.picture(figures.README.with_name("compare.svg"), [
-        (title, [(system, one["rate"], system.startswith("coordd")) for system, one in found[work].items()])
-        for work, title in PICTURE.items() if work in found])
+    def field(work, key):
+        return {system: one[key] for system, one in found[work].items()}
+
+    throughput = {work: field(work, "rate") for work in WORK if work in found}
+    costs = {title: field(work, key) for title, (work, key) in COSTS.items() if work in found}
+    costs |= {title: found[key] for title, key in (("Resident memory after all workloads (MB)", "memory"),
+                                                   ("Failover after `kill -9` of the leader (s)", "failover")) if key in found}
+    text = "\n".join([found["where"] + "\n", table("Operations per second (higher is better)", throughput),
+                      table("Latency and cost (lower is better)", costs)])
+    figures.write("compare", text)
+    if throughput:
+        headline = table("Operations per second", {work: throughput[work] for work in HEADLINE},
+                         ("coordd", "etcd, gRPC", "ZooKeeper"))
+        figures.write("headline", headline, TOP / "README.md")
+        figures.picture(figures.README.with_name("compare.svg"), [
+            (f"{work} (per second)", [(system, rate, system.startswith("coordd")) for system, rate in throughput[work].items()])
+            for work in PICTURE])
     print(text)
 
 
@@ -153,7 +152,7 @@ def main():
     for command in (["bash", "deploy/setup.sh", "bench", "test"], ["cmake", "-G", "Ninja", "-B", build, "-DCOORDD_TESTS=ON", "."],
                     ["ninja", "-C", build, "coordd", "bench_load", "bench_queue"]):
         subprocess.run(command, cwd=TOP, check=True, stdout=subprocess.DEVNULL)
-    found = {"where": figures.where(*versions())}
+    found = {"where": figures.where(figures.commit(), *versions())}
     with tempfile.TemporaryDirectory(dir=build) as directory:
         if "rates" in options.parts:
             found |= rates(build, options.rounds, options.seconds, Path(directory))

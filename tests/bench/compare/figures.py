@@ -1,4 +1,4 @@
-"""What the scripts measured: kept in BUILD/figures.json, written into ../README.md between two marks of each script."""
+"""Stores results in BUILD/figures.json, and writes them into the benchmark page between two marker comments."""
 
 import json
 import os
@@ -10,35 +10,41 @@ from pathlib import Path
 README = Path(__file__).resolve().parents[1] / "README.md"
 
 
-def where(*versions):
-    """One line: when, on what, of which programs."""
-    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text(encoding="utf-8"))
+def commit():
     git = subprocess.run(["git", "rev-parse", "--short", "HEAD"], cwd=README.parent, capture_output=True, text=True, check=False)
-    machine = f"{os.cpu_count()} x {model[1] if model else os.uname().machine}"
-    return ", ".join([time.strftime("%Y-%m-%d", time.gmtime()), machine, f"kernel {os.uname().release}",
-                      f"coordd {git.stdout.strip() or 'of no commit'}", *versions])
+    return git.stdout.strip() or "unknown"
+
+
+def where(version, *others):
+    """Returns the sentences that give the date, the machine and the versions of a measurement."""
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text(encoding="utf-8"))
+    machine = f"{os.cpu_count()} cores ({model[1] if model else os.uname().machine}) and Linux {os.uname().release}"
+    return (f"Measured on {time.strftime('%Y-%m-%d', time.gmtime())} with coordd {version}, on {machine}."
+            + (f"\nThe other systems were {', '.join(others)}." if others else ""))
 
 
 def keep(build, part, found):
-    """Adds what was found to what the file has of that part; returns all of the part."""
+    """Adds the results to the earlier ones of this part and returns them all. It discards results of other commits."""
     file = Path(build) / "figures.json"
     kept = json.loads(file.read_text(encoding="utf-8")) if file.is_file() else {}
+    if kept.get("commit") != commit():
+        kept = {"commit": commit()}
     kept.setdefault(part, {}).update(found)
     file.write_text(json.dumps(kept, indent=1), encoding="utf-8")
     return kept[part]
 
 
-def write(part, text):
-    """Between <!-- part --> and <!-- end of part -->."""
-    old = README.read_text(encoding="utf-8")
-    new, count = re.subn(f"(<!-- {part} -->\n).*?(<!-- end of {part} -->)", lambda found: found[1] + text + found[2], old,
+def write(part, text, page=README):
+    """Replaces the text between <!-- part --> and <!-- end of part -->."""
+    old = page.read_text(encoding="utf-8")
+    new, count = re.subn(f"(<!-- {part} -->\n).*?(<!-- end of {part} -->)", lambda found: f"{found[1]}\n{text}\n{found[2]}", old,
                          flags=re.S)
-    assert count == 1, f"{README} has no place for {part}"
-    README.write_text(new, encoding="utf-8")
+    assert count == 1, f"{page} has no markers for {part}"
+    page.write_text(new, encoding="utf-8")
 
 
 def number(value, digits=3):
-    """So many digits that count."""
+    """Rounds to that number of significant digits."""
     rounded = float(f"{value:.{digits}g}")
     return f"{rounded:,.0f}" if rounded >= 10 ** (digits - 1) else f"{rounded:g}"
 
@@ -53,7 +59,7 @@ STYLE = """text { font: 13px sans-serif; fill: #1f2328 } .head { font-weight: bo
 
 
 def picture(file, groups):
-    """Bars, two groups in a row: groups is [(title, [(name, value, whether it is coordd)])]."""
+    """Draws bar charts, two in each row. groups is [(title, [(name, value, whether it is coordd)])]."""
     width, high, bar = 430, 30 + 22 * max(len(bars) for _, bars in groups), 180
     lines = [f'<svg xmlns="http://www.w3.org/2000/svg" width="{2 * width}" height="{high * ((len(groups) + 1) // 2)}">',
              f"<style>{STYLE}</style>"]

@@ -1,9 +1,9 @@
-"""What becomes slower when there is more of it, and what others feel meanwhile: one command, one table.
+"""Measures how coordd scales, and how heavy operations affect other clients.
 
     /usr/bin/python3 tests/bench/compare/growth.py [--build DIRECTORY] [--seconds S] [--keys MOST] [--parts PART,...]
 
-Parts: clients values nodes keys tasks waiters leases others. Each starts nodes of its own and removes their data. The table
-goes into ../README.md; parts that are not asked for stay as they were measured last (BUILD/figures.json).
+The parts are clients, values, nodes, keys, tasks, waiters and others. Each part starts its own nodes, removes their data, and
+writes one table into ../README.md. The cases that compare.py measures are left out, so that each result appears only once.
 """
 
 import argparse
@@ -51,7 +51,7 @@ class Bench:
         return done.stdout
 
     def load(self, port, workload, clients, *more, seconds=None, requests=1):
-        """Row of the table: a second, p50, p99 and longest in ms."""
+        """Returns a table row: the rate, and the median, p99 and maximum latency in ms."""
         return row(self.run("bench_load", port, workload, clients, seconds or self.seconds, "-", *more), requests)
 
 
@@ -65,27 +65,27 @@ def leader_port(cluster):
     return cluster.ports[cluster.wait_leader()]
 
 
-# --- what grows: each part gives {row: figures}
+# --- Scaling. Each part returns {row: results}.
 
 def clients(bench):
     with bench.nodes(3) as cluster:
         port = leader_port(cluster)
-        return {f"clients that lock and unlock: {count:,}": bench.load(port, "pairs", count, requests=2)
-                for count in (1, 4, 16, 64, 256, 1024)}
+        return {f"{count:,}": bench.load(port, "pairs", count, requests=2)
+                for count in (4, 16, 256, 1024)}
 
 
 def values(bench):
     with bench.nodes(3) as cluster:
         port = leader_port(cluster)
-        return {f"bytes of a value written, 16 clients: {size:,}": bench.load(port, "puts", 16, size)
+        return {f"{size:,}": bench.load(port, "puts", 16, size)
                 for size in (100, 1000, 10_000, 100_000)}
 
 
 def nodes(bench):
     found = {}
-    for count in (1, 3, 5, 7):
+    for count in (5, 7):
         with bench.nodes(count) as cluster:
-            found[f"nodes, 64 clients lock and unlock: {count}"] = bench.load(leader_port(cluster), "pairs", 64, requests=2)
+            found[f"{count}"] = bench.load(leader_port(cluster), "pairs", 64, requests=2)
     return found
 
 
@@ -98,13 +98,13 @@ def keys(bench):
             bench.run("bench_load", port, "fill", 8, 900, "-", 100, count, there)
             print(f"{count - there:,} keys in {time.monotonic() - began:.1f} s", file=sys.stderr)
             there = count
-            found[f"keys, 16 clients write any: {count:,}"] = bench.load(port, "puts", 16, 100, count)
-            found[f"keys, 16 clients read any: {count:,}"] = bench.load(port, "gets", 16, 100, count)
+            found[f"Write, {count:,} keys"] = bench.load(port, "puts", 16, 100, count)
+            found[f"Read, {count:,} keys"] = bench.load(port, "gets", 16, 100, count)
     return found
 
 
 def tasks(bench):
-    """Tasks that wait, and what a claim costs beside them."""
+    """Measures claims with and without a backlog."""
     found = {}
     with bench.nodes(1) as cluster:
         port = leader_port(cluster)
@@ -113,7 +113,7 @@ def tasks(bench):
                 bench.run("bench_queue", port, "coordd", 1000, 4, 0, "bench", count)
             text = bench.run("bench_queue", port, "coordd", 1, 16, bench.seconds, "bench")
             rate, p50, p99 = re.search(r": (\d+) .*claim p50 (\d+) p99 (\d+)", text).groups()
-            found[f"tasks that wait, 16 clients claim: {count:,}"] = [float(rate), int(p50) / 1000, int(p99) / 1000, None]
+            found[f"{count:,}"] = [float(rate), int(p50) / 1000, int(p99) / 1000, None]
     return found
 
 
@@ -122,11 +122,11 @@ def waiters(bench):
     for count in (1, 10, 100, 1000, MANY):
         with bench.nodes(1) as cluster:
             port = leader_port(cluster)
-            found[f"waiters for one lock, hand-overs: {count:,}"] = bench.load(port, "contended", count + 1, requests=2)
+            found[f"{count:,}"] = bench.load(port, "contended", count + 1, requests=2)
     return found
 
 
-# --- what others feel: one client that writes a key, beside something large
+# --- Interference. One client writes a key while something heavy happens.
 
 def beside(bench, port, something=None, seconds=2):
     command = [f"{bench.build}/tests/bench/bench_load", str(port), "puts", "1", str(seconds)]
@@ -137,19 +137,13 @@ def beside(bench, port, something=None, seconds=2):
         return row(probe.communicate()[0])
 
 
-def leases(bench):
-    found = {}
-    with bench.nodes(1) as cluster:
-        port = leader_port(cluster)
-        for count in (0, 100_000):
-            if count:
-                bench.run("bench_load", port, "hold", 64, 300, "-", 0, count)
-            found[f"one who writes, leases that live: {count:,}"] = beside(bench, port)
-    return found
+def leases(bench, port):
+    bench.run("bench_load", port, "hold", 64, 300, "-", 0, 100_000)
+    yield lambda: None
 
 
 def crowd(port, request):
-    """Many connections that have asked, and read no answer yet."""
+    """Returns many connections that have sent the request and have not read the response."""
     all_ = []
     for _ in range(MANY):
         connection = socket.create_connection(("127.0.0.1", port))
@@ -223,11 +217,11 @@ def failures(bench, port):
     until(lambda: ask(port, "GET", "/v1/groups/bench")["failed"] == MANY, "all have failed")
 
 
-OTHERS = {"nothing": None, "10,000 shared waiters have the lock": shared_waiters, "10,000 watchers hear of a key": watchers,
-          "10,000 keys are deleted": deleted, "8 clients write values of 1 MB": large_values,
-          "100 streams catch up on 10,000 events": catching_up,
-          "batches of 10,000 heartbeats": heartbeats, "100 owners are looked up among 100,000 members": owners,
-          "10,000 members fail": failures}
+OTHERS = {"None": None, "100,000 leases exist": leases, "10,000 waiters are granted a shared lock": shared_waiters,
+          "10,000 watchers receive an event": watchers, "10,000 keys are deleted in one request": deleted,
+          "8 clients write values of 1 MB": large_values, "100 streams catch up on 10,000 events": catching_up,
+          "Heartbeats arrive in batches of 10,000": heartbeats, "100 owners are looked up among 100,000 members": owners,
+          "10,000 group members fail": failures}
 
 
 def others(bench):
@@ -236,19 +230,45 @@ def others(bench):
         with bench.nodes(1) as cluster:
             port = leader_port(cluster)
             steps = prepare(bench, port) if prepare else iter([None])
-            found[f"one who writes, while: {what}"] = beside(bench, port, next(steps), 3)
+            found[what] = beside(bench, port, next(steps), 3)
             next(steps, None)
     return found
 
 
-PARTS = {part.__name__: part for part in (clients, values, nodes, keys, tasks, waiters, leases, others)}
+# name -> (function, title, method, heading of the first column, heading of the rate)
+PARTS = {part[0].__name__: part for part in (
+    (clients, "Number of clients", "Each client acquires and releases its own lock. The cluster has three nodes.",
+     "Clients", "Locks per second"),
+    (values, "Size of values", "16 clients write keys. The cluster has three nodes.", "Bytes per value", "Writes per second"),
+    (nodes, "Number of nodes", "64 clients acquire and release their own locks. The comparison above covers one and three nodes.",
+     "Nodes", "Locks per second"),
+    (keys, "Number of keys", "16 clients write or read random keys with values of 100 bytes, on one node.",
+     "Workload", "Requests per second"),
+    (tasks, "Length of a queue", "16 clients enqueue, claim and complete tasks on one node. The latencies are those of claims.",
+     "Backlog of tasks", "Tasks per second"),
+    (waiters, "Waiters for one lock", "All clients compete for one lock on one node. Latencies include the wait in the queue.",
+     "Waiters", "Handoffs per second"),
+    (others, "Interference", "One client writes a small key in a loop, while other activity takes place on the same single node.",
+     "Other activity", "Writes per second"))}
+
+
+def show(kept):
+    text = kept["where"] + "\n"
+    for name, (_, title, method, first, rate) in PARTS.items():
+        if name in kept:
+            rows = [[what, *("" if value is None else figures.number(value) for value in values_)]
+                    for what, values_ in kept[name].items()]
+            text += f"\n### {title}\n\n{method}\n\n"
+            text += figures.table([first, rate, "Median (ms)", "p99 (ms)", "Maximum (ms)"], rows)
+    figures.write("growth", text)
+    print(text)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--build", default=str(TOP / "build"))
     parser.add_argument("--seconds", type=float, default=2)
-    parser.add_argument("--keys", type=int, default=1_000_000)
+    parser.add_argument("--keys", type=int, default=10_000_000)
     parser.add_argument("--parts", default=",".join(PARTS))
     options = parser.parse_args()
     build = os.path.abspath(options.build)
@@ -259,15 +279,11 @@ def main():
                     ["ninja", "-C", build, "coordd", "bench_load", "bench_queue", "bench_heartbeats"]):
         subprocess.run(command, cwd=TOP, check=True, stdout=subprocess.DEVNULL)
     bench = Bench(build, options.seconds, options.keys)
-    found = {"where": figures.where()}
+    found = {"where": figures.where(figures.commit())}
     for part in options.parts.split(","):
-        found[part] = PARTS[part](bench)
+        found[part] = PARTS[part][0](bench)
         kept = figures.keep(build, "growth", found)
-    rows = [[what, *("" if value is None else figures.number(value) for value in row_)]
-            for part in PARTS if part in kept for what, row_ in kept[part].items()]
-    text = figures.table(["what grows, or happens", "a second", "p50 ms", "p99 ms", "longest ms"], rows)
-    figures.write("growth", f"{kept['where']}\n\n{text}")
-    print(text)
+    show(kept)
 
 
 if __name__ == "__main__":
