@@ -91,6 +91,14 @@ def masked(value, field=None):
     return "#"
 
 
+def skipped_examples(text):
+    """Returns the lines that look like the start of an example, but that EXAMPLE does not match."""
+    text = EXAMPLE.sub("", text)
+    fences = re.findall(r"(?im)^[ \t>]*(?:```|~~~)+ *(?:sh|shell|console|zsh)\b.*", text)
+    prose = re.sub(r"(?ms)^ *```\w.*?^ *```$", "", text)
+    return fences + re.findall(r"(?m)(?:^ {4,}|^ *```\n *)(?:\$ )?(?:curl|coordd) .*", prose)
+
+
 def run_script(script, directory, environment):
     """Runs the script, and then stops everything that it started. Returns its exit status."""
     with subprocess.Popen(["bash", "-c", script], cwd=directory, env=os.environ | environment, stdin=subprocess.DEVNULL,

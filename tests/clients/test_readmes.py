@@ -1,4 +1,4 @@
-"""Runs the examples in the README of each registered library, and compares what they print."""
+"""Runs the examples in the README of each registered library and in the project's README, and compares what they print."""
 
 import re
 import subprocess
@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from tests.clients.driver import LANGUAGES, environment, missing_tools, together
-from tests.support.node import Node
+from tests.support.node import TOP, Node
 
 
 @pytest.mark.parametrize("name", LANGUAGES)
@@ -15,8 +15,11 @@ def test_the_examples_run(name, tmp_path):
         pytest.skip(reason)
     language = LANGUAGES[name]
     pattern = rf"^```{language.FENCE}\n(.*?)^```\n(?:\n?```text\n(.*?)^```\n)?"
-    blocks = re.findall(pattern, language.README.read_text(), re.S | re.M)
-    assert blocks, f"{language.README} has no examples"
+    blocks = []
+    for readme in (language.README, TOP / "README.md"):
+        found = re.findall(pattern, readme.read_text(), re.S | re.M)
+        assert found, f"{readme} has no examples in {name}"
+        blocks += found
     (tmp_path / "examples").mkdir()
     commands = language.examples(tmp_path / "examples", [source for source, _ in blocks])
 

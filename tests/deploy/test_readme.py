@@ -1,4 +1,4 @@
-"""The two lines about containers on the README's first screen, as they stand there: image, cluster, lock."""
+"""The README's two commands for containers build the image, start a cluster and acquire a lock."""
 
 import json
 import os
@@ -14,9 +14,9 @@ FILE = "-f deploy/docker-compose.yml"
 
 @pytest.fixture
 def plugins(tmp_path, monkeypatch):
-    """`docker compose`, as Docker's own packages bring it."""
+    """Installs `docker compose` as a plugin, as Docker's own packages do."""
     if not (PROGRAMS / "docker-compose").exists():
-        pytest.skip("no newer docker-compose: tests/deploy/run.sh installs one where micromamba is")
+        pytest.skip("no newer docker-compose: tests/deploy/run.sh installs one if micromamba is available")
     (tmp_path / "cli-plugins").mkdir()
     for name in ("docker-compose", "docker-buildx"):
         (tmp_path / "cli-plugins" / name).symlink_to(PROGRAMS / name)
@@ -31,7 +31,7 @@ def test_the_first_screen(engine, command, tmp_path, monkeypatch, request):
         request.getfixturevalue("plugins")
     up, lock = re.search(r"^(docker compose .*)\n(curl .*)$", (TOP / "README.md").read_text(encoding="utf-8"), re.M).groups()
     assert up.startswith(f"docker compose {FILE} up -d ")
-    # Packages cannot be fetched from here, but those of the suite's own build are kept.
+    # The build cannot download packages here, so it reuses the cached layers of the suite's own build.
     override = tmp_path / "build.yml"
     override.write_text(json.dumps({"services": {"secret": {"build": {"network": "host"}}}}), encoding="ascii")
     compose = f"{command} {FILE} -f {override}"
