@@ -8,7 +8,8 @@ from tests.api.guide_examples import EXAMPLE, run_page, skipped_examples
 from tests.support.node import TOP
 
 GUIDE = TOP / "api" / "guide"
-PAGES = {page.stem: page.read_text() for page in sorted(GUIDE.glob("*.md"))} | {"project-README": (TOP / "README.md").read_text()}
+PAGES = {str(page.relative_to(GUIDE).with_suffix("")): page.read_text() for page in sorted(GUIDE.rglob("*.md"))}
+PAGES["project-README"] = (TOP / "README.md").read_text()
 
 
 @pytest.mark.parametrize("page", [pytest.param(page, marks=[pytest.mark.timing] if "<!-- timing -->" in text else [])
