@@ -10,6 +10,7 @@
  * and every invariant is checked after it. With REWRITE=1 the file is written anew with what came out: read
  * it critically. */
 #include "coord/coord.h"
+#include "coord/operation_errors.h"
 #include "coord/event.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
@@ -21,11 +22,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+enum { COMMANDS_MAX = 4096 };
+
 struct script {
     struct rows *rows;
     struct arena arena;
     uint64_t index, term, time_ms, origin;
-    struct buffer out; /* of this block */
+    struct buffer out;                              /* of this block */
+    const struct operation *commands[COMMANDS_MAX]; /* by entry index, for responses that come later */
 };
 
 /* As if the clock stood still since the lease was last touched. */
@@ -51,12 +55,29 @@ static void print_answer(struct script *script, const struct answer *answer)
     buffer_add_byte(&script->out, '\n');
 }
 
-static void print_effects(struct script *script, const struct apply *apply)
+static const struct operation *command_at(const struct script *script, uint64_t index)
+{
+    return index < COMMANDS_MAX ? script->commands[index] : NULL;
+}
+
+/* The line that this prints matches no script, so a response that the operation does not list fails the test. */
+static void check_outcome(struct script *script, const struct operation *operation,
+                          const struct answer *answer)
+{
+    if (operation && operation->may && !operation_can_respond(operation, answer->outcome))
+        buffer_printf(&script->out, "THE OUTCOMES OF %s LACK %s\n", operation->name,
+                      outcome_facts(answer->outcome)->code);
+}
+
+static void print_effects(struct script *script, const struct operation *operation, const struct apply *apply)
 {
     bool own = false;
     for (const struct answer *answer = apply->answers; answer; answer = answer->next) {
         own |= answer->to_index == apply->index;
         print_answer(script, answer);
+        check_outcome(script,
+                      answer->to_index == apply->index ? operation : command_at(script, answer->to_index),
+                      answer);
     }
     if (!own) buffer_printf(&script->out, "%llu waits\n", (unsigned long long)apply->index);
     for (const struct lease_change *change = apply->lease_changes; change; change = change->next) {
@@ -88,6 +109,7 @@ static struct apply run_command(struct script *script, const struct operation *o
     struct command command;
     struct apply apply;
     script->index++;
+    if (script->index < COMMANDS_MAX) script->commands[script->index] = operation;
     command_encode_at(&(struct command){script->time_ms, operation, script->origin, script->index, args},
                       level_of(script->rows), &bytes);
     struct slice payload = arena_copy(&script->arena, buffer_slice(&bytes));
@@ -98,7 +120,7 @@ static struct apply run_command(struct script *script, const struct operation *o
     }
     begin(script, &apply);
     coord_apply(&apply, &command);
-    if (print) print_effects(script, &apply);
+    if (print) print_effects(script, operation, &apply);
     check(script);
     return apply;
 }
@@ -114,7 +136,7 @@ static void run_renewal(struct script *script, const struct operation *operation
             apply.renewals[i].renewed = lease_get(&apply, apply.renewals[i].lease, &row);
         operation->renewed(&apply, args, apply.renewals, apply.renewal_count);
     }
-    print_effects(script, &apply);
+    print_effects(script, operation, &apply);
 }
 
 static void run_query(struct script *script, const struct operation *operation, const void *args)
@@ -123,7 +145,7 @@ static void run_query(struct script *script, const struct operation *operation, 
     uint64_t digest = rows_digest(script->rows);
     begin(script, &apply);
     coord_query(&apply, operation, args);
-    print_effects(script, &apply);
+    print_effects(script, operation, &apply);
     if (rows_digest(script->rows) != digest) buffer_add_text(&script->out, "THE QUERY CHANGED THE ROWS\n");
 }
 
