@@ -71,6 +71,8 @@ if(TARGET api)
   embed_files(api manual_pages api/guide ${manual_pages})
 endif()
 
+embed_files(api openapi_files api/openapi base.json examples.json)
+
 file(GLOB daemon_sources CONFIGURE_DEPENDS coordd/*.c coordd/*/*.c coordd/node/*/*.c)
 list(REMOVE_ITEM daemon_sources ${CMAKE_SOURCE_DIR}/coordd/main.c)
 if(daemon_sources)

@@ -1,6 +1,9 @@
 /* The JSON schemas of fields and records. */
 #include "api/openapi/openapi_schema.h"
 
+#include "api/openapi/openapi_files.h"
+#include "api/openapi/openapi_response.h"
+
 #include <stdio.h>
 
 static const uint64_t uint_max = ((uint64_t)1 << 53) - 1;
@@ -24,8 +27,35 @@ void schema_ref(struct json *json, const char *kind, const char *name)
     json_string_field(json, "$ref", text);
 }
 
+const char *schema_name(char name[SCHEMA_NAME_SIZE], const char *stem, const char *suffix)
+{
+    snprintf(name, SCHEMA_NAME_SIZE, "%s_%s", stem, suffix);
+    for (char *dot = name; (dot = strchr(dot, '.'));) *dot = '_';
+    return name;
+}
+
+void schema_title(struct json *json, const char *stem, const char *suffix)
+{
+    char name[SCHEMA_NAME_SIZE];
+    json_string_field(json, "title", schema_name(name, stem, suffix));
+}
+
+void schema_operation_facts(struct json *json, const struct operation *operation)
+{
+    static const char *const permissions[MAY_OPERATE + 1] = {
+        [MAY_ANYBODY] = "none", [MAY_OWN] = "any", [MAY_PARTS] = "parts",   [MAY_LIST] = "list",
+        [MAY_READ] = "read",    [MAY_USE] = "use", [MAY_MANAGE] = "manage", [MAY_OPERATE] = "operate"};
+    if (operation->may) json_string_field(json, "x-permission", permissions[operation->may]);
+    if (operation->on) {
+        json_string_field(json, "x-may", may_verb(operation->may));
+        json_string_field(json, "x-on", operation->on);
+    }
+    if (operation->level) schema_uint(json, "x-level", operation->level);
+}
+
 static void type_member(struct json *json, const char *type, bool null)
 {
+    if (strcmp(type, "integer") == 0) json_string_field(json, "format", "int64");
     if (!null) {
         json_string_field(json, "type", type);
         return;
@@ -81,15 +111,13 @@ static void duration_schema(struct json *json, const struct field *field)
     rest.min = field->max_first + 1;
     json_key(json, "oneOf");
     json_open(json, '[');
-    json_raw(json, SLICE("{\"type\":\"string\",\"pattern\":\"^[0-9]+(ms|s|m|h|d)?$\"}"));
+    json_raw(json, SLICE("{\"type\":\"string\",\"pattern\":\"^[0-9Pp]\"}"));
     for (const struct field *each = &first; each; each = each == &first && field->max_first ? &rest : NULL) {
         json_open(json, '{');
-        json_string_field(json, "type", "integer");
+        type_member(json, "integer", false);
         bounds(json, each);
         json_close(json, '}');
     }
-    json_raw(json, SLICE("{\"type\":\"string\",\"pattern\":\"^(?![0-9]+(ms|s|m|h|d)?$)[0-9Pp]\","
-                         "\"description\":\"1m30s, 1.5h, 2 days, PT30S\"}"));
     json_close(json, ']');
 }
 
@@ -99,20 +127,20 @@ static void time_schema(struct json *json, const struct field *field)
     json_open(json, '[');
     json_raw(json, SLICE("{\"type\":\"string\",\"format\":\"date-time\"}"));
     json_open(json, '{');
-    json_string_field(json, "type", "integer");
+    type_member(json, "integer", false);
     bounds(json, field);
-    json_string_field(json, "description", "Unix time in milliseconds, or in seconds");
+    json_string_field(json, "description", "Unix time in milliseconds or seconds.");
     json_close(json, '}');
     json_close(json, ']');
 }
 
-static void bytes_schema(struct json *json, const struct field *field)
+static void bytes_schema(struct json *json, const struct field *field, bool input)
 {
     json_key(json, "oneOf");
     json_open(json, '[');
     json_open(json, '{');
     json_string_field(json, "type", "string");
-    schema_uint(json, "maxLength", field->max ? field->max : 255);
+    if (input) schema_uint(json, "maxLength", field->max ? field->max : 255);
     json_close(json, '}');
     json_raw(json,
              SLICE("{\"type\":\"object\",\"required\":[\"base64\"],\"additionalProperties\":false,"
@@ -131,10 +159,7 @@ static void items_schema(struct json *json, const struct field *field, bool inpu
     if (field->type == FIELD_OPERATIONS) {
         schema_ref(json, "schemas", "operation");
     } else if (field->type == FIELD_RESULTS) {
-        json_raw(json, SLICE("\"type\":\"object\",\"required\":[\"op\",\"status\",\"code\",\"result\"],"
-                             "\"properties\":{\"op\":{\"type\":\"string\"},\"status\":{\"type\":\"integer\"},"
-                             "\"code\":{\"type\":\"string\"},\"result\":{\"type\":[\"object\",\"null\"]},"
-                             "\"detail\":{\"type\":\"string\"}}"));
+        base_fields(json, "transaction_result");
     } else if (field->type != FIELD_LIST) {
         json_string_field(json, "type", "string");
         if (field->type == FIELD_LEASES) json_string_field(json, "pattern", "^L[0-9a-f]+$");
@@ -162,7 +187,7 @@ void schema_input(struct json *json, const struct field *field)
 {
     switch ((enum field_type)field->type) {
     case FIELD_UINT:
-        json_string_field(json, "type", field->flags & FIELD_FRACTION ? "number" : "integer");
+        type_member(json, field->flags & FIELD_FRACTION ? "number" : "integer", false);
         bounds(json, field);
         break;
     case FIELD_TIME:
@@ -201,7 +226,7 @@ void schema_input(struct json *json, const struct field *field)
         items_schema(json, field, true);
         break;
     case FIELD_BYTES:
-        bytes_schema(json, field);
+        bytes_schema(json, field, true);
         break;
     case FIELD_RECORD:
         schema_input_object(json, field->record, NULL);
@@ -212,6 +237,17 @@ void schema_input(struct json *json, const struct field *field)
         break;
     }
     initial_member(json, field);
+}
+
+void schema_url_input(struct json *json, const struct field *field)
+{
+    if (field->type != FIELD_BYTES && field->type != FIELD_JSON) {
+        schema_input(json, field);
+        return;
+    }
+    json_string_field(json, "type", "string");
+    if (field->type == FIELD_BYTES) schema_uint(json, "maxLength", field->max ? field->max : 255);
+    json_string_field(json, "x-type", field->type == FIELD_BYTES ? "bytes" : "json");
 }
 
 static void output_schema(struct json *json, const struct field *field)
@@ -251,7 +287,7 @@ static void output_schema(struct json *json, const struct field *field)
         items_schema(json, field, false);
         break;
     case FIELD_BYTES:
-        bytes_schema(json, field);
+        bytes_schema(json, field, false);
         break;
     case FIELD_RECORD:
         json_key(json, "oneOf");
@@ -286,15 +322,15 @@ void schema_about(struct json *json, const struct field *field)
     if (field->about) json_string_field(json, "description", field->about);
 }
 
-/* What is required may come as a query parameter too, so at the top of a body nothing is. `also`: one more.
- */
-static void required_members(struct json *json, const struct record *record, const char *also)
+/* `also` is one more required name, or NULL. */
+static void required_members(struct json *json, const struct record *record, const struct route *route,
+                             const char *also)
 {
     json_key(json, "required");
     json_open(json, '[');
     if (also) json_text(json, slice_text(also));
     for (size_t i = 0; i < record->field_count; i++)
-        if (schema_is_input(NULL, &record->fields[i]) && record_requires(record, &record->fields[i]))
+        if (schema_is_input(route, &record->fields[i]) && record_requires(record, &record->fields[i]))
             json_text(json, slice_text(record->fields[i].name));
     json_close(json, ']');
 }
@@ -346,7 +382,8 @@ void schema_input_object(struct json *json, const struct record *record, const s
 {
     json_string_field(json, "type", "object");
     schema_true(json, "additionalProperties", false);
-    if (!route) required_members(json, record, NULL);
+    schema_title(json, route ? route->operation->name : record->name, route ? "request" : "input");
+    required_members(json, record, route, NULL);
     json_key(json, "properties");
     json_open(json, '{');
     input_properties(json, record, route);
@@ -367,14 +404,45 @@ static void one_operation(struct json *json, const struct operation *operation)
     if (operation->about) json_string_field(json, "description", operation->about);
     json_string_field(json, "type", "object");
     schema_true(json, "additionalProperties", false);
-    required_members(json, operation->args, "op");
+    required_members(json, operation->args, NULL, "op");
+    if (!operation->path) { /* There is no other place for these facts. */
+        if (operation->description) json_string_field(json, "x-details", operation->description);
+        schema_operation_facts(json, operation);
+        response_own_errors(json, operation, NULL);
+    }
+    if (operation->result) {
+        json_key(json, "x-result");
+        json_open(json, '{');
+        schema_output_reference(json, operation->result);
+        json_close(json, '}');
+    }
     json_key(json, "properties");
     json_open(json, '{');
     json_key(json, "op");
     json_open(json, '{');
+    json_string_field(json, "type", "string");
     json_string_field(json, "const", operation->name);
     json_close(json, '}');
     input_properties(json, operation->args, NULL);
+    json_close(json, '}');
+    json_close(json, '}');
+}
+
+static void discriminator(struct json *json, const struct primitive *const *all)
+{
+    json_key(json, "discriminator");
+    json_open(json, '{');
+    json_string_field(json, "propertyName", "op");
+    json_key(json, "mapping");
+    json_open(json, '{');
+    for (; *all; all++)
+        for (size_t i = 0; i < (*all)->operation_count; i++) {
+            const struct operation *operation = &(*all)->operations[i];
+            char target[128];
+            if (!operation_in_txn(operation)) continue;
+            snprintf(target, sizeof target, "#/components/schemas/op.%s", operation->name);
+            json_string_field(json, operation->name, target);
+        }
     json_close(json, '}');
     json_close(json, '}');
 }
@@ -383,6 +451,7 @@ void schema_operations(struct json *json, const struct primitive *const *all)
 {
     json_key(json, "operation");
     json_open(json, '{');
+    discriminator(json, all);
     json_key(json, "oneOf");
     json_open(json, '[');
     for (const struct primitive *const *one = all; *one; one++)
@@ -435,9 +504,9 @@ void schema_output_object(struct json *json, const struct record *record, bool a
     schema_output_properties(json, record);
     if (answer) {
         json_key(json, "warning");
-        json_raw(
-            json,
-            SLICE("{\"type\":\"string\",\"description\":\"of what was taken, but may not be meant so\"}"));
+        json_raw(json,
+                 SLICE("{\"type\":\"string\",\"description\":\"Describes input that was accepted but is "
+                       "probably a mistake.\"}"));
     }
     json_close(json, '}');
     json_close(json, '}');

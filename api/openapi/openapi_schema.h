@@ -10,6 +10,13 @@
 void schema_uint(struct json *json, const char *key, uint64_t value);
 void schema_true(struct json *json, const char *key, bool value);
 void schema_ref(struct json *json, const char *kind, const char *name); /* a "$ref" to a component */
+enum { SCHEMA_NAME_SIZE = 96 };
+/* Builds a name such as "lock_acquire_request" in `name`, and returns it. */
+const char *schema_name(char name[SCHEMA_NAME_SIZE], const char *stem, const char *suffix);
+/* Adds such a name as the "title", which generators use as the name of the type. */
+void schema_title(struct json *json, const char *stem, const char *suffix);
+/* Adds the permission and the cluster feature level of an operation. */
+void schema_operation_facts(struct json *json, const struct operation *operation);
 void schema_about(struct json *json, const struct field *field);
 
 /* These return whether a client sends the field in the path, or else in the body or the query string. */
@@ -19,8 +26,9 @@ bool schema_is_input(const struct route *route, const struct field *field);
 /* Returns the field as it behaves in this record. In a record of changes (PATCH), no field has a default. */
 struct field schema_field(const struct record *record, const struct field *field);
 void schema_input(struct json *json, const struct field *field);
-/* Omits the fields in the route's path. If `route` is NULL, this is a nested object, and its required
- * fields are listed. */
+/* Like schema_input, for a parameter in the path or the query string, where objects cannot be written. */
+void schema_url_input(struct json *json, const struct field *field);
+/* Omits the fields in the route's path. `route` is NULL for a nested object. */
 void schema_input_object(struct json *json, const struct record *record, const struct route *route);
 /* Writes one component for each operation that a transaction may contain, and "operation" for any of them. */
 void schema_operations(struct json *json, const struct primitive *const *all);

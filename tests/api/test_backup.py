@@ -133,7 +133,7 @@ def test_one_that_closed_all_is_gone(full_node):
 
 def test_the_document_names_it(node):
     document = node.request("GET", "/v1/openapi.json")[2]
-    success = document["paths"]["/v1/snapshot"]["get"]["responses"]["2XX"]
+    success = document["paths"]["/v1/snapshot"]["get"]["responses"]["200"]
     assert list(success["content"]) == ["application/octet-stream"]
 
 

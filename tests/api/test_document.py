@@ -1,6 +1,7 @@
 """The OpenAPI document is enough to drive every operation, and every reply has what it promises."""
 
 import base64
+import json
 import os
 import random
 import re
@@ -19,7 +20,8 @@ def document(node):
 def operations(document):
     for path, methods in document["paths"].items():
         for method, operation in methods.items():
-            yield method.upper(), path, operation
+            if operation["tags"] != ["node"]:  # These endpoints are not in the operation tables.
+                yield method.upper(), path, operation
 
 
 def resolve(document, schema):
@@ -49,12 +51,15 @@ def check(document, schema, value, where):
     kinds = [kinds] if isinstance(kinds, str) else kinds
     if "number" in kinds and type(value) in (int, float):
         return
-    names = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer", type(None): "null"}
+    names = {dict: "object", list: "array", str: "string", bool: "boolean", int: "integer", float: "number",
+             type(None): "null"}
     assert not kinds or names[type(value)] in kinds, f"{where}: {value!r} is not {kinds}"
     if "enum" in schema:
         assert value in schema["enum"], where
     if "const" in schema:
         assert value == schema["const"], where
+    if "maxLength" in schema and isinstance(value, str):
+        assert len(value) <= schema["maxLength"], where
     if schema.get("format") == "date-time" and value is not None:
         assert re.match(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$", value), where
     if isinstance(value, dict):
@@ -118,11 +123,9 @@ class Maker:
         pattern = schema.get("pattern")
         if pattern == "^L[0-9a-f]+$":
             return self.random.choice((self.known["lease"], "L1"))
-        if pattern == "^[0-9]+(ms|s|m|h|d)?$":
-            return "30s"
         if pattern:
-            assert pattern.endswith("[0-9Pp]"), pattern
-            return self.random.choice(("0m30s", "PT30S", "30 seconds"))
+            assert pattern == "^[0-9Pp]", pattern
+            return self.random.choice(("30s", "0m30s", "PT30S", "30 seconds"))
         if schema.get("format") == "date-time":
             return "2031-05-06T07:08:09+01:00"
         size = self.random.randrange(max(1, schema.get("minLength", 0)), min(schema.get("maxLength", 9), 9) + 1)
@@ -161,7 +164,7 @@ class Api:
 
     def members(self, name):
         """Of the object, where an array may stand too."""
-        body = self.paths[name][2].get("requestBody", {}).get("content", {}).get("application/json")
+        body = resolve(self.document, self.paths[name][2].get("requestBody", {})).get("content", {}).get("application/json")
         schema = resolve(self.document, body["schema"]) if body else {}
         return schema.get("oneOf", [schema])[0].get("properties", {})
 
@@ -189,7 +192,11 @@ class Api:
         operation = self.paths[name][2]
         response = client.connection.getresponse()
         kind, status = (response.getheader("Content-Type") or "").split(";")[0], response.status
-        documented = operation["responses"].get(str(status)) or operation["responses"]["2XX" if status < 300 else "default"]
+        assert str(status) in operation["responses"], f"the outcomes of {name} lack status {status}: {response.read1(500)}"
+        documented = resolve(self.document, operation["responses"][str(status)])
+        if status < 300:
+            sent = {header for header in self.document["components"]["headers"] if response.getheader(header) is not None}
+            assert sent <= {*documented["headers"], "Coord-Leader", "Coord-Term"}, (name, sent)
         if kind == "text/event-stream":  # has no end; what it says: test_watch.py
             assert kind in documented["content"]
             first = response.read1(64)
@@ -205,6 +212,9 @@ class Api:
         elif status >= 300:
             check(self.document, documented["content"][kind]["schema"], answer, name + " problem")
             assert resolve(self.document, {"$ref": "#/components/schemas/problem"})["x-codes"][answer["code"]] == status
+            groups = self.document["components"]["x-error-groups"]
+            listed = operation["x-errors"] + [code for group in operation["x-error-groups"] for code in groups[group]["codes"]]
+            assert answer["code"] in listed, f"the outcomes of {name} lack {answer['code']}"
         return status, answer
 
 
@@ -226,6 +236,52 @@ def test_the_document_is_whole(api, document):
             assert "If-Match" in headers, name
         if method in ("PUT", "DELETE") and not name.startswith("cluster."):
             assert headers >= {"Idempotency-Key", "Coord-Fence"}, name
+
+
+def everything_in(node):
+    if isinstance(node, dict):
+        yield node
+    for child in node.values() if isinstance(node, dict) else node if isinstance(node, list) else ():
+        yield from everything_in(child)
+
+
+def test_the_document_suits_generators(client, api, document):
+    def unique(pairs):
+        assert len(dict(pairs)) == len(pairs), sorted(name for name, _ in pairs)
+        return dict(pairs)
+
+    client.send("GET", "/v1/openapi.json")
+    json.loads(client.connection.getresponse().read(), object_pairs_hook=unique)
+    for node in everything_in(document):
+        resolve(document, node)
+        if node.get("type") in ("integer", ["integer", "null"]):
+            assert node["format"] == "int64", node
+        assert "(?" not in str(node.get("pattern")), node
+    tags = {tag["name"] for tag in document["tags"]}
+    for name, (method, path, operation) in api.paths.items():
+        assert set(operation["tags"]) <= tags, f"add the tag of {name} to api/openapi/base.json"
+        parameters = [resolve(document, each) for each in operation["parameters"]]
+        assert not any(node.get("type") == "object" for node in everything_in(parameters)), name
+        body = resolve(document, operation.get("requestBody", {}))
+        schema = body.get("content", {}).get("application/json", {}).get("schema", {})
+        in_body = schema.get("oneOf", [schema])[0].get("required", [])
+        in_query = [each["name"] for each in parameters if each["in"] == "query" and each.get("required")]
+        assert in_body + in_query == operation["x-required"] and body.get("required", False) == bool(in_body), name
+
+
+def test_long_keys_and_values_fit_the_schema_of_the_response(client, api, name):
+    key = name.ljust(300, "k")
+    assert client.request("PUT", f"/v1/kv/{key}", b"v" * 1000)[0] == 201
+    assert api.call(client, "kv.get", {"key": key}, headers={"Accept": "application/json"})[1]["value"] == "v" * 1000
+
+
+def test_the_endpoints_of_the_node_match_the_document(client, document):
+    paths = [path for path, methods in document["paths"].items() if methods.get("get", {}).get("tags") == ["node"]]
+    assert {"/healthz", "/readyz", "/livez", "/version", "/metrics", "/v1/stats"} <= set(paths)
+    for path in paths:
+        status, headers, response = client.request("GET", path)
+        content = document["paths"][path]["get"]["responses"][str(status)]["content"]
+        check(document, content[headers["Content-Type"].split(";")[0]]["schema"], response, path)
 
 
 SMALL = [("counter", "PUT", "/v1/counters/{}?value=1"), ("latch", "PUT", "/v1/latches/{}?count=2"),
@@ -417,6 +473,8 @@ def test_every_operation_refuses_what_the_document_forbids(client, api, name):
                     digits = isinstance(value, int) and not isinstance(value, bool)
                     if place == "query" and not (isinstance(value, str) or (digits and "integer" in kinds)):
                         continue  # there everything is a text
+                    if place == "query" and len(str(value)) > 10000:
+                        continue  # The URL would be too long.
                     target = somewhere(path)
                     body = None
                     if place == "body":
@@ -478,7 +536,7 @@ def test_every_operation_of_transactions(client, api, document, name):
                 continue
             assert result["op"] == operation and 200 <= result["status"] < 500, result
             if result["status"] < 300 and result["result"] is not None and operation in api.paths:
-                shape = api.paths[operation][2]["responses"]["2XX"]["content"].get("application/json", {"schema": {}})
+                shape = api.paths[operation][2]["responses"][str(result["status"])]["content"].get("application/json", {"schema": {}})
                 check(document, shape["schema"], result["result"], operation)
     assert done >= names - NEEDS - {"wait", "lock.acquire_many", "token.create", "token.rotate"}, names - done
 

@@ -140,9 +140,9 @@ def another(schema, now):
 @pytest.mark.parametrize("kind, query", [("queue", "backoff_max=20d"), ("group", ""), ("schedule", "queue=q&every=7h")])
 def test_each_setting_changes_alone_and_goes_back(client, name, kind, query):
     document = client.request("GET", "/v1/openapi.json")[2]
-    operation = document["paths"][f"/v1/{kind}s/{{{kind}}}"]["patch"]
+    body = document["components"]["requestBodies"][f"{kind}_patch_request"]
     path = f"/v1/{kind}s/{name}"
-    properties = operation["requestBody"]["content"]["application/json"]["schema"]["properties"]
+    properties = body["content"]["application/json"]["schema"]["properties"]
     ask(client, "PUT", f"{path}?{query}", status=201)
     before = settings(ask(client, "GET", path))
     follows = {"next", "time_zone_rule"}  # of a schedule: made of the others

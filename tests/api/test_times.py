@@ -29,7 +29,7 @@ def places(api, wanted):
 
 
 def is_duration(schema):
-    return any(choice.get("pattern") == "^[0-9]+(ms|s|m|h|d)?$" for choice in schema.get("oneOf", ()))
+    return any(choice.get("pattern") == "^[0-9Pp]" for choice in schema.get("oneOf", ()))
 
 
 def is_time(schema):

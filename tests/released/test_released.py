@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.released.layout import comparable
 from tests.released.life import Life, flags
 from tests.support.node import Node
 
@@ -47,14 +48,25 @@ def lost(old, new, where=""):
         return lost(kept, named(new), where)
     if (old, new) == ("integer", "number") and FRACTIONS.search(where):
         return []
+    if where.endswith("/maximum") and re.search("/(parameters|requestBody|op\\.)", where) and new > old:
+        return []  # An argument accepts more than before.
     return [] if old == new else [f"{where}: {old!r} became {new!r}"]
+
+
+def losses(old, new):
+    """Like `lost`, but a field may refer to another schema if that schema has everything that the old one had."""
+    found = set()
+    for loss in lost(old, new):
+        moved = re.search(r"'#/components/schemas/(\w+)' became '#/components/schemas/(\w+)'$", loss)
+        found.update(lost(old["components"]["schemas"][moved[1]], new["components"]["schemas"][moved[2]], loss) if moved else [loss])
+    return {loss for loss in found if not loss.endswith("'/properties/warning")}  # Only a whole response has a warning.
 
 
 def required(document):
     """The arguments without which requests are refused."""
-    return {(path, method, argument["name"]) for path, methods in document["paths"].items()
-            for method, operation in methods.items()
-            for argument in operation.get("parameters", []) if argument.get("required")}
+    return {(path, method, name) for path, methods in document["paths"].items() for method, operation in methods.items()
+            for name in operation.get("x-required", [])
+            + [argument["name"] for argument in operation.get("parameters", []) if argument.get("required")]}
 
 
 @pytest.fixture(params=VERSIONS, ids=lambda version: version.name)
@@ -68,8 +80,25 @@ def test_the_api_only_grows(version, tmp_path):
         new = node.request("GET", "/v1/openapi.json")[2]
     assert len(old["paths"]) > 50
     del old["info"]["version"]
-    assert not set(lost(old, new)) - MENDED
-    assert {name for name in required(new) if name[0] in old["paths"] and name[1] in old["paths"][name[0]]} == required(old)
+    assert not losses(*comparable(old, new)) - MENDED
+    now = {name for name in required(new) if name[0] in old["paths"] and name[1] in old["paths"][name[0]]}
+    assert now == required(old) - {("/v1/guards/{prefix}", "put", "lock")}
+
+
+def test_the_comparison_notices_what_is_lost(tmp_path):
+    old = json.loads(lzma.decompress((VERSIONS[0] / "openapi.json.xz").read_bytes()))
+    with Node(tmp_path) as node:
+        new = node.request("GET", "/v1/openapi.json")[2]
+    before = losses(*comparable(old, new))
+    components = new["components"]
+    body = components["requestBodies"]["lock_acquire_request"]["content"]["application/json"]["schema"]["properties"]
+    del body["owner"], components["schemas"]["lock_grant"]["properties"]["token"]
+    body["priority"]["maximum"] -= 1
+    components["schemas"]["lock_acquire_error"]["allOf"][1]["properties"].clear()
+    del new["paths"]["/v1/queues/{queue}/claim"]["post"]["x-plain-text"]
+    found = " ".join(losses(*comparable(old, new)) - before)
+    for part in ("properties/owner", "lock_grant/properties/token", "priority/maximum", "acquire/post/responses/default", "text/plain"):
+        assert part in found
 
 
 def test_the_command_line_only_grows(version):

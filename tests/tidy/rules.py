@@ -70,7 +70,7 @@ def known_places(top):
         head, _, rest = name.partition("/")
         if (head not in TOP_DIRECTORIES) if rest else (head not in TOP_FILES):
             found.append(f"{name}: the top level has no such thing")
-        page = name.startswith("api/guide/") and name.endswith(".md")
+        page = re.fullmatch(r"api/guide/.*\.md|api/openapi/\w+\.json", name)
         if name.startswith(CLIENTS):
             if name.endswith((".c", ".h")) or re.search(r"/(node_modules|dist|build|[^/]+\.egg-info)/", name):
                 found.append(f"{name}: {CLIENTS} holds neither C nor build output")

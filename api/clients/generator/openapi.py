@@ -9,6 +9,8 @@ from model import Api, Field, Kind, Operation, Type
 Json = dict[str, Any]
 METHODS = ("get", "put", "post", "patch", "delete")
 SCALARS: dict[str, Kind] = {"string": "string", "integer": "integer", "number": "number", "boolean": "boolean"}
+# A URL can hold only strings, but the libraries accept these types there as they do in a body.
+URL_TYPES: dict[str, Kind] = {"bytes": "bytes", "json": "json"}
 
 
 def pascal_case(name: str) -> str:
@@ -39,6 +41,8 @@ class Reader:
         if "$ref" in schema:
             target = schema["$ref"].rpartition("/")[2]
             return Type("operation") if target == "operation" else self.type(self.resolve(schema), pascal_case(target))
+        if schema.get("x-type") in URL_TYPES:
+            return Type(URL_TYPES[schema["x-type"]])
         if options := schema.get("oneOf") or schema.get("anyOf"):
             return self.union(options, name)
         declared = schema.get("type", [])
@@ -108,7 +112,8 @@ class Reader:
 def read(document: Json) -> Api:
     reader = Reader(document)
     specs = {spec["operationId"]: (path, method, spec)
-             for path, item in document["paths"].items() for method, spec in item.items() if method in METHODS}
+             for path, item in document["paths"].items() for method, spec in item.items()
+             if method in METHODS and spec["tags"] != ["node"]}
     operations = [operation for name in sorted(specs) if (operation := reader.operation(*specs[name]))]
     for option in document["components"]["schemas"]["operation"]["oneOf"]:
         schema = reader.resolve(option)

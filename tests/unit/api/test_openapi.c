@@ -2,6 +2,7 @@
 /* The OpenAPI document: complete, consistent and true to the tables. */
 #include "api/openapi/openapi.h"
 #include "api/call/problem.h"
+#include "coord/operation_errors.h"
 #include "tests/unit/api/api_tables.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -44,7 +45,7 @@ static void every_operation_is_there(void **state)
 {
     (void)state;
     assert_string_equal(text(document, "openapi"), "3.1.0");
-    assert_int_equal(json_object_size(at(document, "paths")), 10);
+    assert_int_equal(json_object_size(at(document, "paths")), 10 + 6); /* 6 are in base.json. */
     assert_string_equal(text(document, "paths|/v1/things/{name}/take|post|operationId"), "thing.take");
     assert_string_equal(text(document, "paths|/v1/things/{name}/take|post|summary"), "Takes a thing.");
     assert_string_equal(text(document, "paths|/v1/things/{name}|get|operationId"), "thing.get");
@@ -87,7 +88,7 @@ static void bodies_are_strict(void **state)
 {
     (void)state;
     json_t *schema =
-        at(document, "paths|/v1/things/{name}/take|post|requestBody|content|application/json|schema");
+        at(document, "components|requestBodies|thing_take_request|content|application/json|schema");
     assert_true(json_is_false(at(schema, "additionalProperties")));
     assert_null(json_object_get(at(schema, "properties"), "name"));
     assert_string_equal(text(schema, "properties|parts|type"), "array");
@@ -101,23 +102,25 @@ static void results_are_components(void **state)
 {
     (void)state;
     json_t *responses = at(document, "paths|/v1/things/{name}|get|responses");
-    assert_string_equal(text(responses, "2XX|content|application/json|schema|$ref"),
+    assert_string_equal(text(responses, "200|content|application/json|schema|$ref"),
                         "#/components/schemas/thing");
     json_t *thing = at(document, "components|schemas|thing");
     assert_int_equal(json_array_size(at(thing, "required")), 3);
     assert_string_equal(text(thing, "properties|holders|items|$ref"), "#/components/schemas/holder");
     assert_string_equal(text(document, "components|schemas|holder|properties|since|format"), "date-time");
-    assert_null(json_object_get(at(document, "paths|/v1/things/{name}|delete|responses|2XX"), "content"));
-    json_t *lines = at(document, "paths|/v1/things/{name}/piece|get|responses|2XX|content|text/plain|schema");
-    assert_string_equal(text(lines, "description"), "mode payload");
+    assert_null(json_object_get(at(document, "paths|/v1/things/{name}|delete|responses|200"), "content"));
+    json_t *piece = at(document, "paths|/v1/things/{name}/piece|get");
+    assert_string_equal(text(piece, "x-plain-text"), "mode payload");
+    assert_int_equal(json_object_size(at(piece, "responses|200|content")), 1);
 }
 
 static void refusals_show_their_facts(void **state)
 {
     (void)state;
-    json_t *schema =
-        at(document,
-           "paths|/v1/things/{name}/take|post|responses|default|content|application/problem+json|schema");
+    json_t *error = at(document, "paths|/v1/things/{name}/take|post|responses|default|content");
+    assert_string_equal(text(error, "application/problem+json|schema|$ref"),
+                        "#/components/schemas/thing_take_error");
+    json_t *schema = at(document, "components|schemas|thing_take_error");
     assert_string_equal(text(schema, "allOf|0|$ref"), "#/components/schemas/problem");
     assert_string_equal(text(schema, "allOf|1|properties|holder|oneOf|0|$ref"),
                         "#/components/schemas/holder");
@@ -138,7 +141,8 @@ static void an_array_has_its_schemas(void **state)
     (void)state;
     json_t *give = at(document, "paths|/v1/things/{name}/parts|post");
     assert_string_equal(text(give, "operationId"), "thing.give");
-    json_t *body = at(give, "requestBody|content|application/json|schema|oneOf");
+    json_t *body =
+        at(document, "components|requestBodies|thing_give_request|content|application/json|schema|oneOf");
     assert_int_equal(json_array_size(body), 2);
     assert_string_equal(text(body, "0|type"), "object");
     assert_int_equal(json_integer_value(at(body, "0|properties|number|maximum")), 9);
@@ -148,11 +152,10 @@ static void an_array_has_its_schemas(void **state)
     assert_int_equal(json_integer_value(at(body, "1|maxItems")), 3);
     assert_int_equal(json_integer_value(at(body, "1|minItems")), 1);
     assert_string_equal(text(body, "1|items|required|0"), "number");
-    json_t *results = at(give, "responses|2XX|content|application/json|schema|oneOf");
+    json_t *results = at(give, "responses|200|content|application/json|schema|oneOf");
     assert_string_equal(text(results, "0|$ref"), "#/components/schemas/taken");
     assert_string_equal(text(results, "1|$ref"), "#/components/schemas/thing");
-    assert_non_null(at(give, "responses|default|content|application/problem+json|schema|allOf|1|properties|"
-                             "holder"));
+    assert_non_null(at(document, "components|schemas|thing_give_error|allOf|1|properties|holder"));
 }
 
 static void fields_of_records_are_parameters(void **state)
@@ -168,6 +171,25 @@ static void fields_of_records_are_parameters(void **state)
     json_t *take = at(document, "paths|/v1/things/{name}/take|post");
     assert_null(parameter(take, "parts"));
     assert_non_null(parameter(take, "one.number"));
+}
+
+static void common_errors_depend_on_the_kind(void **state)
+{
+    (void)state;
+    json_t *write = at(document, "paths|/v1/things/{name}/take|post|responses");
+    json_t *read = at(document, "paths|/v1/things/{name}|get|responses");
+    assert_string_equal(text(write, "507|$ref"), "#/components/responses/error_507");
+    assert_null(json_object_get(read, "507"));
+    assert_non_null(strstr(text(document, "components|responses|error_503|description"), "`no_leader`"));
+    assert_non_null(at(document, "components|responses|error_503|headers|Retry-After"));
+}
+
+static void codes_match_as_whole_words(void **state)
+{
+    (void)state;
+    assert_true(codes_contain("member_fenced fenced", "fenced"));
+    assert_false(codes_contain("member_fenced fenced_off", "fenced"));
+    assert_false(codes_contain(NULL, "ok"));
 }
 
 static void check_references(json_t *node)
@@ -221,7 +243,8 @@ int main(void)
         cmocka_unit_test(queries_share_two_more),          cmocka_unit_test(bodies_are_strict),
         cmocka_unit_test(results_are_components),          cmocka_unit_test(refusals_show_their_facts),
         cmocka_unit_test(an_array_has_its_schemas),        cmocka_unit_test(fields_of_records_are_parameters),
-        cmocka_unit_test(every_reference_leads_somewhere),
+        cmocka_unit_test(every_reference_leads_somewhere), cmocka_unit_test(common_errors_depend_on_the_kind),
+        cmocka_unit_test(codes_match_as_whole_words),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
