@@ -9,16 +9,8 @@ from tests.reference.help_texts import commands_page, settings_page
 from tests.reference.limits import limits_page
 from tests.reference.markup import page, paragraph, table
 from tests.reference.metrics import metrics_page
+from tests.reference.operations import pages as operation_pages
 from tests.support.node import TOP, Node
-
-try:
-    from tests.reference.operations import pages as operation_pages
-except ModuleNotFoundError as error:
-    if error.name != "tests.reference.operations":
-        raise
-
-    def operation_pages(node):
-        return {}
 
 REFERENCE = TOP / "api/guide/reference"
 
@@ -44,7 +36,7 @@ def all_pages(directory):
         paragraph("""The reference lists every operation, error code, setting, command, metric and limit. The
             [API conventions](../conventions.md) describe what all operations have in common, and the [guide](../README.md)
             shows how to use them."""),
-        "## General", index_table(general), *(["## Operations", index_table(operations)] if operations else []))
+        "## General", index_table(general), "## Operations", index_table(operations))
     return general | operations | {"README.md": index}
 
 

@@ -1,0 +1,101 @@
+"""Replaces the values that differ from run to run, so that recording the examples again gives the same file."""
+
+import json
+import re
+from datetime import datetime, timedelta, timezone
+
+NOW = datetime(2026, 6, 1, 9, 30, tzinfo=timezone.utc)
+STEP = timedelta(minutes=10)  # The scenarios use multiples of this duration.
+FIRST_INDEX = 41
+LEASE_SHIFT = 20  # A lease ID is the index of its log entry, followed by this many bits.
+INDEXES = {"token", "revision", "create_revision", "since", "ended", "commit_index", "match_index", "change_index"}
+GROUP_INDEXES = {"version", "number"}
+MEASURED = {"waited_ms", "oldest_ready_ms", "oldest_claimed_ms", "wait_ms", "wait_max_ms", "run_ms", "run_max_ms", "up_ms",
+            "uptime_ms", "turn_age_ms", "silent_ms", "elapsed_ms", "lag"}
+STATS = {"passed_ms": 60000, "count": 120, "rate": 2.0, "min_us": 400, "mean_us": 1000, "p50_us": 900,
+         "p95_us": 1800, "p99_us": 2500, "max_us": 4100}
+TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z")
+LEASE = re.compile(r"L[0-9a-f]{6,}")
+
+
+def mapped(node, change, key=None):
+    """Applies change(key, value) to every value that is not an object or an array."""
+    if isinstance(node, dict):
+        return {name: mapped(child, change, name) for name, child in node.items()}
+    return [mapped(child, change, key) for child in node] if isinstance(node, list) else change(key, node)
+
+
+def fixed_time(text):
+    if text.endswith(":00:00.000Z"):  # The next run of an annual schedule.
+        return f"{NOW.year + 1}{text[4:]}"
+    steps = round((datetime.fromisoformat(text) - datetime.now(timezone.utc)) / STEP)
+    return (NOW + steps * STEP).strftime("%Y-%m-%dT%H:%M:%S.000Z")
+
+
+def fixed_string(key, text, example):
+    if TIME.fullmatch(text):
+        return fixed_time(text)
+    if key == "peer":
+        return f"10.0.0.{example['peers'].setdefault(text, len(example['peers']) + 1)}:7401"
+    if key == "token":  # the secret of an access token
+        return "EXAMPLE-SECRET"
+    if re.fullmatch(r"[0-9a-f]{16}|[0-9a-f]{32}", text):
+        number = example["ids"].setdefault(text, len(example["ids"]) + 1)
+        return (f"5f3a9c1e7b2d40{number:02x}" * 2)[:len(text)]
+    return text
+
+
+def index_in(operation, key, value):
+    """Returns the log index from which the value is derived, or None."""
+    if isinstance(value, str) and LEASE.fullmatch(value):
+        return int(value[1:], 16) >> LEASE_SHIFT
+    named = key in INDEXES or (operation.startswith("group.") and key in GROUP_INDEXES)
+    return value if named and type(value) is int and value > 2 else None  # Smaller numbers are counts or shards.
+
+
+def normalized_event(operation, text):
+    head, _, data = text.partition("data: ")
+    event = normalized(operation, {"response": json.loads(data)})["response"]
+    return re.sub(r"id: \d+", f"id: {event['revision']}", head) + f"data: {json.dumps(event, separators=(',', ':'))}\n"
+
+
+def normalized_page(operation, example):
+    """The revision of a list also counts unrelated entries, such as the expiry of an earlier example's lease."""
+    response = example["response"]
+    items = normalized(operation, example | {"response": response | {"revision": None}})
+    indexes = [FIRST_INDEX]
+    mapped(items, lambda key, value: indexes.append(index_in(operation, key, value) or 0))
+    cursor = str(FIRST_INDEX) if (response["cursor"] or "").isdigit() else response["cursor"]
+    return items | {"response": items["response"] | {"cursor": cursor, "revision": max(indexes)}}
+
+
+def normalized(operation, example):
+    """Log indexes are renumbered within the example, in a way that keeps their order."""
+    response = example.get("response")
+    if isinstance(response, str) and "data: {" in response:
+        since = {"since": FIRST_INDEX - 1} if "since" in example.get("parameters", {}) else {}
+        return example | {"parameters": example["parameters"] | since, "response": normalized_event(operation, response)}
+    if operation == "node.stats":
+        windows = {name: response[name] | {"operations": response["hour"]["operations"][:1]} for name in ("minute", "hour")}
+        return example | {"response": mapped(response | windows, STATS.get)}
+    if isinstance(response, dict) and "cursor" in response and response.get("revision"):
+        return normalized_page(operation, example)
+    indexes, seen = set(), {"peers": {}, "ids": {}}
+    mapped(example, lambda key, value: indexes.add(index_in(operation, key, value)))
+    renumbered = {index: FIRST_INDEX + rank for rank, index in enumerate(sorted(indexes - {None}))}
+
+    def fixed(key, value):
+        if (index := index_in(operation, key, value)) is not None:
+            return f"L{renumbered[index] << LEASE_SHIFT:x}" if isinstance(value, str) else renumbered[index]
+        if isinstance(value, str):
+            return fixed_string(key, value, seen)
+        if key in ("clock_ahead_ms", "clock_behind_ms"):
+            return None
+        if key in MEASURED and value is not None:
+            return 0
+        if key in ("expires_in_ms", "full_in_ms") and value:
+            unit = 600000 if value > 60000 else 10000
+            return -(-value // unit) * unit
+        return value
+
+    return mapped(example, fixed)
