@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.clients.drivers.register_python import LIBRARY
 from tests.support.node import binary
 
 EXAMPLES = Path(__file__).resolve().parents[2] / "deploy" / "examples"
@@ -17,7 +18,7 @@ def run(node, *command):
     url = f"http://localhost:{node.port}"
     path = f"{Path(binary()).resolve().parent}:{os.environ['PATH']}"
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False,
-                          env=os.environ | {"COORDD": url, "COORDD_ENDPOINTS": url, "PATH": path})
+                          env=os.environ | {"COORDD_ENDPOINTS": url, "PATH": path, "PYTHONPATH": str(LIBRARY)})
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

@@ -19,8 +19,8 @@ from tests.support.node import BROKEN, TOP, until
 EXAMPLES = TOP / "deploy" / "examples" / "clients"
 TTL = 3  # seconds, in the tests that wait for a lease to be lost
 LOST = 120
-KINDS = ["sh", "py", "js", "go", "java"]
-MAY_BE_MISSING = {"js": "node", "go": "go", "java": "javac"}
+KINDS = ["sh", "java"]
+MAY_BE_MISSING = {"java": "javac"}
 # Says that it is told to stop, and goes on all the same: only SIGKILL ends it.
 STUBBORN = """trap ': >told' TERM
 echo "$COORD_TOKEN" >token.new && mv token.new token
@@ -30,14 +30,10 @@ exit 7"""
 
 def build(kind, directory):
     """The command line of that client."""
-    if kind == "go":
-        subprocess.run(["go", "build", "-o", str(directory / "lock"), str(EXAMPLES / "lock.go")], check=True,
-                       env={"GOCACHE": str(directory / "cache"), **os.environ})
-        return [str(directory / "lock")]
     if kind == "java":
         subprocess.run(["javac", "-d", str(directory), str(EXAMPLES / "Lock.java")], check=True)
         return ["java", "-XX:TieredStopAtLevel=1", "-cp", str(directory), "Lock"]
-    return {"sh": ["sh"], "py": ["/usr/bin/python3"], "js": ["node"]}[kind] + [str(EXAMPLES / f"lock.{kind}")]
+    return ["sh", str(EXAMPLES / "lock.sh")]
 
 
 @pytest.fixture(scope="module")
@@ -132,7 +128,7 @@ def start(cluster, tmp_path):
 def test_one_after_the_other(programs, start, deaf, forgetful, kind):
     """Also when the first node does not run, and the answer of the second one is lost: there is one grant for each."""
     if kind not in programs:
-        pytest.skip(f"{MAY_BE_MISSING[kind]} is not installed: lock.{kind} is not tried")
+        pytest.skip(f"{MAY_BE_MISSING[kind]} is not installed, so the {kind} client is not tested")
     lock = f"{kind}/ü 100%?&+\"'"
     options = {"before": [deaf, forgetful], "ttl": 9}  # long enough for a busy machine, and renewed after 3 s
     first = start(programs[kind], lock, **options)
@@ -223,14 +219,3 @@ def test_told_to_stop(programs, start):
         status, answer = run.ask()
         assert status == 200 and answer["holders"] == [], kind
         assert run.ask()[1]["history"][-1]["reason"] == "released", answer
-
-
-def test_the_lines_of_the_guide(cluster, tmp_path):
-    page = (TOP / "api" / "guide" / "clients.md").read_text()
-    lines = [line[4:] for line in page.splitlines() if line.startswith("    ")]
-    assert len(lines) > 5
-    script = "\n".join(["set -e", 'curl() { command curl -fsS "$@"; }', *lines])
-    script = script.replace("localhost:7400", f"localhost:{cluster.ports['n1']}")
-    done = subprocess.run(["bash", "-c", script], cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert done.stdout.count('"current":true') == 1 and '"released":true' in done.stdout

@@ -10,9 +10,11 @@ import random
 import re
 import signal
 import subprocess
+import sys
 
 import pytest
 
+from tests.clients.drivers.register_python import LIBRARY
 from tests.support.node import BROKEN, TOP, until
 
 EXAMPLE = TOP / "deploy" / "examples" / "wordcount"
@@ -55,7 +57,7 @@ class Job:
     def __init__(self, cluster, directory, folder, *, ttl="10s", lines=1000, parts=3):
         nodes = [f"http://127.0.0.1:{port}" for port in cluster.http().values()]
         self.cluster, self.directory, self.folder, self.parts = cluster, directory, folder, parts
-        self.environment = {**os.environ, "TMPDIR": str(directory), "PYTHONDONTWRITEBYTECODE": "1",
+        self.environment = {**os.environ, "TMPDIR": str(directory), "PYTHONDONTWRITEBYTECODE": "1", "PYTHONPATH": str(LIBRARY),
                             "TTL": ttl, "JOB": directory.name, "LINES_OF_A_MAP": str(lines)}
         self.nodes = nodes
         self.workers, self.count, self.coordinator = {}, 0, None
@@ -107,6 +109,7 @@ class Job:
 
 def size_of_maps(folder, lines):
     """Of what they say, as worker.py says it."""
+    sys.path.insert(0, str(LIBRARY))
     spec = importlib.util.spec_from_file_location("wordcount_worker", EXAMPLE / "worker.py")
     worker = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(worker)
@@ -143,8 +146,8 @@ def test_what_cannot_be_done_is_told(shared, tmp_path):
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_reduce_reads_the_maps_of_both_kinds_of_worker(cluster, tmp_path, kind):
-    """The node keeps a result as it was sent: worker.py writes a space after each colon, and worker.sh does not."""
+def test_a_reduce_reads_results_with_and_without_spaces(cluster, tmp_path, kind):
+    """The node keeps a result as it was sent, with or without a space after each colon."""
     node, maps = cluster["n1"], []
     for result in ('{"p0":"word 1"}', '{"p0": "word 2"}'):
         maps.append(node.request("POST", f"{QUEUE}/tasks", {"payload": {}})[2]["id"])

@@ -53,11 +53,12 @@ def flake8(top, _):
 
 
 def mypy(top, _):
-    """Checks the types of Python source. Tests need none, and the client libraries are checked strictly."""
+    """Checks the types of Python source. Tests need none, and the client libraries and their examples are checked strictly."""
+    with_library = (rules.CLIENTS, "deploy/examples/")
     names = [name for name in new_files(top) if name.endswith(".py") and not name.startswith("tests/")]
     # mypy reads a stub in place of the module that it describes.
-    strict = [f"{name}i" if (Path(top) / f"{name}i").is_file() else name for name in names if name.startswith(rules.CLIENTS)]
-    others = [name for name in names if not name.startswith(rules.CLIENTS)]
+    strict = [f"{name}i" if (Path(top) / f"{name}i").is_file() else name for name in names if name.startswith(with_library)]
+    others = [name for name in names if not name.startswith(with_library)]
     command = ["mypy", f"--cache-dir={os.devnull}", "--no-error-summary"]
     return (run(top, [*command, *others]) if others else []) + (run(top, [*command, "--strict", *strict]) if strict else [])
 

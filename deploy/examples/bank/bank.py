@@ -1,44 +1,22 @@
 #!/usr/bin/env python3
-"""A bank with a database of its own, that takes part in transfers to and from other banks.
+"""A bank that has its own database and takes part in transfers between banks.
 
-    bank.py NAME FILE       serves its accounts, which are in FILE (SQLite), for ever
-    COORDD                  where coordd is, by default http://localhost:7400
+    bank.py NAME FILE       Serves the accounts in the SQLite database FILE. COORDD_ENDPOINTS names the coordd nodes.
 
-A transfer is a two-phase commit whose participants are two banks; its `meta` says what each of them is to do:
-{"east": ["ann", -30], "west": ["bob", 30]}. The bank watches those that still wait for it, and does the next
-step of each. It may be killed between any two lines: what it has done is in its database, what it has still to do
-in the commit. So to start is to go on.
+A transfer is a two-phase commit between two banks. Its `meta` holds the account and the amount for each bank:
+{"east": ["ann", -30], "west": ["bob", 30]}. The bank watches the commits that are waiting for it, and performs the next
+step of each. It can be killed at any point, because its database records what it has done and the commit records what remains.
 """
 
-import http.client
-import json
-import os
 import sqlite3
 import sys
-import time
-import urllib.error
-import urllib.request
+from typing import Any
 
-COORDD = os.environ.get("COORDD", "http://localhost:7400")
-
-
-def ask(method, path, **fields):
-    """The answer; None: refused. As long as nobody answers it is asked again: all that is asked here may come twice."""
-    body = json.dumps(fields).encode() if fields else None
-    while True:
-        try:
-            request = urllib.request.Request(COORDD + path, body, method=method)
-            return json.load(urllib.request.urlopen(request, timeout=30))
-        except urllib.error.HTTPError as refusal:
-            if refusal.code < 500 and refusal.code != 429:
-                return None
-        except (OSError, ValueError, http.client.HTTPException):
-            pass
-        time.sleep(0.1)
+import coordd
 
 
 class Bank:
-    def __init__(self, name, file):
+    def __init__(self, name: str, file: str) -> None:
         self.name = name
         self.database = sqlite3.connect(file, isolation_level=None)
         self.database.executescript("""
@@ -46,16 +24,16 @@ class Bank:
             CREATE TABLE IF NOT EXISTS accounts (name TEXT PRIMARY KEY, balance INTEGER CHECK (balance >= 0));
             CREATE TABLE IF NOT EXISTS parts (transfer TEXT PRIMARY KEY, account TEXT, amount INTEGER, over INTEGER)""")
 
-    def change(self, account, amount):
-        """False: there is not so much, or no such account."""
+    def change(self, account: str, amount: int) -> bool:
+        """Returns False if the account does not exist or its balance is too low."""
         try:
             return self.database.execute("UPDATE accounts SET balance = balance + ? WHERE name = ?",
                                          (amount, account)).rowcount == 1
         except sqlite3.IntegrityError:
             return False
 
-    def make_ready(self, transfer, account, amount):
-        """What leaves is set aside now, so that nothing can come between; what comes is only written down."""
+    def prepare(self, transfer: str, account: str, amount: int) -> bool:
+        """Reserves outgoing money, so that no other transfer can spend it. Incoming money is only recorded."""
         with self.database:
             self.database.execute("BEGIN IMMEDIATE")
             if self.database.execute("SELECT 1 FROM parts WHERE transfer = ?", (transfer,)).fetchone():
@@ -65,8 +43,8 @@ class Bank:
             self.database.execute("INSERT INTO parts VALUES (?, ?, ?, 0)", (transfer, account, amount))
             return True
 
-    def finish(self, transfer, committed):
-        """What was decided, once: the money and the mark that it is over are one step."""
+    def finish(self, transfer: str, committed: bool) -> None:
+        """Applies the decision exactly once: one transaction moves the money and marks the transfer as finished."""
         with self.database:
             self.database.execute("BEGIN IMMEDIATE")
             part = self.database.execute("SELECT account, amount FROM parts WHERE transfer = ? AND NOT over",
@@ -75,29 +53,33 @@ class Bank:
                 self.change(part[0], max(part[1], 0) if committed else -min(part[1], 0))
                 self.database.execute("UPDATE parts SET over = 1 WHERE transfer = ?", (transfer,))
 
-    def step(self, commit):
-        path = f"/v1/commits/{commit['name']}/"
+    def step(self, client: coordd.Client, commit: dict[str, Any]) -> None:
+        name = commit["name"]
         if commit["state"] == "preparing":
-            ready = self.make_ready(commit["name"], *commit["meta"][self.name])
-            ask("POST", path + "vote", participant=self.name, vote="yes" if ready else "no")
+            ready = self.prepare(name, *commit["meta"][self.name])
+            client.call("commit.vote", {"name": name, "participant": self.name, "vote": "yes" if ready else "no"})
         else:
-            self.finish(commit["name"], commit["state"] == "committed")
-            ask("POST", path + "done", participant=self.name)
+            self.finish(name, commit["state"] == "committed")
+            client.call("commit.done", {"name": name, "participant": self.name})
 
-    def serve(self):
-        """All commits that there are, then each vote and each decision: after any of them there may be something to do."""
-        changes = urllib.request.Request(COORDD + "/v1/watch?prefix=/commits/&initial=true",
-                                         headers={"Accept": "application/x-ndjson"})
-        while True:
-            try:
-                with urllib.request.urlopen(changes, timeout=15) as lines:
-                    for line in lines:
-                        commit = json.loads(line).get("data")
-                        if commit and self.name in commit["missing"]:
-                            self.step(commit)
-            except (OSError, ValueError, http.client.HTTPException):  # it has ended, perhaps within a line
-                pass
-            time.sleep(0.1)
+    def follow(self, client: coordd.Client) -> None:
+        """The watch delivers all existing commits, and then each vote and each decision."""
+        for batch in client.watch(prefix="/commits/", initial=True):
+            for event in batch.events:
+                if event.data and self.name in event.data["missing"]:
+                    try:
+                        self.step(client, event.data)
+                    except coordd.Refused as error:
+                        if error.status not in (404, 409):  # These mean that the event is out of date.
+                            raise
+
+    def serve(self) -> None:
+        with coordd.Client() as client:
+            while True:
+                try:
+                    self.follow(client)
+                except (coordd.Unavailable, coordd.Unknown) as error:  # Every step is safe to repeat.
+                    print(f"{self.name}: starting again: {error}", file=sys.stderr)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Two banks, 40 transfers between them, and somebody who kills the banks all the time. In the end no money is lost,
-none has appeared, and each transfer has been done by both or by none.
+"""Makes 40 transfers between two banks while it keeps killing the banks. It then checks that no money was lost or created,
+and that each transfer was applied by both banks or by neither.
 
-    demo.py [FOLDER]        needs a running coordd (COORDD, by default http://localhost:7400)
+    demo.py [FOLDER]        Needs a running coordd, which COORDD_ENDPOINTS names (default: http://127.0.0.1:7400).
 """
 
 import os
@@ -14,36 +14,40 @@ import tempfile
 import time
 from pathlib import Path
 
-from bank import Bank, ask
+import coordd
+from bank import Bank
 
 TRANSFERS, START = 40, 100
 
 
-def transfer(number, run):
-    """From a random bank to the other one: often more than there is."""
+def transfer(client: coordd.Client, name: str) -> None:
+    """Starts a transfer in a random direction. The amount often exceeds the balance."""
     amount, banks = random.randint(1, 60), random.sample(["east", "west"], 2)
-    ask("POST", f"/v1/commits/{run}-{number}", participants=banks, timeout="5s",
-        meta={banks[0]: ["ann", -amount], banks[1]: ["bob", amount]})
+    client.call("commit.begin", {"name": name, "participants": banks, "timeout": 5,
+                                 "meta": {banks[0]: ["ann", -amount], banks[1]: ["bob", amount]}})
 
 
-def money(bank):
+def money(bank: Bank) -> dict[str, int]:
     return dict(bank.database.execute("SELECT name, balance FROM accounts"))
 
 
-def main(folder):
+def main(client: coordd.Client, folder: Path) -> None:
     run, files = f"t{os.getpid()}-{time.time_ns()}", {name: str(folder / f"{name}.db") for name in ("east", "west")}
     banks = {name: Bank(name, file) for name, file in files.items()}
     for bank in banks.values():
         bank.database.executemany("INSERT INTO accounts VALUES (?, ?)", [("ann", START), ("bob", START)])
-    serving, kills, made = {}, 0, 0
+    serving: dict[str, subprocess.Popen[bytes]] = {}
+    kills, made = 0, 0
     while True:
         for name, file in files.items():
             if name not in serving or serving[name].poll() is not None:
                 serving[name] = subprocess.Popen([sys.executable, str(Path(__file__).with_name("bank.py")), name, file])
         if made < TRANSFERS:
-            transfer(made, run)
+            transfer(client, f"{run}-{made}")
             made += 1
-        commits = ask("GET", f"/v1/commits?limit=1000&prefix={run}")["commits"]
+        page = client.call("commit.list", {"prefix": run, "limit": 1000})
+        assert page is not None
+        commits = page["commits"]
         if made == TRANSFERS and not [commit for commit in commits if commit["missing"]]:
             break
         time.sleep(random.random() / 10)
@@ -67,8 +71,5 @@ def main(folder):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) > 1:
-        main(Path(sys.argv[1]))
-    else:
-        with tempfile.TemporaryDirectory() as temporary:
-            main(Path(temporary))
+    with coordd.Client() as connection, tempfile.TemporaryDirectory() as temporary:
+        main(connection, Path(sys.argv[1] if len(sys.argv) > 1 else temporary))
