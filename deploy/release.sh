@@ -65,7 +65,7 @@ if [ "$system" != "debian 12 amd64" ]; then
 fi
 if ! mkdir -p "$output" || [ ! -w "$output" ]; then fail "cannot write to $output"; fi
 
-kinds=(build)
+kinds=(build libraries)
 [ ${#architectures[@]} -eq 1 ] || kinds+=(release)
 bash "$top/deploy/setup.sh" "${kinds[@]}"
 
@@ -128,6 +128,9 @@ package() {
     [ "$architecture" = amd64 ] || libraries=("$work/arm64-libraries/packages")
     bash "$top/deploy/release/sbom.sh" "$scratch/$name/coordd" "$version" "$architecture" "${libraries[@]}" >"$files/$name.cdx.json"
 }
+
+echo "release: packaging the client libraries"
+quietly bash "$top/deploy/release/libraries.sh" "$files"
 
 if [ -z "$h2o_files" ]; then
     h2o_files=$work/h2o

@@ -2,4 +2,5 @@
 foreach(name build install)
   add_pytest(deploy.${name} full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_${name}.py ENVIRONMENT "TEST_BUILD=${CMAKE_BINARY_DIR}")
 endforeach()
+add_pytest(deploy.libraries full compute ${CMAKE_CURRENT_SOURCE_DIR}/test_libraries.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")
 add_pytest(deploy.secure full nodes ${CMAKE_CURRENT_SOURCE_DIR}/test_secure.py ENVIRONMENT "TEST_COORDD=$<TARGET_FILE:coordd>")

@@ -47,7 +47,7 @@ def test_every_file_has_its_checksum():
     run("sha256sum", "--strict", "-c", "SHA256SUMS", cwd=RELEASE)
     lines = (RELEASE / "SHA256SUMS").read_text(encoding="ascii").splitlines()
     assert set(H2O_FILES) <= set(lines)
-    expected = {NOTICES, *(line.split()[1] for line in H2O_FILES)}
+    expected = {NOTICES, f"coordd-{VERSION}-py3-none-any.whl", f"coordd-{VERSION}.tgz", *(line.split()[1] for line in H2O_FILES)}
     for architecture in MACHINES if (RELEASE / package("arm64")).exists() else ["amd64"]:
         expected |= {package(architecture), f"{stem(architecture)}.tar.gz", f"{stem(architecture)}.cdx.json"}
     assert {line.split()[1] for line in lines} == expected == {path.name for path in RELEASE.iterdir()} - {"SHA256SUMS"}

@@ -1,0 +1,43 @@
+#!/usr/bin/env bash
+# Builds the wheel of the Python library and the npm archive of the TypeScript library. It does not write to the checkout.
+#
+#   libraries.sh OUTPUT_DIRECTORY [NODE_MODULES]
+#
+# NODE_MODULES is a directory that has the development dependencies of the TypeScript library. By default, npm downloads them.
+set -euo pipefail
+umask 022
+top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+clients=$top/api/clients
+
+if [ $# -lt 1 ] || [ $# -gt 2 ] || [ ! -d "$1" ] || [ ! -d "${2:-.}" ]; then
+    echo "usage: libraries.sh OUTPUT_DIRECTORY [NODE_MODULES]; both directories must exist" >&2
+    exit 2
+fi
+output=$(realpath -- "$1") modules=${2:+$(realpath -- "$2")}
+
+version=$(sed -n 's/^project(coordd VERSION \([0-9.]*\).*/\1/p' "$top/CMakeLists.txt")
+for file in python/pyproject.toml typescript/package.json; do
+    if ! grep -Eq "^ *\"?version\"? ?[=:] \"${version//./\\.}\"" "$clients/$file"; then
+        echo "libraries: set the version in api/clients/$file to $version, as in CMakeLists.txt" >&2
+        exit 1
+    fi
+done
+
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+mkdir "$scratch"/{python,typescript}
+cp -r "$top/LICENSE" "$clients"/python/{README.md,pyproject.toml,coordd} "$scratch/python"
+cp -r "$top/LICENSE" "$clients"/typescript/{README.md,package.json,tsconfig.json,src} "$scratch/typescript"
+
+cd "$scratch/python"
+/usr/bin/python3 -c 'from setuptools import build_meta; build_meta.build_wheel("dist")'
+
+cd "$scratch/typescript"
+if [ "$modules" ]; then
+    ln -s "$modules" node_modules
+else
+    npm install --include=dev --ignore-scripts --no-audit --no-fund --no-package-lock
+fi
+npm pack --ignore-scripts=false --no-update-notifier # The package's prepack script runs the compiler.
+
+mv "$scratch/python/dist/coordd-$version-py3-none-any.whl" "$scratch/typescript/coordd-$version.tgz" "$output"

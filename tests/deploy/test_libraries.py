@@ -1,0 +1,114 @@
+"""Installs each client library outside the checkout, as a user would, and takes a lock with it.
+
+The programs are those of api/guide/run-one-job.md. No installation contacts a package registry.
+"""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+import zipfile
+
+import pytest
+
+from tests.clients.driver import environment
+from tests.clients.drivers.register_typescript import compiler, tsc
+from tests.support.go import go
+from tests.support.node import TOP, Node
+
+CLIENTS = TOP / "api" / "clients"
+SCRIPT = "deploy/release/libraries.sh"
+
+
+def run(*command, cwd, **variables):
+    done = subprocess.run(command, cwd=cwd, env=environment(**variables), capture_output=True, text=True, timeout=600)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def program(fence):
+    return re.search(rf"(?ms)^```{fence}\n(.*?)^```$", (TOP / "api" / "guide" / "run-one-job.md").read_text())[1]
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("release files")
+    run("bash", TOP / SCRIPT, ".", compiler(), cwd=directory)
+    return {path.suffix: path for path in directory.iterdir()}
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    with Node(tmp_path_factory.mktemp("node")) as running:
+        yield running
+
+
+@pytest.fixture
+def takes_a_lock(node, tmp_path):
+    def holds():
+        return [hold["reason"] for hold in node.request("GET", "/v1/locks/billing")[2].get("history", [])]
+
+    def check(*command, **variables):
+        before = holds()
+        output = run(*command, cwd=tmp_path, COORDD_ENDPOINTS=f"http://127.0.0.1:{node.port}", **variables)
+        assert output.split() == ["collect", "charge", "notify"] and holds() == [*before, "released"]
+
+    return check
+
+
+def install_and_run_python(source, directory, takes_a_lock):
+    target = directory / "site-packages"
+    run(sys.executable, "-m", "pip", "--isolated", "install", "--no-index", "--no-build-isolation", "--no-cache-dir",
+        "--no-compile", "--target", target, source, cwd=directory)
+    sources = {path.name for path in (CLIENTS / "python" / "coordd").iterdir() if path.is_file()}
+    assert {path.name for path in (target / "coordd").iterdir()} == sources  # This includes py.typed and the stubs.
+    takes_a_lock(sys.executable, "-S", "-c", program("python"), PYTHONPATH=str(target))
+
+
+def test_python_from_the_wheel(packages, tmp_path, takes_a_lock):
+    with zipfile.ZipFile(packages[".whl"]) as wheel:
+        assert any(name.endswith("/LICENSE") for name in wheel.namelist())
+    install_and_run_python(packages[".whl"], tmp_path, takes_a_lock)
+
+
+def test_python_from_a_git_url(tmp_path, takes_a_lock):
+    """The repository has only the library, because cloning the whole project takes long and omits uncommitted changes."""
+    repository = tmp_path / "repository"
+    shutil.copytree(CLIENTS / "python", repository / "api" / "clients" / "python")
+    shutil.copy(TOP / ".gitignore", repository)
+    for arguments in (["init"], ["add", "."], ["commit", "--no-gpg-sign", "-m", "library"]):
+        run("git", "-c", "user.name=Test", "-c", "user.email=test@example.org", *arguments, cwd=repository)
+    install_and_run_python(f"git+{repository.as_uri()}#subdirectory=api/clients/python", tmp_path, takes_a_lock)
+
+
+def test_typescript_from_the_archive(packages, tmp_path, takes_a_lock):
+    with tarfile.open(packages[".tgz"]) as archive:
+        assert {name.split("/")[1] for name in archive.getnames()} == {"LICENSE", "README.md", "package.json", "dist"}
+    (tmp_path / "package.json").write_text('{"type": "module"}')
+    run("npm", "install", "--offline", "--no-audit", "--no-fund", "--cache", tmp_path / "cache", packages[".tgz"], cwd=tmp_path)
+    (tmp_path / "main.ts").write_text(program("ts"))
+    options = {"strict": True, "target": "es2022", "module": "nodenext", "types": []}
+    (tmp_path / "tsconfig.json").write_text(json.dumps({"compilerOptions": options}))
+    tsc(tmp_path)
+    takes_a_lock("node", "main.js")
+
+
+def test_go_from_a_local_copy(tmp_path, takes_a_lock):
+    shutil.copytree(CLIENTS / "go", tmp_path / "third_party" / "coordd")
+    (tmp_path / "main.go").write_text(program("go"))
+    go("mod", "init", "example.org/billing", cwd=tmp_path)
+    go("mod", "edit", "-require=coordd@v0.0.0", "-replace=coordd=./third_party/coordd", cwd=tmp_path)
+    go("build", "-o", "billing", ".", cwd=tmp_path)
+    takes_a_lock("./billing")
+
+
+@pytest.mark.parametrize("stale", ["python/pyproject.toml", "typescript/package.json"])
+def test_a_library_with_another_version_is_not_packaged(tmp_path, stale):
+    for name in (SCRIPT, "CMakeLists.txt", "api/clients/python/pyproject.toml", "api/clients/typescript/package.json"):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        text = (TOP / name).read_text()
+        (tmp_path / name).write_text(re.sub(r'(version"? ?[=:] ")', r"\g<1>9", text) if name.endswith(stale) else text)
+    done = subprocess.run(["bash", SCRIPT, "."], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 1 and f"set the version in api/clients/{stale}" in done.stderr, done
