@@ -1,0 +1,102 @@
+// The benchmark's client for the Go library. README.md describes its modes.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"coordd"
+)
+
+var (
+	ctx      = context.Background()
+	client   = must(coordd.New(coordd.Config{}))
+	endpoint = os.Getenv("COORDD_ENDPOINTS")
+)
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func post(path string) (token int64) {
+	response := must(http.Post(endpoint+path, "application/json", nil))
+	defer response.Body.Close()
+	body := must(io.ReadAll(response.Body))
+	if response.StatusCode >= 300 {
+		log.Fatal(string(body))
+	}
+	var grant struct{ Token int64 }
+	check(json.Unmarshal(body, &grant))
+	return grant.Token
+}
+
+func raw() {
+	token := post("/v1/locks/bench/acquire?ttl=15s")
+	post(fmt.Sprint("/v1/locks/bench/release?token=", token))
+}
+
+func library() {
+	options := coordd.LockOptions{TTL: 15 * time.Second}
+	check(client.WithLock(ctx, "bench", options, func(context.Context, *coordd.Grant) error { return nil }))
+}
+
+func locks(pairs int) {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		pair := library
+		if lines.Text() == "raw" {
+			pair = raw
+		}
+		for number := 0; number < pairs; number++ {
+			pair()
+		}
+		fmt.Println()
+	}
+}
+
+func work(tasksPerLine int) {
+	var handled atomic.Int64
+	handle := func(context.Context, *coordd.Task[string]) (any, error) {
+		if handled.Add(1)%int64(tasksPerLine) == 0 {
+			fmt.Println()
+		}
+		return nil, nil
+	}
+	check(coordd.Work(ctx, client, "bench", coordd.WorkOptions{Concurrency: 16}, handle))
+}
+
+func hold(count, ttl int) {
+	options := coordd.LockOptions{TTL: time.Duration(ttl) * time.Second}
+	for number := 0; number < count; number++ {
+		must(client.Lock(ctx, fmt.Sprintf("%d-%d", os.Getpid(), number), options))
+	}
+	fmt.Println()
+	must(io.ReadAll(os.Stdin))
+}
+
+func main() {
+	count := must(strconv.Atoi(os.Args[2]))
+	switch os.Args[1] {
+	case "locks":
+		locks(count)
+	case "work":
+		work(count)
+	case "hold":
+		hold(count, must(strconv.Atoi(os.Args[3])))
+	}
+}

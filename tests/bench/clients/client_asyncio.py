@@ -1,0 +1,66 @@
+"""The benchmark's client for the asyncio Python library. README.md describes its modes."""
+
+import asyncio
+import contextlib
+import itertools
+import json
+import os
+import re
+import sys
+
+import coordd
+
+ADDRESS = os.environ["COORDD_ENDPOINTS"].removeprefix("http://")
+
+
+async def locks(client, pairs):
+    reader, writer = await asyncio.open_connection(*ADDRESS.split(":"))
+
+    async def post(path):
+        writer.write(f"POST {path} HTTP/1.1\r\nHost: {ADDRESS}\r\nContent-Length: 0\r\n\r\n".encode())
+        head = await reader.readuntil(b"\r\n\r\n")
+        assert head.startswith(b"HTTP/1.1 20")
+        return json.loads(await reader.readexactly(int(re.search(rb"(?i)content-length: (\d+)", head)[1])))
+
+    async def raw():
+        token = (await post("/v1/locks/bench/acquire?ttl=15s"))["token"]
+        await post(f"/v1/locks/bench/release?token={token}")
+
+    async def library():
+        async with client.lock("bench", ttl=15):
+            pass
+
+    for line in sys.stdin:  # This blocks the event loop only while nothing is held.
+        pair = raw if line == "raw\n" else library
+        for _ in range(pairs):
+            await pair()
+        print(flush=True)
+
+
+async def work(client, tasks_per_line):
+    handled = itertools.count(1)
+
+    async def handle(_):
+        if next(handled) % tasks_per_line == 0:
+            print(flush=True)
+
+    await client.work("bench", handle, concurrency=16)
+
+
+async def hold(client, count, ttl):
+    async with contextlib.AsyncExitStack() as stack:
+        for number in range(count):
+            await stack.enter_async_context(client.lock(f"{os.getpid()}-{number}", ttl=ttl))
+        print(flush=True)
+        end_of_input = asyncio.Event()
+        asyncio.get_running_loop().add_reader(sys.stdin, end_of_input.set)
+        await end_of_input.wait()
+
+
+async def main():
+    mode = {"locks": locks, "work": work, "hold": hold}[sys.argv[1]]
+    async with coordd.aio.Client() as client:
+        await mode(client, *map(int, sys.argv[2:]))
+
+
+asyncio.run(main())
