@@ -27,7 +27,8 @@ static int usage(FILE *out)
         "DIR into a new cluster of one, with all the data of that node.\n\n"
         "Choose the surviving node with the highest commit index. Afterwards, start the other nodes with "
         "empty\n"
-        "data directories. Never recover while the lost nodes might come back and serve clients.\n\n"
+        "data directories and --join. Never recover while the lost nodes might come back and serve "
+        "clients.\n\n"
         "  --data-dir DIR    Data directory of the surviving node (default: coordd-data)\n\n"
         "The other settings of `coordd serve` are accepted too, so you can pass the node's --config file.\n",
         out);
