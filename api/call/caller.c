@@ -79,7 +79,9 @@ static struct slice digest_of(struct slice token, struct arena *arena)
 const struct caller *caller_of(struct slice authorization, struct slice certificate, struct admin *admin,
                                struct arena *arena)
 {
-    static const struct caller anonymous, unknown = {.kind = CALLER_TOKEN};
+    static const struct caller anonymous;
+    static const struct caller unknown = {
+        .kind = CALLER_TOKEN, .refusal = "the Authorization header must have the form \"Bearer TOKEN\""};
     struct slice token = authorization;
     if (!token.data && !certificate.size) return &anonymous;
     struct caller *caller = arena_alloc(arena, sizeof *caller);

@@ -14,7 +14,8 @@ static const struct usage usage = {
         "Checks whether a node is ready to serve requests, for example as the health check of a container. "
         "Exits with 0 if it is ready. Otherwise it prints the cause and exits with 1.\n\n"
         "It checks the node given by --endpoints, or else the local node at the address in COORDD_LISTEN. It "
-        "ignores COORDD_ENDPOINTS, which may name other nodes, and it needs no access token.",
+        "needs no access token. As an exception to the rule below, it ignores COORDD_ENDPOINTS, which may "
+        "name other nodes.",
     .options = {{"live", NULL,
                  "Check only that the node is running, even without a quorum. Use this to decide whether to "
                  "restart it",

@@ -164,7 +164,7 @@ static void end_broken(struct peer_link *link, const char *error)
     if (link->tls) peer_tls_reason(h2o_tls(link->socket), reason, sizeof reason);
     if (error == h2o_socket_error_closed) error = "the other side closed the connection";
     if (error == h2o_socket_error_io) error = "the connection was lost";
-    snprintf(why, sizeof why, "%.48s%s%s", error, reason[0] ? ": " : "", reason);
+    snprintf(why, sizeof why, "%.54s%s%s", error, reason[0] ? ": " : "", reason);
     link->left = link->wire == WIRE_OPEN && !reason[0] && !peer_link_over(link);
     peer_link_end(link, why);
 }

@@ -51,6 +51,12 @@ def test_who_asks_decides(guarded):
     assert "a secret file is readable by other users" in guarded.log_text()
 
 
+def test_a_token_without_its_scheme_is_not_called_unknown(guarded):
+    for method, path in ("GET", "/v1/auth/me"), ("PUT", "/v1/kv/a"):
+        status, _, problem = ask(guarded, None, method, path, Authorization=ADMIN)
+        assert status == 401 and "Bearer TOKEN" in problem["detail"]
+
+
 def test_a_retry_makes_no_second_token(guarded):
     headers = bearer(ADMIN) | {"Idempotency-Key": "once"}
     first, again = (guarded.request("POST", "/v1/auth/tokens?name=a", headers=headers) for _ in range(2))
