@@ -31,6 +31,7 @@ static const struct usage usage = {
         {"load", "NUMBER", "Load to report with each heartbeat, e.g. 0.35", true},
         {"ttl", "DURATION",
          "Time without a heartbeat after which the member fails (default: the group's TTL)", false},
+        {"no-drain", NULL, "At SIGTERM, leave the group immediately instead of draining", true},
         {"wait", "DURATION", "How long to wait for a node at the start (default: 30s)", true},
         {"on-conflict", "reject", "Fail if a live member has the same ID (default: replace that member)",
          false}}};
@@ -40,7 +41,7 @@ enum { LOAD_MAX = 1000000000, DEFAULT_FALL = 2 };
 struct member {
     const struct cli_args *args;
     char token[24];
-    bool drained, load_rejected;
+    bool drained, left, load_rejected;
     bool failure_reported; /* the last message about the health check said that it fails */
 };
 
@@ -135,16 +136,50 @@ static void drain(struct run *run, struct client *client)
     buffer_free(&target);
 }
 
+static void leave(struct run *run, struct client *client, struct response *response)
+{
+    struct member *member = run->context;
+    struct buffer target = {0};
+    add_path(&target, member);
+    target_add(&target, "?token=%s", member->token);
+    struct request request = {.method = "DELETE", .target = target_text(&target)};
+    client_lease_set_timeouts(&run->lease, &request);
+    member->left = client_send(client, &request, response);
+    buffer_free(&target);
+}
+
+static bool must_leave(const struct run *run)
+{
+    return run->shutting_down && cli_option(run->args, "no-drain");
+}
+
+/* Replaces the heartbeat during a shutdown with --no-drain. A failure only makes the supervisor call it again. */
+static enum renewal leave_early(struct run *run, struct client *client)
+{
+    struct member *member = run->context;
+    struct response response = {0};
+    if (!member->left) leave(run, client, &response);
+    /* The membership has ended already, for example because a replacement has joined. */
+    member->left |= response.status == 404 || response.status == 409 || response.status == 410;
+    if (member->left) run->lease.sent_ms = boot_ms();
+    response_free(&response);
+    return member->left ? RENEWAL_OK : RENEWAL_FAILED;
+}
+
 static enum renewal renew(struct run *run, struct client *client, uint64_t until_ms)
 {
     struct member *member = run->context;
     struct response response = {0};
+    if (must_leave(run)) return leave_early(run, client);
     report_health(run);
     if (run->shutting_down && !member->drained) drain(run, client);
     enum renewal renewal = send_heartbeat(run, client, until_ms, &response);
     if (renewal == RENEWAL_LOST && response.status == 409) {
         snprintf(run->lease.failure, sizeof run->lease.failure,
                  "another process has joined with the same ID");
+    } else if (renewal == RENEWAL_LOST && must_leave(run)) {
+        member->left = true;
+        renewal = RENEWAL_FAILED;
     } else if (renewal == RENEWAL_LOST) { /* the member has failed or left, or the group was recreated */
         cli_message(run->args, "%s; rejoining the group", response.reason);
         renewal = join(member, client, &run->lease, until_ms, &response) ? RENEWAL_OK : RENEWAL_FAILED;
@@ -156,20 +191,14 @@ static enum renewal renew(struct run *run, struct client *client, uint64_t until
     return renewal;
 }
 
-static bool leave(struct run *run, struct client *client, const struct run_result *result)
+static bool finish(struct run *run, struct client *client, const struct run_result *result)
 {
     struct member *member = run->context;
-    struct buffer target = {0};
     struct response response = {0};
-    add_path(&target, member);
-    target_add(&target, "?token=%s", member->token);
-    struct request request = {.method = "DELETE", .target = target_text(&target)};
-    client_lease_set_timeouts(&run->lease, &request);
-    bool left = !result->lost && client_send(client, &request, &response);
-    if (!left && !result->lost) cli_message(run->args, "cannot leave the group: %s", response.reason);
+    if (!member->left && !result->lost) leave(run, client, &response);
+    if (!member->left && !result->lost) cli_message(run->args, "cannot leave the group: %s", response.reason);
     response_free(&response);
-    buffer_free(&target);
-    return left;
+    return member->left;
 }
 
 static bool has_valid_options(const struct cli_args *args)
@@ -224,7 +253,7 @@ int member_command(int argc, char **argv)
                       .check = check,
                       .context = &member,
                       .renew = renew,
-                      .finish = leave};
+                      .finish = finish};
     if (check) snprintf(run.check_failure, sizeof run.check_failure, "it has not run yet");
     if (join_at_start(&run, wait_ms)) {
         /* The token of an enclosing lock or election is the one that protects the command's writes. */

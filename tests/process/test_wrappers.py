@@ -159,6 +159,20 @@ def test_a_member_drains_at_sigterm_but_not_at_sighup(node, client, tmp_path):
     assert ended(wrapper)[0] == 0 and member(node)["state"] == "left"
 
 
+def test_a_member_with_no_drain_leaves_at_sigterm_and_does_not_rejoin(node, client, tmp_path):
+    script = f"trap : TERM; {UNTIL_GO}"
+    wrappers = [client("member", "web", name, "--ttl", "5m", "--no-drain", "--", "sh", "-c", script) for name in "ab"]
+    commands = pids(tmp_path, 2)
+    node.request("PUT", "/v1/groups/web/members/b?ttl=5m")
+    for wrapper in wrappers:
+        wrapper.terminate()
+    until(lambda: member(node)["state"] == "left", "the member has left")
+    assert all(map(alive, commands)) and get(node, "/v1/groups/web/pick")["id"] == "b"
+    (tmp_path / "go").touch()
+    assert ended(wrappers[0]) == (0, "", "") and ended(wrappers[1])[0] == 0
+    assert (member(node)["state"], get(node, "/v1/groups/web/members/b")["state"]) == ("left", "alive")
+
+
 def test_a_member_is_unhealthy_until_its_check_has_passed(node, client):
     node.request("PUT", "/v1/groups/web?fall=3")
     client("member", "web", "a", "--ttl", "5m", "--check", "true", "--load", "0.35", *SLEEP)
