@@ -266,7 +266,7 @@ static void pause_until(struct supervisor *supervisor, uint64_t until_ms)
     supervisor->pausing = false;
 }
 
-/* The check has its own process group, so that a timeout kills everything that it has started. */
+/* The check has its own process group, so that everything that it has started can be killed. */
 static _Noreturn void exec_check(const struct run *run)
 {
     int null = open("/dev/null", O_RDWR);
@@ -299,8 +299,9 @@ static void run_check(struct supervisor *supervisor)
     reap(supervisor);
     int status = supervisor->check_status;
     *run->check_failure = 0;
+    if (supervisor->check) tree_signal(check, SIGKILL); /* programs such as timeout leave the process group */
+    kill(-check, SIGKILL); /* also after a normal exit, or background processes would pile up */
     if (supervisor->check) {
-        kill(-check, SIGKILL);
         snprintf(run->check_failure, sizeof run->check_failure, "it did not finish within %llums",
                  (unsigned long long)limit_ms);
     } else if (status) {

@@ -185,12 +185,14 @@ def test_a_member_is_unhealthy_until_its_check_has_passed(node, client):
 
 @pytest.mark.timing
 def test_a_hanging_check_is_killed_and_reported(node, client, tmp_path):
+    """The passing check leaves a background process, and the hanging one starts a new process group."""
     node.request("PUT", "/v1/groups/web?fall=1&rise=1")
-    check = "[ ! -e hang ] || { sleep 1000 & echo $! >>checks; wait; }"
+    check = "sleep 300 2>&- & echo $! >>strays; [ ! -e hang ] || { timeout 300 sleep 300 2>&- & echo $! >>checks; wait; }"
     wrapper = client("member", "web", "a", "--ttl", "1s", "--check", check, *SLEEP)
     pids(tmp_path, 1)
     until(lambda: member(node)["health"] == "fail", "the member starts unhealthy")
     until(lambda: member(node)["health"] == "pass", "the check passes")
+    until(lambda: not alive(int(lines(tmp_path / "strays")[0])), "the background process has been killed")
     (tmp_path / "hang").touch()
     until(lambda: member(node)["health"] == "fail" and lines(tmp_path / "checks"), "a heartbeat reports the hanging check")
     until(lambda: not alive(int(lines(tmp_path / "checks")[0])), "the check has been killed")
