@@ -97,8 +97,18 @@ static void finish_for_supervisor(struct run *run, struct shared *shared)
     client_close(client);
 }
 
+static void warn_without_proc(const struct cli_args *args)
+{
+    static bool checked;
+    if (!checked && !tree_is_visible())
+        cli_message(args, "warning: /proc is missing or belongs to another PID namespace, so processes that "
+                          "the command starts cannot be stopped; mount /proc");
+    checked = true;
+}
+
 struct run_result run_command(struct run *run)
 {
+    warn_without_proc(run->args);
     const sigset_t *signals = signals_block();
     struct shared *shared =
         mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);

@@ -57,18 +57,25 @@ static void wake_at(uint64_t ms)
     timer_settime(timer, TIMER_ABSTIME, &at, NULL);
 }
 
+static void signal_all(struct shared *shared, pid_t supervisor, int number)
+{
+    if (tree_signal(supervisor, number)) return;
+    pid_t command = atomic_load(&shared->command); /* without /proc, no other process is known */
+    if (command > 0) kill(command, number);
+}
+
 int shared_enforce_deadlines(struct shared *shared, pid_t supervisor)
 {
     uint64_t now = boot_ms(), kill_ms = atomic_load(&shared->kill_ms),
              stop_ms = atomic_load(&shared->stop_ms);
     if (now >= kill_ms) {
         shared->result.lost |= !atomic_exchange(&shared->stopping, true);
-        tree_signal(supervisor, SIGKILL);
+        signal_all(shared, supervisor, SIGKILL);
         return KILL_POLL_MS;
     }
     if (now >= stop_ms && !atomic_exchange(&shared->stopping, true)) {
         shared->result.lost = true;
-        tree_signal(supervisor, SIGTERM);
+        signal_all(shared, supervisor, SIGTERM);
     }
     uint64_t next = now >= stop_ms ? kill_ms : stop_ms;
     if (next != UINT64_MAX) wake_at(next);
@@ -121,6 +128,7 @@ static void start_command(struct supervisor *supervisor)
     if (supervisor->run->output && pipe2(ends, O_CLOEXEC)) abort();
     supervisor->command = fork();
     if (supervisor->command == 0) exec_command(supervisor, self, ends[1]);
+    if (supervisor->command > 0) atomic_store(&supervisor->shared->command, supervisor->command);
     if (supervisor->command < 0) {
         supervisor->shared->result.error = errno;
         supervisor->exited = supervisor->childless = true;
@@ -203,6 +211,7 @@ static void reap(struct supervisor *supervisor)
     while ((id = waitpid(-1, &status, WNOHANG)) > 0)
         if (id == supervisor->command) {
             supervisor->exited = true;
+            atomic_store(&supervisor->shared->command, 0);
             supervisor->shared->result.status = status;
         } else if (id == supervisor->check) {
             supervisor->check = 0;
@@ -227,7 +236,7 @@ static void stop_descendants(struct supervisor *supervisor)
 {
     if (atomic_exchange(&supervisor->shared->stopping, true)) return;
     stop_soon(supervisor);
-    tree_signal(getpid(), SIGTERM);
+    signal_all(supervisor->shared, getpid(), SIGTERM);
 }
 
 /* Returns true when the run has finished. If the command exited on its own, background processes that it

@@ -37,9 +37,15 @@ static pid_t parent_of(const char *id)
     return name_end && strlen(name_end) > 4 ? (pid_t)strtol(name_end + 4, NULL, 10) : 0;
 }
 
+bool tree_is_visible(void)
+{
+    char self[16] = "";
+    return readlink("/proc/self", self, sizeof self - 1) > 0 && strtol(self, NULL, 10) == getpid();
+}
+
 static void read_processes(struct processes *found)
 {
-    DIR *directory = opendir("/proc");
+    DIR *directory = tree_is_visible() ? opendir("/proc") : NULL;
     struct dirent *entry;
     while (directory && (entry = readdir(directory))) {
         if (!isdigit((unsigned char)*entry->d_name)) continue;
