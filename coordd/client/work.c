@@ -13,7 +13,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-enum { RESULT_MAX = 65536 };
+enum {
+    RESULT_MAX = 65536,
+    PROMPT_MS = 1000 /* a claim that took longer than this may have been delayed */
+};
 
 static const struct usage usage = {
     .name = "work",
@@ -56,6 +59,11 @@ static bool has_task(const struct response *response)
 static const char *task_id(const struct work *work)
 {
     return json_string_value(json_object_get(work->task, "id"));
+}
+
+static uint64_t task_timeout_ms(const struct work *work)
+{
+    return (uint64_t)json_integer_value(json_object_get(work->task, "timeout_ms"));
 }
 
 static void add_action_path(struct buffer *target, const struct work *work, const char *action)
@@ -231,7 +239,7 @@ static struct run_result run_task(struct work *work)
     struct run run = {.args = work->args,
                       .lease = work->waiting.lease,
                       .started_ms = boot_ms(),
-                      .timeout_ms = (uint64_t)json_integer_value(json_object_get(work->task, "timeout_ms")),
+                      .timeout_ms = task_timeout_ms(work),
                       .input = payload_file(work),
                       .output = &output,
                       .output_max = RESULT_MAX,
@@ -240,8 +248,6 @@ static struct run_result run_task(struct work *work)
                       .context = work,
                       .renew = extend,
                       .finish = finish};
-    snprintf(work->token, sizeof work->token, "%llu",
-             (unsigned long long)json_integer_value(json_object_get(work->task, "token")));
     setenv("COORD_TASK", task_id(work), 1);
     run_export_token(work->token);
     setenv("COORD_LEASE", run.lease.id, 1);
@@ -264,6 +270,27 @@ static struct slice payload_in(struct slice body)
     return payload;
 }
 
+/* Takes the task from a claim. Returns false if its command must not start. */
+static bool confirm(struct waiting *waiting, const struct response *grant)
+{
+    struct work *work = waiting->context;
+    work->task = json_array_get(json_object_get(grant->json, "tasks"), 0);
+    snprintf(work->token, sizeof work->token, "%llu",
+             (unsigned long long)json_integer_value(json_object_get(work->task, "token")));
+    /* The response to a long wait may have been delayed. A valid lease then does not show that the task is
+     * still claimed, because its timeout may have expired. */
+    if (!task_timeout_ms(work) || boot_ms() - grant->sent_ms < min_ms(task_timeout_ms(work) / 10, PROMPT_MS))
+        return true;
+    struct response response = {0};
+    struct buffer target = {0};
+    add_action_path(&target, work, "extend");
+    enum renewal renewal = client_lease_renew(&waiting->lease, waiting->client, target_text(&target),
+                                              client_lease_stop_ms(&waiting->lease), &response);
+    response_free(&response);
+    buffer_free(&target);
+    return renewal == RENEWAL_OK;
+}
+
 /* Claims and runs one task. Returns false if the worker must stop, with the exit code in *code. */
 static bool next_task(struct work *work, const char *target, uint64_t wait_ms, int *code)
 {
@@ -281,7 +308,6 @@ static bool next_task(struct work *work, const char *target, uint64_t wait_ms, i
         return false;
     }
     waiting_close(&work->waiting);
-    work->task = json_array_get(json_object_get(response.json, "tasks"), 0);
     work->payload = payload_in(buffer_slice(&response.body));
     struct run_result result = run_task(work);
     if (result.error) *code = run_exit_code(&(struct run){.args = work->args}, &result, "");
@@ -306,7 +332,9 @@ int work_command(int argc, char **argv)
                         .waiting = {.args = &args,
                                     .owner = worker ? worker : waiting_default_owner(),
                                     .description = "a task",
-                                    .is_granted = has_task}};
+                                    .is_granted = has_task,
+                                    .confirm = confirm,
+                                    .context = &work}};
     struct client *client = cli_client(&args);
     if (!client) return EXIT_FAILED;
     target_add(&target, "/v1/queues/%s/claim?worker=%s", args.operands[0], work.waiting.owner);

@@ -158,6 +158,19 @@ def test_a_grace_period_lets_the_running_task_finish(node, client, tmp_path, gra
     assert (get(node, first)["state"], get(node, second)["attempts"]) == (state, 0)
 
 
+@pytest.mark.timing
+def test_a_paused_worker_does_not_start_a_task_that_has_timed_out(node, client, tmp_path):
+    node.request("PUT", "/v1/queues/jobs")
+    worker = client("work", "jobs", "--ttl", "1h", "--tasks", 1, "--", "sh", "-c", "cat >>ran")
+    until(lambda: get(node, "/v1/queues/jobs")["waiting_claims"], "the worker waits")
+    worker.send_signal(signal.SIGSTOP)
+    task = enqueue(node, timeout="500ms", max_losses=1)
+    until(lambda: get(node, task)["state"] == "dead", "the task has timed out")
+    worker.send_signal(signal.SIGCONT)
+    enqueue(node, payload=2)
+    assert ended(worker)[0] == 0 and lines(tmp_path / "ran") == ["2"]
+
+
 def test_a_member_drains_at_sigterm_but_not_at_sighup(node, client, tmp_path):
     wrapper = client("member", "web", "a", "--ttl", "5m", "--", "sh", "-c", f"trap 'echo x >>seen' HUP TERM; {UNTIL_GO}")
     pids(tmp_path, 1)
