@@ -1,5 +1,7 @@
 #include "coordd/client/preemption.h"
 
+#include "coord/codec/time_text.h"
+
 #include <jansson.h>
 #include <stdio.h>
 
@@ -28,15 +30,44 @@ void preemption_prepare(struct waiting *waiting, struct predecessor *predecessor
     response_free(&response);
 }
 
-/* Returns false only if the previous term is known to have ended in another way. */
+static bool was_preempted(const json_t *term)
+{
+    const char *detail = json_string_value(json_object_get(term, "detail"));
+    return detail && strstr(detail, "preempt");
+}
+
+static uint64_t time_in(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    uint64_t ms;
+    return text && time_from_text(slice_text(text), &ms) ? ms : 0;
+}
+
+/* A candidate that crashed while it waited for a preempted leader may restart with --on-conflict takeover. The
+ * preemption is then further back in the history, behind the terms that were taken over. */
+static bool follows_recent_preemption(const json_t *election, uint64_t ttl_ms)
+{
+    const json_t *history = json_object_get(election, "history");
+    uint64_t since_ms = time_in(json_object_get(election, "leader"), "since");
+    for (size_t i = 0; i < json_array_size(history); i++) {
+        const json_t *term = json_array_get(history, i);
+        const char *reason = json_string_value(json_object_get(term, "reason"));
+        if (was_preempted(term)) return time_in(term, "ended") + ttl_ms > since_ms;
+        if (!reason || strcmp(reason, "transferred") != 0) break;
+    }
+    return false;
+}
+
+/* Returns false only if no preempted leader can still be running. Sets *previous_token if this campaign has
+ * preempted one. */
 static bool may_have_preempted(struct waiting *waiting, uint64_t *previous_token)
 {
     struct response response = {0};
     bool known = read_once(waiting, waiting->path, &response);
     const json_t *previous = json_array_get(json_object_get(response.json, "history"), 0);
-    const char *detail = json_string_value(json_object_get(previous, "detail"));
-    bool preempted = !known || (detail && strstr(detail, "preempt"));
-    *previous_token = number_in(previous, "token");
+    bool preempted =
+        !known || was_preempted(previous) || follows_recent_preemption(response.json, waiting->lease.ttl_ms);
+    *previous_token = was_preempted(previous) ? number_in(previous, "token") : 0;
     response_free(&response);
     return preempted;
 }
@@ -48,6 +79,9 @@ bool preemption_wait(struct waiting *waiting, const struct predecessor *predeces
     uint64_t start_ms = boot_ms(), previous_token;
     if (!may_have_preempted(waiting, &previous_token)) return false;
     cli_message(waiting->args, "waiting for the preempted leader to stop");
+    if (predecessor->expires_in_ms > waiting->lease.ttl_ms * 5 / 4)
+        cli_message(waiting->args, "warning: that leader has a longer TTL, so its command can overlap with a "
+                                   "third candidate's; give all candidates the same --ttl");
     /* If the old lease cannot be read, estimate its TTL. A wrapper renews when two thirds of it are left. */
     uint64_t ttl_ms = predecessor->expires_in_ms * 3 / 2;
     if (ttl_ms < waiting->lease.ttl_ms) ttl_ms = waiting->lease.ttl_ms;

@@ -47,6 +47,16 @@ def test_a_preempting_leader_starts_after_the_old_command_has_ended(node, client
     assert ended(new)[0] == 0 and lines(tmp_path / "ran") == ["ran"]
 
 
+def test_a_candidate_that_restarts_during_a_preemption_waits_again(node, client):
+    node.request("POST", "/v1/elections/db/campaign?candidate=old&ttl=1h")
+    command = ["elect", "db", "--candidate", "new", "--priority", 1, "--preempt", "--ttl", "30m", "--on-conflict", "takeover"]
+    for start in range(3):
+        new = client(*command, "--", "true")
+        assert "waiting for the preempted leader" in new.stderr.readline()
+        assert start or "the same --ttl" in new.stderr.readline()
+        new.kill()
+
+
 @pytest.mark.timing
 def test_a_preempted_wrapper_stops_and_names_its_successor(client, tmp_path):
     old = client("elect", "db", "--ttl", "3s", "--", "sh", "-c", "echo $$ >pids; exec sleep 1000")
