@@ -22,6 +22,13 @@ static void on_fatal(int number)
     _exit(1);
 }
 
+bool offline_wants_help(int argc, char **argv)
+{
+    for (int i = 0; i < argc; i++)
+        if (strcmp(argv[i], "--help") == 0) return true;
+    return false;
+}
+
 bool offline_begin(struct config *config, const char *command, int argc, char **argv)
 {
     char error[512];

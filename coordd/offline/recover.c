@@ -90,7 +90,7 @@ int recover_command(int argc, char **argv)
 {
     struct recover recover = {0};
     struct config config;
-    if (argc == 1 && strcmp(argv[0], "--help") == 0) return usage(stdout);
+    if (offline_wants_help(argc, argv)) return usage(stdout);
     if (!offline_begin(&config, "recover", argc, argv)) return 2;
     bool good = run(&recover, &config);
     offline_end(recover.directory, &recover.contents);

@@ -148,22 +148,31 @@ static bool run(struct restore *restore, const struct config *config)
     return false;
 }
 
-/* Removes the FILE operand from argv and returns it. It is the last argument if the first one is a flag,
- * and otherwise the first. Returns NULL if there are no arguments. */
-static const char *take_file_operand(int *argc, char ***argv)
+static bool is_flag(const char *argument)
 {
-    if (*argc == 0) return NULL;
-    --*argc;
-    if (strncmp((*argv)[0], "--", 2) == 0) return (*argv)[*argc];
-    return *(*argv)++;
+    return strncmp(argument, "--", 2) == 0;
+}
+
+/* Removes the FILE operand from argv and returns it, or returns NULL if there is none. It is the first argument
+ * that is neither a flag nor the value of one. */
+static const char *take_file_operand(int *argc, char **argv)
+{
+    for (int i = 0; i < *argc; i++) {
+        const char *argument = argv[i];
+        if (is_flag(argument) || (i && is_flag(argv[i - 1]) && !strchr(argv[i - 1], '='))) continue;
+        --*argc;
+        memmove(argv + i, argv + i + 1, (size_t)(*argc - i) * sizeof *argv);
+        return argument;
+    }
+    return NULL;
 }
 
 int restore_command(int argc, char **argv)
 {
     struct restore restore = {0};
     struct config config;
-    if (argc == 1 && strcmp(argv[0], "--help") == 0) return usage(stdout);
-    restore.file = take_file_operand(&argc, &argv);
+    if (offline_wants_help(argc, argv)) return usage(stdout);
+    restore.file = take_file_operand(&argc, argv);
     if (!restore.file) return usage(stderr);
     if (strcmp(restore.file, "-") == 0) restore.file = "/dev/stdin";
     if (!offline_begin(&config, "restore", argc, argv)) return 2;

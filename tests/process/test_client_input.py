@@ -64,3 +64,14 @@ def test_every_option_has_a_description_that_fits_the_screen(client):
         code, out, _ = ended(client(command, "--help"))
         assert code == 0 and max(map(len, out.splitlines())) <= 100, command
         assert all(re.match(r"  --\S+( \S+)?  +\w", line) for line in out.splitlines() if line.startswith("  --")), command
+
+
+def test_restore_finds_its_file_and_help_among_the_flags(client):
+    assert ended(client("backup", "file"))[0] == 0
+    for line in "--data-dir a file --name n2", "--data-dir=b file --name=n2", "--data-dir c --name n2 file":
+        assert "as node n2" in ended(client("restore", *line.split()))[1]
+    code, _, said = ended(client("restore", "--data-dir", "d"))
+    assert code == 2 and "usage: coordd restore FILE" in said
+    for line in "restore file --help", "recover --data-dir a --help":
+        code, out, _ = ended(client(*line.split()))
+        assert code == 0 and f"usage: coordd {line.split()[0]}" in out
