@@ -484,6 +484,13 @@ static enum failure explain_failure(struct client *client, CURLcode code)
     if (plain)
         snprintf(response->reason, sizeof response->reason,
                  "%s does not use TLS; check the port, or write the endpoint with http://", node);
+    if (code == CURLE_UNSUPPORTED_PROTOCOL)
+        snprintf(response->reason, sizeof response->reason,
+                 "%s does not respond with HTTP; use the port of --listen, not the peer port", node);
+    if (code == CURLE_COULDNT_CONNECT &&
+        endpoint_of(client)->socket) /* libcurl would name localhost port 80 */
+        snprintf(response->reason, sizeof response->reason,
+                 "%s: cannot connect to the socket; check its path and permissions", node);
     response->tls_failed = rejected || unverified || code == CURLE_SSL_CERTPROBLEM;
     response->misdirected |= plain || code == CURLE_URL_MALFORMAT || code == CURLE_UNSUPPORTED_PROTOCOL;
     response->permanent = is_locked_out(client, code, rejected);

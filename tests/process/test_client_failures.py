@@ -7,6 +7,7 @@ import os
 import pty
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -236,3 +237,15 @@ def test_the_last_address_is_used_while_name_lookups_hang(client):
     need_namespaces("-rnm")
     result = ended(client("-rnm", sys.executable, "-c", SILENT_NAME_SERVER, "sh", "-c", LOOKUP_HANGS, program="unshare"))
     assert result == (0, "done\n", "")
+
+
+def test_a_missing_socket_and_a_port_without_http_are_named(client):
+    code, _, said = ended(client("get", "k", "--endpoints", "unix:missing"))
+    assert code == 3 and "socket" in said and "port 80" not in said
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        command = client("get", "k", "--endpoints", f"127.0.0.1:{server.getsockname()[1]}")
+        server.settimeout(120)
+        with server.accept()[0] as connection:
+            connection.sendall(b"a binary protocol\n")
+            code, _, said = ended(command)
+    assert code == 3 and "peer port" in said
