@@ -100,6 +100,22 @@ static bool holds_wanted(const struct search *search, const char *list)
     return false;
 }
 
+/* For a client that may use the object but not read it. An enclosing wrapper revokes its lease when it ends, and
+ * a client may read its own leases. */
+static bool has_live_lease_for_wanted(struct search *search)
+{
+    struct response response = {0};
+    struct grant grant;
+    bool alive = false;
+    for (const char *list = enclosing(); !alive && next_grant(&list, &grant);) {
+        char path[sizeof "/v1/leases/" + LEASE_MAX];
+        snprintf(path, sizeof path, "/v1/leases/%s", grant.lease);
+        alive = strcmp(grant.path, search->path) == 0 && read_state(search, path, &response);
+    }
+    response_free(&response);
+    return alive;
+}
+
 /* Goes through the waiters for one lock, and queues the grants that each of them keeps from being released.
  * Only waiters with a lower lease ID count, so that exactly one member of a cycle finds it. */
 static bool visit_waiters(struct search *search, const json_t *lock, struct buffer *queue)
@@ -145,7 +161,8 @@ bool nesting_finds_deadlock(const struct cli_args *args, struct client *client,
 {
     struct search search = {.client = client, .lease = lease, .path = path, .reads_left = READS_MAX};
     bool known = read_state(&search, path, &search.wanted);
-    bool own = known && holds_wanted(&search, enclosing());
+    bool own = known ? holds_wanted(&search, enclosing())
+                     : search.wanted.status == 403 && has_live_lease_for_wanted(&search);
     bool cycle = known && !own && !is_semaphore(search.wanted.json) && finds_cycle(&search);
     if (own)
         cli_message(

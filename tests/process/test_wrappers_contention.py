@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.client import alive, ended, lines, pids
-from tests.support.node import binary
+from tests.support.node import Node, binary
 
 
 @pytest.mark.parametrize("command", ["lock", "elect", "once"])
@@ -11,6 +11,25 @@ def test_a_wrapper_does_not_wait_for_the_one_that_it_runs_under(client, command)
     name = "a/b \u00e9"
     code, out, said = ended(client(command, name, "--", binary(), "lock", "other", "--", binary(), command, name, "--", "echo"))
     assert (code, out) == (125, "") and "deadlock" in said
+
+
+def test_a_nested_wrapper_is_refused_without_permission_to_read_the_lock(client, tmp_path):
+    admin = tmp_path / "admin"
+    admin.touch(mode=0o600)
+    admin.write_text("Zm9yIHRoaXMgdGVzdCBvbmx5LCBub3Qgc2VjcmV0")
+    with Node(tmp_path / "secured", "--admin-token-file", str(admin)) as secured:
+        endpoint = {"COORDD_ENDPOINTS": f"127.0.0.1:{secured.port}"}
+
+        def call(*arguments):
+            code, out, said = ended(client("call", *arguments, "--token-file", admin, environment=endpoint))
+            assert code == 0, said
+            return out.strip()
+
+        call("policy.put", "app", 'rules:=[{"path":"/locks/*","may":["use"]}]')
+        app = endpoint | {"COORDD_ACCESS_TOKEN": call("token.create", "name=app", "policies=app", "--field", "token")}
+        code, _, said = ended(client("lock", "job", "--", binary(), "lock", "job", "--wait", "20s", "--", "true",
+                                     environment=app))
+        assert code == 125 and "deadlock" in said
 
 
 def test_nested_locks_that_need_not_wait_are_granted(client):
