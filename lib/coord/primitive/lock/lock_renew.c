@@ -70,9 +70,12 @@ void lock_renewed(struct apply *apply, const void *arguments, const struct renew
     struct holder_row holder;
     CHECK(count == 1);
     lock_load(&lock, apply, args->name);
-    if (!renewals[0].renewed || !lease_get(apply, renewals[0].lease, &lease) ||
-        !lock_holder(&lock, args->token, &holder)) {
+    if (!renewals[0].renewed || !lease_get(apply, renewals[0].lease, &lease)) {
         apply_answer(apply, OUTCOME_LEASE_OVER, &lock_held_record, lock_facts(&lock, 0));
+        return;
+    }
+    if (!lock_holder(&lock, args->token, &holder)) { /* The lease lives on, but it has just lost the lock. */
+        apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts_of_token(&lock, args->token));
         return;
     }
     struct renew_result *result = arena_alloc(apply->arena, sizeof *result);
