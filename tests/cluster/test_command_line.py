@@ -258,7 +258,8 @@ def test_a_joined_node_is_replaced_by_its_command_line(usual):
     join(usual, "n4")
     lose_disk(usual, "n4")
     usual.launch("n4")
-    until(lambda: "replacing an unreachable member" in "".join(node.log_text() for node in usual.nodes.values()), "it is replaced", pause_s=0.01)
+    until(lambda: "replacing an unreachable member" in "".join(node.log_text() for node in usual.nodes.values()),
+          "it is replaced", pause_s=0.01)
     all_vote(usual)
 
 

@@ -159,7 +159,8 @@ def check_cannot_join(secured, secret, authority, reason):
     node.flags[node.flags.index("--cluster-secret-file") + 1] = str(secured.directory / secret)
     try:
         node.launch()
-        until(lambda: re.search(f"connected to a peer|cannot connect to a peer.*({reason})", node.log_text()), "the node has dialled", pause_s=0.02)
+        until(lambda: re.search(f"connected to a peer|cannot connect to a peer.*({reason})", node.log_text()),
+              "the node has dialled", pause_s=0.02)
         assert "connected to a peer" not in node.log_text()
     finally:
         node.kill9()

@@ -137,7 +137,8 @@ def test_states_go_from_version_to_version(tmp_path):
             written = write_much(cluster, [leader], 16, f"{leader}-writes-without-{late}")
             run(program, lambda: cluster.restart(late))
             until(lambda: cluster.member(late)["lag"] < 100, "it has caught up", pause_s=0.01)
-            assert re.search("installed a snapshot|a received snapshot", cluster[late].log_text())  # Released versions log the second.
+            # Released versions log the second wording.
+            assert re.search("installed a snapshot|a received snapshot", cluster[late].log_text())
             has_all(cluster, late, dict(list(written.items())[::10]))
 
         miss_much("n3", "n1", SHIPPED)

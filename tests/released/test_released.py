@@ -58,7 +58,8 @@ def losses(old, new):
     found = set()
     for loss in lost(old, new):
         moved = re.search(r"'#/components/schemas/(\w+)' became '#/components/schemas/(\w+)'$", loss)
-        found.update(lost(old["components"]["schemas"][moved[1]], new["components"]["schemas"][moved[2]], loss) if moved else [loss])
+        old_schemas, new_schemas = old["components"]["schemas"], new["components"]["schemas"]
+        found.update(lost(old_schemas[moved[1]], new_schemas[moved[2]], loss) if moved else [loss])
     return {loss for loss in found if not loss.endswith("'/properties/warning")}  # Only a whole response has a warning.
 
 
@@ -97,7 +98,8 @@ def test_the_comparison_notices_what_is_lost(tmp_path):
     components["schemas"]["lock_acquire_error"]["allOf"][1]["properties"].clear()
     del new["paths"]["/v1/queues/{queue}/claim"]["post"]["x-plain-text"]
     found = " ".join(losses(*comparable(old, new)) - before)
-    for part in ("properties/owner", "lock_grant/properties/token", "priority/maximum", "acquire/post/responses/default", "text/plain"):
+    for part in ("properties/owner", "lock_grant/properties/token", "priority/maximum", "acquire/post/responses/default",
+                 "text/plain"):
         assert part in found
 
 

@@ -91,7 +91,7 @@ static void a_completed_copy_counts_after_it_is_deleted(void **state)
     claim_from(world, "dlq");
     end(world, "queue.complete", "dlq", 2, "");
     REDRIVE(NOTHING, "{'queue':'dlq'}");
-    pass(world, 2 * 3600 * 1000);
+    pass(world, 2ull * 3600 * 1000);
     assert_state(world, 2, 0);
     REDRIVE(ONE_KEPT, "{'queue':'q'}");
     REDRIVE(ONE_REDRIVEN, "{'queue':'q','force':true}");
