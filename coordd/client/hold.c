@@ -1,7 +1,6 @@
 #include "coordd/client/hold.h"
 
 #include "coordd/client/nesting.h"
-#include "coordd/client/preemption.h"
 #include "coordd/client/run.h"
 #include "coordd/client/waiting.h"
 
@@ -12,7 +11,6 @@ struct held {
     const struct hold *hold;
     const struct cli_args *args;
     char token[24];
-    struct predecessor predecessor; /* only with --preempt */
     uint64_t max_hold_ms;
 };
 
@@ -37,6 +35,13 @@ static enum renewal renew(struct run *run, struct client *client, uint64_t until
         target_add(&target, "?token=%s", held->token);
     }
     enum renewal renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, &response);
+    /* The term remains valid while the command stops, and `finish` then resigns. */
+    const char *successor = response_string(&response, "outranked_by");
+    if (renewal == RENEWAL_OK && *successor) {
+        snprintf(run->lease.failure, sizeof run->lease.failure,
+                 "preempted by %.255s, which has a higher priority", successor);
+        renewal = RENEWAL_LOST;
+    }
     response_free(&response);
     buffer_free(&target);
     return renewal;
@@ -84,14 +89,12 @@ static void keep_token(struct held *held, const struct response *grant)
     snprintf(held->token, sizeof held->token, "%llu", (unsigned long long)response_number(grant, "token"));
 }
 
-/* Renews the grant before the command starts, in two cases. This client may itself have been preempted while
- * it waited for the old leader. And only a renewal shows when max_hold ends, because the response to a long
- * wait may have been delayed. */
+/* Renews a grant with max_hold before the command starts. Only a renewal shows when max_hold ends, because the
+ * response to a long wait may have been delayed. */
 static bool confirm(struct waiting *waiting, const struct response *grant)
 {
     struct held *held = waiting->context;
-    bool waited = cli_option(held->args, "preempt") && preemption_wait(waiting, &held->predecessor);
-    if (!waited && !held->max_hold_ms) return true;
+    if (!held->max_hold_ms) return true;
     if (!*waiting->lease.id) return false;
     struct run run = {.lease = waiting->lease, .context = held};
     keep_token(held, grant);
@@ -141,6 +144,11 @@ static void add_grant_request(struct buffer *target, const struct held *held, co
     const struct hold *hold = held->hold;
     add_action_path(target, held, hold->acquire_action);
     cli_parameters(held->args, target);
+    /* The parameter `preempt` would elect this client while the old leader's command still runs. */
+    if (cli_option(held->args, "preempt")) {
+        target_parameter(target, "ask_to_yield");
+        buffer_add_text(target, "true");
+    }
     if (hold->takes_meta) nesting_add_meta(target);
     if (cli_option(held->args, hold->holder[1])) return;
     target_parameter(target, hold->holder[1]);
@@ -177,10 +185,6 @@ int hold_command(const struct hold *hold, int argc, char **argv)
     target_add(&path, "%s", args.operands[0]);
     waiting.path = target_text(&path);
     add_grant_request(&target, &held, waiting.owner);
-    if (cli_option(&args, "preempt")) {
-        waiting_begin(&waiting, wait_ms);
-        preemption_prepare(&waiting, &held.predecessor);
-    }
     code = waiting_for(&waiting, target_text(&target), wait_ms, &response);
     if (code == 0 && response.status < 300) {
         code = run_held(&waiting, &held, &response);

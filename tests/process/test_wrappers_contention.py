@@ -3,7 +3,7 @@
 import pytest
 
 from tests.support.client import alive, ended, lines, pids
-from tests.support.node import Node, binary
+from tests.support.node import Node, binary, until
 
 
 @pytest.mark.parametrize("command", ["lock", "elect", "once"])
@@ -54,31 +54,43 @@ def test_exactly_one_job_in_a_cycle_gives_up(client):
     assert [code for code, _, _ in results] == [0, 0, 125] and "in the same order" in results[-1][2]
 
 
-def test_a_preempting_leader_starts_after_the_old_command_has_ended(node, client, tmp_path):
-    """The test stands in for an old leader with a long TTL, which revokes its lease after it has stopped."""
-    lease = node.request("POST", "/v1/leases?ttl=1h")[2]["lease"]
-    node.request("POST", f"/v1/elections/db/campaign?candidate=old&lease={lease}")
-    new = client("elect", "db", "--priority", 1, "--preempt", "--ttl", "30m", "--", "sh", "-c", "echo ran >>ran")
-    assert "waiting for the preempted leader" in new.stderr.readline()
-    equal = ended(client("elect", "db", "--priority", 1, "--preempt", "--wait", "10ms", "--", "true"))
-    assert equal[0] == 124 and not lines(tmp_path / "ran")
-    node.request("DELETE", f"/v1/leases/{lease}")
-    assert ended(new)[0] == 0 and lines(tmp_path / "ran") == ["ran"]
+def election(node):
+    return node.request("GET", "/v1/elections/db")[2]
 
 
-def test_a_candidate_that_restarts_during_a_preemption_waits_again(node, client):
-    node.request("POST", "/v1/elections/db/campaign?candidate=old&ttl=1h")
-    command = ["elect", "db", "--candidate", "new", "--priority", 1, "--preempt", "--ttl", "30m", "--on-conflict", "takeover"]
-    for start in range(3):
-        new = client(*command, "--", "true")
-        assert "waiting for the preempted leader" in new.stderr.readline()
-        assert start or "the same --ttl" in new.stderr.readline()
-        new.kill()
+def candidate(node, client, name, *options):
+    """Starts a candidate whose command records its name, and waits until the election lists it."""
+    process = client("elect", "db", "--candidate", name, *options, "--", "sh", "-c", f"echo {name} >>ran")
+    until(lambda: f"'{name}'" in str(election(node)), "it campaigns")
+    return process
+
+
+def test_chained_preemptions_wait_for_the_first_leader(node, client, tmp_path):
+    """The test stands in for a leader that is slow to stop."""
+    token = node.request("POST", "/v1/elections/db/campaign?candidate=a&ttl=1h")[2]["token"]
+    second = candidate(node, client, "b", "--priority", 1, "--preempt", "--ttl", "1m")
+    third = candidate(node, client, "c", "--priority", 2, "--preempt", "--ttl", "1m")
+    status, _, renewed = node.request("POST", f"/v1/elections/db/renew?token={token}")
+    assert status == 200 and renewed["outranked_by"] == "c" and not lines(tmp_path / "ran")
+    node.request("POST", f"/v1/elections/db/resign?token={token}")
+    assert ended(third)[0] == ended(second)[0] == 0 and lines(tmp_path / "ran") == ["c", "b"]
+
+
+@pytest.mark.parametrize("end", ["terminate", "kill"])
+def test_the_leader_keeps_its_term_if_the_preempting_candidate_leaves(node, client, tmp_path, end):
+    token = node.request("POST", "/v1/elections/db/campaign?candidate=a&ttl=1h")[2]["token"]
+    ordinary = candidate(node, client, "c", "--ttl", "1m")
+    getattr(candidate(node, client, "b", "--priority", 1, "--preempt", "--ttl", "1m"), end)()
+    until(lambda: not election(node)["yield"], "the request is withdrawn")
+    assert node.request("POST", f"/v1/elections/db/renew?token={token}")[0] == 200 and not lines(tmp_path / "ran")
+    node.request("POST", f"/v1/elections/db/resign?token={token}")
+    assert ended(ordinary)[0] == 0 and lines(tmp_path / "ran") == ["c"]
 
 
 @pytest.mark.timing
 def test_a_preempted_wrapper_stops_and_names_its_successor(client, tmp_path):
-    old = client("elect", "db", "--ttl", "3s", "--", "sh", "-c", "echo $$ >pids; exec sleep 1000")
+    script = "trap 'sleep 0.2; exit' TERM; echo $$ >pids; sleep 1000 & wait"
+    old = client("elect", "db", "--ttl", "3s", "--", "sh", "-c", script)
     pid = pids(tmp_path, 1)[0]
     new = client("elect", "db", "--candidate", "primary", "--priority", 1, "--preempt", "--", "sh", "-c", f"! kill -0 {pid}")
     code, _, said = ended(old)

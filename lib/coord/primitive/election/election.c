@@ -169,6 +169,7 @@ struct renew_result {
     uint64_t token, lease, expires_in_ms, candidates;
     const struct yield_request *yield;
     uint64_t max_hold_timer;
+    struct slice outranked_by;
 };
 static const struct field renew_fields[] = {
     FIELD(1, NAME, renew_result, name, "name", .about = "Name of the election."),
@@ -181,6 +182,8 @@ static const struct field renew_fields[] = {
     FIELD(6, RECORD, renew_result, yield, "yield", .level = 3, .record = &lease_yield_record,
           .about = "Pending request to resign, or null."),
     MAX_HOLD_LEFT_FIELD(7, renew_result, max_hold_timer),
+    FIELD(8, TEXT, renew_result, outranked_by, "outranked_by", .flags = FIELD_NULL, .level = 5,
+          .about = "Name of the waiting candidate of higher priority that has set `ask_to_yield`, or null."),
 };
 static const struct record renew_record = RECORD("election_renew", renew_result, renew_fields);
 
@@ -216,7 +219,8 @@ static void renewed(struct apply *apply, const void *arguments, const struct ren
                                     lease.ttl_ms,
                                     election.row.candidates,
                                     election_yield_of(&election),
-                                    election.row.leader->max_hold_timer};
+                                    election.row.leader->max_hold_timer,
+                                    election_outranked_by(&election)};
     apply_answer(apply, OUTCOME_OK, &renew_record, result);
 }
 

@@ -93,11 +93,12 @@ struct candidacy {
     uint64_t arrived;       /* The index of that entry, which is part of the candidate's place. */
     /* The entry whose request gets the response, or 0 if no client is listening. */
     uint64_t answer_index;
-    uint64_t origin;   /* The session of the node that serves the client. */
-    uint64_t until_ms; /* The entry time at which the wait expires, or 0 if it began at level 1. */
-    bool takes_over;   /* The request replaces a dead leader of the same name. Not stored. */
-    bool preempts;     /* The request displaces a leader of lower priority. Not stored. */
-    bool on_session;   /* The term is attached to `origin` instead of an implicit lease. */
+    uint64_t origin;    /* The session of the node that serves the client. */
+    uint64_t until_ms;  /* The entry time at which the wait expires, or 0 if it began at level 1. */
+    bool takes_over;    /* The request replaces a dead leader of the same name. Not stored. */
+    bool preempts;      /* The request displaces a leader of lower priority. Not stored. */
+    bool asks_to_yield; /* While it is first in the queue, a leader of lower priority is asked to resign. */
+    bool on_session;    /* The term is attached to `origin` instead of an implicit lease. */
 };
 static inline struct waiter election_waiter(const struct candidacy *candidacy)
 {
@@ -133,8 +134,12 @@ void election_hold(struct arena *arena, const void *args, struct watch_request *
 /* --- election_yield.c --- */
 extern const struct record election_yield_record, election_yielding_record, election_yield_event_record;
 void election_yield(struct apply *apply, const void *args);
+/* Returns the name of the candidate that asks the leader to resign with `ask_to_yield`, or an empty slice. */
+struct slice election_outranked_by(struct election *election);
+/* Emits the event `yield` if this candidate, which has just joined the queue, is that candidate. */
+void election_announce_challenger(struct election *election, const struct candidacy *candidacy);
 /* Returns the pending request that the leader resign, or NULL. */
-const struct yield_request *election_yield_of(const struct election *election);
+const struct yield_request *election_yield_of(struct election *election);
 const struct yield_request *election_yield_of_tag(struct apply *apply, struct slice tag);
 
 /* --- election_row.c --- */

@@ -9,7 +9,7 @@
 struct campaign_args {
     struct slice name, candidate, value;
     uint64_t ttl_ms, lease, wait_ms, priority, on_conflict, max_hold_ms;
-    bool preempt, on_session /* Set by election.take. */;
+    bool preempt, ask_to_yield, on_session /* Set by election.take. */;
 };
 
 #define CANDIDATE_FIELDS                                                                                     \
@@ -34,7 +34,10 @@ struct campaign_args {
         FIELD(9, BOOL, campaign_args, preempt, "preempt", .level = 3,                                        \
               .about = "Whether to displace a leader of lower priority immediately. It has no effect if a "  \
                        "waiting candidate is ahead of this one."),                                           \
-        FIELD(10, DURATION, campaign_args, max_hold_ms, MAX_HOLD_ARGUMENT)
+        FIELD(10, DURATION, campaign_args, max_hold_ms, MAX_HOLD_ARGUMENT),                                  \
+        FIELD(11, BOOL, campaign_args, ask_to_yield, "ask_to_yield", .level = 5,                             \
+              .about = "Whether to ask a leader of lower priority to resign, for as long as this candidate " \
+                       "is first in the queue. Unlike `preempt`, it never ends the leader's term.")
 
 static const struct field campaign_fields[] = {
     CANDIDATE_FIELDS,
@@ -62,6 +65,7 @@ static struct candidacy candidacy_of(const struct apply *apply, const struct cam
                               .until_ms = args->wait_ms ? apply->time_ms + args->wait_ms : 0,
                               .takes_over = args->on_conflict == OBJECT_TAKEOVER,
                               .preempts = args->preempt,
+                              .asks_to_yield = args->ask_to_yield,
                               .on_session = args->on_session};
 }
 

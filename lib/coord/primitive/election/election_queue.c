@@ -103,6 +103,7 @@ void election_enqueue(struct election *election, const struct candidacy *candida
     election_put(election, candidacy);
     waiter_attach(election->apply, election_waiter(candidacy), ELECTION_CODE, what);
     election_forget_place(election, candidacy->lease);
+    election_announce_challenger(election, candidacy);
 }
 
 void election_dequeue(struct election *election, const struct candidacy *candidacy)

@@ -59,6 +59,7 @@ static const struct field candidacy_fields[] = {
     FIELD(10, UINT, candidacy, until_ms, "until_ms", .level = 2),
     FIELD(11, BOOL, candidacy, on_session, "on_session", .level = 3),
     FIELD(12, UINT, candidacy, max_hold_ms, "max_hold_ms", .level = 5),
+    FIELD(13, BOOL, candidacy, asks_to_yield, "asks_to_yield", .level = 5),
 };
 const struct record election_candidacy_record = RECORD("candidate_row", candidacy, candidacy_fields);
 

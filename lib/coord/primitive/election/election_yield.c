@@ -1,13 +1,37 @@
-/* election.yield asks the leader to resign. The leader learns of the request when it renews its term, or
- * from the stream that holds the term. */
+/* Requests that the leader resign. The leader learns of a request when it renews its term, or from the stream
+ * that holds the term.
+ *
+ * A request by election.yield is stored in the election's row. A request by a campaign with `ask_to_yield` is
+ * derived from the queue instead, so it ends when the candidate leaves, and it applies to any later leader. */
 #include "base/check.h"
 #include "coord/primitive/election/election.h"
 
-const struct yield_request *election_yield_of(const struct election *election)
+static const char outranked_reason[] = "a candidate of higher priority is waiting";
+
+/* The challenger is the first candidate in the queue, if it outranks the leader and asks it to yield. */
+static bool find_challenger(struct election *election, struct candidacy *challenger)
 {
-    if (!election->row.yield.since_ms) return NULL;
+    const struct term *leader = election->row.leader;
+    struct slice place = {0};
+    return leader && election_next(election, &place, challenger) && challenger->asks_to_yield &&
+           challenger->priority > leader->priority;
+}
+
+struct slice election_outranked_by(struct election *election)
+{
+    struct candidacy challenger;
+    return find_challenger(election, &challenger) ? challenger.candidate : (struct slice){0};
+}
+
+const struct yield_request *election_yield_of(struct election *election)
+{
+    struct candidacy challenger;
+    bool stored = election->row.yield.since_ms != 0;
+    if (!stored && !find_challenger(election, &challenger)) return NULL;
     struct yield_request *request = arena_alloc(election->apply->arena, sizeof *request);
-    *request = election->row.yield;
+    *request = stored ? election->row.yield
+                      : (struct yield_request){challenger.since_ms, challenger.candidate,
+                                               slice_text(outranked_reason)};
     return request;
 }
 
@@ -60,6 +84,23 @@ static const struct field event_fields[] = {
 };
 const struct record election_yield_event_record = RECORD("election_yield_asked", yield_event, event_fields);
 
+static void emit_request(struct election *election, struct slice owner, struct slice reason)
+{
+    struct apply *apply = election->apply;
+    struct yield_event *event = arena_alloc(apply->arena, sizeof *event);
+    *event = (struct yield_event){election->row.leader->token, owner, reason};
+    event_add(apply, &election_primitive, ELECTION_YIELD,
+              arena_printf(apply->arena, "/elections/%.*s", SLICE_ARGS(election->name)), event, 0);
+}
+
+void election_announce_challenger(struct election *election, const struct candidacy *candidacy)
+{
+    struct candidacy challenger;
+    if (candidacy->asks_to_yield && find_challenger(election, &challenger) &&
+        challenger.arrived == candidacy->arrived)
+        emit_request(election, candidacy->candidate, slice_text(outranked_reason));
+}
+
 /* The request stays pending until the term ends. A later request replaces it. */
 void election_yield(struct apply *apply, const void *arguments)
 {
@@ -72,14 +113,11 @@ void election_yield(struct apply *apply, const void *arguments)
         return;
     }
     struct yielding *result = arena_alloc(apply->arena, sizeof *result);
-    struct yield_event *event = arena_alloc(apply->arena, sizeof *event);
     *result = (struct yielding){args->name, leader->candidate, leader->token, election.row.candidates};
-    *event = (struct yield_event){leader->token, args->owner, args->reason};
     election.row.yield =
         (struct yield_request){apply->time_ms ? apply->time_ms : 1, args->owner, args->reason};
     election.changed = true;
-    event_add(apply, &election_primitive, ELECTION_YIELD,
-              arena_printf(apply->arena, "/elections/%.*s", SLICE_ARGS(args->name)), event, 0);
+    emit_request(&election, args->owner, args->reason);
     election_save(&election);
     apply_answer(apply, OUTCOME_OK, &election_yielding_record, result);
 }
