@@ -154,6 +154,7 @@ static bool request_grant(struct waiting *waiting, const char *target, uint64_t 
                               .wait_ms = wait_ms,
                               .until_ms = boot_ms() + CLIENT_RETRY_MS};
     client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
+    waiting->requested_ms = boot_ms();
     bool granted = client_send(waiting->client, &request, response) &&
                    (!waiting->is_granted || waiting->is_granted(response));
     buffer_free(&full_target);

@@ -18,6 +18,7 @@ struct waiting {
     /* If set, this runs after a grant and may delay the command. False means that the grant was lost. */
     bool (*confirm)(struct waiting *waiting, const struct response *grant);
     void *context;
+    uint64_t requested_ms; /* when the latest request for the grant was first sent, before any retry */
     /* Internal state: */
     struct client *client, *renewer;
     int fds[2], signal;

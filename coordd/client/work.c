@@ -15,7 +15,7 @@
 
 enum {
     RESULT_MAX = 65536,
-    PROMPT_MS = 1000 /* a claim that took longer than this may have been delayed */
+    CLAIM_AGE_MAX_MS = 5000 /* the most that a task loses of its timeout if a node does not report the rest */
 };
 
 static const struct usage usage = {
@@ -47,6 +47,8 @@ struct work {
     json_t *task;
     struct slice payload; /* the raw JSON, which points into the response */
     char token[24];
+    uint64_t received_ms; /* when the claim was read, which is the latest time at which the attempt began */
+    uint64_t limit_ms;    /* the task's timeout does not end the attempt before this time */
     uint64_t grace_ms;
     int signal; /* the termination signal that this process received, or 0 */
 };
@@ -72,6 +74,23 @@ static void add_action_path(struct buffer *target, const struct work *work, cons
     target_add(target, "%s?token=%s", action, work->token);
 }
 
+/* The response to a claim may have been delayed, so only a response to `extend` shows when the timeout ends.
+ * The 1% allows for clock drift. Returns false if the response does not report the time left. */
+static bool read_limit(struct work *work, const struct response *extended)
+{
+    uint64_t left_ms = response_number(extended, "timeout_left_ms");
+    if (!left_ms) return false;
+    work->limit_ms =
+        min_ms(extended->sent_ms + left_ms - left_ms / 100, work->received_ms + task_timeout_ms(work));
+    return true;
+}
+
+static void set_timeout(struct run *run, const struct work *work)
+{
+    run->timeout_ms = min_ms(task_timeout_ms(work), work->limit_ms);
+    run->started_ms = work->limit_ms - run->timeout_ms;
+}
+
 /* --- in the supervisor --- */
 
 static enum renewal extend(struct run *run, struct client *client, uint64_t until_ms)
@@ -80,6 +99,7 @@ static enum renewal extend(struct run *run, struct client *client, uint64_t unti
     struct buffer target = {0};
     add_action_path(&target, run->context, "extend");
     enum renewal renewal = client_lease_renew(&run->lease, client, target_text(&target), until_ms, &response);
+    if (read_limit(run->context, &response)) set_timeout(run, run->context);
     if (json_is_true(json_object_get(response.json, "cancel_requested"))) {
         snprintf(run->lease.failure, sizeof run->lease.failure, "the task was cancelled");
         renewal = RENEWAL_LOST;
@@ -238,8 +258,6 @@ static struct run_result run_task(struct work *work)
     struct buffer output = {0}, output_tail = {0};
     struct run run = {.args = work->args,
                       .lease = work->waiting.lease,
-                      .started_ms = boot_ms(),
-                      .timeout_ms = task_timeout_ms(work),
                       .input = payload_file(work),
                       .output = &output,
                       .output_max = RESULT_MAX,
@@ -248,6 +266,7 @@ static struct run_result run_task(struct work *work)
                       .context = work,
                       .renew = extend,
                       .finish = finish};
+    set_timeout(&run, work);
     setenv("COORD_TASK", task_id(work), 1);
     run_export_token(work->token);
     setenv("COORD_LEASE", run.lease.id, 1);
@@ -270,6 +289,19 @@ static struct slice payload_in(struct slice body)
     return payload;
 }
 
+/* For nodes before version 0.5.0, the timeout counts from when the claim was requested. If that would cost the
+ * task too much of its time, as after a long wait, this releases it, so that a new claim gets it promptly. */
+static bool count_from_request(struct work *work)
+{
+    char reason[1024];
+    struct run run = {.args = work->args, .lease = work->waiting.lease, .context = work};
+    uint64_t requested_ms = work->waiting.requested_ms, timeout_ms = task_timeout_ms(work);
+    work->limit_ms = requested_ms + timeout_ms;
+    if (work->received_ms - requested_ms <= min_ms(timeout_ms / 4, CLAIM_AGE_MAX_MS)) return true;
+    report_task(&run, work->waiting.client, "release", (struct slice){0}, reason);
+    return false;
+}
+
 /* Takes the task from a claim. Returns false if its command must not start. */
 static bool confirm(struct waiting *waiting, const struct response *grant)
 {
@@ -277,18 +309,17 @@ static bool confirm(struct waiting *waiting, const struct response *grant)
     work->task = json_array_get(json_object_get(grant->json, "tasks"), 0);
     snprintf(work->token, sizeof work->token, "%llu",
              (unsigned long long)json_integer_value(json_object_get(work->task, "token")));
-    /* The response to a long wait may have been delayed. A valid lease then does not show that the task is
-     * still claimed, because its timeout may have expired. */
-    if (!task_timeout_ms(work) || boot_ms() - grant->sent_ms < min_ms(task_timeout_ms(work) / 10, PROMPT_MS))
-        return true;
+    if (!task_timeout_ms(work)) return true;
+    work->received_ms = boot_ms();
     struct response response = {0};
     struct buffer target = {0};
     add_action_path(&target, work, "extend");
     enum renewal renewal = client_lease_renew(&waiting->lease, waiting->client, target_text(&target),
                                               client_lease_stop_ms(&waiting->lease), &response);
+    bool has_limit = read_limit(work, &response);
     response_free(&response);
     buffer_free(&target);
-    return renewal == RENEWAL_OK;
+    return renewal == RENEWAL_OK && (has_limit || count_from_request(work));
 }
 
 /* Claims and runs one task. Returns false if the worker must stop, with the exit code in *code. */

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.clients.relay import PASS, Relay
 from tests.support.client import alive, ended, holders, keeper_of, lines, pids, state_and_parent
 from tests.support.node import binary, until
 
@@ -169,6 +170,34 @@ def test_a_paused_worker_does_not_start_a_task_that_has_timed_out(node, client, 
     worker.send_signal(signal.SIGCONT)
     enqueue(node, payload=2)
     assert ended(worker)[0] == 0 and lines(tmp_path / "ran") == ["2"]
+
+
+@pytest.mark.timing
+def test_a_timeout_counts_from_the_claim_and_not_from_a_late_response(node, client, tmp_path):
+    node.request("PUT", "/v1/queues/jobs")
+    worker = client("work", "jobs", "--ttl", "1h", "--tasks", 1, *SLEEP)
+    until(lambda: get(node, "/v1/queues/jobs")["waiting_claims"], "the worker waits")
+    worker.send_signal(signal.SIGSTOP)
+    task = enqueue(node, timeout="2s", max_losses=1)
+    time.sleep(0.9)
+    worker.send_signal(signal.SIGCONT)
+    running = pids(tmp_path, 1)[0]
+    until(lambda: get(node, task)["state"] == "dead", "the task has timed out")
+    assert not alive(running) and ended(worker)[0] == 0
+
+
+@pytest.mark.timing
+def test_a_worker_claims_again_after_a_wait_if_the_node_does_not_report_the_time_left(node, client, tmp_path):
+    body = '{"ttl_ms":60000,"expires_in_ms":60000}'
+    old = f"HTTP/1.1 200 OK\r\nCoord-Node: old\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+    node.request("PUT", "/v1/queues/jobs")
+    with Relay(node.port, lambda request: old.encode() if "/extend" in request.target else PASS) as relay:
+        worker = client("work", "jobs", "--ttl", "1m", "--tasks", 1, "--endpoints", relay.url, "--", "sh", "-c", "cat >>ran")
+        until(lambda: get(node, "/v1/queues/jobs")["waiting_claims"], "the worker waits")
+        time.sleep(0.6)
+        task = enqueue(node, timeout="2s", max_attempts=1)
+        assert ended(worker)[0] == 0 and lines(tmp_path / "ran") == ["1"]
+    assert get(node, task)["state"] == "done" and get(node, task)["releases"] >= 1
 
 
 def test_a_member_drains_at_sigterm_but_not_at_sighup(node, client, tmp_path):

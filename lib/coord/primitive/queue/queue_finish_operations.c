@@ -261,7 +261,7 @@ const struct record queue_extend_record = RECORD("task_extend", extend_args, ext
 
 struct extended {
     struct slice id, cancel_reason;
-    uint64_t lease, ttl_ms, expires_in_ms;
+    uint64_t lease, ttl_ms, expires_in_ms, timeout_left_ms;
     bool cancel_requested;
 };
 static const struct field extended_fields[] = {
@@ -276,6 +276,9 @@ static const struct field extended_fields[] = {
           .about = "Whether a client has asked to cancel the task, so that its worker should stop."),
     FIELD(6, TEXT, extended, cancel_reason, "cancel_reason", .flags = FIELD_NULL,
           .about = "Reason for the cancellation."),
+    FIELD(7, UINT, extended, timeout_left_ms, "timeout_left_ms", .flags = FIELD_NULL, .level = 5,
+          .about = "Milliseconds until the task's `timeout` ends this attempt, counted from when the request "
+                   "was sent; null if the task has no `timeout`."),
 };
 const struct record queue_extended_record = RECORD("task_extended", extended, extended_fields);
 
@@ -285,6 +288,14 @@ void queue_extends(struct apply *apply, const void *arguments)
     struct queue queue;
     struct task task;
     if (claim_load(apply, &args->claim, &queue, &task)) apply_renews(apply, task.lease);
+}
+
+/* Returns at least 1 for a task with a timeout, also if its timer is overdue, because 0 means no timeout. */
+static uint64_t timeout_left_ms(const struct apply *apply, const struct task *task)
+{
+    uint64_t end_ms = task->claimed_ms + task->timeout_ms;
+    if (!task->timeout_ms) return 0;
+    return end_ms > apply->time_ms ? end_ms - apply->time_ms : 1;
 }
 
 void queue_extended(struct apply *apply, const void *arguments, const struct renewal *renewals, size_t count)
@@ -306,6 +317,7 @@ void queue_extended(struct apply *apply, const void *arguments, const struct ren
                                   .lease = lease.id,
                                   .ttl_ms = lease.ttl_ms,
                                   .expires_in_ms = lease.ttl_ms,
+                                  .timeout_left_ms = timeout_left_ms(apply, &task),
                                   .cancel_requested = task_is_stopping(&task)};
     apply_answer(apply, OUTCOME_OK, &queue_extended_record, extended);
 }
