@@ -391,6 +391,7 @@ type ElectionCampaignArgs struct {
 	OnConflict string         `json:"on_conflict,omitempty"`
 	Preempt    *bool          `json:"preempt,omitempty"`
 	MaxHold    *time.Duration `json:"max_hold,omitempty"`
+	AskToYield *bool          `json:"ask_to_yield,omitempty"`
 }
 
 type ElectionTerm struct {
@@ -524,6 +525,7 @@ type ElectionRenew struct {
 	Candidates    int64         `json:"candidates"`
 	Yield         *YieldRequest `json:"yield"`
 	MaxHoldLeftMs *int64        `json:"max_hold_left_ms,omitempty"`
+	OutrankedBy   string        `json:"outranked_by"`
 	Warning       string        `json:"warning,omitempty"`
 }
 
@@ -2229,6 +2231,7 @@ type TaskExtended struct {
 	ExpiresInMs     int64  `json:"expires_in_ms"`
 	CancelRequested bool   `json:"cancel_requested"`
 	CancelReason    string `json:"cancel_reason"`
+	TimeoutLeftMs   *int64 `json:"timeout_left_ms"`
 	Warning         string `json:"warning,omitempty"`
 }
 

@@ -53,7 +53,7 @@ export interface CounterList { counters: Array<Counter>; cursor: string | null; 
 export interface CounterSetArgs { name: string; value: number; ttl?: Duration | undefined }
 export interface ElectionBreakArgs { name: string; reason?: string | undefined }
 export interface ElectionBroken { name: string; candidate: string; token: number; warning?: string }
-export interface ElectionCampaignArgs { name: string; candidate: string; value?: unknown | undefined; ttl?: Duration | undefined; lease?: string | undefined; priority?: number | undefined; wait?: Duration | undefined; on_conflict?: "takeover" | "reject" | undefined; preempt?: boolean | undefined; max_hold?: Duration | undefined }
+export interface ElectionCampaignArgs { name: string; candidate: string; value?: unknown | undefined; ttl?: Duration | undefined; lease?: string | undefined; priority?: number | undefined; wait?: Duration | undefined; on_conflict?: "takeover" | "reject" | undefined; preempt?: boolean | undefined; max_hold?: Duration | undefined; ask_to_yield?: boolean | undefined }
 export interface ElectionTerm { name: string; token: number; lease: string | null; candidate: string; value: unknown; expires_in_ms: number | null; waited_ms: number; max_hold_left_ms?: number | null; warning?: string }
 export interface ElectionCheckArgs { name: string; token: number; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface ElectionCheck { name: string; token: number; current: boolean; candidate: string; lease: string | null; expires_in_ms: number | null; max_hold_left_ms?: number | null; warning?: string }
@@ -68,7 +68,7 @@ export interface ElectionItem { name: string; leader: ElectionLeader | null; tok
 export interface Elections { elections: Array<ElectionItem>; cursor: string | null; revision: number; warning?: string }
 export interface ElectionProclaimArgs { name: string; token: number; value: unknown }
 export interface ElectionRenewArgs { name: string; token: number }
-export interface ElectionRenew { name: string; token: number; lease: string | null; expires_in_ms: number; candidates: number; yield: YieldRequest | null; max_hold_left_ms?: number | null; warning?: string }
+export interface ElectionRenew { name: string; token: number; lease: string | null; expires_in_ms: number; candidates: number; yield: YieldRequest | null; max_hold_left_ms?: number | null; outranked_by: string | null; warning?: string }
 export interface ElectionResignArgs { name: string; token: number }
 export interface ElectionResign { name: string; token: number; candidates: number; warning?: string }
 export interface ElectionTransferArgs { name: string; token: number; to: string }
@@ -255,7 +255,7 @@ export interface Queue { queue: string; scheduled: number; blocked: number; read
 export interface QueueEnqueueArgs { queue: string; payload?: unknown | undefined; priority?: number | undefined; delay?: Duration | undefined; not_before?: string | number | Date | undefined; key?: string | undefined; group?: string | undefined; after?: ReadonlyArray<string> | undefined; on_dep_fail?: "cancel" | "run" | "hold" | undefined; ttl?: Duration | undefined; timeout?: Duration | undefined; deadline?: Duration | undefined; max_attempts?: number | undefined; max_losses?: number | undefined; dedup?: "live" | "waiting" | "off" | undefined; duplicate?: "existing" | "reject" | "replace" | undefined }
 export interface TaskEnqueued { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; deduplicated: boolean; warning?: string }
 export interface QueueExtendArgs { queue: string; id: string; token: number }
-export interface TaskExtended { id: string; lease: string | null; ttl_ms: number; expires_in_ms: number; cancel_requested: boolean; cancel_reason: string | null; warning?: string }
+export interface TaskExtended { id: string; lease: string | null; ttl_ms: number; expires_in_ms: number; cancel_requested: boolean; cancel_reason: string | null; timeout_left_ms: number | null; warning?: string }
 export interface QueueFailArgs { queue: string; id: string; token: number; error?: string | undefined; permanent?: boolean | undefined; retry_after?: Duration | undefined }
 export interface QueueGetArgs { queue: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface QueueGetTaskArgs { queue: string; id: string; wait?: Duration | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined }
