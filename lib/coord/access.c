@@ -329,9 +329,9 @@ static void refuse(struct apply *apply, enum may may, struct slice path, bool pr
             apply, OUTCOME_UNAUTHENTICATED, NULL, NULL,
             identity->unknown
                 ? SLICE("the token is unknown, has expired, or was revoked")
-                : detail_or_old(apply,
-                                "the request has no credential; send the header Authorization: Bearer TOKEN",
-                                "no credential was given, such as Authorization: Bearer TOKEN"));
+                : slice_text(DETAIL(
+                      apply, "the request has no credential; send the header Authorization: Bearer TOKEN",
+                      "no credential was given, such as Authorization: Bearer TOKEN")));
         return;
     }
     struct access_refusal *refusal = arena_alloc(apply->arena, sizeof *refusal);
@@ -459,8 +459,9 @@ bool access_is_own(struct apply *apply, struct slice by, uint64_t taken)
     if (!own)
         apply_answer_detail(
             apply, OUTCOME_FORBIDDEN, NULL, NULL,
-            detail_or_old(apply, "the object belongs to another identity; use the credential that created it",
-                          "it belongs to another identity"));
+            slice_text(DETAIL(apply,
+                              "the object belongs to another identity; use the credential that created it",
+                              "it belongs to another identity")));
     return own;
 }
 

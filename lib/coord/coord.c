@@ -89,9 +89,9 @@ void coord_force_new_cluster(struct apply *apply, uint64_t gap)
                     .kind = JOURNAL_BACKUP,
                     .path = SLICE("/cluster"),
                     .reason = SLICE("begun_anew"),
-                    .detail = detail_or_old(
+                    .detail = slice_text(DETAIL(
                         apply, "a new cluster was created from a backup or from the data of a surviving node",
-                        "a new cluster began with a backup, or with what a member had")});
+                        "a new cluster began with a backup, or with what a member had"))});
 }
 
 void coord_check(struct rows *rows, struct arena *arena)

@@ -109,9 +109,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(OFFER_IF_DELAYED, 4, "a grant after a wait is also provisional if losing it costs more than its TTL")  \
     X(PAUSED_PACES, 4, "setting the clock clears the remaining interval of a paused, ended schedule")        \
     X(DEAD_LETTERS_LINKED, 5, "a dead-letter copy has its task's error, and both are redriven as one")       \
-    X(RUN_DETAIL_REWORDED, 5, "a run that a draining queue rejects stores a clearer detail")                 \
     X(HOLD_META_UPDATED, 5, "acquiring a held lock again replaces the meta and delay that it gives")         \
-    X(GRANT_DETAILS_REWORDED, 5, "errors of locks and elections have their current wording")                 \
     X(RIGHTS_DELEGATED, 5, "a caller grants only rights that it has, and for no longer than it has them")    \
     X(JWT_NAMES_RESERVED, 5, "the name of a new access token cannot start with jwt:")                        \
     X(RIGHTS_RECHECKED, 5, "waits, offers, on_expire, schedules, dead letters, members recheck rights")      \
@@ -121,7 +119,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(TXN_NEEDS_RULE, 5, "an identity without any rule cannot run even an empty transaction")                \
     X(TXN_LISTS_FILTERED, 5, "a list in a transaction skips what the caller may not read")                   \
     X(FAILED_TXN_NOT_SUCCEEDED, 5, "a transaction that was rolled back reports succeeded as false")          \
-    X(CORE_DETAILS_REWORDED, 5, "errors of keys, transactions, waits and access use current wording")        \
+    X(DETAILS_REWORDED, 5, "error details that replicas may store have their current wording")               \
     X(PREV_NEEDS_READ, 5, "a write returns the previous value only to a caller that may read it")            \
     X(GUARD_NEEDS_PREFIX, 5, "changing a guard needs the right on its whole prefix")                         \
     X(OWN_LEASE_READABLE, 5, "an identity that may renew a lease may also read it")                          \

@@ -6,10 +6,8 @@
 
 #include "coord/level.h"
 
-/* Never change the second string, which released versions store. */
-static inline struct slice detail_or_old(const struct apply *apply, const char *current, const char *below_5)
-{
-    return slice_text(rule_holds(apply, RULE_CORE_DETAILS_REWORDED) ? current : below_5);
-}
+/* Never change the second string, which released versions store. This is a macro so that the compiler can
+ * check format strings. */
+#define DETAIL(apply, current, below_5) (rule_holds(apply, RULE_DETAILS_REWORDED) ? (current) : (below_5))
 
 #endif

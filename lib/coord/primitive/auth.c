@@ -229,16 +229,18 @@ static bool may_create(struct apply *apply, const struct token *args)
     struct slice value;
     if (args->token.size != ACCESS_DIGEST_SIZE) {
         reject_invalid(
-            apply, detail_or_old(apply, "a token cannot be created in a transaction; send a separate request",
-                                 "a token is made by a request of its own, in no transaction"));
+            apply,
+            slice_text(DETAIL(apply, "a token cannot be created in a transaction; send a separate request",
+                              "a token is made by a request of its own, in no transaction")));
         return false;
     }
     if (slice_is(args->name, ACCESS_ADMIN) || slice_is(args->name, ACCESS_ANONYMOUS) ||
         slice_starts_with(args->name, SLICE("cert:"))) {
-        reject_invalid(apply, detail_or_old(apply,
-                                            "name must not be admin or anonymous or start with cert:, "
-                                            "because these names are reserved; choose a different name",
-                                            "admin, anonymous and cert:... are names of others than tokens"));
+        reject_invalid(apply,
+                       slice_text(DETAIL(apply,
+                                         "name must not be admin or anonymous or start with cert:, "
+                                         "because these names are reserved; choose a different name",
+                                         "admin, anonymous and cert:... are names of others than tokens")));
         return false;
     }
     if (rule_holds(apply, RULE_JWT_NAMES_RESERVED) &&
@@ -257,9 +259,9 @@ static bool may_create(struct apply *apply, const struct token *args)
             apply_answer_detail(
                 apply, OUTCOME_POLICY_NOT_FOUND, NULL, NULL,
                 arena_printf(apply->arena,
-                             rule_holds(apply, RULE_CORE_DETAILS_REWORDED)
-                                 ? "there is no policy %.*s; create it first, or remove it from policies"
-                                 : "there is no policy %.*s",
+                             DETAIL(apply,
+                                    "there is no policy %.*s; create it first, or remove it from policies",
+                                    "there is no policy %.*s"),
                              SLICE_ARGS(policies[i])));
             return false;
         }

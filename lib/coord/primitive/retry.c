@@ -151,9 +151,9 @@ static void keep(struct apply *apply, struct slice name, struct retry_row *row,
         *answer = (struct operation_result){
             .operation = answer->operation,
             .outcome = answer->outcome,
-            .detail = detail_or_old(
-                apply, "the request succeeded, but its response was too large to store for retries",
-                "done; the answer was too large to be kept")};
+            .detail = slice_text(
+                DETAIL(apply, "the request succeeded, but its response was too large to store for retries",
+                       "done; the answer was too large to be kept"))};
     row_put(apply, key_slice(&key), &row_record, row);
     buffer_free(&bytes);
 }
@@ -215,11 +215,12 @@ static void answer_again(struct apply *apply, const struct operation_result *ans
     if (rule_holds(apply, RULE_RETRY_GRANT_ENDED) && grant_has_ended(apply, answer, true))
         apply_answer_detail(
             apply, OUTCOME_LEASE_OVER, NULL, NULL,
-            detail_or_old(apply,
-                          "the grant that this Idempotency-Key received has ended, but the other effects of "
-                          "the request remain; use a new key to request a new grant",
-                          "this Idempotency-Key was granted something that is over by now; what else was "
-                          "done stays done: ask anew with another key"));
+            slice_text(
+                DETAIL(apply,
+                       "the grant that this Idempotency-Key received has ended, but the other effects of "
+                       "the request remain; use a new key to request a new grant",
+                       "this Idempotency-Key was granted something that is over by now; what else was "
+                       "done stays done: ask anew with another key")));
     else
         answer_as(apply, answer, true);
 }

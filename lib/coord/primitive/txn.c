@@ -181,8 +181,8 @@ static bool is_txn(const struct operation_item *item)
 
 static struct slice does_not_wait(const struct apply *apply)
 {
-    return detail_or_old(apply, "wait is not allowed in a transaction; remove it",
-                         "a transaction does not wait: leave wait out");
+    return slice_text(DETAIL(apply, "wait is not allowed in a transaction; remove it",
+                             "a transaction does not wait: leave wait out"));
 }
 
 static struct slice senseless(const struct apply *apply, const struct txn_args *args, unsigned depth,
@@ -200,9 +200,9 @@ static struct slice senseless_branch(const struct apply *apply, struct list bran
     struct slice why = {0};
     for (size_t i = 0; i < branch.count && !why.size; i++) {
         if (!operation_in_txn(items[i].operation))
-            why = detail_or_old(
+            why = slice_text(DETAIL(
                 apply, "one of the operations is not allowed in a transaction; send it as a separate request",
-                "an operation cannot stand in a transaction");
+                "an operation cannot stand in a transaction"));
         else if (would_wait(&items[i]))
             why = does_not_wait(apply);
         else if (is_txn(&items[i]))
@@ -218,22 +218,22 @@ static struct slice senseless(const struct apply *apply, const struct txn_args *
 {
     const struct operation_item *conditions = args->conditions.items;
     if (depth > TXN_DEPTH_MAX)
-        return detail_or_old(apply, "transactions can be nested at most 4 deep",
-                             "transactions are nested more than 4 deep");
+        return slice_text(DETAIL(apply, "transactions can be nested at most 4 deep",
+                                 "transactions are nested more than 4 deep"));
     for (size_t i = 0; i < args->conditions.count; i++) {
         if (conditions[i].operation->kind != OPERATION_QUERY || !operation_in_txn(conditions[i].operation))
-            return detail_or_old(
+            return slice_text(DETAIL(
                 apply, "each condition in if must be a read operation, such as lock.check or kv.compare",
-                "a condition must be a query, such as lock.check or kv.compare");
+                "a condition must be a query, such as lock.check or kv.compare"));
         if (would_wait(&conditions[i])) return does_not_wait(apply);
     }
     *count += args->conditions.count;
     struct slice why = senseless_branch(apply, args->then, depth, count);
     if (!why.size) why = senseless_branch(apply, args->otherwise, depth, count);
     if (!why.size && *count > TXN_OPERATIONS_MAX)
-        why = detail_or_old(apply,
-                            "a transaction can have at most 128 conditions and operations in total; split it",
-                            "a transaction has at most 128 conditions and operations");
+        why = slice_text(
+            DETAIL(apply, "a transaction can have at most 128 conditions and operations in total; split it",
+                   "a transaction has at most 128 conditions and operations"));
     return why;
 }
 
@@ -316,9 +316,9 @@ static struct operation_result waits(const struct apply *apply, const struct ope
     return (struct operation_result){
         .operation = item->operation,
         .outcome = OUTCOME_SENSELESS,
-        .detail =
-            detail_or_old(apply, "this operation would have to wait, which is not allowed in a transaction",
-                          "a transaction does not wait")};
+        .detail = slice_text(
+            DETAIL(apply, "this operation would have to wait, which is not allowed in a transaction",
+                   "a transaction does not wait"))};
 }
 
 static size_t size_of(const struct apply *apply, const struct operation_result *result)
@@ -388,17 +388,18 @@ static void refuse(struct apply *apply, const struct txn_refusal *refusal)
     if (refusal == &too_large)
         apply_answer_detail(
             apply, OUTCOME_SENSELESS, NULL, NULL,
-            detail_or_old(
+            slice_text(DETAIL(
                 apply,
                 "the results exceed 1.5 MiB in total, so nothing was changed; read less in one transaction",
-                "the results are larger than 1.5 MiB together: read less"));
+                "the results are larger than 1.5 MiB together: read less")));
     else if (refusal == &too_much)
-        apply_answer_detail(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL,
-                            detail_or_old(apply,
-                                          "the transaction reads or changes too much data, so nothing was "
-                                          "changed; split it, or move lists and counts out of it",
-                                          "the transaction looks at or changes too much, and nothing was "
-                                          "changed: split it, or count and list outside of it"));
+        apply_answer_detail(
+            apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL,
+            slice_text(DETAIL(apply,
+                              "the transaction reads or changes too much data, so nothing was "
+                              "changed; split it, or move lists and counts out of it",
+                              "the transaction looks at or changes too much, and nothing was "
+                              "changed: split it, or count and list outside of it")));
     else
         apply_answer(apply, OUTCOME_TXN_REFUSED, &refused_record, refusal);
 }

@@ -66,8 +66,3 @@ bool waiters_next(struct apply *apply, struct slice queue, struct slice *place, 
     *place = arena_copy(apply->arena, slice_skip(key, queue.size));
     return true;
 }
-
-const char *grant_detail(const struct apply *apply, const char *current, const char *below_5)
-{
-    return rule_holds(apply, RULE_GRANT_DETAILS_REWORDED) ? current : below_5;
-}

@@ -40,8 +40,4 @@ bool waiter_stays(struct apply *apply, struct waiter waiter, enum end_reason rea
 bool waiters_next(struct apply *apply, struct slice queue, struct slice *place, const struct record *record,
                   void *row);
 
-/* Chooses the wording of an error detail of a lock or an election. A detail can become part of a stored
- * response, which must be the same on all replicas, so the released wording remains in use below level 5. */
-const char *grant_detail(const struct apply *apply, const char *current, const char *below_5);
-
 #endif

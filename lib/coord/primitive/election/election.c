@@ -1,4 +1,5 @@
 /* Elections: the commands but for campaign, and the table. Operation codes 80 to 99. */
+#include "coord/old_detail.h"
 #include "coord/primitive/election/election.h"
 
 #include "base/check.h"
@@ -267,9 +268,9 @@ static void transfer(struct apply *apply, const void *arguments)
     } else if (election_has_elected(&election)) {
         election_senseless(
             apply,
-            grant_detail(
-                apply, "a transaction can elect only one leader in each election; split it into two requests",
-                "one transaction elects at most one leader of an election"));
+            DETAIL(apply,
+                   "a transaction can elect only one leader in each election; split it into two requests",
+                   "one transaction elects at most one leader of an election"));
     } else {
         election_end_term(&election, END_TRANSFERRED, slice_of(NULL, 0));
         election_elect(&election, &heir);

@@ -1,6 +1,7 @@
 /* What is said of elections: terms, refusals, views, lists, events. */
 #include "base/check.h"
 #include "base/json_read.h"
+#include "coord/old_detail.h"
 #include "coord/primitive/election/election.h"
 #include "coord/primitive/page.h"
 
@@ -98,7 +99,7 @@ void election_check_token(struct apply *apply, const void *arguments)
     else
         apply_answer_detail(
             apply, OUTCOME_FENCED, &election_held_record, election_facts_of_token(&election, args->token),
-            slice_text(grant_detail(
+            slice_text(DETAIL(
                 apply, "token does not belong to the election's current term; stop acting as the leader",
                 "the token is not of the election's present term of office")));
 }

@@ -7,7 +7,7 @@
  * time. 2. one that is open has its timer. 3. the group's row counts the broadcasts and the targets of all.
  */
 #include "base/check.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_broadcast.h"
 

@@ -1,7 +1,7 @@
 /* Groups as operators see to them: their settings, delete, force. */
 #include "base/check.h"
 #include "coord/legacy/legacy.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 

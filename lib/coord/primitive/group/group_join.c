@@ -1,7 +1,7 @@
 /* Members come and go: join, update, leave, drain; an operator fails one. */
 #include "base/check.h"
 #include "coord/access_later.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group.h"
 

@@ -69,25 +69,26 @@ static bool refuse_second_change(struct apply *apply)
 {
     return refuse(
         apply,
-        detail_or_old(
+        slice_text(DETAIL(
             apply, "duplicate key: a transaction can change each key only once; combine the changes into one",
-            "duplicate key: a transaction changes a key once"));
+            "duplicate key: a transaction changes a key once")));
 }
 
 static bool sensible(struct apply *apply, const struct put_args *args)
 {
     if (args->ttl_ms && args->lease)
-        return refuse(apply, detail_or_old(apply,
-                                           "lease and ttl cannot be combined, because a key expires with its "
-                                           "lease; set only one of them",
-                                           "a key lives as long as its lease: give either lease or ttl"));
+        return refuse(apply,
+                      slice_text(DETAIL(apply,
+                                        "lease and ttl cannot be combined, because a key expires with its "
+                                        "lease; set only one of them",
+                                        "a key lives as long as its lease: give either lease or ttl")));
     if ((args->if_match || args->if_exists) && args->if_none_match)
-        return refuse(
-            apply,
-            detail_or_old(apply,
+        return refuse(apply,
+                      slice_text(DETAIL(
+                          apply,
                           "if_none_match requires a missing key, but if_match and if_exists require an "
                           "existing one; set only one of them",
-                          "if_match and if_exists need the key to be there, if_none_match that it is not"));
+                          "if_match and if_exists need the key to be there, if_none_match that it is not")));
     return true;
 }
 
@@ -313,8 +314,8 @@ static void delete_prefix(struct apply *apply, const void *arguments)
     const struct delete_prefix_args *args = arguments;
     struct delete_prefix_result *result = arena_alloc(apply->arena, sizeof *result);
     if (!args->prefix.size && !args->from.size && !args->to.size) {
-        refuse(apply, detail_or_old(apply, "no keys are selected; set prefix, from or to",
-                                    "say which keys: a prefix, or from and to"));
+        refuse(apply, slice_text(DETAIL(apply, "no keys are selected; set prefix, from or to",
+                                        "say which keys: a prefix, or from and to")));
         return;
     }
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
@@ -325,14 +326,14 @@ static void delete_prefix(struct apply *apply, const void *arguments)
     if (result->more && !limited) {
         kv_refuse_limit(
             apply, KV_DELETE_MAX,
-            before ? detail_or_old(apply,
-                                   "a transaction can delete at most 10,000 keys in total; set limit, or "
-                                   "split the transaction",
-                                   "a transaction deletes no more than one request may")
-                   : detail_or_old(
+            before ? slice_text(DETAIL(apply,
+                                       "a transaction can delete at most 10,000 keys in total; set limit, or "
+                                       "split the transaction",
+                                       "a transaction deletes no more than one request may"))
+                   : slice_text(DETAIL(
                          apply,
                          "more than 10,000 keys match; set limit, and repeat the request while more is true",
-                         "give a limit, and repeat while there are more"));
+                         "give a limit, and repeat while there are more")));
         return;
     }
     budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);

@@ -95,16 +95,17 @@ static struct slice senseless(const struct apply *apply, const struct compare_ar
 {
     bool range = args->prefix.size || args->from.size || args->to.size;
     if (range == (args->key.size != 0))
-        return detail_or_old(apply, "set either key, or a range with prefix, from and to, but not both",
-                             "give either a key, or a prefix, from and to");
+        return slice_text(DETAIL(apply, "set either key, or a range with prefix, from and to, but not both",
+                                 "give either a key, or a prefix, from and to"));
     if (given > 1)
-        return detail_or_old(apply,
-                             "set only one of revision, version, value, exists, create_revision and lease; "
-                             "use a separate condition for each",
-                             "compare one of revision, version, value, exists, create_revision and lease");
+        return slice_text(
+            DETAIL(apply,
+                   "set only one of revision, version, value, exists, create_revision and lease; "
+                   "use a separate condition for each",
+                   "compare one of revision, version, value, exists, create_revision and lease"));
     if (target == TARGET_EXISTS && args->result > RESULT_NOT_EQUAL)
-        return detail_or_old(apply, "result must be equal or not_equal when exists is compared",
-                             "exists can only be equal or not_equal");
+        return slice_text(DETAIL(apply, "result must be equal or not_equal when exists is compared",
+                                 "exists can only be equal or not_equal"));
     return (struct slice){0};
 }
 
@@ -211,9 +212,10 @@ static void compare_range(struct apply *apply, const struct compare_args *args, 
     if (budget_is_exceeded(apply)) /* the values are large */
         apply_answer(apply, OUTCOME_BUDGET_EXCEEDED, NULL, NULL);
     else if (!looks)
-        kv_refuse_limit(apply, KEYS_MAX,
-                        detail_or_old(apply, "the range has more than 10,000 keys; compare a smaller range",
-                                      "compare fewer keys at once"));
+        kv_refuse_limit(
+            apply, KEYS_MAX,
+            slice_text(DETAIL(apply, "the range has more than 10,000 keys; compare a smaller range",
+                              "compare fewer keys at once")));
     else if (found || fits(apply, args, target, key, &none))
         answer_fits(apply, (struct slice){0}, found, &none);
     else

@@ -1,4 +1,5 @@
 /* Several locks in one request: the commands. */
+#include "coord/old_detail.h"
 #include "coord/primitive/lock/lock_many.h"
 
 #include "base/check.h"
@@ -42,20 +43,18 @@ static const char *senseless(const struct apply *apply, const struct acquire_arg
 {
     const struct slice *names = args->names.items;
     if (args->lease && args->ttl_ms)
-        return grant_detail(apply,
-                            "lease and ttl cannot be combined, because the grant lasts as long as the lease; "
-                            "omit one of them",
-                            "a lock lives as long as its lease: give either lease or ttl");
-    if (!args->names.count)
-        return grant_detail(apply, "names is empty; list at least one lock", "names is empty");
+        return DETAIL(apply,
+                      "lease and ttl cannot be combined, because the grant lasts as long as the lease; "
+                      "omit one of them",
+                      "a lock lives as long as its lease: give either lease or ttl");
+    if (!args->names.count) return DETAIL(apply, "names is empty; list at least one lock", "names is empty");
     for (size_t i = 0; i < args->names.count; i++) {
         if (!names[i].size || names[i].size > 255)
-            return grant_detail(apply, "each item of names must have 1 to 255 bytes",
-                                "a name has 1 to 255 bytes");
+            return DETAIL(apply, "each item of names must have 1 to 255 bytes", "a name has 1 to 255 bytes");
         for (size_t k = 0; k < i; k++)
             if (slice_equal(names[i], names[k]))
-                return grant_detail(apply, "names contains a duplicate; list each lock once",
-                                    "a name stands twice in names");
+                return DETAIL(apply, "names contains a duplicate; list each lock once",
+                              "a name stands twice in names");
     }
     return NULL;
 }
@@ -134,10 +133,10 @@ static bool served_from_holds(struct apply *apply, struct lock *locks, const str
     if (holds->enough < holds->wanted) {
         apply_answer_detail(
             apply, OUTCOME_PARTLY_HELD, &lock_held_record, lock_facts(holds->last, 0),
-            slice_text(grant_detail(apply,
-                                    "the lease already holds some of the locks in names; request only the "
-                                    "others, or release those first",
-                                    "ask for the others only, or release what it holds first")));
+            slice_text(DETAIL(apply,
+                              "the lease already holds some of the locks in names; request only the "
+                              "others, or release those first",
+                              "ask for the others only, or release what it holds first")));
         return true;
     }
     uint64_t timer;

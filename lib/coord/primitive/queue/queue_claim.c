@@ -1,7 +1,7 @@
 /* Claims: queue.claim, queue.next, queue.unclaim. Who gets what is decided in queue_dispatch.c. */
 #include "coord/primitive/queue/queue_claim.h"
 
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/offer.h"
 

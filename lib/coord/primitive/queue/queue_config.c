@@ -1,7 +1,7 @@
 /* Queues as operators see to them: their settings; pause, resume, drain, delete. */
 #include "base/check.h"
 #include "coord/access_later.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 

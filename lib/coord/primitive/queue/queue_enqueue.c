@@ -1,7 +1,7 @@
 /* Making tasks, one or many, and what their keys are unique for. */
 #include "base/check.h"
 #include "coord/access.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 

@@ -2,7 +2,7 @@
  * it.
  */
 #include "base/check.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/primitive/queue/queue.h"
 
 /* --- what is answered --- */

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "coord/access_later.h"
 #include "coord/budget.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_redrive.h"
 

@@ -1,7 +1,7 @@
 /* What is shown of tasks. */
 #include "base/check.h"
 #include "coord/budget.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/page.h"
 #include "coord/primitive/queue/queue.h"

@@ -2,7 +2,7 @@
 #include "coord/primitive/schedule/schedule.h"
 
 #include "coord/access_later.h"
-#include "coord/legacy/level_1_detail.h"
+#include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 

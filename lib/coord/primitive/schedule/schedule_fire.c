@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "coord/access_later.h"
 #include "coord/level.h"
+#include "coord/old_detail.h"
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/schedule/schedule.h"
 
@@ -126,9 +127,8 @@ static struct slice rejection_text(const struct schedule *schedule, enum outcome
 {
     if (outcome == OUTCOME_QUEUE_FULL) return SLICE("the queue is full");
     if (outcome != OUTCOME_QUEUE_DRAINING) return slice_text(outcome_facts(outcome)->code);
-    return rule_holds(schedule->apply, RULE_RUN_DETAIL_REWORDED)
-               ? SLICE("the queue is draining and accepts no new tasks")
-               : SLICE("the queue drains: it takes no more tasks");
+    return slice_text(DETAIL(schedule->apply, "the queue is draining and accepts no new tasks",
+                             "the queue drains: it takes no more tasks"));
 }
 
 /* Records what the queue said. */
