@@ -16,7 +16,7 @@ struct conditions {
     struct slice retry_key; /* Idempotency-Key */
     struct slice fence;     /* Coord-Fence */
     bool partial;           /* The request has a Content-Range header. */
-    bool as_arguments;      /* Errors name the last two as arguments, not as headers. */
+    bool as_arguments;      /* The key and the fence are arguments, and the fence is not percent-encoded. */
     bool repeated;          /* One of these headers, or Authorization, was sent twice. */
 };
 

@@ -26,6 +26,26 @@ static void send_own_response(struct loop *loop, h2o_req_t *req, int status)
     (status < 400 ? send_reply : send_refusal)(loop, req, &reply, buffer_slice(&loop->scratch));
 }
 
+/* A client that sends one of these headers relies on it, so a tool must not run without it. */
+static enum mcp_step reject_conditions(const struct conditions *conditions, struct call *call,
+                                       struct problem *problem)
+{
+    const char *header = conditions->fence.data           ? "Coord-Fence"
+                         : conditions->retry_key.data     ? "Idempotency-Key"
+                         : conditions->if_match.data      ? "If-Match"
+                         : conditions->if_none_match.data ? "If-None-Match"
+                                                          : NULL;
+    if (!header) return MCP_SUBMIT;
+    *problem = (struct problem){
+        .outcome = OUTCOME_BAD_FIELD,
+        .field = slice_text(header),
+        .detail = arena_printf(
+            &call->arena,
+            "the header %s is not supported at /mcp; remove it, and use the tool's argument instead",
+            header)};
+    return MCP_REJECT;
+}
+
 /* The body is parsed before the quotas apply, because only the body shows whether the call is a renewal. */
 void serve_mcp(struct request *request, const struct request_head *head, struct slice path)
 {
@@ -45,6 +65,7 @@ void serve_mcp(struct request *request, const struct request_head *head, struct 
     loop->scratch.size = 0;
     enum mcp_step step = mcp_read(request->mcp, &head->mcp, slice_of_iovec(req->entity), call, &problem,
                                   &status, &loop->scratch);
+    if (step == MCP_SUBMIT && request->mcp->tool) step = reject_conditions(&head->conditions, call, &problem);
     const struct route *route = call->operation ? routes_for(loop->api->routes, call->operation) : NULL;
     bool vital = route && call_is_vital(route->operation);
     if (!vital && !connection_has_room(request->connection)) {

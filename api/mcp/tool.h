@@ -12,6 +12,7 @@ enum { TOOL_WAIT_MAX_MS = 50 * 1000 };
 struct tool_argument {
     const struct field *field;
     struct slice initial; /* the tool's own default, or empty */
+    bool required;
 };
 
 /* Takes the next argument from `rest`, which starts as the tool's `arguments`. Returns false at the end. */

@@ -11,6 +11,12 @@ static bool is_given(struct slice value)
     return value.size && !slice_is(value, "null");
 }
 
+/* Models often fill an optional string with "", so that counts as absent. */
+static bool is_filled(struct slice value)
+{
+    return is_given(value) && !slice_is(value, "\"\"");
+}
+
 static bool offers(const struct operation *operation, struct slice name)
 {
     struct tool_argument offered;
@@ -21,12 +27,11 @@ static bool offers(const struct operation *operation, struct slice name)
            (slice_is(name, ARGUMENT_IDEMPOTENCY_KEY) || slice_is(name, ARGUMENT_FENCE));
 }
 
-/* Models often fill an optional string with "", so that counts as absent. */
 static bool read_condition(struct slice object, const char *name, struct argument *argument,
                            struct slice *text)
 {
     struct slice value = json_member(object, name, argument->setting.arena);
-    if (!is_given(value) || slice_is(value, "\"\"")) return true;
+    if (!is_filled(value)) return true;
     if (value.data[0] != '"') return argument_refuse(argument, slice_text(name), "must be a string");
     *text = json_unquote(value, argument->setting.arena);
     return true;
@@ -45,7 +50,10 @@ static bool read_argument(struct slice object, const struct tool_argument *offer
 {
     const struct field *field = offered->field;
     struct slice value = json_member(object, field->name, argument->setting.arena);
-    if (!is_given(value)) return !offered->initial.size || argument_text(argument, field, offered->initial);
+    if (offered->required && !is_given(value))
+        return argument_refuse(argument, slice_text(field->name), "is required");
+    if (!(offered->required || field->type == FIELD_JSON ? is_given(value) : is_filled(value)))
+        return !offered->initial.size || argument_text(argument, field, offered->initial);
     if (field->type == FIELD_DURATION && lacks_unit(value, argument->setting.arena))
         return argument_refuse(argument, slice_text(field->name),
                                "must have a unit, as in \"30s\" or \"5m\"");
@@ -120,7 +128,8 @@ static void advise_held(struct slice document, struct arena *arena, struct buffe
     if (remaining.size)
         buffer_printf(advice, "That grant ends in %llu seconds unless it is renewed. ",
                       seconds_of(remaining));
-    buffer_add_text(advice, "Do not start the work. Call again with wait, or do something else first.");
+    buffer_add_text(advice, "Do not start the work. The token in this result is not yours, so do not use it. "
+                            "Call again with wait, or do something else first.");
 }
 
 static void advise_error(enum outcome outcome, struct slice document, struct arena *arena,
@@ -132,7 +141,8 @@ static void advise_error(enum outcome outcome, struct slice document, struct are
              outcome == OUTCOME_CLAIM_LOST)
         buffer_add_text(advice,
                         "You do not hold this grant, and another client may be doing the work. Stop the "
-                        "work. To continue, acquire or claim again, and check what has changed.");
+                        "work. To continue, acquire or claim again (with a new idempotency_key, if you use "
+                        "one), and check what has changed.");
     else if (outcome == OUTCOME_OUTCOME_UNKNOWN)
         buffer_add_text(advice, "The call may have taken effect. Repeat it with the same idempotency_key. If "
                                 "it had none, read the current state first.");

@@ -7,8 +7,11 @@ bool tool_next_argument(const struct operation *operation, struct slice *rest, s
 {
     if (!rest->size) return false;
     argument->initial = slice_take_until(rest, ' ');
-    argument->field = record_field(operation->args, slice_take_until(&argument->initial, '='));
+    struct slice name = slice_take_until(&argument->initial, '=');
+    argument->field = record_field(operation->args, name);
     CHECK(argument->field);
+    /* Under /v1, the value of a key is the body, which may be absent. */
+    argument->required = (argument->field->flags & FIELD_REQUIRED) || slice_is(name, "value");
     return true;
 }
 
@@ -31,7 +34,33 @@ const struct operation *tool_find(struct slice wanted)
     return NULL;
 }
 
-static void write_type(const struct field *field, struct json *json)
+/* These replace the descriptions of fields that mention headers, defaults or arguments that a tool lacks. */
+static const struct override {
+    const char *operation, *field, *about;
+    size_t choices; /* If it is not 0, the tool offers only this many of the field's choices. */
+} overrides[] = {
+    {"lock.acquire", "ttl", "How long the lock lasts unless you renew it.", 0},
+    {"lock.acquire", "owner", "A name that shows other agents who holds or waits for the lock.", 0},
+    {"lock.acquire", "mode", "Hold the lock alone (the default), or share it with other readers.", 2},
+    {"kv.put", "value", "The text to store. It replaces the key's whole value.", 0},
+    {"kv.put", "ttl", "Delete the key after this time. The next put replaces or removes the TTL.", 0},
+    {"kv.put", "if_match", "Write only if the key's revision equals this number.", 0},
+    {"kv.put", "if_none_match", "Write only if the key does not exist.", 0},
+    {"kv.delete", "if_match", "Delete only if the key's revision equals this number.", 0},
+    {"queue.enqueue", "priority", "Priority of the task; 0 is the most urgent.", 0},
+    {"queue.enqueue", "delay", "Delay before the task can be claimed.", 0},
+    {"queue.claim", "ttl", "How long the claim lasts unless you extend it.", 0},
+};
+
+static struct override override_of(const struct operation *operation, const struct field *field)
+{
+    for (size_t i = 0; i < sizeof overrides / sizeof *overrides; i++)
+        if (!strcmp(overrides[i].operation, operation->name) && !strcmp(overrides[i].field, field->name))
+            return overrides[i];
+    return (struct override){.about = field->about};
+}
+
+static void write_type(const struct field *field, size_t choices, struct json *json)
 {
     bool boolean = field->type == FIELD_BOOL || field->choices == false_or_true;
     if (field->type == FIELD_JSON) return;
@@ -39,21 +68,24 @@ static void write_type(const struct field *field, struct json *json)
     if (boolean || field->type != FIELD_CHOICE) return;
     json_key(json, "enum");
     json_open(json, '[');
-    for (size_t i = 0; field->choices[i]; i++) json_text(json, slice_text(field->choices[i]));
+    for (size_t i = 0; field->choices[i] && (!choices || i < choices); i++)
+        json_text(json, slice_text(field->choices[i]));
     json_close(json, ']');
 }
 
-static void write_property(const struct tool_argument *argument, struct json *json)
+static void write_property(const struct operation *operation, const struct tool_argument *argument,
+                           struct json *json)
 {
     const struct field *field = argument->field;
     struct buffer text = {0};
-    buffer_add_text(&text, field->about);
+    struct override override = override_of(operation, field);
+    buffer_add_text(&text, override.about);
     if (field->type == FIELD_DURATION) buffer_add_text(&text, " Give a unit, as in 30s.");
     if (!strcmp(field->name, "wait")) buffer_printf(&text, " At most %ds.", TOOL_WAIT_MAX_MS / 1000);
     if (argument->initial.size) buffer_printf(&text, " Default: %.*s.", SLICE_ARGS(argument->initial));
     json_key(json, field->name);
     json_open(json, '{');
-    write_type(field, json);
+    write_type(field, override.choices, json);
     json_key(json, "description");
     json_text(json, buffer_slice(&text));
     json_close(json, '}');
@@ -69,7 +101,7 @@ static void write_schema(const struct operation *operation, struct json *json)
     json_open(json, '{');
     for (struct slice rest = slice_text(operation->tool->arguments);
          tool_next_argument(operation, &rest, &argument);)
-        write_property(&argument, json);
+        write_property(operation, &argument, json);
     if (operation->kind == OPERATION_COMMAND) {
         json_key(json, ARGUMENT_IDEMPOTENCY_KEY);
         json_raw(json, SLICE("{\"type\":\"string\",\"description\":\"A unique string without spaces. "
@@ -83,7 +115,7 @@ static void write_schema(const struct operation *operation, struct json *json)
     json_open(json, '[');
     for (struct slice rest = slice_text(operation->tool->arguments);
          tool_next_argument(operation, &rest, &argument);)
-        if (argument.field->flags & FIELD_REQUIRED) json_text(json, slice_text(argument.field->name));
+        if (argument.required) json_text(json, slice_text(argument.field->name));
     json_close(json, ']');
     json_key(json, "additionalProperties");
     json_bool(json, false);

@@ -1,6 +1,7 @@
 """The MCP endpoint, with handwritten JSON-RPC. tests/cluster/test_mcp_clients.py uses the official clients."""
 
 import json
+import re
 
 import pytest
 
@@ -183,3 +184,55 @@ def test_quotas_apply_but_spare_renewals(own_node):
     assert "Repeat" in until(lambda: tool(node, "kv_list").get("next"), "the quota is exceeded")
     until(lambda: rpc(node, "ping")[0] == 429, "other methods count too")
     assert all("code" not in tool(node, "lock_renew", name="a", token=token) for _ in range(20))
+
+
+@pytest.mark.parametrize("suffix", ["100%.md", "a%20b", " ü:+"])
+def test_a_fence_names_its_lock_exactly_as_lock_acquire_does(node, name, suffix):
+    token = tool(node, "lock_acquire", name=name + suffix)["token"]
+    assert "code" not in tool(node, "kv_put", key=name, value="1", fence=f"{name}{suffix}:{token}")
+
+
+@pytest.mark.parametrize("header", ["Coord-Fence", "Idempotency-Key", "If-Match", "If-None-Match"])
+def test_a_condition_in_a_header_is_not_ignored(node, name, header):
+    call = {"name": "kv_put", "arguments": {"key": name, "value": "1"}}
+    problem = rpc(node, "tools/call", call, **{header: "lost:1"})[2]["result"]["structuredContent"]
+    assert (problem.get("code"), problem.get("field")) == ("bad_field", header)
+    assert tool(node, "kv_get", key=name)["code"] == "key_not_found"
+
+
+def test_an_empty_optional_argument_counts_as_absent(node, name):
+    assert tool(node, "lock_acquire", name=name, ttl="", wait="", mode="", owner="")["expires_in_ms"] > 240000
+    task = tool(node, "queue_enqueue", queue=name, payload="", key="", delay="")["id"]
+    assert tool(node, "queue_get_task", queue=name, id=task)["payload"] == ""
+
+
+def test_a_put_without_a_value_does_not_erase_the_key(node, name):
+    assert "code" not in tool(node, "kv_put", key=name, value="", ttl="")
+    tool(node, "kv_put", key=name, value="notes")
+    assert tool(node, "kv_put", key=name, ttl="1h").get("field") == "value"
+    assert tool(node, "kv_get", key=name)["value"] == "notes"
+    assert tools(node)["kv_put"]["inputSchema"]["required"] == ["key", "value"]
+
+
+def test_descriptions_mention_only_what_a_tool_offers(node):
+    listed = tools(node)
+    for each in listed.values():
+        arguments = each["inputSchema"]["properties"]
+        for argument in arguments.values():
+            text = argument["description"]
+            assert set(re.findall("`(.*?)`", text)) <= {*arguments, *argument.get("enum", [])}, text
+            assert text.lower().count("default") <= 1 and "HTTP" not in text, text
+    for mode in listed["lock_acquire"]["inputSchema"]["properties"]["mode"]["enum"]:
+        assert "code" not in tool(node, "lock_acquire", name=f"mcp-mode-{mode}", mode=mode, ttl="1s")
+
+
+def test_the_advice_covers_what_would_mislead_a_model(node, name):
+    grant = tool(node, "lock_acquire", name=name, idempotency_key=name)
+    assert "not yours" in tool(node, "lock_acquire", name=name)["next"], "the error contains the holder's token"
+    tool(node, "lock_release", name=name, token=grant["token"])
+    assert "new idempotency_key" in tool(node, "lock_acquire", name=name, idempotency_key=name)["next"]
+    assert "new idempotency_key" in tool(node, "queue_claim", queue=name)["next"], "the same key replays the empty claim"
+    task = node.request("POST", f"/v1/queues/{name}/tasks", {"payload": 1, "timeout": "1m"})[2]["id"]
+    claim = tool(node, "queue_claim", queue=name)
+    assert "timeout_ms" in claim["next"] and claim["tasks"][0]["timeout_ms"] < claim["expires_in_ms"]
+    assert "timeout_ms" in tool(node, "queue_extend", queue=name, id=task, token=claim["token"])["next"]

@@ -16,16 +16,19 @@ static const struct tool claim_tool = {
         "Takes the next task of a queue, so that no other agent gets it. Finish it with queue_complete or "
         "queue_fail. Unless you call queue_extend within ttl, the task goes to another agent.",
     .with_grant = "Keep the task's id and token. Call queue_extend before then if you need longer. Finish "
-                  "with queue_complete, or with queue_fail if you cannot do the task.",
-    .without_grant = "No task is ready. Call again with wait, or stop.",
+                  "with queue_complete, or with queue_fail if you cannot do the task. The task's timeout_ms "
+                  "or deadline, if set, can end your claim sooner.",
+    .without_grant =
+        "No task is ready. Call again with wait (and a new idempotency_key, if you use one), or stop.",
 };
 
 static const struct tool extend_tool = {
     .arguments = "queue id token",
     .description = "Gives your claim on a task its full TTL again. Call it between the steps of long work. "
                    "If it fails with claim_lost, stop the work.",
-    .with_grant = "If cancel_requested is true, stop and call queue_fail. Otherwise call queue_extend again "
-                  "before then, or finish the task.",
+    .with_grant =
+        "If cancel_requested is true, stop and call queue_fail. Otherwise call queue_extend again "
+        "before then, or finish the task. Extending does not move the task's timeout_ms or deadline.",
 };
 
 static const struct tool complete_tool = {
