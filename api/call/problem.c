@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 
+#include <ctype.h>
+
 enum { NUMBER_END = 256 };
 
 enum {
@@ -21,6 +23,12 @@ static const uint8_t positions[NUMBER_END] = {
 #define X(name, number, status, code, retryable, title) [number] = POSITION_##name + 1,
     OUTCOMES(X)
 #undef X
+};
+
+static const char *const actions[] = {
+#define ADVICE(name, cause, action) [POSITION_##name] = (action),
+#include "coord/outcome_advice.h"
+#undef ADVICE
 };
 
 size_t problem_outcome_count(void)
@@ -79,6 +87,22 @@ static void add_edge_facts(struct json *json, const struct problem *problem)
     }
 }
 
+/* Many clients display only the detail, so it names the problem as well as the fix, in the style of the other
+ * details. An action that refers to the detail or links to the manual makes sense only in the reference. */
+static void add_default_detail(struct json *json, const struct outcome_facts *facts)
+{
+    const char *action = actions[problem_outcome_position(facts->outcome)];
+    struct buffer text = {0};
+    buffer_add_text(&text, facts->title);
+    if (!strstr(action, "`detail`") && !strstr(action, "](")) {
+        buffer_printf(&text, "; %c", tolower((unsigned char)action[0]));
+        for (const char *at = action + 1; at[1]; at++)
+            if (*at != '`') buffer_add_byte(&text, (uint8_t)*at);
+    }
+    json_text(json, buffer_slice(&text));
+    buffer_free(&text);
+}
+
 void problem_json(const struct problem *problem, struct buffer *out)
 {
     const struct outcome_facts *facts = problem_facts(problem->outcome);
@@ -95,7 +119,10 @@ void problem_json(const struct problem *problem, struct buffer *out)
     json_key(&json, "code");
     json_text(&json, slice_text(facts->code));
     json_key(&json, "detail");
-    json_text(&json, problem->detail.size ? problem->detail : slice_text(facts->title));
+    if (problem->detail.size)
+        json_text(&json, problem->detail);
+    else
+        add_default_detail(&json, facts);
     json_key(&json, "retryable");
     json_bool(&json, facts->retryable);
     if (problem->shape) record_json_members(problem->shape, problem->facts, &json);

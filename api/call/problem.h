@@ -8,7 +8,7 @@
 
 struct problem {
     enum outcome outcome;
-    struct slice detail;        /* a sentence; if it is empty, the outcome's title is used */
+    struct slice detail;        /* a sentence; by default the outcome's title and action */
     const struct record *shape; /* the layout of `facts`, which come from the state machine, or NULL */
     const void *facts;
     /* The API layer adds these details. Each is written only if it is set. */

@@ -134,8 +134,9 @@ static void report_holder(const struct waiting *waiting, const struct response *
 {
     json_t *holder = waiting->holder[0] ? json_object_get(response->json, waiting->holder[0]) : NULL;
     const char *name = json_string_value(json_object_get(holder, waiting->holder[1]));
-    /* The response adds details to its title if the holder has the same name as this client. */
-    bool has_detail = strcmp(response->reason, response_string(response, "title")) != 0;
+    /* The general detail starts with the title. A holder with the same name as this client causes another. */
+    bool has_detail =
+        !slice_starts_with(slice_text(response->reason), slice_text(response_string(response, "title")));
     if (name)
         cli_message(waiting->args, "waiting for %s, which is held by %s%s%s", waiting->description, name,
                     has_detail ? "; " : "", has_detail ? response->reason : "");

@@ -1,6 +1,7 @@
 /* The cause of each outcome and what a client should do about it, in Markdown, as
- * ADVICE(NAME, cause, action). tests/reference/ generates the error reference from this list. outcome.c
- * includes it only to check that it has exactly one entry for each outcome. */
+ * ADVICE(NAME, cause, action). tests/reference/ generates the error reference from this list, and
+ * api/call/problem.c uses the action if an error has no detail. That text is never stored, so it can change
+ * freely. outcome.c checks that the list has exactly one entry for each outcome. */
 ADVICE(OK, "The request succeeded.", "Use the result.")
 ADVICE(CREATED, "The request succeeded and created an object.", "Use the result.")
 ADVICE(NOTHING, "The request succeeded, and the response has no body.", "Do not parse the body.")

@@ -180,7 +180,7 @@ def test_423_who_waits_for_itself_is_told_how_not_to(client, name):
         for again in (take, f"{take}&wait=100ms", take.replace("acquire", "hold").replace("campaign", "hold")):
             assert "on_conflict=takeover" in client.request("POST", again)[2]["detail"], again
         others = client.request("POST", take.replace("pod-0", "pod-1"))[2]
-        assert others["detail"] == others["title"]
+        assert others["detail"].startswith(others["title"] + "; set wait") and "takeover" not in others["detail"]
         assert client.request("POST", f"{take}&on_conflict=takeover")[0] == 201
     late = f"/v1/locks/{name}-late/acquire?owner=pod-0"
     assert client.request("POST", f"{late}&ttl=10m&delay=1s")[0] == 201

@@ -377,7 +377,8 @@ def test_call(node, client, tmp_path):
     assert call("kv.put", "long", f"value={long}", "ttl=1h")[0] == 0 and call("kv.get", "long")[1] == long
     assert call("kv.put", "long", "if_exists:=true")[0] == 2 and call("kv.put", "long", "value=x", "@-")[0] == 2
     assert call("breaker.put", "pay", "turn=open", "--json")[0] == 0
-    assert call("breaker.ask", "pay", "--field", "token") == (1, "", "coordd call breaker.ask: circuit breaker is open\n")
+    code, printed, said = call("breaker.ask", "pay", "--field", "token")
+    assert (code, printed) == (1, "") and said.startswith("coordd call breaker.ask: circuit breaker is open; do not call")
     assert call("limit.take", "mail", "rate=1", "per=1h")[0] == 0 and call("limit.take", "mail", "rate=1", "per=1h")[0] == 1
     hold = client("call", "lock.hold", "job", "--field", "type")
     assert hold.stdout.readline() == "held\n"

@@ -19,9 +19,25 @@ static void problems_have_the_members_of_rfc_9457(void **state)
     struct buffer out = {0};
     problem_json(&(struct problem){.outcome = OUTCOME_NO_LEADER}, &out);
     expect_text(&out, "{\"type\":\"urn:coordd:no_leader\",\"title\":\"no leader is available\","
-                      "\"status\":503,\"code\":\"no_leader\",\"detail\":\"no leader is available\","
+                      "\"status\":503,\"code\":\"no_leader\",\"detail\":\"no leader is available; "
+                      "retry on another node. If the error persists, check that a majority of the nodes are "
+                      "running and connected\","
                       "\"retryable\":true}\n");
     buffer_free(&out);
+}
+
+/* The actions are written in Markdown for the error reference. */
+static void default_details_are_plain_text(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < problem_outcome_count(); i++) {
+        struct buffer out = {0};
+        problem_json(&(struct problem){.outcome = problem_outcome_at(i)->outcome}, &out);
+        buffer_add_byte(&out, 0);
+        const char *text = (const char *)out.data;
+        assert_false(strchr(text, '`') || strstr(text, "](") || strstr(text, "detail describes"));
+        buffer_free(&out);
+    }
 }
 
 static void problems_carry_facts(void **state)
@@ -358,6 +374,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(problems_have_the_members_of_rfc_9457),
+        cmocka_unit_test(default_details_are_plain_text),
         cmocka_unit_test(problems_carry_facts),
         cmocka_unit_test(problems_carry_facts_of_the_edge),
         cmocka_unit_test(every_outcome_has_its_place),
