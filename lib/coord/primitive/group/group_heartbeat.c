@@ -51,7 +51,7 @@ static void renew(struct apply *apply, const struct heartbeat_args *args, uint64
                                   .metrics = args->metrics};
     uint8_t room[256];
     struct buffer bytes = BUFFER_ON(room);
-    record_encode(&heartbeat_note_record, &note, &bytes);
+    record_encode_at(&heartbeat_note_record, &note, apply->level, &bytes); /* The leader may be older. */
     apply_renews_noting(apply, lease, arena_copy(apply->arena, buffer_slice(&bytes)));
     buffer_free(&bytes);
 }

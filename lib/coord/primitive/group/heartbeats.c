@@ -18,9 +18,9 @@ enum {
 
 static const struct field note_fields[] = {
     FIELD(1, BOOL, heartbeat_note, said, "said"),
-    FIELD(2, UINT, heartbeat_note, load, "load"),
-    FIELD(3, UINT, heartbeat_note, inflight, "inflight"),
-    FIELD(4, UINT, heartbeat_note, capacity, "capacity"),
+    FIELD(2, UINT, heartbeat_note, load, "load", .flags = FIELD_FRACTION, .max = 1000000000),
+    FIELD(3, UINT, heartbeat_note, inflight, "inflight", .flags = FIELD_FRACTION, .max = 1000000000),
+    FIELD(4, UINT, heartbeat_note, capacity, "capacity", .flags = FIELD_FRACTION, .max = 1000000000),
     FIELD(5, CHOICE, heartbeat_note, health, "health", .choices = member_health_choices),
     FIELD(6, JSON, heartbeat_note, metrics, "metrics"),
 };
