@@ -113,3 +113,22 @@ def test_writes_resume_after_deletes(tmp_path):
                 assert client.request("DELETE", f"/v1/kv/k{number}")[0] == 200
         until(lambda: cluster[follower].request("PUT", "/v1/kv/more", VALUE)[0] == 201, "writes resume", pause_s=0.05)
         assert len(cluster.running()) == 3
+
+
+@pytest.mark.campaign
+def test_a_redrive_cannot_exhaust_a_full_map(tmp_path):
+    """The originals are purged, so the redrive writes each payload again. Two copies of them all would not fit."""
+    (tmp_path / "no address space").touch()
+    with Cluster(tmp_path, 1, environment=small_map(tmp_path, 40)) as cluster, cluster["n1"].client() as client:
+        assert client.request("PUT", "/v1/queues/q?dead_letter=dead")[0] < 300
+        for _ in range(60):
+            status, _, created = client.request("POST", "/v1/queues/q/tasks", {"payload": VALUE})
+            assert status == 201, created
+            task = created["id"]
+            token = client.request("POST", "/v1/queues/q/claim")[2]["token"]
+            assert client.request("POST", f"/v1/queues/q/tasks/{task}/fail?token={token}&permanent=true")[0] == 200
+            assert client.request("POST", "/v1/queues/q/purge?state=dead")[2]["purged"] == 1
+        fill(cluster["n1"], "k")
+        for _ in range(60):
+            assert client.request("POST", "/v1/queues/dead/redrive?limit=1")[2]["redriven"] == 1
+        assert client.request("GET", "/v1/queues/q")[2]["ready"] == 60

@@ -111,7 +111,7 @@ static void a_purged_original_is_enqueued_again(void **state)
     REDRIVE(ONE_KEPT, "{'queue':'dlq'}");
     DO("queue.put", "{'queue':'a/b'}");
     REDRIVE(ONE_REDRIVEN, "{'queue':'dlq'}");
-    assert_state(world, 2, TASK_CANCELLED);
+    assert_state(world, 2, 0);
     claim_from(world, "a/b");
     SAYS(json_of("'payload':'p1','attempt':1,'attempts':1,'failures':0,'losses':0,'priority':3,'key':'k1'"));
 }

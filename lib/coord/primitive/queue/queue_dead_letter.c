@@ -121,6 +121,14 @@ static bool enqueue_again(struct queue *source, const struct task *copy, const s
     return source->exists && queue_add(source, &spec, &made, &detail) == OUTCOME_CREATED;
 }
 
+/* A full store accepts redrives, so a payload that was enqueued again must not stay in the copy as well. */
+static void delete_copy(struct queue *queue, uint64_t id)
+{
+    struct task copy;
+    cancel_copy(queue, id);
+    if (task_get(queue->apply, id, &copy) && !task_is_needed(&copy)) task_forget(queue, &copy);
+}
+
 bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy)
 {
     struct apply *apply = redrive->queue->apply;
@@ -135,7 +143,10 @@ bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy)
         /* The original of an unlinked copy may have been redriven and completed before it was deleted. */
         if (!copy->original && !redrive->force) return false;
         if (!enqueue_again(source, copy, &body)) return false;
-    } else if (original.state == TASK_DEAD && (!original.copy || original.copy == copy->id)) {
+        delete_copy(redrive->queue, copy->id);
+        return true;
+    }
+    if (original.state == TASK_DEAD && (!original.copy || original.copy == copy->id)) {
         if (!task_revive(source, &original, redrive->looked)) return false;
     }
     /* In any other case, the original was redriven before level 5, and the copy is merely left over. */
