@@ -147,7 +147,8 @@ static void advise_error(enum outcome outcome, struct slice document, struct are
         buffer_add_text(advice, "The call may have taken effect. Repeat it with the same idempotency_key. If "
                                 "it had none, read the current state first.");
     else if (problem_facts(outcome)->retryable)
-        buffer_add_text(advice, "This error is temporary. Repeat the call in a few seconds.");
+        buffer_add_text(advice, "This error is temporary. Repeat the call in a few seconds. If a lock or "
+                                "claim of yours ends before you can renew it, stop that work.");
 }
 
 static void write_text(struct slice text, struct json *json)

@@ -181,7 +181,8 @@ def test_a_caller_sees_and_uses_only_what_its_policies_allow(own_node, tmp_path)
 def test_quotas_apply_but_spare_renewals(own_node):
     node = own_node("--client-requests-per-second", "1")
     token = until(lambda: tool(node, "lock_acquire", name="a").get("token"), "the lock is granted", pause_s=0.1)
-    assert "Repeat" in until(lambda: tool(node, "kv_list").get("next"), "the quota is exceeded")
+    advice = until(lambda: tool(node, "kv_list").get("next"), "the quota is exceeded")
+    assert "Repeat" in advice and "stop that work" in advice
     until(lambda: rpc(node, "ping")[0] == 429, "other methods count too")
     assert all("code" not in tool(node, "lock_renew", name="a", token=token) for _ in range(20))
 
