@@ -66,7 +66,7 @@ ADVICE(PRECONDITION_FAILED,
        "For a write, read the current state and decide again. For a wait, repeat the request.")
 ADVICE(GUARDED,
        "A guard on the key's prefix accepts only writes with a current token of a certain lock or election.",
-       "Acquire that lock or leadership, and send its token in the `Coord-Fence` header.")
+       "Acquire the guard's lock or leadership, and send its token in the `Coord-Fence` header.")
 ADVICE(REVISION_GONE, "The events or old values of the requested revision have been trimmed.",
        "Read the current state again, and continue from the revision of that response.")
 ADVICE(REVISION_AHEAD, "The cluster has not reached the requested revision.",
@@ -76,7 +76,7 @@ ADVICE(TOO_MANY_KEYS, "The request matches more keys than one request may proces
 ADVICE(TXN_REFUSED,
        "An operation in the transaction failed, so nothing was changed. `branch` and `position` identify the "
        "operation.",
-       "Handle the error of that operation, and then send the transaction again.")
+       "Handle the error of the failed operation, and then send the transaction again.")
 ADVICE(RETRY_MISMATCH,
        "An earlier request had the same `Idempotency-Key` but a different operation or different parameters.",
        "Generate a new key for each new request, and reuse a key only for an identical retry.")
