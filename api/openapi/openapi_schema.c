@@ -496,7 +496,7 @@ void schema_output_object(struct json *json, const struct record *record, bool a
     json_key(json, "required");
     json_open(json, '[');
     for (size_t i = 0; i < record->field_count; i++)
-        if (!(record->fields[i].flags & (FIELD_HIDDEN | FIELD_CAPS)))
+        if (!(record->fields[i].flags & (FIELD_HIDDEN | FIELD_CAPS | FIELD_ON_REQUEST)))
             json_text(json, slice_text(record->fields[i].name));
     json_close(json, ']');
     json_key(json, "properties");

@@ -217,6 +217,8 @@ struct primitive {
     const struct yield_request *(*yield)(struct apply *apply, struct slice tag);
     /* Whether an attachment is a grant, as opposed to a wait. Needed only by primitives with hold streams. */
     bool (*is_grant)(struct slice tag);
+    /* Whether an attachment is a waiting request or its remembered place in a queue. May be NULL. */
+    bool (*is_wait)(struct slice tag);
     /* Whether a stored response describes a grant that the client has lost although its lease is alive. The
      * engine asks before it replays the response to an idempotent retry. May be NULL. */
     bool (*grant_is_lost)(struct apply *apply, const struct operation_result *result);

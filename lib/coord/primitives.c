@@ -13,32 +13,18 @@
 #include "coord/primitive/blocked_request.h"
 #include "coord/primitive/schedule/schedule.h"
 #include "coord/primitive/simple_object.h"
+#include "coord/primitive/summary.h"
 #include "coord/primitive/txn.h"
 #include "coord/primitive/watch.h"
 #include "coord/wait.h"
 
 const struct primitive *const primitives[] = {
-    &wait_primitive,
-    &lease_primitive,
-    &lock_primitive,
-    &cluster_primitive,
-    &election_primitive,
-    &kv_primitive,
-    &txn_primitive,
-    &watch_primitive,
-    &queue_primitive,
-    &schedule_primitive,
-    &group_primitive,
-    &journal_primitive,
-    &auth_primitive,
-    &blocked_request_primitive,
-    &once_primitive,
-    &counter_primitive,
-    &latch_primitive,
-    &barrier_primitive,
-    &limit_primitive,
-    &breaker_primitive,
-    &commit_primitive,
-    &issuer_primitive,
-    NULL,
+    &wait_primitive,     &lease_primitive,           &lock_primitive,
+    &cluster_primitive,  &election_primitive,        &kv_primitive,
+    &txn_primitive,      &watch_primitive,           &queue_primitive,
+    &schedule_primitive, &group_primitive,           &journal_primitive,
+    &auth_primitive,     &blocked_request_primitive, &once_primitive,
+    &counter_primitive,  &latch_primitive,           &barrier_primitive,
+    &limit_primitive,    &breaker_primitive,         &commit_primitive,
+    &issuer_primitive,   &summary_primitive,         NULL,
 };

@@ -101,8 +101,9 @@ enum field_flag {
     /* REMAINING: record_copy lowers the record's earlier field "expires_in_ms" to this lease's remaining
      * time. The field itself becomes at least 1. Without a lease it stays 0, and is omitted from JSON. */
     FIELD_CAPS = 2048,
-    FIELD_EITHER = 1024, /* NAME: exactly one of the fields with this flag must be set */
-    FIELD_SIGNED = 512   /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
+    FIELD_ON_REQUEST = 8192, /* LIST in a result: it is omitted from JSON if it is empty */
+    FIELD_EITHER = 1024,     /* NAME: exactly one of the fields with this flag must be set */
+    FIELD_SIGNED = 512       /* UINT: the member is an int64_t from FIELD_SIGNED_MIN to FIELD_SIGNED_MAX */
 };
 
 struct list {

@@ -119,6 +119,7 @@ void record_json_members(const struct record *record, const void *data, struct j
         const struct field *field = &record->fields[i];
         if (field->flags & FIELD_HIDDEN) continue;
         if ((field->flags & FIELD_CAPS) && !number_at(field, data)) continue;
+        if ((field->flags & FIELD_ON_REQUEST) && !list_at(field, data).count) continue;
         json_key(json, field->name);
         if (is_number(field))
             json_number(field, number_at(field, data), json);

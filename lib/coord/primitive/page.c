@@ -31,6 +31,23 @@ struct page *page_new(struct apply *apply, const struct page_args *args, struct 
     return page;
 }
 
+struct page *page_new_nested(struct apply *apply, const struct page_args *args, struct key of,
+                             size_t item_size)
+{
+    struct page *page = page_new(apply, args, of, item_size);
+    page->nested = true;
+    if (args->cursor.size && slice_compare(args->cursor, args->prefix) >= 0)
+        page->next.bytes[page->next.size - 1] = 1; /* This skips all rows of the cursor's name. */
+    return page;
+}
+
+/* Returns the part of a row key that ends with the name. */
+static struct slice through_name(const struct page *page, struct slice key)
+{
+    const uint8_t *end = page->nested ? memchr(key.data + page->head, 0, key.size - page->head) : NULL;
+    return end ? slice_of(key.data, (size_t)(end - key.data)) : key;
+}
+
 /* Finds the next row. Names that the caller may not see count neither as items nor as inspected names, so
  * the cursor never reveals one of them. */
 static bool seek(struct page *page, struct slice *key)
@@ -39,6 +56,7 @@ static bool seek(struct page *page, struct slice *key)
     struct slice value, next;
     while (rows_seek(apply->rows, key_slice(&page->next), key, &value) &&
            slice_starts_with(*key, key_slice(&page->prefix))) {
+        *key = through_name(page, *key);
         struct slice name = slice_skip(*key, page->head);
         if (!access_skips_hidden(apply) || access_shows(apply, name)) return true;
         if (!access_next_shown(apply, name, &next)) return false;
@@ -57,6 +75,7 @@ static bool inspect_next(struct page *page, struct slice *name)
         return false;
     }
     page->next = key_after(key);
+    if (page->nested) page->next.bytes[key.size] = 1;
     *name = page->last = arena_copy(page->apply->arena, slice_skip(key, page->head));
     return true;
 }

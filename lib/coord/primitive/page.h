@@ -37,6 +37,7 @@ struct page {
     struct slice last;
     size_t head; /* the size of the part of a row key that precedes the name */
     uint64_t limit, inspected;
+    bool nested; /* see page_new_nested */
 };
 #define PAGE_ITEMS(place, label, item, phrase)                                                               \
     FIELD(place, LIST, page, items, label, .record = &(item), .about = phrase)
@@ -50,6 +51,10 @@ struct page {
 
 /* Starts a page over the rows whose keys are `of` followed by a name. It allocates `args->limit` items. */
 struct page *page_new(struct apply *apply, const struct page_args *args, struct key of, size_t item_size);
+/* Like page_new, for rows whose keys continue after the name with a zero byte, such as the holders of locks.
+ * Each name is found once, however many rows it has. */
+struct page *page_new_nested(struct apply *apply, const struct page_args *args, struct key of,
+                             size_t item_size);
 /* Finds the next name, for which the caller may append an item. Returns false when the page is complete. */
 bool page_next(struct page *page, struct slice *name);
 

@@ -571,6 +571,14 @@ static const struct condition_kind conditions[] = {
     {.type = NULL},
 };
 
+static bool is_wait(struct slice tag)
+{
+    struct slice name, rest;
+    char kind;
+    return object_parse_tag(tag, &name, &kind, &rest) &&
+           (kind == ELECTION_TAG_CANDIDATE || kind == ELECTION_TAG_PLACE);
+}
+
 static bool is_grant(struct slice what)
 {
     struct slice name, rest;
@@ -589,6 +597,7 @@ const struct primitive election_primitive = {
     .waiters = election_waiters,
     .yield = election_yield_of_tag,
     .is_grant = is_grant,
+    .is_wait = is_wait,
     .token_is_current = election_is_current,
     .fence_prefix = "election/",
     .fence_parent = "/elections/",

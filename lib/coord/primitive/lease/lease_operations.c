@@ -116,9 +116,12 @@ static void revoke(struct apply *apply, const void *arguments)
 
 struct hold_item {
     struct slice path;
+    bool waiting;
 };
 static const struct field hold_item_fields[] = {
     FIELD(1, TEXT, hold_item, path, "path", .about = "Path of the attached object."),
+    FIELD(2, BOOL, hold_item, waiting, "waiting", .level = 5,
+          .about = "Whether the lease only waits for the lock, election or queue, instead of holding it."),
 };
 static const struct record hold_item_record = RECORD("lease_hold", hold_item, hold_item_fields);
 
@@ -152,8 +155,9 @@ static void add_hold(struct apply *apply, uint8_t primitive, struct slice what, 
 {
     struct list *holds = context;
     const struct primitive *whose = primitive_by_code(primitive);
-    if (whose && whose->path)
-        ((struct hold_item *)holds->items)[holds->count++].path = whose->path(apply, what);
+    if (!whose || !whose->path) return;
+    ((struct hold_item *)holds->items)[holds->count++] =
+        (struct hold_item){whose->path(apply, what), whose->is_wait && whose->is_wait(what)};
 }
 
 static void view(struct apply *apply, const struct lease_row *row, struct lease_view *view, size_t *bytes)

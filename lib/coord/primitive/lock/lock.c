@@ -366,6 +366,13 @@ static const struct condition_kind conditions[] = {
     {.type = NULL},
 };
 
+static bool is_wait(struct slice tag)
+{
+    struct slice name, rest;
+    char kind;
+    return object_parse_tag(tag, &name, &kind, &rest) && (kind == LOCK_TAG_WAITER || kind == LOCK_TAG_PLACE);
+}
+
 static bool is_grant(struct slice what)
 {
     struct slice name, rest;
@@ -386,6 +393,7 @@ const struct primitive lock_primitive = {
     .waiters = lock_waiters,
     .yield = lock_asked,
     .is_grant = is_grant,
+    .is_wait = is_wait,
     .token_is_current = lock_is_current,
     .fence_parent = "/locks/",
     .events = lock_events,

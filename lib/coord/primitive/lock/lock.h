@@ -354,6 +354,8 @@ bool lock_is_own(const struct lock *lock, const struct holder_row *holder);
 void lock_get(struct apply *apply, const void *args);
 void lock_list(struct apply *apply, const void *args);
 void lock_check_token(struct apply *apply, const void *args);
+extern const struct record lock_item_record;
+const void *lock_item(struct apply *apply, struct slice name); /* Returns the lock as lists show it. */
 struct slice lock_path(struct apply *apply, struct slice tag);
 uint64_t lock_waiters(struct apply *apply, struct slice tag);
 

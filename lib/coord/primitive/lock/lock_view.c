@@ -293,14 +293,9 @@ const struct record lock_view_record = RECORD("lock_view", view, view_fields);
 
 enum { SHOWN_MAX = 1000 };
 
-static size_t shown(uint64_t count)
+static struct list view_holders(struct lock *lock, size_t max)
 {
-    return count < SHOWN_MAX ? (size_t)count : SHOWN_MAX;
-}
-
-static struct list view_holders(struct lock *lock)
-{
-    size_t count = shown(lock->row.holders);
+    size_t count = lock->row.holders < max ? lock->row.holders : max;
     struct hold *holds = arena_alloc(lock->apply->arena, count * sizeof *holds);
     struct holder_row row = {0};
     for (size_t i = 0; i < count; i++) {
@@ -310,9 +305,9 @@ static struct list view_holders(struct lock *lock)
     return (struct list){holds, count};
 }
 
-static struct list view_waiters(struct lock *lock)
+static struct list view_waiters(struct lock *lock, size_t max)
 {
-    size_t count = shown(lock->row.waiters);
+    size_t count = lock->row.waiters < max ? lock->row.waiters : max;
     struct waiter_view *waiters = arena_alloc(lock->apply->arena, count * sizeof *waiters);
     struct lock_request row;
     struct slice place = {0};
@@ -331,8 +326,8 @@ void lock_get(struct apply *apply, const void *arguments)
     struct lock lock;
     lock_load(&lock, apply, args->name);
     struct view *view = new_view(&lock);
-    view->holders = view_holders(&lock);
-    view->waiters = view_waiters(&lock);
+    view->holders = view_holders(&lock, SHOWN_MAX);
+    view->waiters = view_waiters(&lock, SHOWN_MAX);
     view->history = lock_history(&lock);
     view->yield = lock_yield_of(&lock);
     apply_answer(apply, OUTCOME_OK, &lock_view_record, view);
@@ -340,11 +335,17 @@ void lock_get(struct apply *apply, const void *arguments)
 
 /* --- lists --- */
 
+enum {
+    LISTED_MAX = 100,         /* The most holders, and the most waiters, that a list shows of one lock. */
+    PAGE_BYTES = 1024 * 1024, /* A page ends once its holders and waiters have about this size. */
+    ENTRY_BYTES = 512         /* The assumed size of a holder or waiter without its meta. */
+};
+
 struct list_args {
     struct page_args page;
     struct slice owner;
     uint64_t older_ms;
-    bool held;
+    bool held, waiting;
 };
 static const struct field list_args_fields[] = {
     PAGE_PREFIX(1),
@@ -357,6 +358,10 @@ static const struct field list_args_fields[] = {
     FIELD(6, DURATION, list_args, older_ms, "older_than", .level = 3,
           .about = "Lists only locks with a hold that is older than this. With `owner`, it must be that "
                    "owner's hold."),
+    FIELD(7, BOOL, list_args, waiting, "waiting", .level = 5,
+          .about =
+              "Whether to list only locks that have waiters, each with its `holder_list` and `waiter_list`. "
+              "A page has fewer locks than `limit` if these lists are large."),
 };
 const struct record lock_list_args_record = RECORD("lock_list_args", list_args, list_args_fields);
 
@@ -371,9 +376,17 @@ static const struct field item_fields[] = {
     FIELD(6, UINT, view, row.revision, "revision", .about = "Revision at which the lock last changed."),
     FIELD(7, RECORD, view, holder, "holder", .level = 3, .record = &by_record,
           .about = "Oldest hold that matches the filters, or null if the lock has no holder."),
+    FIELD(
+        8, LIST, view, holders, "holder_list", .flags = FIELD_ON_REQUEST, .level = 5,
+        .record = &holder_record,
+        .about =
+            "The first 100 holds, oldest first. Present only with `waiting=true`, if the lock has a holder."),
+    FIELD(9, LIST, view, waiters, "waiter_list", .flags = FIELD_ON_REQUEST, .level = 5,
+          .record = &waiter_record,
+          .about = "The first 100 waiters, in queue order. Present only with `waiting=true`."),
 };
-static const struct record item_record = RECORD("lock_item", view, item_fields);
-static const struct field list_fields[] = {PAGE_FIELDS("locks", item_record, "Locks in name order.")};
+const struct record lock_item_record = RECORD("lock_item", view, item_fields);
+static const struct field list_fields[] = {PAGE_FIELDS("locks", lock_item_record, "Locks in name order.")};
 const struct record lock_list_record = RECORD("locks", page, list_fields);
 
 /* The holder that the list asks for; they come in the order of their grants. */
@@ -390,18 +403,53 @@ static const struct hold *listed_holder(struct lock *lock, const struct list_arg
     return NULL;
 }
 
+const void *lock_item(struct apply *apply, struct slice name)
+{
+    struct lock lock;
+    lock_load(&lock, apply, name);
+    return facts(&lock);
+}
+
+/* Adds the holders and waiters to a list item, and returns their approximate size in the response. */
+static size_t add_contenders(struct lock *lock, struct view *view)
+{
+    view->holders = view_holders(lock, LISTED_MAX);
+    view->waiters = view_waiters(lock, LISTED_MAX);
+    const struct hold *holds = view->holders.items;
+    const struct waiter_view *waiters = view->waiters.items;
+    size_t bytes = (view->holders.count + view->waiters.count) * ENTRY_BYTES;
+    for (size_t i = 0; i < view->holders.count; i++) bytes += holds[i].row.attributes.meta.size;
+    for (size_t i = 0; i < view->waiters.count; i++) bytes += waiters[i].row.attributes.meta.size;
+    return bytes;
+}
+
+/* A filtered list follows the rows of waiters or holders, so that idle locks cost nothing. Transactions do
+ * not follow the holders, because their cursors may be stored and must match those of released versions. */
+static struct page *new_page(struct apply *apply, const struct list_args *args, bool held)
+{
+    if (!args->waiting && (!held || apply->in_txn))
+        return page_new(apply, &args->page, key_of(KEY_LOCK), sizeof(struct view));
+    struct key rows = key_of(args->waiting ? KEY_LOCK_WAITER : KEY_LOCK_HOLDER);
+    return page_new_nested(apply, &args->page, rows, sizeof(struct view));
+}
+
 void lock_list(struct apply *apply, const void *arguments)
 {
     const struct list_args *args = arguments;
-    struct page *page = page_new(apply, &args->page, key_of(KEY_LOCK), sizeof(struct view));
+    bool held = args->held || args->owner.size || args->older_ms;
+    struct page *page = new_page(apply, args, held);
     struct view *views = page->items.items;
+    size_t bytes = 0;
     struct slice name;
     while (page_next(page, &name)) {
         struct lock lock;
         lock_load(&lock, apply, name);
         const struct hold *holder = listed_holder(&lock, args, page);
-        if (!holder && (args->held || args->owner.size || args->older_ms)) continue;
-        views[page->items.count++] = (struct view){.name = name, .row = lock.row, .holder = holder};
+        if ((held && !holder) || (args->waiting && !lock.row.waiters)) continue;
+        struct view *view = &views[page->items.count++];
+        *view = (struct view){.name = name, .row = lock.row, .holder = holder};
+        if (args->waiting) bytes += add_contenders(&lock, view);
+        if (bytes >= PAGE_BYTES) page->limit = page->items.count;
     }
     apply_answer(apply, OUTCOME_OK, &lock_list_record, page);
 }

@@ -1,5 +1,6 @@
 /* Task queues: the table of operations, codes 140 to 169. */
 #include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_claim.h"
 
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_PUT, OP_GET, OP_LIST, OP_DELETE, OP_ENQUEUE, OP_ENQUEUE_MANY, OP_CLAIM, OP_NEXT };
@@ -79,7 +80,7 @@ static const struct operation operations[] = {
                 .method = "GET",
                 .path = "/v1/queues/{queue}",
                 .kind = OPERATION_QUERY,
-                .args = &queue_name_record,
+                .args = &queue_get_record,
                 .result = &queue_view_record,
                 .apply = queue_get,
                 .object = "/queues/{queue}*",
@@ -448,6 +449,13 @@ static const struct condition_kind conditions[] = {
     {.type = NULL},
 };
 
+static bool is_wait(struct slice tag)
+{
+    struct slice name;
+    uint64_t arrived;
+    return queue_waiter_parse_tag(tag, &name, &arrived);
+}
+
 const struct primitive queue_primitive = {
     .name = "queue",
     .code = QUEUE_CODE,
@@ -456,6 +464,7 @@ const struct primitive queue_primitive = {
     .lease_ended = queue_lease_ended,
     .wait_ended = queue_wait_ended,
     .path = queue_tag_path,
+    .is_wait = is_wait,
     .yield = queue_yield,
     .grant_is_lost = queue_claim_is_over,
     .without_grant = queue_finished_only,

@@ -627,6 +627,10 @@ extern const struct record queue_view_record, queue_list_args_record, queue_list
     task_view_record, task_list_args_record, task_list_record, worker_list_args_record, worker_list_record;
 /* Returns a struct of queue_view_record. The queue must have been saved. */
 const void *queue_shown(struct queue *queue);
+extern const struct record queue_get_record, queue_item_record;
+const void *queue_item(struct apply *apply, struct slice name); /* Returns the queue as lists show it. */
+/* Returns how long the queue's oldest task in this state has been in it, or 0 if there is none. */
+uint64_t queue_oldest_ms(struct queue *queue, enum task_state state);
 void queue_get(struct apply *apply, const void *args);
 void queue_list(struct apply *apply, const void *args);
 /* With `wait`, responds with OUTCOME_UNCHANGED until the task is terminal. */

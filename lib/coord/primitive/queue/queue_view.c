@@ -5,10 +5,15 @@
 #include "coord/primitive/page.h"
 #include "coord/primitive/queue/queue.h"
 
-enum { MINUTE_MS = 60000 };
+enum { MINUTE_MS = 60000, MINUTES_SHOWN = 16 };
 
 /* --- what happened lately --- */
 
+struct minute_view {
+    struct queue_window window; /* It comes first, so that both records can share their fields. */
+    uint64_t start_ms;
+};
+enum { WINDOW_FIELDS = 9 };
 static const struct field window_fields[] = {
     FIELD(1, UINT, queue_window, enqueued, "enqueued", .about = "Number of tasks that were enqueued."),
     FIELD(2, UINT, queue_window, claimed, "claimed",
@@ -25,8 +30,11 @@ static const struct field window_fields[] = {
           .about = "Average time in milliseconds from being claimed to being completed."),
     FIELD(9, UINT, queue_window, run_max_ms, "run_max_ms",
           .about = "Longest time in milliseconds from being claimed to being completed."),
+    FIELD(10, TIME, minute_view, start_ms, "start", .about = "Time at which the minute starts."),
 };
-static const struct record window_record = RECORD("queue_window", queue_window, window_fields);
+static const struct record window_record = {"queue_window", sizeof(struct queue_window), window_fields,
+                                            WINDOW_FIELDS};
+static const struct record minute_record = RECORD("queue_minute", minute_view, window_fields);
 
 struct rates {
     const struct queue_window *one, *five, *fifteen;
@@ -93,6 +101,23 @@ static const struct rates *rates_of(struct queue *queue)
     return rates;
 }
 
+static struct list minutes_of(struct queue *queue)
+{
+    struct apply *apply = queue->apply;
+    struct minute_view *views = arena_alloc(apply->arena, MINUTES_SHOWN * sizeof *views);
+    uint64_t now = apply->time_ms / MINUTE_MS + 1;
+    size_t count = now < MINUTES_SHOWN ? now : MINUTES_SHOWN;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t number = now - (count - 1 - i);
+        struct queue_minute minute;
+        if (queue_minute_get(apply, queue->name, number, &minute))
+            add_minute(&views[i].window, &minute, 1000);
+        finish_window(&views[i].window);
+        views[i].start_ms = (number - 1) * MINUTE_MS;
+    }
+    return (struct list){views, count};
+}
+
 /* --- a queue --- */
 
 static const struct field total_fields[] = {
@@ -118,6 +143,7 @@ struct queue_view {
     const struct queue_row *totals;
     const struct rates *rates;
     const struct queue_config *shown_config;
+    struct list minutes; /* struct minute_view */
 };
 #define COUNT(position, state, text, phrase)                                                                 \
     FIELD(position, UINT, queue_view, row.counts[state], text, .about = phrase)
@@ -159,10 +185,16 @@ static const struct field view_fields[] = {
     FIELD(18, RECORD, queue_view, shown_config, "config", .record = &queue_config_record,
           .about = "Settings of the queue."),
     CREATED,
+    FIELD(
+        21, LIST, queue_view, minutes, "minutes", .flags = FIELD_ON_REQUEST, .level = 5,
+        .record = &minute_record,
+        .about =
+            "Statistics for each of the last 16 minutes, oldest first. The last minute is still in progress. "
+            "Present only with `minutes=true`."),
 };
 const struct record queue_view_record = RECORD("queue", queue_view, view_fields);
 
-static uint64_t oldest_ms(struct queue *queue, enum task_state state)
+uint64_t queue_oldest_ms(struct queue *queue, enum task_state state)
 {
     struct task_scan scan;
     struct task task;
@@ -179,11 +211,20 @@ static struct queue_view figures_of(struct queue *queue)
                                .row = queue->row,
                                .config = queue->config,
                                .length = counts[TASK_SCHEDULED] + counts[TASK_BLOCKED] + counts[TASK_READY],
-                               .oldest_ready_ms = oldest_ms(queue, TASK_READY),
-                               .oldest_claimed_ms = oldest_ms(queue, TASK_CLAIMED)};
+                               .oldest_ready_ms = queue_oldest_ms(queue, TASK_READY),
+                               .oldest_claimed_ms = queue_oldest_ms(queue, TASK_CLAIMED)};
 }
 
-const void *queue_shown(struct queue *queue)
+const void *queue_item(struct apply *apply, struct slice name)
+{
+    struct queue_view *view = arena_alloc(apply->arena, sizeof *view);
+    struct queue queue;
+    queue_load(&queue, apply, name);
+    *view = figures_of(&queue);
+    return view;
+}
+
+static struct queue_view *view_of(struct queue *queue)
 {
     struct queue_view *view = arena_alloc(queue->apply->arena, sizeof *view);
     *view = figures_of(queue);
@@ -193,6 +234,11 @@ const void *queue_shown(struct queue *queue)
     return view;
 }
 
+const void *queue_shown(struct queue *queue)
+{
+    return view_of(queue);
+}
+
 static bool find(struct queue *queue, struct apply *apply, struct slice name)
 {
     queue_load(queue, apply, name);
@@ -200,12 +246,25 @@ static bool find(struct queue *queue, struct apply *apply, struct slice name)
     return queue->exists;
 }
 
+struct get_args {
+    struct slice queue;
+    bool minutes;
+};
+static const struct field get_fields[] = {
+    QUEUE_FIELD(get_args),
+    FIELD(2, BOOL, get_args, minutes, "minutes", .level = 5,
+          .about = "Whether to include the statistics of each of the last 16 minutes."),
+};
+const struct record queue_get_record = RECORD("queue_get", get_args, get_fields);
+
 void queue_get(struct apply *apply, const void *arguments)
 {
-    const struct queue_name_args *args = arguments;
+    const struct get_args *args = arguments;
     struct queue queue;
-    if (find(&queue, apply, args->queue))
-        apply_answer(apply, OUTCOME_OK, &queue_view_record, queue_shown(&queue));
+    if (!find(&queue, apply, args->queue)) return;
+    struct queue_view *view = view_of(&queue);
+    if (args->minutes) view->minutes = minutes_of(&queue);
+    apply_answer(apply, OUTCOME_OK, &queue_view_record, view);
 }
 
 /* --- lists --- */
@@ -226,8 +285,9 @@ const struct record queue_list_args_record = {"queue_list_args", sizeof(struct w
                                               worker_args_fields + 1, 3};
 
 static const struct field item_fields[] = {FIGURES, CREATED};
-static const struct record item_record = RECORD("queue_item", queue_view, item_fields);
-static const struct field list_fields[] = {PAGE_FIELDS("queues", item_record, "The items, ordered by name.")};
+const struct record queue_item_record = RECORD("queue_item", queue_view, item_fields);
+static const struct field list_fields[] = {
+    PAGE_FIELDS("queues", queue_item_record, "The items, ordered by name.")};
 const struct record queue_list_record = RECORD("queues", page, list_fields);
 
 void queue_list(struct apply *apply, const void *arguments)

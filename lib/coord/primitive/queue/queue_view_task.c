@@ -241,10 +241,13 @@ void queue_watch_task(struct arena *arena, const void *arguments, struct watch_r
 
 /* --- tasks --- */
 
+enum { ORDER_OLDEST = 1, ORDER_NEWEST };
+static const char *const order_choices[] = {"oldest", "newest", NULL};
+
 struct list_args {
     struct page_args page;
     struct slice queue, group, key;
-    uint64_t state;
+    uint64_t state, order;
     bool payload;
 };
 static const struct field list_args_fields[] = {
@@ -258,6 +261,10 @@ static const struct field list_args_fields[] = {
     FIELD(5, BOOL, list_args, payload, "payload", .about = "Include the payload of each task."),
     PAGE_LIMIT(6, "Maximum number of tasks to return. A page has fewer if the tasks are large."),
     PAGE_CURSOR(7, 60),
+    FIELD(8, CHOICE, list_args, order, "order", .level = 5, .choices = order_choices, .initial = ORDER_OLDEST,
+          .about =
+              "With `newest`, the tasks that entered their current state most recently come first, across "
+              "all listed states. A task that changes state between two pages may then be missed."),
 };
 const struct record task_list_args_record = RECORD("task_list_args", list_args, list_args_fields);
 
@@ -265,7 +272,8 @@ static const struct record item_record = {"task_item", sizeof(struct task_view),
 
 static const struct field page_fields[] = {
     PAGE_FIELDS("tasks", item_record,
-                "The tasks, ordered within the page by state and then by when they entered it. Payloads are "
+                "The tasks, ordered within the page by state and then by when they entered it, unless "
+                "`order` is `newest`. Payloads are "
                 "null unless requested.")};
 const struct record task_list_record = RECORD("tasks", page, page_fields);
 
@@ -419,27 +427,98 @@ static void fill(struct page *page, struct task_scan *scan, const struct list_ar
     }
 }
 
+/* --- newest first ---
+ *
+ * Each state has an index ordered by (order, id). A page merges these indexes backwards, so its cost does not
+ * depend on the number of tasks. */
+
+struct place {
+    uint64_t order, id; /* An id of 0 means that there is no such task. */
+};
+
+static struct place place_before(struct apply *apply, struct slice queue, uint64_t state, struct place bound)
+{
+    struct key before = queue_key_of(KEY_TASK_STATE, queue);
+    struct slice key, value;
+    struct place place = {0};
+    key_byte(&before, (uint8_t)state);
+    const size_t head = before.size;
+    key_number(&before, bound.order);
+    key_number(&before, bound.id);
+    if (rows_seek_back(apply->rows, key_slice(&before), &key, &value) &&
+        slice_starts_with(key, slice_of(before.bytes, head))) {
+        key = slice_skip(key, head);
+        CHECK(take_u64be(&key, &place.order) && take_u64be(&key, &place.id));
+    }
+    return place;
+}
+
+/* Returns the state whose next task is the newest, or 0 if no task is left. */
+static uint64_t newest_state(const struct place next[TASK_STATES + 1])
+{
+    uint64_t best = 0;
+    for (uint64_t state = 1; state <= TASK_STATES; state++)
+        if (next[state].order > next[best].order ||
+            (next[state].order == next[best].order && next[state].id > next[best].id))
+            best = state;
+    return best;
+}
+
+/* Returns false if the cursor is invalid. */
+static bool fill_newest(struct page *page, struct apply *apply, const struct list_args *args)
+{
+    uint64_t at[CURSOR_PARTS] = {args->state, UINT64_MAX, UINT64_MAX}, state;
+    struct place next[TASK_STATES + 1] = {{0}};
+    struct task task, previous = {0};
+    size_t bytes = 0, looked = 0;
+    if (args->page.cursor.size && !parse_cursor(args->page.cursor, at)) return false;
+    if (args->state && at[0] != args->state) return false;
+    page->items.items = arena_alloc(apply->arena, args->page.limit * sizeof(struct task_view));
+    for (state = 1; state <= TASK_STATES; state++)
+        if (!args->state || state == args->state)
+            next[state] = place_before(apply, args->queue, state, (struct place){at[1], at[2]});
+    while ((state = newest_state(next))) {
+        CHECK(task_get(apply, next[state].id, &task));
+        if (looked++ == SCANNED_MAX || !add_by_id(page, apply, args, &task, &bytes)) {
+            page->cursor = task_cursor(apply, &previous);
+            break;
+        }
+        previous = task;
+        next[state] = place_before(apply, args->queue, state, next[state]);
+    }
+    return true;
+}
+
+/* Returns false if the cursor is invalid. */
+static bool fill_page(struct page *page, struct queue *queue, const struct list_args *args)
+{
+    struct task_scan scan;
+    if (args->order == ORDER_NEWEST) return fill_newest(page, queue->apply, args);
+    if (goes_by_id(queue, args))
+        fill_by_id(page, queue, args);
+    else if (task_scan_begin(&scan, queue->apply, args->queue, args->state, args->page.cursor))
+        fill(page, &scan, args);
+    else
+        return false;
+    return true;
+}
+
 void queue_list_tasks(struct apply *apply, const void *arguments)
 {
     const struct list_args *args = arguments;
     struct queue queue;
-    struct task_scan scan;
     struct page *page = arena_alloc(apply->arena, sizeof *page);
     queue_load(&queue, apply, args->queue);
     page->revision = apply->index;
     if (!queue.exists) {
         apply_answer(apply, OUTCOME_QUEUE_NOT_FOUND, NULL, NULL);
-    } else if (goes_by_id(&queue, args)) {
-        fill_by_id(page, &queue, args);
-        apply_answer(apply, OUTCOME_OK, &task_list_record, page);
-    } else if (!task_scan_begin(&scan, apply, args->queue, args->state, args->page.cursor)) {
+    } else if (!fill_page(page, &queue, args)) {
         apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
                             slice_text(DETAIL(apply,
                                               "cursor is not valid for this list; pass the cursor of the "
                                               "previous page, with the same state",
                                               "the cursor is not of such a list")));
     } else {
-        fill(page, &scan, args);
         apply_answer(apply, OUTCOME_OK, &task_list_record, page);
     }
 }
