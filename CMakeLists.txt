@@ -69,6 +69,8 @@ if(TARGET api)
   target_include_directories(api PUBLIC ${CMAKE_SOURCE_DIR})
   file(GLOB_RECURSE manual_pages CONFIGURE_DEPENDS api/guide/*.md)
   embed_files(api manual_pages api/guide ${manual_pages})
+  file(GLOB_RECURSE console_files CONFIGURE_DEPENDS api/console/*.html api/console/*.js api/console/*.css api/console/*.svg)
+  embed_files(api console_files api/console ${console_files})
 endif()
 
 embed_files(api openapi_files api/openapi base.json examples.json)

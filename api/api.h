@@ -30,6 +30,7 @@ struct api_settings {
     /* Additional accepted values of the Host header, separated by commas; "*" accepts any. Loopback
      * addresses, localhost, the node's name and the listen addresses are always accepted. */
     const char *hosts;
+    bool without_console; /* Do not serve the web console. */
     unsigned connections_max;
     unsigned address_max;       /* connections from one client address; 0: no separate limit */
     size_t bytes_max;           /* bytes of large requests and responses in flight; 0 selects 64 MiB */

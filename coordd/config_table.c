@@ -26,6 +26,9 @@ const struct config_row config_rows[] = {
     ROW("hosts", HOSTS, hosts, "HOST,...", .initial = "",
         .about = "Additional host names to accept in the Host header, without scheme and port. Use * to "
                  "accept any name."),
+    ROW("ui", SWITCH, ui, "true|false", .initial = "true",
+        .about = "Serve the web console at /ui/. The console uses only the HTTP API, with the access token "
+                 "of its user."),
     ROW("tls-cert", PATH, tls_cert, "FILE", .file_reloaded = true,
         .about = "Certificate chain that this node presents to clients (PEM or DER). It turns on HTTPS for "
                  "every --listen address that does not start with http:// or unix:."),

@@ -138,6 +138,7 @@ static struct api *open_api(const struct config *config, const struct admin_toke
                                     .threads = (unsigned)config->api_threads,
                                     .node = node_name(node),
                                     .hosts = config->hosts,
+                                    .without_console = !config->ui,
                                     .connections_max = (unsigned)config->connections_max,
                                     .address_max = (unsigned)config->connections_per_address,
                                     .bytes_max = limits_bytes(),
@@ -175,37 +176,55 @@ static void stop_node(struct mailbox *mailbox, struct watched *watched)
     pthread_join(watched->thread, NULL);
 }
 
-/* For somebody who has started it by hand: how to ask it at the first of its addresses. */
-static void greet(const struct config *config, const struct api *api)
+enum { ADDRESS_SIZE = 300 };
+
+/* Writes how a client on this machine reaches the first TCP address: HOST:PORT, or https://HOST:PORT.
+ * Returns false if the node listens only on Unix sockets. */
+static bool local_address(const struct api *api, char address[ADDRESS_SIZE])
 {
     static const char *const here[] = {"", "127.0.0.1", "0.0.0.0", "[::]", "[::1]", "*"};
+    struct slice rest = slice_text(api_listens(api)), listen;
+    do listen = slice_take_until(&rest, ',');
+    while (slice_starts_with(listen, SLICE("unix:")));
+    if (!listen.size) return false;
+    const char *scheme = slice_starts_with(listen, SLICE("https://")) ? "https://" : "";
+    listen =
+        slice_skip(listen, slice_starts_with(listen, SLICE("http://")) ? strlen("http://") : strlen(scheme));
+    const uint8_t *colon = memrchr(listen.data, ':', listen.size);
+    struct slice host = slice_of(listen.data, (size_t)(colon - listen.data)),
+                 port = slice_skip(listen, host.size);
+    for (size_t i = 0; i < sizeof here / sizeof *here; i++)
+        if (slice_is(host, here[i])) host = SLICE("localhost");
+    snprintf(address, ADDRESS_SIZE, "%s%.*s%.*s", scheme, SLICE_ARGS(host), SLICE_ARGS(port));
+    return true;
+}
+
+/* Shows a user who started the node in a terminal how to call it. `console` is its URL, or empty. */
+static void greet(const struct config *config, const struct api *api, const char *console)
+{
     const char *listens = api_listens(api);
-    int size = (int)strcspn(listens, ",");
-    char call[300];
+    char address[ADDRESS_SIZE], call[2 * ADDRESS_SIZE];
     if (!isatty(STDOUT_FILENO)) return;
-    if (strncmp(listens, "unix:", 5) == 0) {
-        snprintf(call, sizeof call, "--unix-socket %.*s -X POST 'localhost", size - 5, listens + 5);
-    } else {
-        const char *port = memrchr(listens, ':', (size_t)size), *end = listens + size;
-        const char *scheme = strncmp(listens, "https://", 8) == 0 ? "https://" : "";
-        char host[256];
-        listens += strlen(scheme);
-        snprintf(host, sizeof host, "%.*s", (int)(port - listens), listens);
-        for (size_t i = 0; i < sizeof here / sizeof *here; i++)
-            if (strcmp(host, here[i]) == 0) snprintf(host, sizeof host, "localhost");
-        snprintf(call, sizeof call, "-X POST '%s%s%.*s", scheme, host, (int)(end - port), port);
-    }
+    if (strncmp(listens, "unix:", 5) != 0 && local_address(api, address))
+        snprintf(call, sizeof call, "-X POST '%s", address);
+    else
+        snprintf(call, sizeof call, "--unix-socket %.*s -X POST 'localhost", (int)strcspn(listens, ",") - 5,
+                 listens + 5);
     printf("\nThis node listens on %s and keeps its data in %s. Take a lock:\n\n"
            "    curl %s/v1/locks/deploy/acquire?ttl=30s&owner=alice'\n\n",
-           api_listens(api), config->data_dir, call);
+           listens, config->data_dir, call);
+    if (*console) printf("The web console is at %s\n\n", console);
     fflush(stdout);
 }
 
 static void announce(const char *fact, const struct config *config, const struct api *api)
 {
-    LOG(INFO, fact, {"listen", api_listens(api)}, {"data_dir", config->data_dir},
-        {"version", COORDD_VERSION});
-    greet(config, api);
+    char address[ADDRESS_SIZE], console[2 * ADDRESS_SIZE] = "";
+    if (config->ui && local_address(api, address))
+        snprintf(console, sizeof console, "%s%s/ui/", strstr(address, "://") ? "" : "http://", address);
+    LOG(INFO, fact, {"listen", api_listens(api)}, {"data_dir", config->data_dir}, {"version", COORDD_VERSION},
+        {"console", *console ? console : "off"});
+    greet(config, api, console);
 }
 
 /* Any process that passes the peer port can become a member, and a member is not subject to access control.

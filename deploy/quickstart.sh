@@ -61,4 +61,5 @@ fi
 show "give it back" -X POST "$address/v1/locks/deploy/release?token=$token"
 
 echo
+echo "quickstart: the web console is at http://$address/ui/"
 echo "quickstart: the node runs on. Stop it with: kill $node"

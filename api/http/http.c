@@ -313,9 +313,13 @@ static struct api *make_api(const struct api_settings *settings)
     metric_set(&api->metrics[0]->bytes_in_flight_max, bytes_max);
     CHECK(pthread_mutex_init(&api->tls_mutex, NULL) == 0);
     api_secure(api, settings->tls);
-    api->pages = (struct pages){
-        api->node,    api->routes,     buffer_slice(&api->openapi),
-        api->metrics, api->loop_count, stats_new(api->metrics, api->loop_count, api->routes, boottime_ms())};
+    api->pages = (struct pages){api->node,
+                                api->routes,
+                                buffer_slice(&api->openapi),
+                                api->metrics,
+                                api->loop_count,
+                                stats_new(api->metrics, api->loop_count, api->routes, boottime_ms()),
+                                !settings->without_console};
     return api;
 }
 

@@ -172,7 +172,7 @@ static void send_response(struct exchange *exchange, struct call *call)
     struct loop *loop = request->connection->loop;
     if (call_allows_page(call))
         serve_page(loop, request->req, call->page, slice_of_iovec(request->req->input.method),
-                   slice_text(call->page->path));
+                   slice_text(call->page->path), (struct slice){0});
     else if (call->file_size)
         file_send(loop, request->req, call);
     else if (loop->reply.status == 401 || problem_facts(call->outcome)->status == 403)

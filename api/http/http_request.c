@@ -39,7 +39,7 @@ bool request_admit(struct request *request, const struct caller *caller, struct 
 /* --- pages --- */
 
 void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, struct slice method,
-                struct slice path)
+                struct slice path, struct slice if_none_match)
 {
     size_t row = metrics_row_of_pages(loop->metrics);
     if (!slice_is(method, "GET") && !slice_is(method, "HEAD")) {
@@ -50,7 +50,8 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
         return;
     }
     loop->scratch.size = 0;
-    struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path, OUTCOME_OK};
+    struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path,
+                                   if_none_match,     OUTCOME_OK};
     struct reply reply = page->write(&request, &loop->scratch);
     if (!page->vital && !capacity_has_bytes(loop->api->shared.capacity, loop->scratch.size)) {
         metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
@@ -221,10 +222,12 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     struct slice path =
         slice_of(head.target.data, mark ? (size_t)(mark - head.target.data) : head.target.size);
     struct slice query = mark ? slice_skip(head.target, path.size + 1) : (struct slice){0};
-    const struct page *page = is_under_v1(head.target) ? NULL : page_find(path);
+    const struct page *page = is_under_v1(head.target) ? NULL : page_find(&loop->api->pages, path);
     size_t none = metrics_row_of_none(loop->metrics);
     struct problem problem = {0};
     begin_request(connection, req);
+    /* The console's files contain no data, so links from other sites may open them. */
+    if (page && page->console) head.origin = head.site = (struct slice){0};
     if (connection->plaintext_on_tls && !(page && page->open)) {
         metric_add(&loop->metrics->wrong_plain, 1);
         req->http1_is_persistent = 0;
@@ -242,12 +245,12 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
                                  .limit = BODY_MAX});
     } else if (page && !page->vital && !connection_has_room(connection)) {
         refuse_over_limit(loop, req, connection->over_limit);
-    } else if (page && !page->vital && !request_admit(request, NULL, &problem)) {
+    } else if (page && !page->vital && !page->console && !request_admit(request, NULL, &problem)) {
         refuse(loop, req, metrics_row_of_pages(loop->metrics), &problem);
     } else if (page && page->metrics && loop_view(loop)->metrics_protected) {
         serve_protected_page(request, &head, page);
     } else if (page) {
-        serve_page(loop, req, page, head.method, path);
+        serve_page(loop, req, page, head.method, path, head.conditions.if_none_match);
     } else if (loop->draining) {
         refuse(loop, req, none, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
     } else if (slice_is(path, "/mcp")) {

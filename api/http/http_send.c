@@ -31,6 +31,8 @@ enum header {
     HEADER_BUFFERING,
     HEADER_AUTHENTICATE,
     HEADER_REQUEST_ID,
+    HEADER_LOCATION,
+    HEADER_POLICY,
     HEADER_COUNT
 };
 enum { HEADERS_MOSTLY = 16 /* the pool has room for so many, and asks malloc for more */ };
@@ -64,6 +66,8 @@ static const struct {
     [HEADER_RETRY_AFTER] = {{H2O_STRLIT("retry-after")}, "Retry-After"},
     [HEADER_WARNING] = {{H2O_STRLIT("coord-warning")}, "Coord-Warning"},
     [HEADER_BUFFERING] = {{H2O_STRLIT("x-accel-buffering")}, "X-Accel-Buffering"},
+    [HEADER_LOCATION] = {{H2O_STRLIT("location")}, "Location"},
+    [HEADER_POLICY] = {{H2O_STRLIT("content-security-policy")}, "Content-Security-Policy"},
 };
 
 /* Values need to live only until h2o_send has written the head. */
@@ -95,10 +99,13 @@ static void add_number(struct header_writer *writer, enum header header, const c
     add_text(writer, header, at, (size_t)(end - at));
 }
 
-static void add_common(struct header_writer *writer, struct loop *loop)
+static void add_common(struct header_writer *writer, struct loop *loop, bool revalidate)
 {
     loop_view(loop);
-    add_text(writer, HEADER_CACHE_CONTROL, H2O_STRLIT("no-store"));
+    if (revalidate)
+        add_text(writer, HEADER_CACHE_CONTROL, H2O_STRLIT("no-cache"));
+    else
+        add_text(writer, HEADER_CACHE_CONTROL, H2O_STRLIT("no-store"));
     add_text(writer, HEADER_CONTENT_TYPE_OPTIONS, H2O_STRLIT("nosniff"));
     add_text(writer, HEADER_NODE, loop->api->node, loop->api->node_size);
     add_text(writer, HEADER_LEADER, loop->leader, loop->leader_size);
@@ -141,6 +148,8 @@ static void add_facts(struct header_writer *writer, const struct reply *reply)
     if (reply->replayed) add_text(writer, HEADER_REPLAYED, H2O_STRLIT("true"));
     if (reply->tagged) add_number(writer, HEADER_ETAG, "\"", reply->revision, 10);
     if (reply->allow) add_text(writer, HEADER_ALLOW, reply->allow, strlen(reply->allow));
+    if (reply->location) add_text(writer, HEADER_LOCATION, reply->location, strlen(reply->location));
+    if (reply->policy) add_text(writer, HEADER_POLICY, reply->policy, strlen(reply->policy));
     if (reply->retry_s) add_retry(writer, reply->retry_s);
     if (reply->warning.size)
         add_text(writer, HEADER_WARNING, (const char *)reply->warning.data, reply->warning.size);
@@ -160,6 +169,7 @@ static const char *reason_of(int status)
         {201, "Created"},
         {202, "Accepted"},
         {204, "No Content"},
+        {302, "Found"},
         {304, "Not Modified"},
         {400, "Bad Request"},
         {401, "Unauthorized"},
@@ -198,7 +208,7 @@ static void write_head(struct header_writer *writer, struct loop *loop, const st
     h2o_vector_reserve(&req->pool, &req->res.headers, HEADERS_MOSTLY);
     add_text(writer, HEADER_SERVER, H2O_STRLIT("coordd"));
     if (reply->type) add_text(writer, HEADER_CONTENT_TYPE, reply->type, strlen(reply->type));
-    add_common(writer, loop);
+    add_common(writer, loop, reply->revalidate);
     add_facts(writer, reply);
 }
 

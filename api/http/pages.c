@@ -1,5 +1,6 @@
 #include "api/http/pages.h"
 
+#include "api/http/console.h"
 #include "api/http/manual.h"
 
 #include <stdio.h>
@@ -136,6 +137,15 @@ static struct reply write_manual_page(struct page_request *request, struct buffe
     return (struct reply){.status = 200, .type = MANUAL_TYPE};
 }
 
+static struct reply write_console(struct page_request *request, struct buffer *body)
+{
+    struct reply reply = console_reply(request->path, request->if_none_match, body);
+    if (reply.status == 304) request->outcome = OUTCOME_UNCHANGED;
+    return reply;
+}
+
+static const struct page console = {CONSOLE_PATH, .console = true, .write = write_console};
+
 static const struct page all[] = {
     {"/healthz", .open = true, .vital = true, .write = write_ready},
     {"/readyz", .open = true, .vital = true, .write = write_ready},
@@ -149,10 +159,10 @@ static const struct page all[] = {
     {MANUAL_PATH, .prefix = true, .write = write_manual_page},
 };
 
-const struct page *page_find(struct slice path)
+const struct page *page_find(const struct pages *pages, struct slice path)
 {
     for (size_t i = 0; i < sizeof all / sizeof *all; i++)
         if (all[i].prefix ? slice_starts_with(path, slice_text(all[i].path)) : slice_is(path, all[i].path))
             return &all[i];
-    return NULL;
+    return pages->console && console_has(path) ? &console : NULL;
 }

@@ -1,5 +1,5 @@
 /* The pages that an API thread serves without the state machine: health, version, metrics, the OpenAPI
- * specification and the manual. They support only GET and HEAD. */
+ * specification, the manual and the web console. They support only GET and HEAD. */
 #ifndef COORDD_API_HTTP_PAGES_H
 #define COORDD_API_HTTP_PAGES_H
 
@@ -15,13 +15,15 @@ struct pages {
     struct metrics *const *metrics;
     size_t metrics_count;
     struct stats *stats;
+    bool console; /* whether the web console is served */
 };
 
 struct page_request {
     const struct pages *pages;
     const struct node_view *view;
     uint64_t now_ms;
-    struct slice path;    /* without the query string */
+    struct slice path; /* without the query string */
+    struct slice if_none_match;
     enum outcome outcome; /* OUTCOME_OK, unless `write` changes it */
 };
 
@@ -31,10 +33,13 @@ struct page {
     bool open;    /* a health endpoint, which probes may request with any Host */
     bool vital;   /* It is served even when the limits reject other requests. */
     bool metrics; /* A policy can protect it (coord/metrics_access.h). */
+    /* A part of the web console. Other sites may link to it, and it does not count against request quotas,
+     * because a browser loads dozens of these files at once. */
+    bool console;
     struct reply (*write)(struct page_request *request, struct buffer *body);
 };
 
 /* Returns NULL if there is no page at this path. */
-const struct page *page_find(struct slice path);
+const struct page *page_find(const struct pages *pages, struct slice path);
 
 #endif

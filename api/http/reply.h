@@ -21,7 +21,9 @@ struct reply {
     bool close; /* Close the connection afterwards, because the node is shutting down. */
     bool live;  /* This is a stream, so a header asks proxies such as nginx not to buffer it. */
     uint64_t expires_in_ms, age_ms;
-    const char *allow;
+    const char *allow, *location;
+    const char *policy;   /* the Content-Security-Policy */
+    bool revalidate;      /* A browser may cache the body, but must check the ETag before each use. */
     struct slice request; /* the request ID in the journal, or empty if the request is not audited */
     struct slice warning; /* This points into the call. */
 };

@@ -49,7 +49,7 @@ def test_201_a_term_of_office(client, name):
     assert (view["leader"]["token"], view["leader"]["lease"]) == (term["token"], term["lease"])
     assert TIME.match(view["leader"]["since"]) and 0 < view["leader"]["expires_in_ms"] <= 20000
     assert (view["token"], view["candidates"], view["history"]) == (term["token"], [], [])
-    assert client.request("GET", f"/v1/leases/{term['lease']}")[2]["holds"] == [{"path": f"/elections/{name}"}]
+    assert client.request("GET", f"/v1/leases/{term['lease']}")[2]["holds"] == [{"path": f"/elections/{name}", "waiting": False}]
 
 
 def test_200_an_election_never_held(client, name):

@@ -39,7 +39,7 @@ def test_the_summary_covers_only_what_the_caller_may_read(admin):
     for name in ("a/1", "b/1", "b/2"):
         path = name.replace("/", "%2F")
         admin("POST", f"locks/{path}/acquire?ttl=1h")
-        admin("POST", f"elections/{path}/campaign?ttl=1h")
+        admin("POST", f"elections/{path}/campaign?ttl=1h&candidate=x")
         admin("POST", f"queues/{path}/tasks", {"payload": 1})
         admin("PUT", f"kv/{name}", "value")
     everything = admin("GET", "summary")

@@ -14,6 +14,7 @@ TOP_DIRECTORIES = {"coordd", "lib", "api", "storage", "tests", "deploy", ".ci", 
 TOP_FILES = {"CMakeLists.txt", "README.md", "LICENSE", ".clang-format", ".clang-tidy", ".dockerignore", ".gitignore"}
 PRODUCT = ("lib/", "storage/", "api/", "coordd/")
 CLIENTS = "api/clients/"  # The client libraries, each in the layout that is usual for its language.
+CONSOLE = "api/console/"  # The files of the web console, which are built into the program.
 
 C_LIBRARY = {"assert.h", "inttypes.h", "limits.h", "stdalign.h", "stdarg.h", "stdbool.h", "stddef.h", "stdint.h",
              "stdio.h", "stdlib.h", "string.h"}
@@ -71,10 +72,11 @@ def known_places(top):
         if (head not in TOP_DIRECTORIES) if rest else (head not in TOP_FILES):
             found.append(f"{name}: the top level has no such thing")
         page = re.fullmatch(r"api/guide/.*\.md|api/openapi/\w+\.json", name)
+        page = page or (name.startswith(CONSOLE) and name.endswith((".html", ".js", ".css", ".svg")))
         if name.startswith(CLIENTS):
             if name.endswith((".c", ".h")) or re.search(r"/(node_modules|dist|build|[^/]+\.egg-info)/", name):
                 found.append(f"{name}: {CLIENTS} holds neither C nor build output")
-        elif name.startswith(PRODUCT) and not name.endswith((".c", ".h", "/README.md")) and "/ui/" not in name and not page:
+        elif name.startswith(PRODUCT) and not name.endswith((".c", ".h", "/README.md")) and not page:
             found.append(f"{name}: neither code nor README.md")
     return found
 
@@ -140,7 +142,7 @@ def nothing_left_over(top):
 def readmes(top):
     """Every folder has a README, except for the folders that only sort the files of a test suite or a client library."""
     directories = {os.path.dirname(name) for name in written(top)
-                   if "/ui/" not in name and "/seeds-" not in name and not name.startswith(".")
+                   if not name.startswith(CONSOLE + "pages/") and "/seeds-" not in name and not name.startswith(".")
                    and not re.match(r"(tests/(unit|script|sim|mutants|clients/drivers)|api/clients/\w+)/.*/", name)} - {""}
     return [f"{directory}: no README.md" for directory in sorted(directories)
             if not (Path(top) / directory / "README.md").is_file()]
