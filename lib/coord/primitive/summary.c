@@ -185,7 +185,7 @@ static const void *group_item(struct apply *apply, struct slice name)
 struct kind {
     const char *parent; /* The path of these objects without the name. */
     enum key_kind rows;
-    enum key_kind kept; /* The eviction index that counts them (object.h), or 0. */
+    enum key_kind kept; /* The kind of the row without a name that stores their number, or 0. */
     bool nested;        /* An object has several of these rows (page_new_nested). */
     /* Adds an object to the survey, and returns whether it counts. NULL means that every object counts. */
     bool (*inspect)(struct survey *survey, struct slice name);
@@ -197,7 +197,7 @@ static const struct kind kinds[KINDS] = {
     {"/leases/", .rows = KEY_LEASE},
     {"/elections/", KEY_ELECTION, .kept = KEY_ELECTION_KEPT},
     {"/queues/", KEY_QUEUE, .inspect = inspect_queue},
-    {"/schedules/", .rows = KEY_SCHEDULE},
+    {"/schedules/", KEY_SCHEDULE, .kept = KEY_SCHEDULE},
     {"/groups/", KEY_GROUP, .inspect = inspect_group},
     {"/kv/", .rows = KEY_KEY},
     {"/once/", KEY_ONCE, .kept = KEY_ONCE_KEPT},
