@@ -24,6 +24,7 @@ def locks(api):
     api.show("lock.yield", name="deploy", owner="worker-2", reason="urgent fix")
     with api.waiting("lock.acquire", name="deploy", ttl=TTL, owner="worker-2", wait=TTL):
         api.until("lock.get", lambda lock: lock["waiters"], name="deploy")
+        api.show("summary.get")
         api.show("lock.transfer", name="deploy", token=token, to="worker-2")
     api.show("lock.break", name="deploy", reason="the worker hangs")
     api.show("lock.release", name="deploy", token=api.call("lock.acquire", name="deploy", ttl=TTL)["token"])

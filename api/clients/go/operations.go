@@ -149,6 +149,7 @@ var operationTable = []operation{
 	{"schedule.put", "PUT", "/v1/schedules/{schedule}", true, "", false, 0},
 	{"schedule.resume", "POST", "/v1/schedules/{schedule}/resume", true, "", false, 0},
 	{"schedule.run", "POST", "/v1/schedules/{schedule}/run", true, "", false, 0},
+	{"summary.get", "GET", "/v1/summary", false, "", false, 0},
 	{"token.create", "POST", "/v1/auth/tokens", true, "", false, 0},
 	{"token.delete", "DELETE", "/v1/auth/tokens/{name}", true, "", false, 0},
 	{"token.get", "GET", "/v1/auth/tokens/{name}", false, "", false, 0},

@@ -1524,7 +1524,8 @@ type LeaseGetArgs struct {
 }
 
 type LeaseHold struct {
-	Path string `json:"path"`
+	Path    string `json:"path"`
+	Waiting bool   `json:"waiting"`
 }
 
 type LeaseAction struct {
@@ -1814,6 +1815,7 @@ type LockListArgs struct {
 	Cursor      string         `json:"cursor,omitempty"`
 	Owner       string         `json:"owner,omitempty"`
 	OlderThan   *time.Duration `json:"older_than,omitempty"`
+	Waiting     *bool          `json:"waiting,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
@@ -1830,13 +1832,15 @@ type LockHeldBy struct {
 }
 
 type LockItem struct {
-	Name     string      `json:"name"`
-	Mode     string      `json:"mode"`
-	Token    *int64      `json:"token"`
-	Holders  int64       `json:"holders"`
-	Waiters  int64       `json:"waiters"`
-	Revision int64       `json:"revision"`
-	Holder   *LockHeldBy `json:"holder"`
+	Name       string       `json:"name"`
+	Mode       string       `json:"mode"`
+	Token      *int64       `json:"token"`
+	Holders    int64        `json:"holders"`
+	Waiters    int64        `json:"waiters"`
+	Revision   int64        `json:"revision"`
+	Holder     *LockHeldBy  `json:"holder"`
+	HolderList []LockHolder `json:"holder_list,omitempty"`
+	WaiterList []LockWaiter `json:"waiter_list,omitempty"`
 }
 
 type Locks struct {
@@ -2167,28 +2171,42 @@ type QueueConfig struct {
 	DeadLetter        string  `json:"dead_letter"`
 }
 
+type QueueMinute struct {
+	Enqueued  int64  `json:"enqueued"`
+	Claimed   int64  `json:"claimed"`
+	Done      int64  `json:"done"`
+	Failed    int64  `json:"failed"`
+	Lost      int64  `json:"lost"`
+	WaitMs    int64  `json:"wait_ms"`
+	WaitMaxMs int64  `json:"wait_max_ms"`
+	RunMs     int64  `json:"run_ms"`
+	RunMaxMs  int64  `json:"run_max_ms"`
+	Start     string `json:"start"`
+}
+
 type Queue struct {
-	Queue           string       `json:"queue"`
-	Scheduled       int64        `json:"scheduled"`
-	Blocked         int64        `json:"blocked"`
-	Ready           int64        `json:"ready"`
-	Claimed         int64        `json:"claimed"`
-	Done            int64        `json:"done"`
-	Dead            int64        `json:"dead"`
-	Cancelled       int64        `json:"cancelled"`
-	Expired         int64        `json:"expired"`
-	OldestReadyMs   int64        `json:"oldest_ready_ms"`
-	OldestClaimedMs int64        `json:"oldest_claimed_ms"`
-	Paused          bool         `json:"paused"`
-	Draining        bool         `json:"draining"`
-	WaitingClaims   int64        `json:"waiting_claims"`
-	Length          int64        `json:"length"`
-	Totals          *QueueTotals `json:"totals"`
-	Rates           *QueueRates  `json:"rates"`
-	Config          *QueueConfig `json:"config"`
-	Created         string       `json:"created"`
-	Revision        int64        `json:"revision"`
-	Warning         string       `json:"warning,omitempty"`
+	Queue           string        `json:"queue"`
+	Scheduled       int64         `json:"scheduled"`
+	Blocked         int64         `json:"blocked"`
+	Ready           int64         `json:"ready"`
+	Claimed         int64         `json:"claimed"`
+	Done            int64         `json:"done"`
+	Dead            int64         `json:"dead"`
+	Cancelled       int64         `json:"cancelled"`
+	Expired         int64         `json:"expired"`
+	OldestReadyMs   int64         `json:"oldest_ready_ms"`
+	OldestClaimedMs int64         `json:"oldest_claimed_ms"`
+	Paused          bool          `json:"paused"`
+	Draining        bool          `json:"draining"`
+	WaitingClaims   int64         `json:"waiting_claims"`
+	Length          int64         `json:"length"`
+	Totals          *QueueTotals  `json:"totals"`
+	Rates           *QueueRates   `json:"rates"`
+	Config          *QueueConfig  `json:"config"`
+	Created         string        `json:"created"`
+	Revision        int64         `json:"revision"`
+	Minutes         []QueueMinute `json:"minutes,omitempty"`
+	Warning         string        `json:"warning,omitempty"`
 }
 
 type QueueEnqueueArgs struct {
@@ -2246,6 +2264,7 @@ type QueueFailArgs struct {
 
 type QueueGetArgs struct {
 	Queue       string         `json:"queue"`
+	Minutes     *bool          `json:"minutes,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
@@ -2357,6 +2376,7 @@ type QueueListTasksArgs struct {
 	Payload     *bool          `json:"payload,omitempty"`
 	Limit       *int64         `json:"limit,omitempty"`
 	Cursor      string         `json:"cursor,omitempty"`
+	Order       string         `json:"order,omitempty"`
 	Consistency string         `json:"consistency,omitempty"`
 	MinRevision *int64         `json:"min_revision,omitempty"`
 	Since       *int64         `json:"since,omitempty"`
@@ -2745,6 +2765,55 @@ type ScheduleRan struct {
 	State        string `json:"state"`
 	Deduplicated bool   `json:"deduplicated"`
 	Warning      string `json:"warning,omitempty"`
+}
+
+type SummaryGetArgs struct {
+	Consistency string `json:"consistency,omitempty"`
+	MinRevision *int64 `json:"min_revision,omitempty"`
+}
+
+type SummaryCounts struct {
+	Locks          int64 `json:"locks"`
+	ContendedLocks int64 `json:"contended_locks"`
+	Leases         int64 `json:"leases"`
+	Elections      int64 `json:"elections"`
+	Queues         int64 `json:"queues"`
+	Schedules      int64 `json:"schedules"`
+	Groups         int64 `json:"groups"`
+	Keys           int64 `json:"keys"`
+	Once           int64 `json:"once"`
+	Counters       int64 `json:"counters"`
+	Latches        int64 `json:"latches"`
+	Barriers       int64 `json:"barriers"`
+	Limits         int64 `json:"limits"`
+	Breakers       int64 `json:"breakers"`
+	Commits        int64 `json:"commits"`
+}
+
+type SummaryTasks struct {
+	Scheduled int64 `json:"scheduled"`
+	Blocked   int64 `json:"blocked"`
+	Ready     int64 `json:"ready"`
+	Claimed   int64 `json:"claimed"`
+	Dead      int64 `json:"dead"`
+}
+
+type SummaryMembers struct {
+	Alive   int64 `json:"alive"`
+	Suspect int64 `json:"suspect"`
+	Failed  int64 `json:"failed"`
+}
+
+type Summary struct {
+	Counts   *SummaryCounts  `json:"counts"`
+	AtLeast  []string        `json:"at_least"`
+	Tasks    *SummaryTasks   `json:"tasks"`
+	Members  *SummaryMembers `json:"members"`
+	Queues   []QueueItem     `json:"queues"`
+	Locks    []LockItem      `json:"locks"`
+	Groups   []Group         `json:"groups"`
+	Revision int64           `json:"revision"`
+	Warning  string          `json:"warning,omitempty"`
 }
 
 type TokenCreateArgs struct {
@@ -4059,6 +4128,14 @@ func (ScheduleRunArgs) OperationName() string {
 
 func (ScheduleRunArgs) NewResult() *ScheduleRan {
 	return new(ScheduleRan)
+}
+
+func (SummaryGetArgs) OperationName() string {
+	return "summary.get"
+}
+
+func (SummaryGetArgs) NewResult() *Summary {
+	return new(Summary)
 }
 
 func (TokenCreateArgs) OperationName() string {

@@ -152,6 +152,7 @@ OPERATIONS: dict[str, tuple[str, str, bool, str, bool, int, dict[str, Any]]] = {
     'schedule.put': ('PUT', '/v1/schedules/{schedule}', True, '', False, 0, {'every': 'duration', 'ttl': 'duration', 'timeout': 'duration', 'jitter': 'duration', 'start': 'time', 'end': 'time'}),
     'schedule.resume': ('POST', '/v1/schedules/{schedule}/resume', True, '', False, 0, {}),
     'schedule.run': ('POST', '/v1/schedules/{schedule}/run', True, '', False, 0, {}),
+    'summary.get': ('GET', '/v1/summary', False, '', False, 0, {}),
     'token.create': ('POST', '/v1/auth/tokens', True, '', False, 0, {'ttl': 'duration'}),
     'token.delete': ('DELETE', '/v1/auth/tokens/{name}', True, '', False, 0, {}),
     'token.get': ('GET', '/v1/auth/tokens/{name}', False, '', False, 0, {}),

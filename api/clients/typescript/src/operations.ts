@@ -150,6 +150,7 @@ export const OPERATIONS = new Map<string, Operation>([
   ["schedule.put", { method: "PUT", path: "/v1/schedules/{schedule}", keyed: true, conversions: {"every": "duration", "ttl": "duration", "timeout": "duration", "jitter": "duration", "start": "time", "end": "time"} }],
   ["schedule.resume", { method: "POST", path: "/v1/schedules/{schedule}/resume", keyed: true }],
   ["schedule.run", { method: "POST", path: "/v1/schedules/{schedule}/run", keyed: true }],
+  ["summary.get", { method: "GET", path: "/v1/summary" }],
   ["token.create", { method: "POST", path: "/v1/auth/tokens", keyed: true, conversions: {"ttl": "duration"} }],
   ["token.delete", { method: "DELETE", path: "/v1/auth/tokens/{name}", keyed: true }],
   ["token.get", { method: "GET", path: "/v1/auth/tokens/{name}" }],

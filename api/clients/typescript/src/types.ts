@@ -177,7 +177,7 @@ export interface LatchSetArgs { name: string; count: number; ttl?: Duration | un
 export interface LeaseCreateArgs { ttl?: Duration | undefined; owner?: string | undefined; meta?: unknown | undefined; on_expire?: ReadonlyArray<Step> | undefined }
 export interface LeaseMade { lease: string | null; owner: string; ttl_ms: number; expires_in_ms: number | null; waiters: number; meta: unknown; warning?: string }
 export interface LeaseGetArgs { id: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
-export interface LeaseHold { path: string }
+export interface LeaseHold { path: string; waiting: boolean }
 export interface LeaseAction { op: string; path: string | { base64: string } | null }
 export interface LeaseView { lease: string | null; owner: string; kind: "named" | "own" | "delay" | "session" | "member" | null; ttl_ms: number; expires_in_ms: number | null; created: string | null; meta: unknown; holds: Array<LeaseHold>; by: string | null; on_expire: Array<LeaseAction>; warning?: string }
 export interface LeaseListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
@@ -209,9 +209,9 @@ export interface LockHolder { owner: string; token: number; lease: string | null
 export interface LockWaiter { owner: string; position: number; waited_ms: number; mode: "exclusive" | "shared" | "semaphore" | null; permits: number; priority: number; lease: string | null; meta: unknown; locks: number }
 export interface LockPast { owner: string; token: number; mode: "exclusive" | "shared" | "semaphore" | null; since: string | null; ended: string | null; reason: "released" | "expired" | "revoked" | "broken" | "transferred" | "client_gone" | "timeout" | "downgraded" | "max_hold" | null; detail: string | null }
 export interface LockView { name: string; mode: "exclusive" | "shared" | "semaphore" | null; token: number | null; limit: number | null; used: number; holders: Array<LockHolder>; waiters: Array<LockWaiter>; waiter_count: number; history: Array<LockPast>; delayed_ms: number | null; revision: number; yield: YieldRequest | null; warning?: string }
-export interface LockListArgs { prefix?: string | undefined; held?: boolean | undefined; limit?: number | undefined; cursor?: string | undefined; owner?: string | undefined; older_than?: Duration | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
+export interface LockListArgs { prefix?: string | undefined; held?: boolean | undefined; limit?: number | undefined; cursor?: string | undefined; owner?: string | undefined; older_than?: Duration | undefined; waiting?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface LockHeldBy { owner: string; token: number; since: string | null; expires_in_ms: number | null; by: string | null; max_hold_left_ms?: number | null }
-export interface LockItem { name: string; mode: "exclusive" | "shared" | "semaphore" | null; token: number | null; holders: number; waiters: number; revision: number; holder: LockHeldBy | null }
+export interface LockItem { name: string; mode: "exclusive" | "shared" | "semaphore" | null; token: number | null; holders: number; waiters: number; revision: number; holder: LockHeldBy | null; holder_list?: Array<LockHolder>; waiter_list?: Array<LockWaiter> }
 export interface Locks { locks: Array<LockItem>; cursor: string | null; revision: number; warning?: string }
 export interface LockReleaseArgs { name: string; token: number }
 export interface LockRelease { name: string; token: number; released: boolean; count: number; warning?: string }
@@ -251,20 +251,21 @@ export interface QueueTotals { enqueued: number; deduplicated: number; claimed: 
 export interface QueueWindow { enqueued: number; claimed: number; done: number; failed: number; lost: number; wait_ms: number; wait_max_ms: number; run_ms: number; run_max_ms: number }
 export interface QueueRates { "1m": QueueWindow | null; "5m": QueueWindow | null; "15m": QueueWindow | null }
 export interface QueueConfig { lease_ms: number; max_attempts: number; max_losses: number; backoff_ms: number; backoff_max_ms: number; backoff_factor: number; backoff_jitter: number; retain_done_ms: number; retain_cancelled_ms: number; retain_dead_ms: number; retain_max: number; concurrency: number; group_concurrency: number; key_concurrency: number; rate: number; group_rate: number; key_rate: number; rate_per_ms: number; rate_burst: number; max_len: number; aging_ms: number; ttl_ms: number; timeout_ms: number; group_on_fail: "block" | "skip" | null; dedup: "live" | "waiting" | "off" | null; dead_letter: string | null }
-export interface Queue { queue: string; scheduled: number; blocked: number; ready: number; claimed: number; done: number; dead: number; cancelled: number; expired: number; oldest_ready_ms: number; oldest_claimed_ms: number; paused: boolean; draining: boolean; waiting_claims: number; length: number; totals: QueueTotals | null; rates: QueueRates | null; config: QueueConfig | null; created: string | null; revision: number; warning?: string }
+export interface QueueMinute { enqueued: number; claimed: number; done: number; failed: number; lost: number; wait_ms: number; wait_max_ms: number; run_ms: number; run_max_ms: number; start: string | null }
+export interface Queue { queue: string; scheduled: number; blocked: number; ready: number; claimed: number; done: number; dead: number; cancelled: number; expired: number; oldest_ready_ms: number; oldest_claimed_ms: number; paused: boolean; draining: boolean; waiting_claims: number; length: number; totals: QueueTotals | null; rates: QueueRates | null; config: QueueConfig | null; created: string | null; revision: number; minutes?: Array<QueueMinute>; warning?: string }
 export interface QueueEnqueueArgs { queue: string; payload?: unknown | undefined; priority?: number | undefined; delay?: Duration | undefined; not_before?: string | number | Date | undefined; key?: string | undefined; group?: string | undefined; after?: ReadonlyArray<string> | undefined; on_dep_fail?: "cancel" | "run" | "hold" | undefined; ttl?: Duration | undefined; timeout?: Duration | undefined; deadline?: Duration | undefined; max_attempts?: number | undefined; max_losses?: number | undefined; dedup?: "live" | "waiting" | "off" | undefined; duplicate?: "existing" | "reject" | "replace" | undefined }
 export interface TaskEnqueued { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; deduplicated: boolean; warning?: string }
 export interface QueueExtendArgs { queue: string; id: string; token: number }
 export interface TaskExtended { id: string; lease: string | null; ttl_ms: number; expires_in_ms: number; cancel_requested: boolean; cancel_reason: string | null; timeout_left_ms: number | null; warning?: string }
 export interface QueueFailArgs { queue: string; id: string; token: number; error?: string | undefined; permanent?: boolean | undefined; retry_after?: Duration | undefined }
-export interface QueueGetArgs { queue: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
+export interface QueueGetArgs { queue: string; minutes?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface QueueGetTaskArgs { queue: string; id: string; wait?: Duration | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined }
 export interface QueueAttempt { attempt: number; worker: string; token: number; since: string | null; ended: string | null; end: "done" | "failed" | "lost" | "timeout" | "released" | "cancelled" | "deadline" | null; error: string | null }
 export interface Task { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; payload: unknown; priority: number; key: string | null; group: string | null; attempts: number; failures: number; losses: number; releases: number; worker: string | null; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; enqueued_at: string | null; since: string | null; not_before: string | null; token: number | null; lease: string | null; expires_in_ms: number | null; result: unknown; progress: unknown; max_attempts: number; max_losses: number; after: Array<string>; needs: number; on_dep_fail: "cancel" | "run" | "hold" | null; dependants: number; origin: string | null; expires: string | null; deadline: string | null; timeout_ms: number; history: Array<QueueAttempt>; revision: number; by: string | null; warning?: string }
 export interface QueueListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface QueueItem { queue: string; scheduled: number; blocked: number; ready: number; claimed: number; done: number; dead: number; cancelled: number; expired: number; oldest_ready_ms: number; oldest_claimed_ms: number; paused: boolean; draining: boolean; waiting_claims: number; length: number; created: string | null; revision: number }
 export interface Queues { queues: Array<QueueItem>; cursor: string | null; revision: number; warning?: string }
-export interface QueueListTasksArgs { queue: string; state?: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | undefined; group?: string | undefined; key?: string | undefined; payload?: boolean | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
+export interface QueueListTasksArgs { queue: string; state?: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | undefined; group?: string | undefined; key?: string | undefined; payload?: boolean | undefined; limit?: number | undefined; cursor?: string | undefined; order?: "oldest" | "newest" | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface TaskItem { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; payload: unknown; priority: number; key: string | null; group: string | null; attempts: number; failures: number; losses: number; releases: number; worker: string | null; error: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; enqueued_at: string | null; since: string | null; not_before: string | null; token: number | null }
 export interface Tasks { tasks: Array<TaskItem>; cursor: string | null; revision: number; warning?: string }
 export interface QueueListWorkersArgs { queue: string; prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
@@ -300,6 +301,11 @@ export interface SchedulePutArgs { schedule: string; queue: string; cron?: strin
 export interface ScheduleResumeArgs { schedule: string }
 export interface ScheduleRunArgs { schedule: string }
 export interface ScheduleRan { schedule: string; id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; deduplicated: boolean; warning?: string }
+export interface SummaryGetArgs { consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined }
+export interface SummaryCounts { locks: number; contended_locks: number; leases: number; elections: number; queues: number; schedules: number; groups: number; keys: number; once: number; counters: number; latches: number; barriers: number; limits: number; breakers: number; commits: number }
+export interface SummaryTasks { scheduled: number; blocked: number; ready: number; claimed: number; dead: number }
+export interface SummaryMembers { alive: number; suspect: number; failed: number }
+export interface Summary { counts: SummaryCounts | null; at_least: Array<string>; tasks: SummaryTasks | null; members: SummaryMembers | null; queues: Array<QueueItem>; locks: Array<LockItem>; groups: Array<Group>; revision: number; warning?: string }
 export interface TokenCreateArgs { name: string; policies?: ReadonlyArray<string> | undefined; ttl?: Duration | undefined }
 export interface TokenMade { name: string; policies: Array<string>; created: string | null; expires: string | null; by: string; token: string | null; rotated: string | null; grace_ends: string | null; warning?: string }
 export interface TokenDeleteArgs { name: string }
@@ -468,6 +474,7 @@ export interface Arguments {
   "schedule.put": SchedulePutArgs;
   "schedule.resume": ScheduleResumeArgs;
   "schedule.run": ScheduleRunArgs;
+  "summary.get": SummaryGetArgs;
   "token.create": TokenCreateArgs;
   "token.delete": TokenDeleteArgs;
   "token.get": TokenGetArgs;
@@ -625,6 +632,7 @@ export interface Results {
   "schedule.put": Schedule;
   "schedule.resume": Schedule;
   "schedule.run": ScheduleRan;
+  "summary.get": Summary;
   "token.create": TokenMade;
   "token.delete": null;
   "token.get": Token;
