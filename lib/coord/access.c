@@ -539,8 +539,9 @@ static bool matches_any_object(struct slice path)
     for (size_t p = 0; primitives[p]; p++)
         for (size_t i = 0; i < primitives[p]->operation_count; i++) {
             const char *on = primitives[p]->operations[i].on;
-            struct slice root = on ? slice_of(on, strcspn(on, "{*")) : (struct slice){0};
-            if (on && (lies_within(path, root) || covers(path, root, false))) return true;
+            if (!on || strcmp(on, "/*") == 0) continue; /* A view of all objects has none of its own. */
+            struct slice root = slice_of(on, strcspn(on, "{*"));
+            if (lies_within(path, root) || covers(path, root, false)) return true;
         }
     return false;
 }

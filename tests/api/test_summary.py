@@ -1,8 +1,11 @@
-"""GET /v1/summary with access control and with more objects than it inspects. tests/script/engine/summary.script has the basics."""
+"""The summary and the list of contended locks, with access control and at their limits. tests/script/ covers the basics."""
 
 import secrets
+from contextlib import ExitStack
 
 import pytest
+
+from tests.support.node import until
 
 
 class Caller:
@@ -47,7 +50,7 @@ def test_the_summary_covers_only_what_the_caller_may_read(admin):
     assert admin("GET", "summary?consistency=stale")["counts"] == everything["counts"]
 
     narrow = admin.with_rights("narrow", "/locks/b/", "/elections/a/", "/queues/a/", "/kv/b/2")
-    in_transaction = narrow("POST", "txn", {"then": [{"op": "summary.get"}]})["results"][0]
+    in_transaction = narrow("POST", "txn", {"then": [{"op": "summary.get"}]})["results"][0]["result"]
     for summary in (narrow("GET", "summary"), in_transaction):
         assert nonzero(summary["counts"]) == {"locks": 2, "elections": 1, "queues": 1, "keys": 1}
         assert [queue["queue"] for queue in summary["queues"]] == ["a/1"] and summary["tasks"]["ready"] == 1
@@ -65,3 +68,18 @@ def test_a_count_above_1000_is_exact_or_marked_as_a_lower_bound(admin):
     assert (summary["counts"]["counters"], summary["at_least"]) == (1000, ["counters"])
     summary = admin.with_rights("narrow", "/kv/a/", "/counters/last")("GET", "summary")
     assert (nonzero(summary["counts"]), summary["at_least"]) == ({"keys": 1000, "counters": 1}, ["keys"])
+
+
+def test_a_page_of_contended_locks_is_bounded(admin):
+    with ExitStack() as stack:
+        for name in "abcd":
+            admin.run([{"op": "lock.acquire", "name": name, "mode": "shared", "ttl": "1h", "meta": "x" * 4000}] * 101)
+            stack.enter_context(admin.node.client()).send("POST", f"/v1/locks/{name}/acquire?wait=10m", headers=admin.headers)
+        until(lambda: admin("GET", "summary")["counts"]["contended_locks"] == 4, "each lock has a waiter")
+        page = admin("GET", "locks?waiting=true")
+        assert [(lock["holders"], len(lock["holder_list"])) for lock in page["locks"]] == [(101, 100)] * 3
+        assert [lock["name"] for lock in admin("GET", f"locks?waiting=true&cursor={page['cursor']}")["locks"]] == ["d"]
+
+        narrow = admin.with_rights("narrow", "/locks/b")
+        assert [lock["name"] for lock in narrow("GET", "locks?waiting=true")["locks"]] == ["b"]
+        assert [lock["name"] for lock in narrow("GET", "summary")["locks"]] == ["b"]

@@ -7,6 +7,7 @@
 #include "coord/primitive/lock/lock.h"
 #include "coord/primitive/page.h"
 #include "coord/primitive/queue/queue.h"
+#include "coord/primitive/schedule/schedule.h"
 
 enum { WORST_MAX = 5, BUDGET_INSPECTED = 4 /* The cost of inspecting one object in a transaction. */ };
 
@@ -185,7 +186,7 @@ static const void *group_item(struct apply *apply, struct slice name)
 struct kind {
     const char *parent; /* The path of these objects without the name. */
     enum key_kind rows;
-    enum key_kind kept; /* The kind of the row without a name that stores their number, or 0. */
+    enum key_kind kept; /* The eviction index that counts them (object.h), or 0. */
     bool nested;        /* An object has several of these rows (page_new_nested). */
     /* Adds an object to the survey, and returns whether it counts. NULL means that every object counts. */
     bool (*inspect)(struct survey *survey, struct slice name);
@@ -197,7 +198,7 @@ static const struct kind kinds[KINDS] = {
     {"/leases/", .rows = KEY_LEASE},
     {"/elections/", KEY_ELECTION, .kept = KEY_ELECTION_KEPT},
     {"/queues/", KEY_QUEUE, .inspect = inspect_queue},
-    {"/schedules/", KEY_SCHEDULE, .kept = KEY_SCHEDULE},
+    {"/schedules/", .rows = KEY_SCHEDULE},
     {"/groups/", KEY_GROUP, .inspect = inspect_group},
     {"/kv/", .rows = KEY_KEY},
     {"/once/", KEY_ONCE, .kept = KEY_ONCE_KEPT},
@@ -247,6 +248,8 @@ static bool count_kind(struct survey *survey, const struct kind *kind, uint64_t 
     if (kind->rows == KEY_LEASE) return count_leases(apply, count);
     if (sees_all && kind->rows == KEY_KEY) {
         *count = kv_space(apply).keys;
+    } else if (sees_all && kind->rows == KEY_SCHEDULE) {
+        *count = schedule_count(apply->rows);
     } else if (sees_all && kind->kept) {
         struct key key = key_of(kind->kept);
         *count = rows_number(apply->rows, key_slice(&key));
