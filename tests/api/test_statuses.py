@@ -171,7 +171,7 @@ def test_422_senseless(client, name):
 
 
 def test_404_unknown_paths(client):
-    for path in ("/", "/v1", "/v1/", "/v2/locks", "/v1/locks/", "/v1/locks/x/", "/v1/locks/x/acquire/", "/v1/locks/x/y/z",
+    for path in ("/x", "/v1", "/v1/", "/v2/locks", "/v1/locks/", "/v1/locks/x/", "/v1/locks/x/acquire/", "/v1/locks/x/y/z",
                  "/healthz/", "/HEALTHZ", "/v1/openapi.json/"):
         problem(client.request("GET", path), 404, "route_not_found")
 
