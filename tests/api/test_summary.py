@@ -71,9 +71,10 @@ def test_a_count_above_1000_is_exact_or_marked_as_a_lower_bound(admin):
 
 
 def test_a_page_of_contended_locks_is_bounded(admin):
+    for _ in range(101):
+        admin("POST", "locks/acquire", {"names": list("abcd"), "mode": "shared", "ttl": "1h", "meta": "x" * 4000})
     with ExitStack() as stack:
         for name in "abcd":
-            admin.run([{"op": "lock.acquire", "name": name, "mode": "shared", "ttl": "1h", "meta": "x" * 4000}] * 101)
             stack.enter_context(admin.node.client()).send("POST", f"/v1/locks/{name}/acquire?wait=10m", headers=admin.headers)
         until(lambda: admin("GET", "summary")["counts"]["contended_locks"] == 4, "each lock has a waiter")
         page = admin("GET", "locks?waiting=true")

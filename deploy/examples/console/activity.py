@@ -23,7 +23,8 @@ class Shop:
         c = self.c
         c.call("queue.put", {"queue": self.mail, "max_attempts": 3, "backoff": 1, "dead_letter": self.dead_letters})
         c.call("schedule.put", {"schedule": self.often, "queue": self.reports, "every": 20, "payload": {"report": "sales"}})
-        c.call("schedule.put", {"schedule": self.nightly, "queue": self.reports, "cron": "0 3 * * *", "time_zone": "Europe/Berlin"})
+        c.call("schedule.put", {"schedule": self.nightly, "queue": self.reports, "cron": "0 3 * * *",
+                                "time_zone": "Europe/Berlin"})
         c.call("group.put", {"group": self.group, "shards": 24})
         c.call("breaker.put", {"name": self.breaker, "consecutive": 5, "open_for": 15})
         for region in ("eu", "us"):

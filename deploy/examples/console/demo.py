@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import logging
+import os
 import random
 import secrets
 import shutil
@@ -39,6 +40,7 @@ def free_ports(count: int) -> list[int]:
 def temporary_cluster(program: str) -> Iterator[list[str]]:
     """Starts three nodes and yields their URLs. Afterwards it stops them and deletes their data."""
     ports = free_ports(6)
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("COORDD_")}
     peers = {f"n{number + 1}": f"127.0.0.1:{port}" for number, port in enumerate(ports[3:])}
     with tempfile.TemporaryDirectory(prefix="coordd-demo-") as directory, contextlib.ExitStack() as nodes:
         secret = Path(directory, "secret")
@@ -46,10 +48,11 @@ def temporary_cluster(program: str) -> Iterator[list[str]]:
         secret.write_text(secrets.token_hex(32))
         for (name, peer), port in zip(peers.items(), ports):
             command = [program, "serve", "--name", name, "--data-dir", f"{directory}/{name}", "--listen", f"127.0.0.1:{port}",
-                       "--peer-listen", peer, "--advertise-peer", peer, "--cluster-secret-file", str(secret), "--log-level", "error",
-                       "--initial-cluster", ",".join(map("=".join, peers.items()))]
+                       "--peer-listen", peer, "--advertise-peer", peer, "--cluster-secret-file", str(secret),
+                       "--log-level", "error", "--initial-cluster", ",".join(map("=".join, peers.items()))]
             # A separate session keeps Ctrl-C from reaching the nodes before the clients have stopped.
-            node = nodes.enter_context(subprocess.Popen(command, env={}, stdout=subprocess.DEVNULL, start_new_session=True))
+            node = subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL, start_new_session=True)
+            nodes.enter_context(node)
             nodes.callback(node.kill)
             print(f"Node {name} listens on 127.0.0.1:{port} (pid {node.pid}).")
         yield [f"http://127.0.0.1:{port}" for port in ports[:3]]

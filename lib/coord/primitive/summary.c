@@ -17,7 +17,7 @@ struct counts {
     uint64_t locks, contended_locks, leases, elections, queues, schedules, groups, keys;
     uint64_t once, counters, latches, barriers, limits, breakers, commits;
 };
-#define COUNT(place, kind, phrase) FIELD(place, UINT, counts, kind, #kind, .about = phrase)
+#define COUNT(place, kind, phrase) FIELD(place, UINT, counts, kind, #kind, .about = (phrase))
 static const struct field count_fields[] = {
     COUNT(1, locks, "Number of locks that are held."),
     COUNT(2, contended_locks, "Number of locks that have waiters."),
