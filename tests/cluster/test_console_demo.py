@@ -15,7 +15,7 @@ from tests.support.node import TOP, Client, Node, binary, until
 @contextmanager
 def demo(directory, *flags):
     """Yields a client of the node that the demo names. Afterwards it stops the demo as Ctrl-C would."""
-    command = [sys.executable, "-B", TOP / "deploy/examples/console/demo.py", *flags]
+    command = [sys.executable, "-B", TOP / "deploy/examples/console/run.py", *flags]
     environment = {"PATH": os.environ["PATH"], "TMPDIR": str(directory)}
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, env=environment) as process:
         try:

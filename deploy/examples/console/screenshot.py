@@ -1,4 +1,4 @@
-"""Runs the demo and saves a screenshot of the console as console.png. It needs Chromium. Arguments are passed to demo.py."""
+"""Runs the demo and saves a screenshot of the console as console.png. It needs Chromium. Arguments are passed to run.py."""
 
 import subprocess
 import sys
@@ -13,7 +13,7 @@ BYTES_MAX = 150_000
 
 
 def main() -> None:
-    with subprocess.Popen([sys.executable, HERE / "demo.py", *sys.argv[1:]], stdout=subprocess.PIPE, text=True) as demo:
+    with subprocess.Popen([sys.executable, HERE / "run.py", *sys.argv[1:]], stdout=subprocess.PIPE, text=True) as demo:
         try:
             url = next((line.split()[-1] for line in demo.stdout or [] if line.startswith("The console is at")), None)
             if not url:
