@@ -56,7 +56,7 @@ def test_the_manual_needs_no_token(tmp_path):
         assert [node.request("GET", path)[0] for path in ("/v1/locks", "/llms.txt", "/guide/locks.md")] == [401, 200, 200]
 
 
-def test_the_manual_needs_no_leader(tmp_path):
+def test_the_manual_and_the_console_need_no_leader(tmp_path):
     port, *peers = free_ports(4)
     members = ",".join(f"n{number}=127.0.0.1:{peer}" for number, peer in enumerate(peers, 1))
     with Node(tmp_path, "--listen", f"127.0.0.1:{port}", "--peer-listen", f"127.0.0.1:{peers[0]}",
@@ -69,3 +69,4 @@ def test_the_manual_needs_no_leader(tmp_path):
 
         assert until(readiness, "the node responds", pause_s=0.02) == 503
         assert [node.request("GET", path)[0] for path in ("/llms.txt", "/guide/locks.md")] == [200, 200]
+        assert node.request("GET", "/ui/")[0] == 200
