@@ -1,0 +1,154 @@
+// Requests to the public API of the node that served the page.
+
+/** @typedef {any} Json A value from a response. */
+/** @typedef {string | {base64: string}} Bytes The API uses base64 for bytes that are not UTF-8. */
+/** @typedef {{[name: string]: Bytes | number | boolean | null | undefined}} Query */
+/**
+ * @typedef {object} Call
+ * @property {string} path The path below /v1/, with its names already encoded.
+ * @property {string} [method]
+ * @property {Query} [query]
+ * @property {string} [body]
+ * @property {string} [fence]
+ * @property {string} [reason]
+ * @property {string} [idempotencyKey]
+ */
+
+// The URL is relative, so the console works behind any path prefix.
+const BASE = new URL("../v1/", location.href).href;
+const TOKEN = `coordd token for ${BASE}`;
+const TIMEOUT_MS = 20_000;
+
+/** What the latest response reported about the node. `skew` is the node's clock minus the browser's clock. */
+export const node = { name: "", leader: "", skew: 0 };
+
+export const accessToken = () => sessionStorage.getItem(TOKEN) ?? "";
+
+/** @type {(token: string) => void} */
+export const setAccessToken = (token) => (token ? sessionStorage.setItem(TOKEN, token) : sessionStorage.removeItem(TOKEN));
+
+/** An error response, or with status 0, a failure that the console detected itself. */
+export class Problem extends Error {
+  constructor(/** @type {number} */ status, /** @type {string} */ code, /** @type {string} */ detail) {
+    super(detail);
+    this.status = status;
+    this.code = code;
+  }
+}
+
+/** @type {(error: unknown) => Problem} */
+export const asProblem = (error) => (error instanceof Problem ? error : new Problem(0, "error", String(error)));
+
+/** A number whose digits JavaScript would change, such as 9007199254740993. It prints and serializes as it was written. */
+class ExactNumber extends Number {
+  constructor(/** @type {string} */ source) {
+    super(source);
+    this.source = source;
+  }
+
+  toString() {
+    return this.source;
+  }
+
+  toJSON() {
+    return /** @type {any} */ (JSON).rawJSON(this.source);
+  }
+}
+
+/** @type {(key: string, value: Json, context?: {source: string}) => Json} */
+const keepDigits = (_key, value, context) =>
+  typeof value === "number" && context && String(value) !== context.source ? new ExactNumber(context.source) : value;
+
+/** @type {(text: string) => Json} */
+export const parse = (text) => JSON.parse(text, keepDigits);
+
+/** @type {(value: Bytes) => Uint8Array} */
+export const bytesOf = (value) =>
+  typeof value === "string" ? new TextEncoder().encode(value) : Uint8Array.from(atob(value.base64), (letter) => letter.charCodeAt(0));
+
+/** @type {(byte: number) => string} */
+export const hex = (byte) => byte.toString(16).padStart(2, "0");
+
+/** @type {(value: Bytes | number | boolean) => string} */
+const encode = (value) =>
+  typeof value === "object" && "base64" in value
+    ? Array.from(bytesOf(value), (byte) => `%${hex(byte)}`).join("")
+    : encodeURIComponent(String(value));
+
+/**
+ * A template tag that percent-encodes the names in a path.
+ * @type {(parts: TemplateStringsArray, ...names: (Bytes | number)[]) => string}
+ */
+export const at = (parts, ...names) => String.raw(parts, ...names.map(encode));
+
+/**
+ * Appends the parameters that have a value to a path.
+ * @type {(path: string, query?: Query) => string}
+ */
+export function withQuery(path, query = {}) {
+  const pairs = Object.entries(query).flatMap(([name, value]) => ((value ?? "") === "" ? [] : `${name}=${encode(value ?? "")}`));
+  return pairs.length ? `${path}?${pairs.join("&")}` : path;
+}
+
+/** @type {(call: Call) => [string, string][]} */
+const headersOf = ({ fence, reason }) =>
+  /** @type {[string, string][]} */ (Object.entries({ "Coord-Fence": fence, "Coord-Reason": reason }).filter(([, value]) => value));
+
+/**
+ * Returns the curl command that is equivalent to a call. It never contains the access token.
+ * @type {(call: Call) => string}
+ */
+export function curl(call) {
+  const quote = (/** @type {string} */ text) => `'${text.replaceAll("'", "'\\''")}'`;
+  return [
+    `curl ${call.method ? `-X ${call.method} ` : ""}${quote(BASE + withQuery(call.path, call.query))}`,
+    ...(accessToken() ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
+    ...headersOf(call).map(([name, value]) => `-H ${quote(`${name}: ${value}`)}`),
+    ...(call.body === undefined ? [] : [`--data-raw ${quote(call.body)}`]),
+  ].join(" \\\n  ");
+}
+
+/** @type {(error: unknown) => never} */
+function unreachable(error) {
+  throw new Problem(0, "unreachable", `The node did not respond (${error instanceof Error ? error.message : error}).`);
+}
+
+/** @type {(response: Response) => Promise<Problem>} */
+async function problemOf(response) {
+  const body = await response.json().catch(() => null);
+  if (body?.code) return new Problem(response.status, body.code, body.detail ?? body.title);
+  // Only a proxy responds without a problem document.
+  return new Problem(response.status, response.status >= 500 ? "unreachable" : "error", `The response was HTTP ${response.status}.`);
+}
+
+/**
+ * Sends a call and returns the response with its body unread. Throws a Problem if the call fails.
+ * @type {(call: Call, accept: string, signal: AbortSignal) => Promise<Response>}
+ */
+export async function open(call, accept, signal) {
+  if (/(^|\/)\.\.?(\/|$)/.test(call.path)) {
+    throw new Problem(0, "unsupported_name", 'A browser cannot address an object named "." or "..". Use curl --path-as-is.');
+  }
+  const headers = new Headers({ Accept: accept });
+  // A browser sends each character of a header as one byte, so the text is converted to its UTF-8 bytes first.
+  for (const [name, value] of headersOf(call)) headers.set(name, String.fromCharCode(...bytesOf(value)));
+  if (accessToken()) headers.set("Authorization", `Bearer ${accessToken()}`);
+  if (call.idempotencyKey) headers.set("Idempotency-Key", call.idempotencyKey);
+  const options = { method: call.method, body: call.body, headers, signal, cache: /** @type {const} */ ("no-store") };
+  const response = await fetch(BASE + withQuery(call.path, call.query), options).catch(unreachable);
+  if (response.headers.has("Coord-Node")) {
+    const skew = Date.parse(response.headers.get("Date") ?? "") - Date.now();
+    node.name = response.headers.get("Coord-Node") ?? "";
+    node.leader = response.headers.get("Coord-Leader") ?? "";
+    node.skew = Math.abs(skew) > 3000 ? skew : 0; // The header has a resolution of one second.
+  }
+  if (!response.ok) throw await problemOf(response);
+  return response;
+}
+
+/** @type {(call: Call) => Promise<{data: Json, headers: Headers}>} */
+export async function send(call) {
+  const response = await open(call, "application/json", AbortSignal.timeout(TIMEOUT_MS));
+  const text = await response.text().catch(unreachable);
+  return { data: text ? parse(text) : {}, headers: response.headers };
+}

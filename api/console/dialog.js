@@ -1,0 +1,168 @@
+// Buttons that change something, and the dialog that confirms each change.
+
+import { Problem, asProblem, curl, hex, parse, send } from "./api.js";
+import { h, render } from "./dom.js";
+import { code } from "./format.js";
+import { problem } from "./layout.js";
+import { health, may, refresh } from "./store.js";
+
+/** @import {Call, Json} from "./api.js" */
+/** @import {Content} from "./dom.js" */
+/** @typedef {{[name: string]: string}} Values */
+/**
+ * @typedef {object} Field
+ * @property {string} name
+ * @property {string} label
+ * @property {string} [value]
+ * @property {string} [hint]
+ * @property {string[]} [choices]
+ * @property {boolean} [multiline]
+ * @property {boolean} [required]
+ */
+/**
+ * @typedef {object} Dialog
+ * @property {string} title Names the object.
+ * @property {Content} [text] Explains the consequences.
+ * @property {Field[]} [fields]
+ * @property {string} [typed] A name that the user must type to confirm.
+ * @property {(values: Values) => Call} call
+ * @property {(call: Call) => Promise<Json>} [perform] Replaces the single request, for actions that check first or need several.
+ * @property {(data: Json) => Content} [result] Stays on the screen after the action has succeeded.
+ */
+
+const CONFLICT = "Another client has changed this in the meantime, so nothing was done. Close the dialog to see the current state.";
+
+const randomKey = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), hex).join("");
+
+/** @type {(field: Field) => Content} */
+function input({ name, label, value, hint, choices, multiline, required }) {
+  const common = { name, id: `field-${name}`, required, "aria-describedby": hint && `hint-${name}`, spellcheck: "false" };
+  const control = choices
+    ? h("select", common, choices.map((choice) => h("option", { selected: choice === value }, choice)))
+    : multiline
+      ? h("textarea", { ...common, rows: 8 }, value)
+      : h("input", { ...common, value, autocomplete: "off" });
+  return h("div.field", {}, h("label", { for: common.id }, label), control, hint ? h("small", { id: `hint-${name}` }, hint) : null);
+}
+
+/** @type {(label: string, destructive: boolean, dialog: Dialog) => void} */
+function show(label, destructive, dialog) {
+  const element = document.body.appendChild(document.createElement("dialog"));
+  const fields = [...(dialog.fields ?? [])].map((field) => ({ value: field.choices?.[0] ?? "", ...field }));
+  if (destructive) fields.push({ name: "reason", label: "Reason", value: "", required: true, hint: "For example, a ticket number." });
+  if (dialog.typed) fields.push({ name: "typed", label: `Type ${dialog.typed} to confirm`, value: "", required: true });
+  const values = Object.fromEntries(fields.map(({ name, value }) => [name, value]));
+  const build = () => ({ method: "POST", reason: values.reason, ...dialog.call(values) });
+  /** @type {{key: string, busy?: boolean, error?: Problem, result?: Content}} */
+  const state = { key: randomKey() };
+
+  const oninput = (/** @type {{target: HTMLInputElement}} */ { target }) => {
+    values[target.name] = target.value;
+    state.key = randomKey();
+    draw();
+  };
+
+  async function onsubmit(/** @type {Event} */ event) {
+    event.preventDefault();
+    Object.assign(state, { busy: true, error: undefined });
+    draw();
+    try {
+      const call = { ...build(), idempotencyKey: state.key };
+      const data = dialog.perform ? await dialog.perform(call) : (await send(call)).data;
+      state.result = dialog.result?.(data);
+      if (!state.result) element.close();
+    } catch (error) {
+      state.error = asProblem(error);
+      // If the outcome is unknown, another attempt uses the same key, so that the action is applied only once.
+      if (state.error.status >= 400 && state.error.status < 500 && state.error.code !== "duplicate_in_flight") state.key = randomKey();
+    }
+    state.busy = false;
+    draw();
+    // The submit button lost the focus when it was disabled.
+    /** @type {HTMLElement | null} */ (element.querySelector("footer button:last-child"))?.focus();
+    element.querySelector("[role=alert]")?.scrollIntoView({ block: "nearest" });
+    refresh();
+  }
+
+  function command() {
+    try {
+      return code(curl(build()));
+    } catch (error) {
+      return h("p.muted", {}, asProblem(error).message);
+    }
+  }
+
+  function draw() {
+    const close = h("button", { key: "close", type: "button", onclick: () => element.close() }, state.result ? "Close" : "Cancel");
+    const disabled = state.busy || (Boolean(dialog.typed) && values.typed !== dialog.typed);
+    const form = [
+      dialog.text ? h("div.text", {}, dialog.text) : null,
+      h("div.fields", { class: fields.length > 6 && "many" }, fields.map(input)),
+      h("div.field", {}, h("span", {}, "Equivalent command"), command()),
+      h("div", { role: "alert" }, state.error ? [problem(state.error), state.error.status === 412 && h("p", {}, CONFLICT)] : null),
+    ];
+    const submit = h("button", { class: destructive ? "danger" : "primary", disabled }, label);
+    const content = state.result ? h("div.result", { role: "status" }, state.result) : form;
+    const footer = h("footer.tools", {}, close, !state.result && submit);
+    render(element, h("form", { oninput, onsubmit }, h("h2", { id: "dialog-title" }, dialog.title), content, footer));
+  }
+
+  element.setAttribute("aria-labelledby", "dialog-title");
+  element.onclose = () => element.remove();
+  draw();
+  element.showModal();
+}
+
+/** @type {(destructive: boolean) => (label: string, right: string, path: string, dialog: () => Dialog | Promise<Dialog>) => Content} */
+const button = (destructive) => (label, right, path, dialog) => {
+  const { stale, unreachable } = health();
+  const obstacle = stale || unreachable ? "Actions are off until the cluster responds." : !may(right, path) && `Requires ${right} on ${path}.`;
+  async function onclick() {
+    let described;
+    try {
+      described = await dialog();
+    } catch (error) {
+      const failure = asProblem(error);
+      described = { title: label, call: () => { throw failure; } };
+    }
+    if (!document.querySelector("dialog")) show(label, destructive, described);
+  }
+  return h("button", { key: label, type: "button", class: destructive && "destructive", disabled: Boolean(obstacle), title: obstacle, onclick }, label);
+};
+
+/**
+ * A button that needs a right on a path, and opens a dialog. The dialog keeps the data that was on the screen at the click, so a
+ * later refresh cannot change its target.
+ */
+export const action = button(false);
+
+/** Like action(), but the dialog is marked as dangerous and requires a reason. */
+export const destructiveAction = button(true);
+
+/**
+ * Returns a `perform` function that first reads an object again, and fails if the part that `select` returns has changed.
+ * @type {(path: string, shown: Json, select: (data: Json) => unknown) => (call: Call) => Promise<Json>}
+ */
+export function ifUnchanged(path, shown, select) {
+  let sent = "";
+  return async (call) => {
+    // A retry skips the check, because the first attempt may have caused the change.
+    if (sent !== call.idempotencyKey && JSON.stringify(select((await send({ path })).data)) !== JSON.stringify(select(shown))) {
+      throw new Problem(0, "changed", "This has changed since it was shown, so nothing was done. Close the dialog and check it again.");
+    }
+    sent = call.idempotencyKey ?? "";
+    return (await send(call)).data;
+  };
+}
+
+/**
+ * Parses the JSON that a user has typed.
+ * @type {(label: string, source: string) => Json}
+ */
+export function typedJson(label, source) {
+  try {
+    return parse(source);
+  } catch (error) {
+    throw new Problem(0, "invalid_json", `${label} must be JSON: ${/** @type {Error} */ (error).message}`);
+  }
+}

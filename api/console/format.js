@@ -1,0 +1,129 @@
+// Formats single values: numbers, times, names and states.
+
+import { bytesOf, hex, node } from "./api.js";
+import { h } from "./dom.js";
+import { hrefOfObject } from "./route.js";
+
+/** @import {Bytes, Json} from "./api.js" */
+/** @import {Content} from "./dom.js" */
+
+const UNITS = /** @type {const} */ ([["d", 86_400_000], ["h", 3_600_000], ["m", 60_000], ["s", 1000]]);
+const TONES = {
+  bad: /^(dead|failed|fail|lost|down|broken|open|refused|aborted|unreachable|timeout|deadline)$/,
+  warn: /^(suspect|warn|paused|draining|expired|revoking|revoked|half_open|partial|guarded|ejected|waiting|skipped_.*)$/,
+  accent: /^(leader|held|claimed|running|preparing)$/,
+};
+
+export const NONE = h("span.muted", {}, "–");
+
+/**
+ * Groups the digits of an integer. It works on the text, so that large numbers stay exact.
+ * @type {(value: Json) => string}
+ */
+export const number = (value) => String(value).replace(/^-?\d+/, (digits) => digits.replace(/\B(?=(\d{3})+$)/g, ","));
+
+/** @type {(count: number, noun: string) => string} */
+export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
+
+/**
+ * Returns a duration in its two largest units.
+ * @type {(ms: number | null) => string}
+ */
+export function duration(ms) {
+  if (ms === null) return "–";
+  const index = UNITS.findIndex(([, size]) => ms >= size);
+  if (index < 0) return `${Math.round(ms)}ms`;
+  const [[unit, size], next] = [UNITS[index], UNITS[index + 1]];
+  const rest = next ? Math.floor((ms % size) / next[1]) : 0;
+  return `${Math.floor(ms / size)}${unit}${rest ? ` ${rest}${next[0]}` : ""}`;
+}
+
+/**
+ * Returns a duration without rounding, in a form that the API accepts.
+ * @type {(ms: number) => string}
+ */
+export function exactDuration(ms) {
+  const [unit, size] = UNITS.find(([, size]) => ms && ms % size === 0) ?? ["ms", 1];
+  return ms ? `${ms / size}${unit}` : "0";
+}
+
+export const now = () => Date.now() + node.skew;
+
+/**
+ * Shows a time relative to now, and in UTC on hover and focus.
+ * @type {(iso: string | null) => Content}
+ */
+export function time(iso) {
+  if (!iso) return NONE;
+  const ms = now() - Date.parse(iso);
+  const relative = Math.abs(ms) < 1000 ? "now" : ms > 0 ? `${duration(ms)} ago` : `in ${duration(-ms)}`;
+  return h("time", { datetime: iso, "data-utc": `${iso.slice(0, 19).replace("T", " ")} UTC`, tabindex: 0 }, relative);
+}
+
+/**
+ * Returns bytes as text. If they are not UTF-8, every byte outside printable ASCII is escaped.
+ * @type {(value: Bytes) => string}
+ */
+export const text = (value) =>
+  typeof value === "string"
+    ? value
+    : Array.from(bytesOf(value), (byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : `\\x${hex(byte)}`)).join("");
+
+/** @type {(value: string, event: Event) => Promise<void>} */
+async function copy(value, event) {
+  const button = /** @type {HTMLElement} */ (event.currentTarget);
+  // Browsers offer the clipboard only over HTTPS and on localhost. Elsewhere the text is selected instead.
+  getSelection()?.selectAllChildren(/** @type {Element} */ (button.previousElementSibling));
+  await navigator.clipboard?.writeText(value).catch(() => {});
+}
+
+/** @type {(value: string) => Content} */
+export const copyButton = (value) =>
+  h("button.copy", { type: "button", title: "Copy", "aria-label": `Copy ${value.slice(0, 40)}`, onclick: (event) => copy(value, event) });
+
+/**
+ * Shows a name, optionally as a link.
+ * @type {(value: Bytes | number | null, target?: string | null) => Content}
+ */
+export function name(value, target) {
+  if (value === null || value === "") return NONE;
+  const label = typeof value === "number" ? String(value) : text(value);
+  return h(target ? "a.name" : "span.name", { href: target, title: label }, label);
+}
+
+/** @type {(value: string | number | null) => Content} */
+export const copyable = (value) => (value === null ? NONE : [name(value), copyButton(String(value))]);
+
+/** @type {(path: Bytes | null) => Content} */
+export const objectLink = (path) => name(path, path && hrefOfObject(path));
+
+/**
+ * Shows a state. States that mean trouble are amber or red, unless `tone` specifies otherwise.
+ * @type {(state: string | null, tone?: string) => Content}
+ */
+export function badge(state, tone) {
+  if (!state) return NONE;
+  return h("span.badge", { class: tone ?? Object.entries(TONES).find(([, states]) => states.test(state))?.[0] }, state.replaceAll("_", " "));
+}
+
+/**
+ * Shows a count. Zero is muted, and any other count has the given tone.
+ * @type {(value: number, tone?: string) => Content}
+ */
+export const count = (value, tone) => h("span", { class: value ? tone : "muted" }, number(value));
+
+/**
+ * Shows any value on one line.
+ * @type {(value: Json) => Content}
+ */
+export function brief(value) {
+  if (value === null || value === "") return NONE;
+  const line = (typeof value === "string" ? value : JSON.stringify(value)).slice(0, 500);
+  return h(typeof value === "string" ? "span" : "span.name", { title: line }, line);
+}
+
+/** @type {(content: string) => Content} */
+export const code = (content) => h("div.code", {}, h("pre", { tabindex: 0 }, content), copyButton(content));
+
+/** @type {(value: Json) => Content} */
+export const json = (value) => (value === null ? h("p.note", {}, "None.") : code(JSON.stringify(value, null, 2)));

@@ -1,0 +1,155 @@
+// The frame around every page: navigation, the top bar, warnings about the connection, and signing in.
+
+import { accessToken, asProblem, node, setAccessToken } from "./api.js";
+import { h, render } from "./dom.js";
+import { duration } from "./format.js";
+import { jumpBox } from "./jump.js";
+import { banner, heading, note, problem } from "./layout.js";
+import { access } from "./pages/access.js";
+import { elections } from "./pages/elections.js";
+import { events } from "./pages/events.js";
+import { groups } from "./pages/groups.js";
+import { keys } from "./pages/keys.js";
+import { leases } from "./pages/leases.js";
+import { locks } from "./pages/locks.js";
+import { more } from "./pages/more.js";
+import { overview } from "./pages/overview.js";
+import { queues } from "./pages/queues.js";
+import { schedules } from "./pages/schedules.js";
+import { resetWatch, watch } from "./pages/watch.js";
+import { href, route } from "./route.js";
+import { drawNow, forget, health, polling, read, redraw, refresh, run } from "./store.js";
+
+/** @import {Problem} from "./api.js" */
+/** @import {Content} from "./dom.js" */
+
+/** Each page receives the parts of the route after its own. @type {[string, string, (...parts: string[]) => Content][]} */
+const PAGES = [
+  ["", "Overview", overview],
+  ["locks", "Locks", locks],
+  ["leases", "Leases", leases],
+  ["elections", "Elections", elections],
+  ["queues", "Queues", queues],
+  ["schedules", "Schedules", schedules],
+  ["groups", "Groups", groups],
+  ["keys", "Keys", keys],
+  ["more", "More", more],
+  ["access", "Access", access],
+  ["events", "Events", events],
+  ["watch", "Watch", watch],
+];
+
+const focusMain = () => document.querySelector("main")?.focus({ preventScroll: true });
+
+/** @type {(token: string) => void} */
+function switchIdentity(token) {
+  setAccessToken(token);
+  resetWatch();
+  if (route().path === "sign-in") location.hash = href("");
+  forget();
+}
+
+/** @type {(error?: Problem) => Content} */
+function signIn(error) {
+  const onsubmit = (/** @type {SubmitEvent} */ event) => {
+    event.preventDefault();
+    switchIdentity(String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("token")).trim());
+  };
+  const attributes = { id: "token", name: "token", type: "password", required: true, autocomplete: "off", pattern: "\\s*[!-~]+\\s*" };
+  return h(
+    "form.panel.sign-in",
+    { onsubmit },
+    h("h1", {}, "Sign in"),
+    h("p.muted", {}, "The console has the rights of your access token. The token is kept in this tab until you close it."),
+    h("div.field", {}, h("label", { for: "token" }, "Access token"), h("input", attributes)),
+    error && accessToken() ? h("div", { role: "alert" }, problem(error)) : null,
+    h("button.primary", {}, "Sign in"),
+  );
+}
+
+/** @type {() => Content} */
+function currentPage() {
+  const [first, ...rest] = route().parts;
+  const me = read("auth/me");
+  const hasNoRights = me.data && !me.data.all && !me.data.rules.length && !accessToken();
+  if (first === "sign-in" || me.error?.status === 401 || hasNoRights) return signIn(me.error);
+  if (!me.time) return h("p.note.loading", {}, "Loading…");
+  const page = PAGES.find(([path]) => path === first)?.[2];
+  try {
+    return page ? page(...rest) : [heading("Page not found"), note("The console has no page at this address.")];
+  } catch (error) {
+    reportError(error);
+    return [heading("This page cannot be shown"), problem(asProblem(error))];
+  }
+}
+
+/** @type {() => Content} */
+function topBar() {
+  const me = read("auth/me").data;
+  const cluster = me && read("cluster").data;
+  const { ageMs } = health();
+  const togglePause = () => {
+    polling.paused = !polling.paused;
+    if (!polling.paused) refresh();
+    redraw();
+  };
+  const fact = (/** @type {string} */ label, /** @type {string | undefined} */ value) =>
+    value ? h("span", { class: label.toLowerCase() }, `${label} `, h("b.name", { title: value }, value)) : null;
+  return h(
+    "header.top",
+    {},
+    jumpBox(),
+    h("div.context", {}, fact("Cluster", cluster?.cluster_id?.slice(0, 8)), fact("Node", node.name), fact("User", me?.identity)),
+    h(
+      "div.tools",
+      {},
+      h("span.age", { class: polling.paused && "warn" }, ageMs >= 4000 ? `${duration(ageMs)} old` : polling.paused ? "Paused" : ageMs >= 0 && "Live"),
+      h("button", { onclick: togglePause }, polling.paused ? "Resume updates" : "Pause updates"),
+      accessToken() && h("button", { key: "out", onclick: () => switchIdentity("") }, "Sign out"),
+      !accessToken() && Boolean(me?.access_control) && h("a.button", { href: href("sign-in") }, "Sign in"),
+    ),
+  );
+}
+
+/** @type {() => Content} */
+function connectionWarning() {
+  const { unreachable, stale, ageMs } = health();
+  const age = ageMs >= 0 ? `is up to ${duration(ageMs)} old` : "may be outdated";
+  if (unreachable) return banner("bad", "The node does not respond.", `The data ${age}. The console keeps trying; you can also open it on another node.`);
+  return stale && banner("warn", "The cluster has no leader.", `The data is ${node.name}'s own copy and ${age}. Actions are off.`);
+}
+
+function draw() {
+  const { path, parts } = route();
+  const page = currentPage();
+  const links = PAGES.map(([to, label]) => h("a", { href: href(to), "aria-current": to === parts[0] && "page" }, label));
+  render(/** @type {Element} */ (document.getElementById("app")), [
+    h(
+      "nav.side",
+      { "aria-label": "Pages" },
+      h("button.skip", { onclick: focusMain }, "Skip to the content"),
+      h("div.brand", {}, h("img", { src: "icon.svg", alt: "", width: 22, height: 22 }), "coordd"),
+      links,
+    ),
+    topBar(),
+    h("main", { tabindex: -1 }, connectionWarning(), h("div.page", { key: path }, page)),
+  ]);
+  const title = `${document.querySelector("h1")?.textContent ?? "Console"} · coordd`;
+  if (document.title !== title) document.title = title;
+}
+
+addEventListener("hashchange", ({ oldURL, newURL }) => {
+  drawNow();
+  const pathOf = (/** @type {string} */ url) => new URL(url).hash.split("?")[0];
+  if (pathOf(oldURL) === pathOf(newURL)) return;
+  scrollTo(0, 0);
+  focusMain();
+});
+
+addEventListener("keydown", (event) => {
+  if (event.key !== "/" || /** @type {Element} */ (event.target).closest("input, textarea, select, dialog")) return;
+  event.preventDefault();
+  document.getElementById("jump")?.focus();
+});
+
+run(draw);

@@ -1,0 +1,136 @@
+// The list of locks, and the page of one lock.
+
+import { at } from "../api.js";
+import { action, destructiveAction, ifUnchanged } from "../dialog.js";
+import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
+import { waitForGraph } from "../graph.js";
+import { banner, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
+import { href, route } from "../route.js";
+import { read } from "../store.js";
+import { PAGE_SIZE, paged, table } from "../table.js";
+import { leaseLink, ownerLink } from "./leases.js";
+
+/** @import {Json} from "../api.js" */
+/** @import {Content} from "../dom.js" */
+
+/** @type {(focus?: string) => Content} */
+function graphPanel(focus) {
+  const contended = read("locks", { waiting: true, limit: PAGE_SIZE });
+  const graph = loaded(contended, ({ locks, cursor }) => [
+    waitForGraph(locks.map((/** @type {Json} */ lock) => ({ name: lock.name, holders: lock.holder_list ?? [], waiters: lock.waiter_list })), focus),
+    cursor && note(`The graph covers the first ${PAGE_SIZE} locks that have waiters.`),
+  ]);
+  return panel("Who waits for whom", graph);
+}
+
+/** @type {() => Content} */
+function list() {
+  const { prefix, owner, older_than, show = "all" } = route().query;
+  const query = { prefix, owner, older_than, held: show === "held" || null, waiting: show === "waiting" || null };
+  const rows = paged("locks", query, ({ locks }) =>
+    table(locks, (lock) => lock.name, [
+      ["Lock", 0, (lock) => name(lock.name, href(at`locks/${lock.name}`))],
+      ["Mode", 110, (lock) => badge(lock.mode ?? "free", lock.mode ? "accent" : "")],
+      ["Holder", 0, (lock) => (lock.holder ? [ownerLink(lock.holder.owner), lock.holders > 1 && ` and ${lock.holders - 1} more`] : NONE)],
+      ["Acquired", 130, (lock) => time(lock.holder?.since)],
+      ["Expires in", 100, (lock) => duration(lock.holder?.expires_in_ms ?? null), "number"],
+      ["Waiters", 80, (lock) => count(lock.waiters, "warn"), "number"],
+      ["Token", 100, (lock) => name(lock.token), "number"],
+    ], Object.values(query).some(Boolean)
+      ? "No lock matches the filters."
+      : empty("There are no locks yet. Acquire one:", { method: "POST", path: "locks/deploy/acquire", query: { owner: "me", ttl: "1m" } })),
+  );
+  const filters = [filter("prefix", "Name prefix"), filter("owner", "Exact owner"), filter("older_than", "Held longer than, e.g. 5m")];
+  return [heading("Locks"), panel("Locks", [tabs("show", show, { all: "All", held: "Held", waiting: "With waiters" }), rows], filters), graphPanel()];
+}
+
+/**
+ * The actions that locks and elections share. `holders` are the owners and fencing tokens that the page shows.
+ * @type {(kind: "lock" | "election", object: Json, holders: {owner: string, token: number}[], waiters: string[]) => Content}
+ */
+export function holderActions(kind, object, holders, waiters) {
+  if (!holders.length) return null;
+  const [path, url] = [`/${kind}s/${object.name}`, at`${kind}s/${object.name}`];
+  const fence = (kind === "election" ? "election/" : "") + at`${object.name}:${holders[0].token}`;
+  const who = holders.map(({ owner, token }) => `${owner || "a client without an owner name"} (token ${token})`).join(", ");
+  // The fence checks one holder atomically. A shared lock can also gain holders, which only another read can detect.
+  const perform = object.mode && object.mode !== "exclusive"
+    ? ifUnchanged(url, object, (lock) => lock.holders.map((/** @type {Json} */ holder) => holder.token))
+    : undefined;
+  return [
+    action("Ask to yield", "use", path, () => ({
+      title: `Request the release of ${object.name}`,
+      text: `This notifies ${who}. The holder decides whether to give up the ${kind}.`,
+      fields: [{ name: "why", label: "Reason" }],
+      call: ({ why }) => ({ path: `${url}/yield`, query: { reason: why }, fence }),
+    })),
+    holders.length === 1 && waiters.length > 0 && destructiveAction("Transfer", "use", path, () => ({
+      title: `Transfer the ${kind} ${object.name}`,
+      text: `This takes the ${kind} from ${who} and grants it to a waiter with a new fencing token.`,
+      fields: [{ name: "to", label: "Recipient", choices: [...new Set(waiters)] }],
+      call: ({ to }) => ({ path: `${url}/transfer`, query: { token: holders[0].token, to } }),
+    })),
+    destructiveAction("Break", "manage", path, () => ({
+      title: `Break the ${kind} ${object.name}`,
+      text: `This takes the ${kind} from ${who}. It does not stop the holder's process. If the holder has changed, nothing happens.`,
+      call: ({ reason }) => ({ path: `${url}/break`, query: { reason }, reason: undefined, fence }),
+      perform,
+    })),
+  ];
+}
+
+/** @type {(request: Json) => Content} */
+export const yieldNotice = (request) =>
+  request && banner("warn", "The holder was asked to yield", time(request.since), request.owner && ` by ${request.owner}`, request.reason && `: ${request.reason}`);
+
+/** @type {(history: Json[], title: string, field: string) => Content} */
+export const historyPanel = (history, title, field) =>
+  panel("History", table(history, (past) => past.token, [
+    [title, 0, (past) => ownerLink(past[field])],
+    ["Token", 100, (past) => name(past.token), "number"],
+    ["Held for", 100, (past) => duration(Date.parse(past.ended) - Date.parse(past.since)), "number"],
+    ["Ended", 130, (past) => time(past.ended)],
+    ["How", 120, (past) => badge(past.reason)],
+    ["Detail", 0, (past) => brief(past.detail)],
+  ], "There is no earlier holder."));
+
+/** @type {(lock: Json) => Content} */
+const details = (lock) => [
+  yieldNotice(lock.yield),
+  facts({
+    Mode: badge(lock.mode ?? "free", lock.mode ? "accent" : ""),
+    "Latest token": copyable(lock.token),
+    Waiters: number(lock.waiter_count),
+    ...(lock.mode === "semaphore" && { "Permits in use": `${lock.used} of ${lock.limit}` }),
+    ...(lock.delayed_ms > 0 && { "Lock delay ends in": duration(lock.delayed_ms) }),
+  }),
+  panel("Holders", table(lock.holders, (holder) => holder.token, [
+    ["Owner", 0, (holder) => ownerLink(holder.owner)],
+    ["Identity", 120, (holder) => name(holder.by)],
+    ["Token", 100, (holder) => name(holder.token), "number"],
+    ["Lease", 130, (holder) => leaseLink(holder.lease)],
+    ["Acquired", 130, (holder) => time(holder.since)],
+    ["Expires in", 100, (holder) => duration(holder.expires_in_ms), "number"],
+    ["Metadata", 0, (holder) => brief(holder.meta)],
+  ], "The lock is free.")),
+  panel("Waiters", table(lock.waiters, (waiter) => waiter.position, [
+    ["Owner", 0, (waiter) => ownerLink(waiter.owner)],
+    ["Mode", 120, (waiter) => waiter.mode],
+    ["Position", 100, (waiter) => waiter.position, "number"],
+    ["Lease", 130, (waiter) => leaseLink(waiter.lease)],
+    ["Waiting for", 130, (waiter) => duration(waiter.waited_ms), "number"],
+    ["Priority", 100, (waiter) => waiter.priority, "number"],
+    ["Metadata", 0, (waiter) => brief(waiter.meta)],
+  ], "No client is waiting.")),
+  lock.waiter_count > 0 && graphPanel(lock.name),
+  historyPanel(lock.history, "Owner", "owner"),
+];
+
+/** @type {(lockName?: string) => Content} */
+export function locks(lockName) {
+  if (!lockName) return list();
+  const resource = read(at`locks/${lockName}`);
+  const lock = resource.data;
+  const waiters = lock?.waiters.map((/** @type {Json} */ waiter) => waiter.owner || waiter.lease).filter(Boolean);
+  return [objectHeading([["Locks", "locks"]], lockName, lock ? holderActions("lock", lock, lock.holders, waiters) : null), loaded(resource, details)];
+}

@@ -1,0 +1,205 @@
+// The list of queues, and the page of one queue.
+
+import { at, send } from "../api.js";
+import { action, destructiveAction, typedJson } from "../dialog.js";
+import { h } from "../dom.js";
+import { NONE, badge, brief, count, duration, name, now, number, plural, time } from "../format.js";
+import { allFacts, empty, facts, filter, heading, loaded, note, objectHeading, panel, problem, tabs } from "../layout.js";
+import { plot } from "../plot.js";
+import { href, route } from "../route.js";
+import { editSettings } from "../settings.js";
+import { ROUND_MS, read } from "../store.js";
+import { PAGE_SIZE, paged, table } from "../table.js";
+import { task, taskLink } from "./task.js";
+
+/** @import {Call, Json} from "../api.js" */
+/** @import {Content} from "../dom.js" */
+
+const STATES = ["ready", "claimed", "scheduled", "blocked", "done", "dead", "cancelled", "expired"];
+const MINUTE = 60_000;
+const PLOTTED_MS = 15 * MINUTE;
+const BATCH = 1000;
+
+/** A queue is behind if its oldest ready task has waited this long. */
+export const BEHIND_MS = 30_000;
+
+/** The depths that this page has seen of the latest queue. @type {{queue: string, samples: Json[]}} */
+let depths = { queue: "", samples: [] };
+
+/** @type {(word: string) => string} */
+const capitalized = (word) => word[0].toUpperCase() + word.slice(1);
+
+/** @type {(queue: Json) => Content} */
+const status = (queue) => badge(queue.paused ? "paused" : queue.draining ? "draining" : "active");
+
+/** @type {(queue: Json) => Content} */
+const oldestReady = (queue) => (queue.ready ? h("span", { class: queue.oldest_ready_ms >= BEHIND_MS && "warn" }, duration(queue.oldest_ready_ms)) : NONE);
+
+/** @type {() => Content} */
+function list() {
+  const { prefix } = route().query;
+  const example = { method: "POST", path: "queues/mail/tasks", body: '{"payload": {"to": "ada@example.com"}}' };
+  const rows = paged("queues", { prefix }, ({ queues }) =>
+    table(queues, (queue) => queue.queue, [
+      ["Queue", 0, (queue) => name(queue.queue, href(at`queues/${queue.queue}`))],
+      ["Status", 100, status],
+      ["Oldest ready", 110, oldestReady, "number"],
+      ["Ready", 96, (queue) => count(queue.ready), "number"],
+      ["Claimed", 86, (queue) => count(queue.claimed), "number"],
+      ["Scheduled", 96, (queue) => count(queue.scheduled), "number"],
+      ["Blocked", 86, (queue) => count(queue.blocked), "number"],
+      ["Done", 96, (queue) => count(queue.done), "number"],
+      ["Dead", 86, (queue) => count(queue.dead, "bad"), "number"],
+      ["Idle workers", 106, (queue) => count(queue.waiting_claims), "number"],
+    ], prefix ? "No queue has this prefix." : empty("There are no queues yet. Enqueue a task to create one:", example)),
+  );
+  return [heading("Queues"), panel("Queues", rows, filter("prefix", "Name prefix"))];
+}
+
+/** @type {(queue: Json) => Content} */
+function actions(queue) {
+  const [path, url] = [`/queues/${queue.queue}`, at`queues/${queue.queue}`];
+  /** @type {(label: string, text: string) => Content} */
+  const simple = (label, text) =>
+    action(label, "manage", path, () => ({ title: `${label} the queue ${queue.queue}`, text, call: () => ({ path: `${url}/${label.toLowerCase()}` }) }));
+  return [
+    action("Enqueue", "use", path, () => ({
+      title: `Enqueue a task in ${queue.queue}`,
+      fields: [
+        { name: "payload", label: "Payload (JSON)", value: "{}", multiline: true, required: true },
+        { name: "delay", label: "Delay", hint: "Optional, for example 10m." },
+        { name: "key", label: "Deduplication key", hint: "Optional." },
+      ],
+      call: ({ payload, delay, key }) => ({ path: `${url}/tasks`, query: { delay, key }, body: JSON.stringify({ payload: typedJson("The payload", payload) }) }),
+      result: ({ id, deduplicated }) => (deduplicated ? `Task ${id} already has this key, so no task was added.` : `Task ${id} has been enqueued.`),
+    })),
+    (queue.paused || queue.draining) && simple("Resume", "The queue accepts and dispatches tasks again."),
+    !queue.paused && simple("Pause", "Workers receive no more tasks. Running tasks continue, and producers can still enqueue."),
+    !queue.draining && simple("Drain", "The queue rejects new tasks. Workers finish the tasks that it already has."),
+  ];
+}
+
+/**
+ * Repeats a bulk call until it has processed `total` tasks, which is the number that the user confirmed.
+ * @type {(field: string, total: number) => (call: Call) => Promise<Json>}
+ */
+function inBatches(field, total) {
+  const sum = { done: 0, kept: 0, cursor: null, batch: 0 }; // A retry after an error continues with the batch that failed.
+  return async (call) => {
+    for (let more = true; more && sum.done < total; sum.batch++) {
+      const query = { ...call.query, limit: Math.min(BATCH, total - sum.done), cursor: sum.cursor };
+      const { data } = await send({ ...call, query, idempotencyKey: `${call.idempotencyKey}-${sum.batch}` });
+      Object.assign(sum, { done: sum.done + data[field], kept: sum.kept + data.kept, cursor: data.cursor });
+      more = data.more;
+    }
+    return sum;
+  };
+}
+
+/** @type {(queue: Json, state: string) => Content} */
+function bulkActions(queue, state) {
+  const [path, url, total] = [`/queues/${queue.queue}`, at`queues/${queue.queue}`, queue[state]];
+  const scope = `${plural(total, `${state} task`)} in ${queue.queue}`;
+  const query = { state, limit: Math.min(BATCH, total) };
+  /** @type {(verb: string) => (sum: Json) => Content} */
+  const report = (verb) => ({ done, kept }) => `${verb} ${plural(done, "task")}.${kept ? ` Skipped ${plural(kept, "task")}.` : ""}`;
+  return total > 0 && [
+    state === "dead" && action("Redrive", "manage", path, () => ({
+      title: `Redrive ${scope}`,
+      text: "The tasks become ready again, with a new retry budget.",
+      call: () => ({ path: `${url}/redrive`, query }),
+      perform: inBatches("redriven", total),
+      result: report("Redrove"),
+    })),
+    destructiveAction("Purge", "manage", path, () => ({
+      title: `Purge ${scope}`,
+      text: `This deletes up to ${plural(total, "task")} that are ${state} when you confirm. It cannot be undone.`,
+      typed: queue.queue,
+      call: () => ({ path: `${url}/purge`, query }),
+      perform: inBatches("purged", total),
+      result: report("Purged"),
+    })),
+  ];
+}
+
+/** @type {(queue: Json) => Content} */
+function tasksPanel(queue) {
+  const { key, group, order = "newest", state = "ready" } = route().query;
+  const labels = STATES.map((each) => [each, [`${capitalized(each)} `, count(queue[each], each === "dead" ? "bad" : undefined)]]);
+  const query = { state, key, group, payload: true, order: order === "newest" ? order : null };
+  const rows = paged(at`queues/${queue.queue}/tasks`, query, ({ tasks }) =>
+    table(tasks, (item) => item.id, [
+      ["Task", 100, (item) => taskLink(queue.queue, item.id)],
+      ["Since", 130, (item) => time(item.since)],
+      ["Attempts", 90, (item) => count(item.attempts), "number"],
+      ["Worker", 140, (item) => name(item.worker)],
+      ["Last error", 0, (item) => brief(item.error ?? item.cancel_reason ?? item.dead_reason)],
+      ["Payload", 0, (item) => brief(item.payload)],
+    ], key || group ? `No ${state} task matches the filters.` : `No task is ${state}.`),
+  );
+  // Bulk actions would ignore the filters, so they are offered only for an unfiltered list.
+  const tools = [filter("key", "Deduplication key"), filter("group", "Task group"), !key && !group && bulkActions(queue, state)];
+  const selectors = h("div.split", {}, tabs("state", state, Object.fromEntries(labels)), tabs("order", order, { newest: "Newest", oldest: "Oldest" }));
+  return panel("Tasks", [selectors, rows], tools);
+}
+
+/** @type {(queue: Json, seenAt: number, minutes: Json[]) => Content} */
+function plots(queue, seenAt, minutes) {
+  const to = now();
+  const scale = { from: to - PLOTTED_MS, to, gapMs: MINUTE, format: number };
+  const sampleTime = Math.round(to - (Date.now() - seenAt));
+  if (depths.queue !== queue.queue) depths = { queue: queue.queue, samples: [] };
+  if (depths.samples.at(-1)?.seenAt !== seenAt) {
+    depths.samples = [...depths.samples.filter((sample) => sample.time >= scale.from), { ...queue, seenAt, time: sampleTime }];
+  }
+  /** @type {(label: string, field: string, tone?: string) => import("../plot.js").Series} */
+  const perMinute = (label, field, tone) => ({ label, tone, points: minutes.map((minute) => [Date.parse(minute.start), minute[field]]) });
+  /** @type {(label: string, field: string) => import("../plot.js").Series} */
+  const depth = (label, field) => ({ label, points: depths.samples.map((sample) => [sample.time, sample[field]]) });
+  return h(
+    "div.plots",
+    {},
+    plot("Tasks per minute", [perMinute("Enqueued", "enqueued"), perMinute("Done", "done"), perMinute("Failed", "failed", "bad")], scale),
+    plot("Average time of a task", [perMinute("Waiting", "wait_ms"), perMinute("Running", "run_ms")], { ...scale, format: duration }),
+    plot("Depth while this page is open", [depth("Ready", "ready"), depth("Claimed", "claimed")], { ...scale, gapMs: 5 * ROUND_MS }),
+  );
+}
+
+/** @type {(queueName: string) => Content} */
+const workersPanel = (queueName) =>
+  panel("Workers", loaded(read(at`queues/${queueName}/workers`, { limit: PAGE_SIZE }), ({ workers, cursor }) => [
+    table(workers, (worker) => worker.worker, [
+      ["Worker", 0, (worker) => name(worker.worker)],
+      ["Last seen", 130, (worker) => time(worker.last)],
+      ["Running", 90, (worker) => count(worker.claimed), "number"],
+      ["Done", 100, (worker) => count(worker.done), "number"],
+      ["Failed", 90, (worker) => count(worker.failed, "bad"), "number"],
+      ["Lost", 90, (worker) => count(worker.lost, "bad"), "number"],
+    ], "No named worker has claimed a task from this queue."),
+    cursor && note(`These are the first ${PAGE_SIZE} workers.`),
+  ]));
+
+/** @type {(queueName?: string, part?: string, id?: string) => Content} */
+export function queues(queueName, part, id) {
+  if (!queueName) return list();
+  if (part === "tasks" && id) return task(queueName, id);
+  // A cluster below feature level 5 has no minutes. The rest of the page then uses a request without them.
+  const withMinutes = read(at`queues/${queueName}`, { minutes: true });
+  const levelError = withMinutes.error?.code === "cluster_level" ? withMinutes.error : null;
+  const resource = levelError ? read(at`queues/${queueName}`) : withMinutes;
+  const details = loaded(resource, (queue) => [
+    facts({
+      Status: status(queue),
+      "Oldest ready task": oldestReady(queue),
+      "Oldest claim": queue.claimed ? duration(queue.oldest_claimed_ms) : NONE,
+      "Idle workers": number(queue.waiting_claims),
+      "Done in 5 minutes": number(queue.rates["5m"].done),
+      "Failed in 5 minutes": count(queue.rates["5m"].failed, "bad"),
+    }),
+    levelError ? problem(levelError) : plots(queue, resource.time, queue.minutes),
+    tasksPanel(queue),
+    workersPanel(queueName),
+    panel("Settings", allFacts(queue.config), editSettings({ operation: "queue.patch", kind: "queues", name: queueName, revision: queue.revision }, queue.config)),
+  ]);
+  return [objectHeading([["Queues", "queues"]], queueName, resource.data ? actions(resource.data) : null), details];
+}

@@ -1,0 +1,84 @@
+// The page of one task.
+
+import { at } from "../api.js";
+import { action, destructiveAction, ifUnchanged } from "../dialog.js";
+import { h } from "../dom.js";
+import { NONE, badge, brief, code, duration, json, name, time } from "../format.js";
+import { columns, each, facts, loaded, objectHeading, panel } from "../layout.js";
+import { href } from "../route.js";
+import { read } from "../store.js";
+import { table } from "../table.js";
+import { leaseLink } from "./leases.js";
+
+/** @import {Json} from "../api.js" */
+/** @import {Content} from "../dom.js" */
+
+/**
+ * Links to a task. The reference is an ID in `queue`, or has the form QUEUE/ID.
+ * @type {(queue: string, reference: string | null) => Content}
+ */
+export function taskLink(queue, reference) {
+  const [, other, id] = /^(?:(.*)\/)?([^/]+)$/s.exec(reference ?? "") ?? [];
+  return id ? name(reference, href(at`queues/${other ?? queue}/tasks/${id}`)) : NONE;
+}
+
+/** @type {(task: Json) => Content} */
+function actions(task) {
+  const { queue, id, state } = task;
+  const url = at`queues/${queue}/tasks/${id}`;
+  const canRedrive = state === "dead" || (state === "scheduled" && task.attempts > 0) || (state === "ready" && task.origin !== null);
+  return [
+    canRedrive && action("Redrive", "manage", `/queues/${queue}`, () => ({
+      title: `Redrive task ${id} in ${queue}`,
+      text: task.origin && state !== "dead" ? `This returns the dead-letter copy to its source, ${task.origin}.` : "The task becomes ready to run again.",
+      call: () => ({ path: at`queues/${queue}/redrive`, query: { id } }),
+      result: ({ redriven }) => (redriven ? "The task has been redriven." : "The task was skipped, because its work may already be done or queued."),
+    })),
+    ["scheduled", "blocked", "ready", "claimed"].includes(state) && destructiveAction("Cancel task", "use", `/queues/${queue}/tasks/${id}`, () => ({
+      title: `Cancel task ${id} in ${queue}`,
+      text: state === "claimed" ? `This asks the worker ${task.worker ?? ""} to stop the task.` : `The task is ${state}, and will not run.`,
+      call: ({ reason }) => ({ method: "DELETE", path: url, query: { reason }, reason: undefined }),
+      perform: ifUnchanged(url, task, ({ token }) => token),
+    })),
+  ];
+}
+
+/** @type {(task: Json) => Content} */
+const details = (task) => [
+  facts({
+    State: [badge(task.state), task.cancel_requested && task.state === "claimed" && [" ", badge("cancelling", "warn")]],
+    Since: time(task.since),
+    Enqueued: time(task.enqueued_at),
+    Attempts: `${task.attempts} of ${task.max_attempts}`,
+    Priority: task.priority,
+    ...(task.dead_reason && { "Died because of": task.dead_reason }),
+    ...(task.cancel_reason && { "Reason for cancelling": task.cancel_reason }),
+    ...(task.not_before && { "Not before": time(task.not_before) }),
+    ...(task.deadline && { Deadline: time(task.deadline) }),
+    ...(task.lease && { Worker: name(task.worker), Lease: leaseLink(task.lease), "Claim expires in": duration(task.expires_in_ms) }),
+    ...(task.key && { "Deduplication key": name(task.key) }),
+    ...(task.group && { "Task group": name(task.group) }),
+    ...(task.origin && { "Copy of": taskLink(task.queue, task.origin) }),
+    ...(task.dependants > 0 && { "Dependent tasks": task.dependants }),
+    ...(task.by && { "Enqueued by": name(task.by) }),
+  }),
+  task.error && panel("Last error", code(task.error)),
+  panel("Attempts", table(task.history, (attempt) => attempt.token, [
+    ["Attempt", 80, (attempt) => attempt.attempt, "number"],
+    ["Worker", 180, (attempt) => name(attempt.worker)],
+    ["Started", 130, (attempt) => time(attempt.since)],
+    ["Ran for", 100, (attempt) => (attempt.ended ? duration(Date.parse(attempt.ended) - Date.parse(attempt.since)) : NONE), "number"],
+    ["Outcome", 110, (attempt) => badge(attempt.end ?? "running")],
+    ["Error", 0, (attempt) => brief(attempt.error)],
+  ], "No attempt has ended yet.")),
+  columns(panel("Payload", json(task.payload)), panel("Result", json(task.result)), task.progress !== null && panel("Progress", json(task.progress))),
+  task.after.length > 0 &&
+    panel(`Dependencies (${task.needs} unfinished)`, h("ul.sentences", {}, each(task.after, (other) => h("li", {}, taskLink(task.queue, other))))),
+];
+
+/** @type {(queue: string, id: string) => Content} */
+export function task(queue, id) {
+  const resource = read(at`queues/${queue}/tasks/${id}`);
+  const tools = resource.data ? actions(resource.data) : null;
+  return [objectHeading([["Queues", "queues"], [queue, at`queues/${queue}`]], id, tools), loaded(resource, details)];
+}

@@ -1,0 +1,134 @@
+// Keeps the responses that the current page uses, and refreshes them in rounds. A page calls read() while it is drawn.
+
+import { asProblem, node, send, withQuery } from "./api.js";
+
+/** @import {Call, Json, Problem, Query} from "./api.js" */
+/**
+ * @typedef {object} Resource
+ * @property {Call} call
+ * @property {Json} [data] The latest response. It is kept while the node is unreachable.
+ * @property {Problem} [error]
+ * @property {number} time When the latest response or error arrived.
+ * @property {number} [dataTime] When `data` was known to be current.
+ * @property {boolean} [stale] Whether `data` came from the node's own copy because no leader responded.
+ * @property {number} version Counts the requests, so that a late response cannot replace a newer one.
+ */
+
+export const ROUND_MS = 2000;
+const FORBIDDEN_RETRY_MS = 60_000; // Nodes log and throttle rejected requests, so the console rarely repeats them.
+const LOCAL = /^(cluster|stats$)/; // A node responds to these without a leader.
+
+/** @type {Map<string, Resource>} */
+let inView = new Map();
+/** @type {Map<string, Resource>} */
+let previous = new Map();
+let draw = () => {};
+let drawQueued = false;
+let leaderless = false;
+
+export const polling = { paused: false };
+
+/** Draws the page again soon. Several calls are combined. */
+export function redraw() {
+  if (drawQueued) return;
+  drawQueued = true;
+  requestAnimationFrame(() => {
+    drawQueued = false;
+    drawNow();
+  });
+}
+
+export function drawNow() {
+  [previous, inView] = [inView, new Map()];
+  draw();
+}
+
+/** @type {(call: Call) => Promise<Partial<Resource>>} */
+async function fetchData(call) {
+  const local = LOCAL.test(call.path);
+  if (local || !leaderless || node.leader) {
+    try {
+      const { data } = await send(call);
+      if (!local) leaderless = false;
+      return { data, dataTime: Date.now(), stale: false };
+    } catch (error) {
+      const { status, code } = asProblem(error);
+      if (local || ![503, 504].includes(status) || ["overloaded", "unreachable"].includes(code)) throw error;
+      leaderless = true;
+    }
+  }
+  const { data, headers } = await send({ ...call, query: { ...call.query, consistency: "stale" } });
+  return { data, dataTime: Date.now() - Number(headers.get("Coord-Age-Ms") ?? NaN), stale: true };
+}
+
+/** @type {(resource: Resource) => Promise<void>} */
+async function load(resource) {
+  const version = ++resource.version;
+  const result = await fetchData(resource.call).catch((thrown) => {
+    const error = asProblem(thrown);
+    return error.code === "unreachable" ? { error } : { error, data: undefined, dataTime: undefined, stale: false };
+  });
+  if (version !== resource.version) return;
+  Object.assign(resource, { error: undefined, time: Date.now() }, result);
+  redraw();
+}
+
+/**
+ * Returns the current state of a GET request, and keeps it fresh for as long as each drawing of the page asks for it.
+ * @type {(path: string, query?: Query) => Resource}
+ */
+export function read(path, query) {
+  const url = withQuery(path, query);
+  const resource = inView.get(url) ?? previous.get(url) ?? { call: { path, query }, time: 0, version: 0 };
+  if (!resource.version) load(resource);
+  inView.set(url, resource);
+  return resource;
+}
+
+/** Reloads everything in view. */
+export async function refresh() {
+  const due = [...inView.values()].filter(
+    ({ error, time }) => time && (![401, 403].includes(error?.status ?? 0) || Date.now() - time > FORBIDDEN_RETRY_MS),
+  );
+  await Promise.all(due.map(load));
+}
+
+/** Discards all responses, because the identity has changed. */
+export function forget() {
+  inView.clear();
+  drawNow();
+}
+
+/** Summarizes the resources of the latest drawing. */
+export function health() {
+  const resources = [...previous.values(), ...inView.values()];
+  const times = resources.flatMap(({ dataTime }) => dataTime ?? []);
+  return {
+    unreachable: resources.some(({ error }) => error?.code === "unreachable"),
+    stale: resources.some(({ stale }) => stale),
+    ageMs: times.length ? Date.now() - Math.min(...times) : NaN,
+  };
+}
+
+/**
+ * Returns whether the user has a right on a path, by the same rules as the server.
+ * @type {(right: string, path: string) => boolean}
+ */
+export function may(right, path) {
+  const me = read("auth/me").data;
+  const covers = (/** @type {string} */ rule) =>
+    rule.endsWith("*") ? path.startsWith(rule.slice(0, -1)) : path === rule || path.startsWith(rule.endsWith("/") ? rule : `${rule}/`);
+  return Boolean(me?.all || me?.rules.some((/** @type {Json} */ rule) => rule.may.includes(right) && covers(String(rule.path))));
+}
+
+/** @type {(drawPage: () => void) => Promise<never>} */
+export async function run(drawPage) {
+  draw = drawPage;
+  drawNow();
+  setInterval(redraw, 1000); // Relative times advance between rounds.
+  document.addEventListener("visibilitychange", () => document.hidden || polling.paused || refresh());
+  for (;;) {
+    await new Promise((resolve) => setTimeout(resolve, ROUND_MS));
+    if (!document.hidden && !polling.paused) await refresh();
+  }
+}

@@ -1,0 +1,45 @@
+// Tables, and lists that the server filters and returns by pages.
+
+import { h } from "./dom.js";
+import { loaded, note } from "./layout.js";
+import { bytesFromRoute, bytesParameter, changed } from "./route.js";
+import { read } from "./store.js";
+
+/** @import {Json, Query} from "./api.js" */
+/** @import {Content} from "./dom.js" */
+/**
+ * A column has a heading, a width in pixels, a function that returns a row's cell, and optionally a class. Columns of width 0 share
+ * the remaining space.
+ * @typedef {[string, number, (row: Json) => Content, ("number" | "actions")?]} Column
+ */
+
+export const PAGE_SIZE = 100;
+const FLEXIBLE_MIN_WIDTH = 150;
+
+/**
+ * Shows `ifEmpty` if there are no rows. `key` identifies a row across refreshes, so that a focused button stays with its object.
+ * @type {(rows: Json[], key: (row: Json) => unknown, columns: Column[], ifEmpty: Content) => Content}
+ */
+export function table(rows, key, columns, ifEmpty) {
+  if (!rows.length) return typeof ifEmpty === "string" ? note(ifEmpty) : ifEmpty;
+  const minWidth = columns.reduce((sum, [, width]) => sum + (width || FLEXIBLE_MIN_WIDTH), 0);
+  const head = columns.map(([title, width, , kind]) => h("th", { scope: "col", class: kind, style: width ? `width:${width}px` : null }, title));
+  const body = rows.map((row) =>
+    h("tr", { key: JSON.stringify(key(row)) }, columns.map(([, , cell, kind]) => h("td", { class: kind }, cell(row)))),
+  );
+  const content = h("table", { style: `min-width:${minWidth}px` }, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body));
+  return h("div.scroll", { tabindex: 0 }, content);
+}
+
+/**
+ * Reads the page of a list that the route selects, and adds links to the first and the next page.
+ * @type {(path: string, query: Query, show: (data: Json) => Content) => Content}
+ */
+export function paged(path, query, show) {
+  const cursor = bytesFromRoute("cursor");
+  const first = cursor && h("a.button", { href: changed({}) }, "First page");
+  const resource = read(path, { ...query, limit: PAGE_SIZE, cursor });
+  const following = resource.data?.cursor;
+  const next = following ? h("a.button", { key: "next", href: changed(bytesParameter("cursor", following)) }, "Next page") : null;
+  return [loaded(resource, show), (first || next) && h("footer.tools", {}, first, next)];
+}

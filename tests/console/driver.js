@@ -1,0 +1,123 @@
+// Runs the browser cases for test_browser.py, all in one Chromium process.
+// Each line of standard input is a JSON command. While a case runs, it can send requests to Python to stop and start nodes.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+
+const [packages, chromiumPath] = process.argv.slice(2);
+const require = createRequire(join(packages, "package.json"));
+const axeSource = readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
+const browser = await require("playwright-core").chromium.launch({ executablePath: chromiumPath, args: ["--disable-gpu"] });
+const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+
+const TIMEOUT_MS = Number(process.env.TEST_CONSOLE_TIMEOUT_MS ?? 90_000);
+const POLICY = "default-src 'self'; require-trusted-types-for 'script'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
+
+async function exchange(message) {
+  console.log(JSON.stringify(message));
+  return JSON.parse((await lines.next()).value ?? "null");
+}
+
+/** What a case works with: the cluster, its API, and a browser profile of its own. */
+class Session {
+  contexts = [];
+  errors = [];
+
+  constructor({ nodes, token, emptyNode }) {
+    Object.assign(this, { nodes, token, emptyNode });
+  }
+
+  /** Calls a method of the Python Cluster. */
+  cluster(method, ...args) {
+    return exchange({ method, args });
+  }
+
+  /** Calls the API as the admin. It retries while the cluster has no leader, and throws on any other error. */
+  async api(method, path, body, node = "n1") {
+    const headers = { Authorization: `Bearer ${this.token}`, Accept: "application/json", "Idempotency-Key": crypto.randomUUID() };
+    const options = { method, headers, body: typeof body === "object" && !Buffer.isBuffer(body) ? JSON.stringify(body) : body };
+    const { response, data } = await this.until(async () => {
+      const response = await fetch(`${this.nodes[node]}/v1/${path}`, options);
+      const data = response.status === 204 ? {} : await response.json();
+      return ![503, 504].includes(response.status) && data.code !== "duplicate_in_flight" && { response, data };
+    });
+    if (!response.ok) throw Object.assign(new Error(`${method} ${path}: ${JSON.stringify(data)}`), { code: data.code });
+    return data;
+  }
+
+  async until(condition) {
+    for (const end = Date.now() + TIMEOUT_MS; Date.now() < end; await new Promise((resolve) => setTimeout(resolve, 25))) {
+      const value = await condition();
+      if (value) return value;
+    }
+    throw new Error(`timed out: ${condition}`);
+  }
+
+  /** Opens the console in a new tab. All tabs of a case share one profile, and therefore its six connections. */
+  async open(route = "", { base = this.nodes.n1, token = this.token, ...options } = {}) {
+    if (!this.contexts.length || Object.keys(options).length) this.contexts.push(await this.newContext(options));
+    const page = await this.contexts.at(-1).newPage();
+    page.on("pageerror", (error) => this.errors.push(error.stack));
+    page.on("console", (message) => /Content Security Policy|Trusted/.test(message.text()) && this.errors.push(message.text()));
+    page.on("request", (request) => {
+      if (!request.url().startsWith(`${base}/`) || (token && request.url().includes(token))) this.errors.push(`requested ${request.url()}`);
+    });
+    await page.goto(`${base}/ui/#/${route}`);
+    if (token) {
+      await page.getByLabel("Access token").fill(token);
+      await page.keyboard.press("Enter");
+    }
+    return page;
+  }
+
+  async newContext(options) {
+    const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
+    context.setDefaultTimeout(TIMEOUT_MS);
+    if (process.env.TEST_CONSOLE_FILES) {
+      await context.route(/\/ui\//, (route) => {
+        const path = join(process.env.TEST_CONSOLE_FILES, new URL(route.request().url()).pathname.split("/ui/")[1] || "index.html");
+        return route.fulfill({ path, headers: { "Content-Security-Policy": POLICY } });
+      });
+    }
+    return context;
+  }
+
+  /** Shows another route, and waits until all its panels have loaded. */
+  async visit(page, route) {
+    await page.evaluate((hash) => new Promise((resolve) => {
+      if (location.hash === hash) resolve();
+      addEventListener("hashchange", () => resolve(), { once: true });
+      location.hash = hash;
+    }), `#/${route}`);
+    await page.locator("main:has(h1):not(:has(.loading, .sign-in))").waitFor();
+  }
+
+  async checkAccessibility(page) {
+    if (!(await page.evaluate("'axe' in window"))) await page.evaluate(axeSource);
+    const { violations } = await page.evaluate("axe.run({resultTypes: ['violations']})");
+    assert.deepEqual(violations.map(({ id, nodes }) => `${page.url()}: ${id}: ${nodes[0].html}: ${nodes[0].failureSummary}`), []);
+  }
+
+  async screens() {
+    const pages = this.contexts.flatMap((context) => context.pages());
+    return (await Promise.all(pages.map(async (page) => `--- ${page.url()}\n${await page.locator("body").innerText()}`))).join("\n");
+  }
+}
+
+for (let command = await exchange({ ready: true }); command; ) {
+  const session = new Session(command);
+  let failure = null;
+  try {
+    await (await import(command.module))[command.name](session);
+    assert.deepEqual(session.errors, []);
+  } catch (error) {
+    failure = [error.stack, ...session.errors, await session.screens()].join("\n");
+  }
+  await Promise.all(session.contexts.map((context) => context.close()));
+  command = await exchange({ failure });
+}
+await browser.close();
+process.exit(0); // Requests that wait for locks are still open.

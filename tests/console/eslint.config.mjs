@@ -1,0 +1,13 @@
+// The rules for the console and its tests. test_sources.py applies them.
+import tseslint from "typescript-eslint";
+
+const CORE_RULES = [
+  "array-callback-return", "eqeqeq", "no-cond-assign", "no-constant-binary-expression", "no-dupe-else-if", "no-dupe-keys", "no-duplicate-imports",
+  "no-empty", "no-eval", "no-fallthrough", "no-implied-eval", "no-self-compare", "no-unreachable", "no-unsafe-finally",
+  "no-unsafe-optional-chaining", "no-useless-escape", "no-var", "prefer-const", "use-isnan", "valid-typeof",
+];
+
+export default [
+  ...tseslint.configs.recommended,
+  { rules: { ...Object.fromEntries(CORE_RULES.map((rule) => [rule, "error"])), "max-lines-per-function": ["error", 70] } },
+];

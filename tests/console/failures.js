@@ -1,0 +1,81 @@
+// The console stays useful with few rights, behind a proxy, in many tabs, and while nodes fail.
+
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, request } from "node:http";
+import { acquire } from "./data.js";
+import { act, click, panel, see } from "./steps.js";
+
+export async function aNarrowTokenSeesItsOwnObjectsUntilItIsRevoked(t) {
+  const { token } = await t.api("POST", "auth/tokens?name=narrow&policies=mail-team");
+  const page = await t.open("", { token });
+  await see(page, `${panel("Nodes")} .forbidden`, "forbidden");
+  await see(page, `${panel("Needs attention")} tr`, "mail");
+  await click(page, "Queues");
+  await see(page, "tbody tr:only-child", "mail");
+  await click(page, "mail");
+  await see(page, `${panel("Workers")} tr`, "mailer-1");
+  assert.equal(await page.locator("button:disabled", { hasText: /^Pause$/ }).getAttribute("title"), "Requires manage on /queues/mail.");
+  await t.api("DELETE", "auth/tokens/narrow");
+  await see(page, ".sign-in", "unauthenticated");
+  assert.doesNotMatch(await page.locator("body").innerText(), /mailer-1/);
+}
+
+export async function aPathPrefixNeedsNoSetting(t) {
+  const proxy = createServer((incoming, outgoing) => {
+    const [, path] = /^\/tools\/coordd(\/.*)$/.exec(incoming.url) ?? [];
+    if (!path) return outgoing.writeHead(404).end();
+    const forward = (response) => response.pipe(outgoing.writeHead(response.statusCode, response.headers));
+    return incoming.pipe(request(t.nodes.n1, { path, method: incoming.method, headers: incoming.headers }, forward));
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  try {
+    await acquire(t, "behind/proxy", "me");
+    const page = await t.open("locks/behind%2Fproxy", { base: `http://127.0.0.1:${proxy.address().port}/tools/coordd` });
+    await act(page, "Break", { Reason: "a test" });
+    await see(page, panel("Holders"), "The lock is free");
+  } finally {
+    proxy.close();
+  }
+}
+
+export async function sevenTabsThatWatchDoNotBlockEachOther(t) {
+  const { revision } = await t.api("PUT", "kv/tabs/start", "x");
+  const pages = [];
+  while (pages.length < 7) pages.push(await t.open(`watch?prefix=/kv/tabs/&since=${revision}`));
+  for (const page of pages) await see(page, ".empty", "No event has arrived yet");
+  await t.api("PUT", "kv/tabs/first", "x");
+  for (const page of pages) await see(page, "tbody tr:only-child", "/kv/tabs/first");
+  await click(pages[0], "Pause");
+  await t.api("PUT", "kv/tabs/second", "x");
+  await see(pages[6], "tbody tr:first-child", "/kv/tabs/second");
+  assert.equal(await pages[0].locator("tbody tr").count(), 1);
+  await click(pages[0], "Resume");
+  await see(pages[0], "tbody tr:nth-child(2):last-child", "/kv/tabs/first");
+  const [download] = await Promise.all([pages[0].waitForEvent("download"), click(pages[0], "Save")]);
+  const saved = Buffer.concat(await (await download.createReadStream()).toArray()).toString();
+  assert.deepEqual(saved.trim().split("\n").map((line) => JSON.parse(line).path), ["/kv/tabs/first", "/kv/tabs/second"]);
+}
+
+export async function pagesSurviveTheLossOfTheLeaderAndOfTheQuorum(t) {
+  const [leader, survivor, third] = await t.cluster("roles");
+  const overview = await t.open("", { base: t.nodes[survivor] });
+  const onLeader = await t.open("keys?key=app%2Fconfig", { base: t.nodes[leader] });
+  await see(overview, ".banner", "The cluster is healthy");
+  await see(onLeader, "pre", "debug");
+
+  await t.cluster("kill9", leader);
+  await see(overview, ".banner", "The cluster is degraded", leader);
+  await see(overview, `${panel("Nodes")} tr`, third, /no(?!de)/);
+  await see(onLeader, "main", "The node does not respond", "debug");
+
+  await t.cluster("kill9", third);
+  await see(overview, ".banner", "The cluster has no leader", "Actions are off");
+  const page = await t.open("keys?key=app%2Fconfig", { base: t.nodes[survivor] });
+  await see(page, "main", "The cluster has no leader", "debug");
+  assert.ok(await page.getByRole("button", { name: "Delete" }).isDisabled());
+
+  await t.cluster("launch", leader, third);
+  await see(overview, ".banner", "The cluster is healthy");
+  for (const tab of [page, onLeader]) await see(tab, "main:not(:has(.banner)) button:enabled", "Delete");
+}

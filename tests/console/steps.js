@@ -1,0 +1,25 @@
+// Steps that many cases take. Each step waits until its element exists.
+
+/** Clicks the first link or button with exactly this name. */
+export const click = (scope, name) =>
+  scope.getByRole("link", { name, exact: true }).or(scope.getByRole("button", { name, exact: true })).first().click();
+
+/** Waits until one element that matches the selector contains all the given strings. */
+export const see = (page, selector, ...texts) =>
+  texts.reduce((found, hasText) => found.filter({ hasText }), page.locator(selector)).first().waitFor();
+
+export const panel = (title) => `section[aria-label="${title}"]`;
+
+/** Fills in the open dialog and submits it. */
+export async function submit(page, fields = {}) {
+  for (const [label, value] of Object.entries(fields)) await page.locator("dialog").getByLabel(label, { exact: true }).fill(value);
+  await page.locator("dialog :is(.primary, .danger)").click();
+}
+
+/** Opens a dialog, submits it, and waits until it has succeeded. */
+export async function act(page, label, fields, scope = page.locator("main")) {
+  await click(scope, label);
+  await submit(page, fields);
+  await page.waitForFunction(() => !document.querySelector("dialog :is(.primary, .danger)"));
+  if (await page.locator("dialog[open]").count()) await click(page, "Close");
+}

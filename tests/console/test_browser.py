@@ -1,0 +1,67 @@
+"""The console in Chromium, against a cluster of three nodes. The cases are the exported functions of the modules in MODULES."""
+
+import json
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.support.cluster import STEADY, Cluster
+from tests.support.node import Node
+from tests.support.npm import npm_install
+
+HERE = Path(__file__).resolve().parent
+MODULES = ("questions.js", "actions.js", "appearance.js", "failures.js")  # The last case of the last module restarts nodes.
+ADMIN_TOKEN = "the-admin-token-of-the-console-tests"
+
+
+def cases():
+    for module in MODULES:
+        for name in re.findall(r"^export async function (\w+)", (HERE / module).read_text(), re.M):
+            yield pytest.param(module, name, id=name, marks=[pytest.mark.campaign] if name.startswith("campaign") else [])
+
+
+class Driver:
+    def __init__(self, process, cluster, empty_node):
+        self.process, self.cluster = process, cluster
+        self.settings = {"nodes": {name: f"http://127.0.0.1:{port}" for name, port in cluster.http().items()},
+                         "emptyNode": f"http://127.0.0.1:{empty_node.port}", "token": ADMIN_TOKEN}
+        self.receive()
+
+    def receive(self):
+        line = self.process.stdout.readline()
+        assert line, "driver.js has exited"
+        return json.loads(line)
+
+    def send(self, message):
+        print(json.dumps(message, default=lambda _: None), file=self.process.stdin, flush=True)
+
+    def run(self, module, name):
+        self.send({"module": (HERE / module).as_uri(), "name": name, **self.settings})
+        while "method" in (message := self.receive()):
+            self.send(getattr(self.cluster, message["method"])(*message["args"]))
+        if message["failure"]:
+            pytest.fail(message["failure"], pytrace=False)
+
+
+@pytest.fixture(scope="module")
+def driver(tmp_path_factory):
+    chromium = shutil.which("chromium") or pytest.skip("Chromium is not installed")
+    packages = npm_install("playwright-core@1.66.1", "axe-core@4.14.1")
+    directory = tmp_path_factory.mktemp("console")
+    token_file = directory / "admin.token"
+    token_file.write_text(ADMIN_TOKEN)
+    token_file.chmod(0o600)
+    command = ["node", HERE / "driver.js", packages, chromium]
+    with (Cluster(directory, 3, "--admin-token-file", str(token_file), *STEADY) as cluster, Node(directory / "empty") as empty_node,
+          subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8") as process):
+        driver = Driver(process, cluster, empty_node)
+        driver.run("data.js", "fill")
+        yield driver
+
+
+@pytest.mark.parametrize("module, name", cases())
+def test_case(driver, module, name):
+    driver.run(module, name)
