@@ -105,7 +105,7 @@ export function curl(call) {
     ...(accessToken() ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
     ...headersOf(call).map(([name, value]) => `-H ${quote(`${name}: ${value}`)}`),
     ...(call.body === undefined ? [] : [`--data-raw ${quote(call.body)}`]),
-  ].join(" \\\n  ");
+  ].join(" ");
 }
 
 /** @type {(error: unknown) => never} */

@@ -32,7 +32,7 @@ export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? 
 export function duration(ms) {
   if (ms === null) return "–";
   const index = UNITS.findIndex(([, size]) => ms >= size);
-  if (index < 0) return `${Math.round(ms)}ms`;
+  if (index < 0) return ms ? `${Math.round(ms)}ms` : "0";
   const [[unit, size], next] = [UNITS[index], UNITS[index + 1]];
   const rest = next ? Math.floor((ms % size) / next[1]) : 0;
   return `${Math.floor(ms / size)}${unit}${rest ? ` ${rest}${next[0]}` : ""}`;

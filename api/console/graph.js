@@ -182,7 +182,7 @@ export function waitForGraph(locks, focus) {
     picture(drawn),
     h("ul.sentences", {}, parts.map(sentences)),
     note(
-      "Arrows lead from a waiter to its lock, and from the lock to its holder. A dashed arrow means that the same owner holds and waits with different leases.",
+      "Arrows lead from waiter to lock to holder. They are dashed if an owner holds and waits with different leases.",
       drawn.flat().length < parts.flat().length && " The picture shows only a part of the graph.",
     ),
   ];

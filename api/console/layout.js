@@ -2,7 +2,7 @@
 
 import { curl } from "./api.js";
 import { h } from "./dom.js";
-import { NONE, brief, code, copyButton, duration, time } from "./format.js";
+import { NONE, brief, code, copyButton, duration, number, time } from "./format.js";
 import { changed, href, route } from "./route.js";
 
 /** @import {Call, Json, Problem} from "./api.js" */
@@ -63,6 +63,9 @@ export const empty = (message, call) => h("div.empty", {}, h("p", {}, message), 
 export const facts = (entries) =>
   h("dl.facts", {}, Object.entries(entries).map(([label, value]) => h("div", {}, h("dt", {}, label), h("dd", {}, value ?? NONE))));
 
+/** @type {(value: Json) => Content} */
+const plain = (value) => (typeof value === "boolean" ? (value ? "yes" : "no") : typeof value === "number" ? number(value) : brief(value));
+
 /**
  * Shows every field of a response as a fact, except for those in `omitted`.
  * @type {(object: Json, ...omitted: string[]) => Content}
@@ -71,7 +74,7 @@ export function allFacts(object, ...omitted) {
   const entries = Object.entries(object).filter(([field]) => !omitted.includes(field)).map(([field, value]) => {
     const label = field.replace(/_ms$/, "").replaceAll("_", " ").replace(/\bttl\b/, "TTL");
     const isTime = typeof value === "string" && /^\d{4}-\d\d-\d\dT[\d:.]+Z$/.test(value);
-    return [label[0].toUpperCase() + label.slice(1), field.endsWith("_ms") ? duration(value) : isTime ? time(value) : brief(value)];
+    return [label[0].toUpperCase() + label.slice(1), field.endsWith("_ms") ? duration(value) : isTime ? time(value) : plain(value)];
   });
   return facts(Object.fromEntries(entries));
 }

@@ -26,7 +26,7 @@ async function addLocks(t) {
   for (const owner of ["deploy-91c2", "backfill-1"]) await addWaiter(t, "locks", "db/migrate", owner);
   await acquire(t, "accounts/17", "billing-1");
   await acquire(t, "accounts/42", "billing-2");
-  await addWaiter(t, "locks", "accounts/42", "billing-1");
+  await addWaiter(t, "locks", "accounts/42", "billing-1", (await t.api("POST", "leases?owner=billing-1&ttl=1h")).lease);
   await addWaiter(t, "locks", "accounts/17", "billing-2");
   for (const owner of ["report-1", "report-2"]) await acquire(t, "catalog", owner, { mode: "shared" });
   await acquire(t, "nightly-export", "cron-3");
@@ -46,12 +46,12 @@ async function addQueues(t) {
 }
 
 async function addGroup(t) {
-  await t.api("PUT", "groups/web", { shards: 12, ttl: "1h" });
+  await t.api("PUT", "groups/web", { shards: 12, rebalance: "1s", ttl: "1h" });
   const join = (number) => t.api("PUT", `groups/web/members/web-${number}`, { address: `10.0.1.${number}:8080`, zone: `eu-${number}`, version: "2.41" });
   for (const number of [1, 2, 3]) await join(number);
   await t.api("POST", "groups/web/members/web-3/fail");
   await t.until(async () => (await t.api("GET", "groups/web/shards")).free === 0);
-  await t.api("POST", "groups/web/members/web-2/drain");
+  await t.api("POST", "groups/web/members/web-1/drain"); // It never releases its shards, so they are stuck.
 }
 
 async function addSmallObjects(t) {

@@ -26,8 +26,8 @@ class Session {
   contexts = [];
   errors = [];
 
-  constructor({ nodes, token, emptyNode }) {
-    Object.assign(this, { nodes, token, emptyNode });
+  constructor({ nodes, token, emptyNode, oldNode }) {
+    Object.assign(this, { nodes, token, emptyNode, oldNode });
   }
 
   /** Calls a method of the Python Cluster. */

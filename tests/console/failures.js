@@ -21,6 +21,17 @@ export async function aNarrowTokenSeesItsOwnObjectsUntilItIsRevoked(t) {
   assert.doesNotMatch(await page.locator("body").innerText(), /mailer-1/);
 }
 
+export async function belowLevelFiveOnlyThePanelsThatNeedItFail(t) {
+  await fetch(`${t.oldNode}/v1/queues/old/tasks`, { method: "POST", body: '{"payload": "still visible"}' });
+  const page = await t.open("", { base: t.oldNode, token: null });
+  await see(page, panel("Needs attention"), "cluster_level");
+  await see(page, panel("Nodes"), "leader");
+  await t.visit(page, "queues/old");
+  await see(page, panel("Tasks"), "cluster_level");
+  await click(page, "Oldest");
+  await see(page, panel("Tasks"), "still visible");
+}
+
 export async function aPathPrefixNeedsNoSetting(t) {
   const proxy = createServer((incoming, outgoing) => {
     const [, path] = /^\/tools\/coordd(\/.*)$/.exec(incoming.url) ?? [];

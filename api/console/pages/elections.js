@@ -29,7 +29,7 @@ function list() {
       ["Token", 100, (election) => name(election.token), "number"],
     ], prefix ? "No election has this prefix." : empty("There are no elections yet. Campaign in one:", example)),
   );
-  return [heading("Elections"), panel("Elections", rows, filter("prefix", "Name prefix"))];
+  return [heading("Elections"), panel("By name", rows, filter("prefix", "Name prefix"))];
 }
 
 /** @type {(election: Json) => Content} */

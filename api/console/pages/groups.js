@@ -22,7 +22,7 @@ function list() {
   const example = { method: "PUT", path: "groups/web/members/web-1", query: { address: "10.0.0.1:8080", ttl: "1m" } };
   const rows = paged("groups", { prefix }, ({ groups }) =>
     table(groups, (group) => group.group, [
-      ["Group", 0, (group) => [name(group.group, href(at`groups/${group.group}`)), group.guarded && [" ", badge("guarded")]]],
+      ["Group", 0, (group) => [name(group.group, href(at`groups/${group.group}`)), group.guarded > 0 && [" ", badge("guarded")]]],
       ["Alive", 90, (group) => count(group.alive), "number"],
       ["Suspect", 90, (group) => count(group.suspect, "warn"), "number"],
       ["Failed", 90, (group) => count(group.failed, "bad"), "number"],
@@ -31,7 +31,7 @@ function list() {
       ["Leader", 0, (group) => name(group.leader)],
     ], prefix ? "No group has this prefix." : empty("There are no groups yet. Join one:", example)),
   );
-  return [heading("Groups"), panel("Groups", rows, filter("prefix", "Name prefix"))];
+  return [heading("Groups"), panel("By name", rows, filter("prefix", "Name prefix"))];
 }
 
 /** @type {(group: string, member: Json) => Content} */
@@ -139,7 +139,7 @@ const force = (group) =>
 
 /** @type {(group: Json) => Content} */
 const details = (group) => [
-  group.guarded && banner("warn", "The mass-failure guard is active.", "Many members missed their heartbeats together, so they stay suspect instead of failing."),
+  group.guarded > 0 && banner("warn", "The mass-failure guard is active.", "Many members missed their heartbeats together, so they stay suspect instead of failing."),
   facts({
     Alive: count(group.alive),
     Suspect: count(group.suspect, "warn"),

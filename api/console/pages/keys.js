@@ -72,7 +72,7 @@ function list(prefix) {
       ["Expires in", 100, (row) => row.key ? duration(row.expires_in_ms) : null, "number"],
     ], prefix ? "No key has this prefix." : empty("There are no keys yet. Write one:", { method: "PUT", path: "kv/app/config", body: "debug=off" })),
   );
-  return [prefix && crumbs(prefix), heading("Keys", create(folder), prefix && deletePrefix(prefix)), panel("Keys", rows, filter("prefix", "Key prefix"))];
+  return [prefix && crumbs(prefix), heading("Keys", create(folder), prefix && deletePrefix(prefix)), panel("By name", rows, filter("prefix", "Key prefix"))];
 }
 
 /** @type {(bytes: Uint8Array) => string} */

@@ -37,7 +37,7 @@ function list() {
       ? "No lease has an owner with this prefix."
       : empty("There are no leases yet. Create one:", { method: "POST", path: "leases", query: { owner: "me", ttl: "1m" } })),
   );
-  return [heading("Leases"), panel("Leases", rows, filter("prefix", "Owner prefix"))];
+  return [heading("Leases"), panel("By ID", rows, filter("prefix", "Owner prefix"))];
 }
 
 /** @type {(lease: Json) => Content} */

@@ -2,6 +2,7 @@
 
 import { at } from "../api.js";
 import { action, destructiveAction, ifUnchanged } from "../dialog.js";
+import { h } from "../dom.js";
 import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
 import { waitForGraph } from "../graph.js";
 import { banner, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
@@ -40,8 +41,10 @@ function list() {
       ? "No lock matches the filters."
       : empty("There are no locks yet. Acquire one:", { method: "POST", path: "locks/deploy/acquire", query: { owner: "me", ttl: "1m" } })),
   );
-  const filters = [filter("prefix", "Name prefix"), filter("owner", "Exact owner"), filter("older_than", "Held longer than, e.g. 5m")];
-  return [heading("Locks"), panel("Locks", [tabs("show", show, { all: "All", held: "Held", waiting: "With waiters" }), rows], filters), graphPanel()];
+  const filters = [filter("prefix", "Name prefix"), filter("owner", "Exact owner"), filter("older_than", "Minimum age, e.g. 5m")];
+  const selection = tabs("show", show, { all: "All", held: "Held", waiting: "With waiters" });
+  // The table's height is limited, so that the graph below it stays in sight.
+  return [heading("Locks"), h("div.capped", {}, panel("By name", [selection, rows], filters)), graphPanel()];
 }
 
 /**

@@ -50,10 +50,10 @@ function list() {
       ["Blocked", 86, (queue) => count(queue.blocked), "number"],
       ["Done", 96, (queue) => count(queue.done), "number"],
       ["Dead", 86, (queue) => count(queue.dead, "bad"), "number"],
-      ["Idle workers", 106, (queue) => count(queue.waiting_claims), "number"],
+      ["Idle workers", 120, (queue) => count(queue.waiting_claims), "number"],
     ], prefix ? "No queue has this prefix." : empty("There are no queues yet. Enqueue a task to create one:", example)),
   );
-  return [heading("Queues"), panel("Queues", rows, filter("prefix", "Name prefix"))];
+  return [heading("Queues"), panel("By name", rows, filter("prefix", "Name prefix"))];
 }
 
 /** @type {(queue: Json) => Content} */
@@ -196,7 +196,7 @@ export function queues(queueName, part, id) {
       "Done in 5 minutes": number(queue.rates["5m"].done),
       "Failed in 5 minutes": count(queue.rates["5m"].failed, "bad"),
     }),
-    levelError ? problem(levelError) : plots(queue, resource.time, queue.minutes),
+    levelError ? problem(levelError) : plots(queue, resource.dataTime || resource.time, queue.minutes),
     tasksPanel(queue),
     workersPanel(queueName),
     panel("Settings", allFacts(queue.config), editSettings({ operation: "queue.patch", kind: "queues", name: queueName, revision: queue.revision }, queue.config)),

@@ -41,7 +41,7 @@ function list() {
       ["Next run", 130, nextRun],
     ], prefix ? "No schedule has this prefix." : empty("There are no schedules yet. Create one:", example)),
   );
-  return [heading("Schedules"), panel("Schedules", rows, filter("prefix", "Name prefix"))];
+  return [heading("Schedules"), panel("By name", rows, filter("prefix", "Name prefix"))];
 }
 
 /** @type {(schedule: Json) => Content} */

@@ -51,7 +51,7 @@ const details = (task) => [
     Enqueued: time(task.enqueued_at),
     Attempts: `${task.attempts} of ${task.max_attempts}`,
     Priority: task.priority,
-    ...(task.dead_reason && { "Died because of": task.dead_reason }),
+    ...(task.dead_reason && { "Cause of death": task.dead_reason }),
     ...(task.cancel_reason && { "Reason for cancelling": task.cancel_reason }),
     ...(task.not_before && { "Not before": time(task.not_before) }),
     ...(task.deadline && { Deadline: time(task.deadline) }),
@@ -80,5 +80,5 @@ const details = (task) => [
 export function task(queue, id) {
   const resource = read(at`queues/${queue}/tasks/${id}`);
   const tools = resource.data ? actions(resource.data) : null;
-  return [objectHeading([["Queues", "queues"], [queue, at`queues/${queue}`]], id, tools), loaded(resource, details)];
+  return [objectHeading([["Queues", "queues"], [queue, at`queues/${queue}`], ["tasks", at`queues/${queue}`]], id, tools), loaded(resource, details)];
 }

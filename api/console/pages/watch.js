@@ -47,9 +47,11 @@ async function stream(own, query) {
   const response = await open(call, "application/x-ndjson", abort.signal);
   const reader = /** @type {ReadableStream} */ (response.body).pipeThrough(new TextDecoderStream()).getReader();
   const [started, pending] = [Date.now(), /** @type {Json[]} */ ([])];
+  let drawn = own.since;
   const timer = setInterval(() => {
     if (!isWanted(own) || (own.since !== undefined && !pending.length && Date.now() - started > STREAM_MS)) abort.abort();
-    redraw();
+    if (drawn !== own.since) redraw();
+    drawn = own.since;
   }, DRAW_MS);
   own.error = undefined;
   try {
@@ -117,7 +119,7 @@ export function watch() {
     ["Object", 260, ({ event }) => objectLink(event.path)],
     ["Data", 0, ({ event }) => brief(event.data)],
   ], error ? null : session.since === undefined ? h("p.note.loading", {}, "Connecting…") : waiting);
-  const filters = [filter("prefix", "Path prefix, e.g. /locks/"), filter("types", "Types, e.g. put,expired"), filter("since", "Replay after revision")];
+  const filters = [filter("prefix", "Prefix, e.g. /locks/"), filter("types", "Types, e.g. put,expired"), filter("since", "Replay after revision")];
   return [
     heading("Watch", h("button", { onclick: togglePause }, paused ? "Resume" : "Pause"), h("button", { onclick: save, disabled: !events.length }, "Save")),
     gap ? banner("warn", "Some events are missing.", "The node had already trimmed them from its history.") : null,
