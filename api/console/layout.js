@@ -64,7 +64,11 @@ export const facts = (entries) =>
   h("dl.facts", {}, Object.entries(entries).map(([label, value]) => h("div", {}, h("dt", {}, label), h("dd", {}, value ?? NONE))));
 
 /** @type {(value: Json) => Content} */
-const plain = (value) => (typeof value === "boolean" ? (value ? "yes" : "no") : typeof value === "number" ? number(value) : brief(value));
+function plain(value) {
+  if (typeof value === "boolean") return value ? "yes" : "no";
+  if (typeof value === "number") return number(value);
+  return brief(Array.isArray(value) && value.every((item) => typeof item === "string") ? value.join(", ") : value);
+}
 
 /**
  * Shows every field of a response as a fact, except for those in `omitted`.

@@ -15,6 +15,7 @@ import { read } from "./store.js";
 
 export const PAGE_SIZE = 100;
 const FLEXIBLE_MIN_WIDTH = 150;
+const WIDE = 180;
 
 /**
  * Shows `ifEmpty` if there are no rows. `key` identifies a row across refreshes, so that a focused button stays with its object.
@@ -24,10 +25,11 @@ export function table(rows, key, columns, ifEmpty) {
   if (!rows.length) return typeof ifEmpty === "string" ? note(ifEmpty) : ifEmpty;
   const minWidth = columns.reduce((sum, [, width]) => sum + (width || FLEXIBLE_MIN_WIDTH), 0);
   const head = columns.map(([title, width, , kind]) => h("th", { scope: "col", class: kind, style: width ? `width:${width}px` : null }, title));
-  const body = rows.map((row) =>
-    h("tr", { key: JSON.stringify(key(row)) }, columns.map(([, , cell, kind]) => h("td", { class: kind }, cell(row)))),
-  );
-  const content = h("table", { style: `min-width:${minWidth}px` }, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body));
+  // On a phone, each row becomes a card. The style sheet then uses the labels, and gives wide cells a line of their own.
+  const cells = (/** @type {Json} */ row) =>
+    columns.map(([title, width, cell, kind]) => h("td", { class: kind ?? (!width || width >= WIDE ? "wide" : null), "data-label": title }, cell(row)));
+  const body = rows.map((row) => h("tr", { key: JSON.stringify(key(row)) }, cells(row)));
+  const content = h("table", { style: `--min-width:${minWidth}px` }, h("thead", {}, h("tr", {}, head)), h("tbody", {}, body));
   return h("div.scroll", { tabindex: 0 }, content);
 }
 
