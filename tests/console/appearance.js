@@ -12,8 +12,9 @@ async function checkText(page) {
   assert.deepEqual(await page.locator(".problem").allInnerTexts(), [], page.url());
 }
 
-async function checkAllPages(t, options) {
-  const page = await t.open("", options);
+async function checkAllPages(t, colorScheme) {
+  const page = await t.newTab();
+  await page.emulateMedia({ colorScheme });
   for (const route of await routes(t)) {
     await t.visit(page, route);
     await checkText(page);
@@ -36,15 +37,15 @@ async function checkAllPages(t, options) {
 }
 
 export async function everyPageInTheLightTheme(t) {
-  await checkAllPages(t, { colorScheme: "light" });
+  await checkAllPages(t, "light");
 }
 
 export async function campaignEveryPageInTheDarkTheme(t) {
-  await checkAllPages(t, { colorScheme: "dark" });
+  await checkAllPages(t, "dark");
 }
 
 export async function anEmptyPageShowsACommandThatFillsIt(t) {
-  const page = await t.open("", { base: t.emptyNode, token: null });
+  const page = await t.newTab("", { base: t.emptyNode, token: null });
   await see(page, ".banner", "Access control is off");
   // Leases come first, because most other commands create one. A token needs a policy.
   const pages = new Set(["leases", "access?list=policies", ...LISTS, ...SMALL_LISTS]);

@@ -16,16 +16,25 @@ const lines = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 const TIMEOUT_MS = Number(process.env.TEST_CONSOLE_TIMEOUT_MS ?? 90_000);
 const POLICY = "default-src 'self'; require-trusted-types-for 'script'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
 
+const context = await browser.newContext({ viewport: { width: 1280, height: 800 } });
+context.setDefaultTimeout(TIMEOUT_MS);
+if (process.env.TEST_CONSOLE_FILES) {
+  await context.route(/\/ui\//, (route) => {
+    const path = join(process.env.TEST_CONSOLE_FILES, new URL(route.request().url()).pathname.split("/ui/")[1] || "index.html");
+    return route.fulfill({ path, headers: { "Content-Security-Policy": POLICY } });
+  });
+}
+
+const errors = [];
+let sharedTab = null;
+
 async function exchange(message) {
   console.log(JSON.stringify(message));
   return JSON.parse((await lines.next()).value ?? "null");
 }
 
-/** What a case works with: the cluster, its API, and a browser profile of its own. */
+/** What a case works with: the cluster, its API, and the browser. */
 class Session {
-  contexts = [];
-  errors = [];
-
   constructor({ nodes, token, emptyNode, oldNode }) {
     Object.assign(this, { nodes, token, emptyNode, oldNode });
   }
@@ -56,14 +65,20 @@ class Session {
     throw new Error(`timed out: ${condition}`);
   }
 
-  /** Opens the console in a new tab. All tabs of a case share one profile, and therefore its six connections. */
-  async open(route = "", { base = this.nodes.n1, token = this.token, ...options } = {}) {
-    if (!this.contexts.length || Object.keys(options).length) this.contexts.push(await this.newContext(options));
-    const page = await this.contexts.at(-1).newPage();
-    page.on("pageerror", (error) => this.errors.push(error.stack));
-    page.on("console", (message) => /Content Security Policy|Trusted/.test(message.text()) && this.errors.push(message.text()));
+  /** Shows a route as the admin. Loading the console is the most expensive step, so the cases share one tab for this. */
+  async open(route = "") {
+    sharedTab ??= await this.newTab("nowhere");
+    await this.visit(sharedTab, route);
+    return sharedTab;
+  }
+
+  /** Opens the console in a new tab. All tabs share one profile, and therefore its six connections to a node. */
+  async newTab(route = "", { base = this.nodes.n1, token = this.token } = {}) {
+    const page = await context.newPage();
+    page.on("pageerror", (error) => errors.push(error.stack));
+    page.on("console", (message) => /Content Security Policy|Trusted/.test(message.text()) && errors.push(message.text()));
     page.on("request", (request) => {
-      if (!request.url().startsWith(`${base}/`) || (token && request.url().includes(token))) this.errors.push(`requested ${request.url()}`);
+      if (!request.url().startsWith(`${base}/`) || (token && request.url().includes(token))) errors.push(`requested ${request.url()}`);
     });
     await page.goto(`${base}/ui/#/${route}`);
     if (token) {
@@ -71,18 +86,6 @@ class Session {
       await page.keyboard.press("Enter");
     }
     return page;
-  }
-
-  async newContext(options) {
-    const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
-    context.setDefaultTimeout(TIMEOUT_MS);
-    if (process.env.TEST_CONSOLE_FILES) {
-      await context.route(/\/ui\//, (route) => {
-        const path = join(process.env.TEST_CONSOLE_FILES, new URL(route.request().url()).pathname.split("/ui/")[1] || "index.html");
-        return route.fulfill({ path, headers: { "Content-Security-Policy": POLICY } });
-      });
-    }
-    return context;
   }
 
   /** Shows another route, and waits until all its panels have loaded. */
@@ -100,11 +103,10 @@ class Session {
     const { violations } = await page.evaluate("axe.run({resultTypes: ['violations']})");
     assert.deepEqual(violations.map(({ id, nodes }) => `${page.url()}: ${id}: ${nodes[0].html}: ${nodes[0].failureSummary}`), []);
   }
+}
 
-  async screens() {
-    const pages = this.contexts.flatMap((context) => context.pages());
-    return (await Promise.all(pages.map(async (page) => `--- ${page.url()}\n${await page.locator("body").innerText()}`))).join("\n");
-  }
+async function screens() {
+  return Promise.all(context.pages().map(async (page) => `--- ${page.url()}\n${await page.locator("body").innerText()}`));
 }
 
 for (let command = await exchange({ ready: true }); command; ) {
@@ -112,11 +114,16 @@ for (let command = await exchange({ ready: true }); command; ) {
   let failure = null;
   try {
     await (await import(command.module))[command.name](session);
-    assert.deepEqual(session.errors, []);
+    if (sharedTab) {
+      await sharedTab.keyboard.press("Escape"); // This closes any dialog.
+      await session.visit(sharedTab, "nowhere");
+    }
+    assert.deepEqual(errors, []);
   } catch (error) {
-    failure = [error.stack, ...session.errors, await session.screens()].join("\n");
+    failure = [error.stack, ...errors.splice(0), ...(await screens())].join("\n");
+    sharedTab = null;
   }
-  await Promise.all(session.contexts.map((context) => context.close()));
+  await Promise.all(context.pages().map((page) => page === sharedTab || page.close()));
   command = await exchange({ failure });
 }
 await browser.close();

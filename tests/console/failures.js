@@ -8,7 +8,7 @@ import { act, click, panel, see } from "./steps.js";
 
 export async function aNarrowTokenSeesItsOwnObjectsUntilItIsRevoked(t) {
   const { token } = await t.api("POST", "auth/tokens?name=narrow&policies=mail-team");
-  const page = await t.open("", { token });
+  const page = await t.newTab("", { token });
   await see(page, `${panel("Nodes")} .forbidden`, "forbidden");
   await see(page, `${panel("Needs attention")} tr`, "mail");
   await click(page, "Queues");
@@ -23,7 +23,7 @@ export async function aNarrowTokenSeesItsOwnObjectsUntilItIsRevoked(t) {
 
 export async function belowLevelFiveOnlyThePanelsThatNeedItFail(t) {
   await fetch(`${t.oldNode}/v1/queues/old/tasks`, { method: "POST", body: '{"payload": "still visible"}' });
-  const page = await t.open("", { base: t.oldNode, token: null });
+  const page = await t.newTab("", { base: t.oldNode, token: null });
   await see(page, panel("Needs attention"), "cluster_level");
   await see(page, panel("Nodes"), "leader");
   await t.visit(page, "queues/old");
@@ -42,7 +42,7 @@ export async function aPathPrefixNeedsNoSetting(t) {
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   try {
     await acquire(t, "behind/proxy", "me");
-    const page = await t.open("locks/behind%2Fproxy", { base: `http://127.0.0.1:${proxy.address().port}/tools/coordd` });
+    const page = await t.newTab("locks/behind%2Fproxy", { base: `http://127.0.0.1:${proxy.address().port}/tools/coordd` });
     await act(page, "Break", { Reason: "a test" });
     await see(page, panel("Holders"), "The lock is free");
   } finally {
@@ -53,7 +53,7 @@ export async function aPathPrefixNeedsNoSetting(t) {
 export async function sevenTabsThatWatchDoNotBlockEachOther(t) {
   const { revision } = await t.api("PUT", "kv/tabs/start", "x");
   const pages = [];
-  while (pages.length < 7) pages.push(await t.open(`watch?prefix=/kv/tabs/&since=${revision}`));
+  while (pages.length < 7) pages.push(await t.newTab(`watch?prefix=/kv/tabs/&since=${revision}`));
   for (const page of pages) await see(page, ".empty", "No event has arrived yet");
   await t.api("PUT", "kv/tabs/first", "x");
   for (const page of pages) await see(page, "tbody tr:only-child", "/kv/tabs/first");
@@ -70,8 +70,8 @@ export async function sevenTabsThatWatchDoNotBlockEachOther(t) {
 
 export async function pagesSurviveTheLossOfTheLeaderAndOfTheQuorum(t) {
   const [leader, survivor, third] = await t.cluster("roles");
-  const overview = await t.open("", { base: t.nodes[survivor] });
-  const onLeader = await t.open("keys?key=app%2Fconfig", { base: t.nodes[leader] });
+  const overview = await t.newTab("", { base: t.nodes[survivor] });
+  const onLeader = await t.newTab("keys?key=app%2Fconfig", { base: t.nodes[leader] });
   await see(overview, ".banner", "The cluster is healthy");
   await see(onLeader, "pre", "debug");
 
@@ -82,7 +82,7 @@ export async function pagesSurviveTheLossOfTheLeaderAndOfTheQuorum(t) {
 
   await t.cluster("kill9", third);
   await see(overview, ".banner", "The cluster has no leader", "Actions are off");
-  const page = await t.open("keys?key=app%2Fconfig", { base: t.nodes[survivor] });
+  const page = await t.newTab("keys?key=app%2Fconfig", { base: t.nodes[survivor] });
   await see(page, "main", "The cluster has no leader", "debug");
   assert.ok(await page.getByRole("button", { name: "Delete" }).isDisabled());
 

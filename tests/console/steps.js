@@ -1,8 +1,7 @@
 // Steps that many cases take. Each step waits until its element exists.
 
-/** Clicks the first link or button with exactly this name. */
-export const click = (scope, name) =>
-  scope.getByRole("link", { name, exact: true }).or(scope.getByRole("button", { name, exact: true })).first().click();
+/** Clicks the first link or button with exactly this text. */
+export const click = (scope, text) => scope.locator(`:is(a, button):text-is(${JSON.stringify(text)})`).first().click();
 
 /** Waits until one element that matches the selector contains all the given strings. */
 export const see = (page, selector, ...texts) =>

@@ -49,7 +49,8 @@ class Driver:
 
 @pytest.fixture(scope="module")
 def driver(tmp_path_factory):
-    chromium = shutil.which("chromium") or pytest.skip("Chromium is not installed")
+    # The headless shell is Chromium without its own user interface, which would cost more CPU time than the console.
+    chromium = shutil.which("chromium-headless-shell") or shutil.which("chromium") or pytest.skip("Chromium is not installed")
     packages = npm_install("playwright-core@1.66.1", "axe-core@4.14.1")
     directory = tmp_path_factory.mktemp("console")
     token_file = directory / "admin.token"
