@@ -45,5 +45,6 @@ export function paged(path, query, show) {
   const next = following ? h("a.button", { key: "next", href: changed(bytesParameter("cursor", following)) }, "Next page") : null;
   // A filtered request inspects a limited number of objects, so it can return an empty page that is not the last.
   const isGap = next && !Object.values(resource.data).some((value) => Array.isArray(value) && value.length);
-  return [isGap ? note("This page has no match, but the next page may have one.") : loaded(resource, show), (first || next) && h("footer.tools", {}, first, next)];
+  const rows = isGap ? note("This page has no match, but the next page may have one.") : loaded(resource, show);
+  return [rows, (first || next) && h("footer.tools", {}, first, next)];
 }

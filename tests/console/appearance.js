@@ -25,12 +25,6 @@ async function checkAllPages(t, colorScheme) {
   await see(page, "dialog", "Equivalent command");
   await t.checkAccessibility(page);
   await page.keyboard.press("Escape");
-  await page.setViewportSize({ width: 360, height: 740 });
-  for (const route of [...(await routes(t)), ...SMALL_LISTS]) {
-    await t.visit(page, route);
-    await checkText(page);
-    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360, route);
-  }
   await click(page, "Sign out");
   await see(page, "h1", "Sign in");
   await t.checkAccessibility(page);
@@ -44,7 +38,17 @@ export async function campaignEveryPageInTheDarkTheme(t) {
   await checkAllPages(t, "dark");
 }
 
-export async function anEmptyPageShowsACommandThatFillsIt(t) {
+export async function campaignEveryPageFitsAPhone(t) {
+  const page = await t.newTab();
+  await page.setViewportSize({ width: 360, height: 740 });
+  for (const route of [...(await routes(t)), ...SMALL_LISTS]) {
+    await t.visit(page, route);
+    await checkText(page);
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360, route);
+  }
+}
+
+export async function campaignAnEmptyPageShowsACommandThatFillsIt(t) {
   const page = await t.newTab("", { base: t.emptyNode, token: null });
   await see(page, ".banner", "Access control is off");
   // Leases come first, because most other commands create one. A token needs a policy.

@@ -57,8 +57,8 @@ def driver(tmp_path_factory):
     token_file.write_text(ADMIN_TOKEN)
     token_file.chmod(0o600)
     command = ["node", HERE / "driver.js", packages, chromium]
-    with (Cluster(directory, 3, "--admin-token-file", str(token_file), *STEADY) as cluster, Node(directory / "empty") as empty_node,
-          Node(directory / "old", "--max-level", "4") as old_node,
+    with (Cluster(directory, 3, "--admin-token-file", str(token_file), *STEADY) as cluster,
+          Node(directory / "empty") as empty_node, Node(directory / "old", "--max-level", "4") as old_node,
           subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, encoding="utf-8") as process):
         driver = Driver(process, cluster, empty_node, old_node)
         driver.run("data.js", "fill")

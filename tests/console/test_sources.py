@@ -28,7 +28,8 @@ def test_tsc_reports_only_a_planted_mistake(tmp_path):
     tsc = npm_install(*COMPILER) / "node_modules" / ".bin" / "tsc"
     shutil.copytree(CONSOLE, tmp_path, dirs_exist_ok=True)
     (tmp_path / "planted.js").write_text('import { route } from "./route.js";\nroute().misspelt;\n')
-    options = "--allowJs --checkJs --strict --noEmit --skipLibCheck --target es2023 --module es2022 --lib es2023,dom,dom.iterable".split()
+    options = "--allowJs --checkJs --strict --noEmit --skipLibCheck --target es2023 --module es2022".split()
+    options += ["--lib", "es2023,dom,dom.iterable"]
     done = run([tsc, *options, *(path.relative_to(tmp_path) for path in tmp_path.rglob("*.js"))], tmp_path)
     assert [line.partition("(")[0] for line in done.stdout.splitlines()] == ["planted.js"], done.stdout + done.stderr
 

@@ -13,11 +13,14 @@ import { paged, table } from "../table.js";
 /** @import {Content} from "../dom.js" */
 
 const EXAMPLE_RULES = [{ path: "*", may: ["read"] }];
+const EXAMPLE_TOKEN = { method: "POST", path: "auth/tokens", query: { name: "ada", policies: "viewer" } };
 
 /** @type {() => Content} */
 export const openAccessWarning = () =>
   read("auth/me").data?.access_control === false &&
-  banner("warn", "Access control is off.", "Any client that reaches a node can do everything. Start the nodes with ", h("code", {}, "--admin-token-file"), " to turn it on.");
+  banner("warn", "Access control is off.", [
+    "Any client that reaches a node can do everything. Start the nodes with ", h("code", {}, "--admin-token-file"), " to turn it on.",
+  ]);
 
 /**
  * Returns a path below `base` that the user may manage, so that a team with a prefix of its own can also create objects there.
@@ -89,9 +92,7 @@ const tokens = (prefix) =>
       ["Created by", 130, (token) => name(token.by)],
       ["Expires", 190, expiry],
       ["Actions", 100, revoke, "actions"],
-    ], prefix
-      ? "No token has this prefix."
-      : empty("There are no tokens yet. Create a policy, and then a token:", { method: "POST", path: "auth/tokens", query: { name: "ada", policies: "viewer" } })),
+    ], prefix ? "No token has this prefix." : empty("There are no tokens yet. Create a policy, and then a token:", EXAMPLE_TOKEN)),
   );
 
 /** @type {() => Content} */
@@ -125,5 +126,10 @@ export function access() {
     ], "You have no rights."),
   ]);
   const rows = [tabs("list", list, { tokens: "Tokens", policies: "Policies" }), list === "policies" ? policies(prefix) : tokens(prefix)];
-  return [heading("Access", creators()), openAccessWarning(), panel("Your rights", identity), panel("Tokens and policies", rows, filter("prefix", "Name prefix"))];
+  return [
+    heading("Access", creators()),
+    openAccessWarning(),
+    panel("Your rights", identity),
+    panel("Tokens and policies", rows, filter("prefix", "Name prefix")),
+  ];
 }

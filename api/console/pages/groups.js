@@ -16,6 +16,9 @@ import { PAGE_SIZE, paged, table } from "../table.js";
 const STATES = { "": "All", alive: "Alive", suspect: "Suspect", failed: "Failed", recovered: "Recovered", draining: "Draining", left: "Left" };
 const SHARD_CELLS = 256;
 
+/** @type {{[state: string]: string}} */
+const SHARD_TONES = { free: "bad", revoking: "warn" };
+
 /** @type {() => Content} */
 function list() {
   const { prefix } = route().query;
@@ -76,7 +79,7 @@ function membersPanel(group) {
 const shardCell = ({ number, state, owner, next }) =>
   h(
     "li",
-    { key: number, class: { free: "bad", revoking: "warn", owned: null }[/** @type {"free"} */ (state)], title: `Shard ${number}: ${owner ?? "free"}${next ? ` to ${next}` : ""}` },
+    { key: number, class: SHARD_TONES[state], title: `Shard ${number}: ${owner ?? "free"}${next ? ` to ${next}` : ""}` },
     h("b", {}, number, state === "revoking" && " →"),
     h("span.name", {}, owner ?? "free"),
   );
@@ -139,7 +142,8 @@ const force = (group) =>
 
 /** @type {(group: Json) => Content} */
 const details = (group) => [
-  group.guarded > 0 && banner("warn", "The mass-failure guard is active.", "Many members missed their heartbeats together, so they stay suspect instead of failing."),
+  group.guarded > 0 &&
+    banner("warn", "The mass-failure guard is active.", "Many members missed their heartbeats together, so they stay suspect instead of failing."),
   facts({
     Alive: count(group.alive),
     Suspect: count(group.suspect, "warn"),
@@ -152,7 +156,8 @@ const details = (group) => [
   group.config.shards > 0 && shardsPanel(group.group),
   availabilityPanel(group.group),
   broadcastsPanel(group.group),
-  panel("Settings", allFacts(group.config), editSettings({ operation: "group.patch", kind: "groups", name: group.group, revision: group.revision }, group.config)),
+  panel("Settings", allFacts(group.config),
+    editSettings({ operation: "group.patch", kind: "groups", name: group.group, revision: group.revision }, group.config)),
 ];
 
 /** @type {(groupName?: string) => Content} */

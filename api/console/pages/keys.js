@@ -145,7 +145,10 @@ function page(key) {
   const entry = resource.data;
   /** @type {(label: string, older: number | null) => Content} */
   const revisionLink = (label, older) => h("a.button", { key: label, href: href("keys", { ...bytesParameter("key", key), at: older }) }, label);
-  const tools = [entry?.version > 1 && revisionLink("Previous version", entry.revision - 1), revision ? revisionLink("Current version", null) : entry ? actions(entry) : null];
+  const tools = [
+    entry?.version > 1 && revisionLink("Previous version", entry.revision - 1),
+    revision ? revisionLink("Current version", null) : entry ? actions(entry) : null,
+  ];
   return [
     crumbs(key),
     h("div.heading", {}, h("div.title", {}, h("h1.name", {}, text(key)), copyButton(text(key))), h("div.tools", {}, tools)),

@@ -84,7 +84,8 @@ export function holderActions(kind, object, holders, waiters) {
 
 /** @type {(request: Json) => Content} */
 export const yieldNotice = (request) =>
-  request && banner("warn", "The holder was asked to yield", time(request.since), request.owner && ` by ${request.owner}`, request.reason && `: ${request.reason}`);
+  request &&
+  banner("warn", "The holder was asked to yield", time(request.since), request.owner && ` by ${request.owner}`, request.reason && `: ${request.reason}`);
 
 /** @type {(history: Json[], title: string, field: string) => Content} */
 export const historyPanel = (history, title, field) =>

@@ -100,7 +100,7 @@ const KINDS = {
   },
   barriers: {
     label: "Barriers",
-    example: { method: "POST", path: "barriers/phase-1/enter", query: { id: "a", parties: 2, wait: "1m" } },
+    example: { method: "POST", path: "barriers/phase-1/enter", query: { id: "a", parties: 1, ttl: "1m" } },
     columns: [
       ["Parties", 110, (barrier) => number(barrier.parties), "number"],
       ["Broken", 200, (barrier) => (barrier.broken ? [badge("broken"), " ", name(barrier.broken_by)] : NONE)],

@@ -70,7 +70,9 @@ function actions(queue) {
         { name: "delay", label: "Delay", hint: "Optional, for example 10m." },
         { name: "key", label: "Deduplication key", hint: "Optional." },
       ],
-      call: ({ payload, delay, key }) => ({ path: `${url}/tasks`, query: { delay, key }, body: JSON.stringify({ payload: typedJson("The payload", payload) }) }),
+      call: ({ payload, delay, key }) => ({
+        path: `${url}/tasks`, query: { delay, key }, body: JSON.stringify({ payload: typedJson("The payload", payload) }),
+      }),
       result: ({ id, deduplicated }) => (deduplicated ? `Task ${id} already has this key, so no task was added.` : `Task ${id} has been enqueued.`),
     })),
     (queue.paused || queue.draining) && simple("Resume", "The queue accepts and dispatches tasks again."),
@@ -199,7 +201,8 @@ export function queues(queueName, part, id) {
     levelError ? problem(levelError) : plots(queue, resource.dataTime || resource.time, queue.minutes),
     tasksPanel(queue),
     workersPanel(queueName),
-    panel("Settings", allFacts(queue.config), editSettings({ operation: "queue.patch", kind: "queues", name: queueName, revision: queue.revision }, queue.config)),
+    panel("Settings", allFacts(queue.config),
+      editSettings({ operation: "queue.patch", kind: "queues", name: queueName, revision: queue.revision }, queue.config)),
   ]);
   return [objectHeading([["Queues", "queues"]], queueName, resource.data ? actions(resource.data) : null), details];
 }

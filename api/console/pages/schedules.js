@@ -51,7 +51,9 @@ function actions({ schedule, queue, paused }) {
     action(label, right, `/schedules/${schedule}`, () => ({ title: `${label}: ${schedule}`, text, call: () => ({ path: at`schedules/${schedule}/${verb}` }) }));
   return [
     simple("Run now", "use", "run", `This enqueues one task in ${queue}, in addition to the scheduled runs.`),
-    paused ? simple("Resume", "manage", "resume", "The schedule fires again.") : simple("Pause", "manage", "pause", "The schedule stops firing until you resume it."),
+    paused
+      ? simple("Resume", "manage", "resume", "The schedule fires again.")
+      : simple("Pause", "manage", "pause", "The schedule stops firing until you resume it."),
   ];
 }
 
