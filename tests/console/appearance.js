@@ -74,7 +74,7 @@ export async function aRefreshKeepsFocusTypedTextAndSelection(t) {
   assert.deepEqual(await page.evaluate(() => ["value", "selectionStart", "selectionEnd"].map((name) => document.activeElement[name])), ["live/", 1, 3]);
 }
 
-export async function aLongListIsLoadedByPages(t) {
+export async function campaignALongListIsLoadedByPages(t) {
   await Promise.all(Array.from({ length: 101 }, (_, index) => t.api("PUT", `kv/many/${1000 + index}`, "x")));
   const page = await t.open("keys?prefix=many%2F");
   await see(page, "tbody tr:nth-child(100):last-child", "1099");

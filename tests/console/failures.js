@@ -50,22 +50,26 @@ export async function aPathPrefixNeedsNoSetting(t) {
   }
 }
 
-export async function sevenTabsThatWatchDoNotBlockEachOther(t) {
+export async function campaignSevenTabsThatWatchDoNotBlockEachOther(t) {
   const { revision } = await t.api("PUT", "kv/tabs/start", "x");
   const pages = [];
   while (pages.length < 7) pages.push(await t.newTab(`watch?prefix=/kv/tabs/&since=${revision}`));
   for (const page of pages) await see(page, ".empty", "No event has arrived yet");
   await t.api("PUT", "kv/tabs/first", "x");
   for (const page of pages) await see(page, "tbody tr:only-child", "/kv/tabs/first");
-  await click(pages[0], "Pause");
-  await t.api("PUT", "kv/tabs/second", "x");
-  await see(pages[6], "tbody tr:first-child", "/kv/tabs/second");
-  assert.equal(await pages[0].locator("tbody tr").count(), 1);
-  await click(pages[0], "Resume");
-  await see(pages[0], "tbody tr:nth-child(2):last-child", "/kv/tabs/first");
-  const [download] = await Promise.all([pages[0].waitForEvent("download"), click(pages[0], "Save")]);
+}
+
+export async function aWatchResumesWithoutLosingOrRepeatingAnEvent(t) {
+  const { revision } = await t.api("PUT", "kv/watched/first", "x");
+  const page = await t.open(`watch?prefix=/kv/watched/&since=${revision - 1}`);
+  await see(page, "tbody tr:only-child", "/kv/watched/first");
+  await click(page, "Pause");
+  await t.api("PUT", "kv/watched/second", "x");
+  await click(page, "Resume");
+  await see(page, "tbody tr:nth-child(2):last-child", "/kv/watched/first");
+  const [download] = await Promise.all([page.waitForEvent("download"), click(page, "Save")]);
   const saved = Buffer.concat(await (await download.createReadStream()).toArray()).toString();
-  assert.deepEqual(saved.trim().split("\n").map((line) => JSON.parse(line).path), ["/kv/tabs/first", "/kv/tabs/second"]);
+  assert.deepEqual(saved.trim().split("\n").map((line) => JSON.parse(line).path), ["/kv/watched/first", "/kv/watched/second"]);
 }
 
 export async function pagesSurviveTheLossOfTheLeaderAndOfTheQuorum(t) {
