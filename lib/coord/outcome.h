@@ -19,7 +19,7 @@
     X(NOTHING, 3, 204, "nothing", false, "no content")                                                       \
     X(LOCK_HELD, 10, 423, "lock_held", false, "lock is held")                                                \
     X(STALE_TOKEN, 11, 409, "stale_token", false, "fencing token is not current")                            \
-    X(FENCED, 12, 412, "fenced", false, "write rejected by its fence")                                       \
+    X(FENCED, 12, 412, "fenced", false, "fencing token rejected")                                            \
     X(LEASE_NOT_FOUND, 13, 404, "lease_not_found", false, "lease not found")                                 \
     X(LEASE_OVER, 14, 410, "lease_over", false, "lease has ended")                                           \
     X(DEADLOCK, 15, 409, "deadlock", false, "waiting would deadlock")                                        \
