@@ -2,7 +2,7 @@
 
 import json
 
-from model import NOTICE, Api, Field, Operation, Type
+from model import NOTICE, Api, Field, Operation, Type, conversions
 
 HEADER = f"# {NOTICE}\n# flake8: noqa\n"
 SCALARS = {"string": "str", "integer": "int", "number": "float", "boolean": "bool", "duration": "Duration",
@@ -27,15 +27,6 @@ def typed_dict(name: str, fields: tuple[Field, ...]) -> str:
         return f'"{field.name}": ' + (text if field.required else f"NotRequired[{text}]")
 
     return f'{name} = TypedDict("{name}", {{{", ".join(map(entry, fields))}}})\n'
-
-
-def conversions(api: Api, type_: Type) -> object:
-    """Returns the parts of an argument that need converting before they are sent, or a false value if there are none."""
-    if type_.item:
-        return conversions(api, type_.item)
-    if type_.record:
-        return {field.name: found for field in api.records[type_.record] if (found := conversions(api, field.type))}
-    return type_.kind if type_.kind in ("duration", "time", "bytes", "operation") else None
 
 
 def table_row(api: Api, operation: Operation) -> str:

@@ -2,7 +2,7 @@
 
 import json
 
-from model import NOTICE, Api, Field, Operation, Type
+from model import NOTICE, Api, Field, Operation, Type, conversions
 
 SCALARS = {"string": "string", "integer": "number", "number": "number", "boolean": "boolean", "duration": "Duration",
            "time": "string | number | Date", "json": "unknown", "operation": "Step"}
@@ -39,15 +39,6 @@ def record(name: str, fields: tuple[Field, ...]) -> str:
     if not fields:
         return f"export type {name} = Record<never, never>;\n"
     return f"export interface {name} {{ {'; '.join(map(entry, fields))} }}\n"
-
-
-def conversions(api: Api, type_: Type) -> object:
-    """Returns the parts of an argument that need converting before they are sent, or a false value if there are none."""
-    if type_.item:
-        return conversions(api, type_.item)
-    if type_.record:
-        return {field.name: found for field in api.records[type_.record] if (found := conversions(api, field.type))}
-    return type_.kind if type_.kind in ("duration", "time", "bytes", "operation") else None
 
 
 def table_row(api: Api, operation: Operation) -> str:

@@ -45,3 +45,12 @@ class Operation:
 class Api:
     operations: tuple[Operation, ...]  # Sorted by name. Streams and downloads are left out.
     records: dict[str, tuple[Field, ...]]  # Keyed by PascalCase name. A record comes after the records that it uses.
+
+
+def conversions(api: Api, type_: Type) -> object:
+    """Returns the parts of an argument that need converting before they are sent, or a false value if there are none."""
+    if type_.item:
+        return conversions(api, type_.item)
+    if type_.record:
+        return {field.name: found for field in api.records[type_.record] if (found := conversions(api, field.type))}
+    return type_.kind if type_.kind in ("duration", "time", "bytes", "operation") else None
