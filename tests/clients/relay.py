@@ -47,7 +47,9 @@ def shut(*sockets):
 
 
 class Relay:
-    """`rule(request)` returns one of the actions above, or the bytes of a response. It may block to delay the request."""
+    """`rule(request)` returns one of the actions above, the bytes of a response, or the seconds by which to delay the response.
+
+    The rule may block to delay the request."""
 
     def __init__(self, port, rule=lambda _: PASS):
         self.port, self.rule, self.requests, self.connections = port, rule, [], []
@@ -90,6 +92,9 @@ class Relay:
                 latest["request"].executed = True
                 if latest["action"] == LOSE:
                     break
+                if isinstance(latest["action"], float):
+                    time.sleep(latest["action"])
+                    latest["action"] = PASS
                 if latest["action"] == PASS:
                     client.sendall(data)
         shut(client)
@@ -103,3 +108,18 @@ class Relay:
     def __exit__(self, *_):
         shut(self.listener, *self.connections)
         self.listener.close()
+
+
+class Tunnel(Relay):
+    """Forwards bytes without reading them, so that a test can break TLS connections."""
+
+    def serve(self, client):
+        def copy(source, target):
+            with contextlib.suppress(OSError):
+                while data := source.recv(65536):
+                    target.sendall(data)
+            shut(target)
+
+        with contextlib.suppress(OSError), client, socket.create_connection(("127.0.0.1", self.port)) as node:
+            threading.Thread(target=copy, args=(node, client), daemon=True).start()
+            copy(client, node)

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from tests.clients.driver import Driver, together
-from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD, first, response, stream
+from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD, Tunnel, first, response, stream
 from tests.support.authority import Authority
 from tests.support.cluster import free_ports
 from tests.support.node import Node, until
@@ -87,8 +87,9 @@ def test_the_five_errors(everyone):
         t.c.send("enqueue", queue=t.name, payload=2).error("refused", "queue_full")
 
     def unavailable(t):
-        relay = t.relay(lambda _: response(503, "no_leader", True))
-        t.client([t.closed_port(), relay.url], timeout=0.5).send("put", key=t.name, value="x").error("unavailable")
+        t.client([t.closed_port()], timeout=0.5).send("put", key=t.name, value="x").error("unavailable")
+        relay = t.relay(lambda _: response(503, "no_leader", True, "Coord-Node: n1\r\nRetry-After: 1000\r\n"))
+        t.client([t.closed_port(), relay.url]).send("put", key=t.name, value="x").error("unavailable")
 
     def unknown(t):
         relay, call = t.relay(lambda _: LOSE), {"operation": "counter.add", "arguments": {"name": t.name}}
@@ -96,7 +97,17 @@ def test_the_five_errors(everyone):
         assert {request.headers["idempotency-key"] for request in eventually(lambda: relay.requests, "a request")} == {key}
         assert t.c.do("call", idempotency_key=key, **call)["value"] == 1
 
-    everyone(held, lost, refused, unavailable, unknown)
+    def rejected_after_a_lost_response(status, code):
+        def case(t):
+            relay = t.relay(lambda _: LOSE if len(relay.requests) == 1 else response(status, code))
+            c = t.client([relay.url])
+            c.send("put", key=t.name, value="x").error("unknown")
+            c.send("put", key=t.name, value="y").error("refused", code)
+            assert t.c.do("get", key=t.name)["value"] == "x"
+        return case
+
+    everyone(held, lost, refused, unavailable, unknown, rejected_after_a_lost_response(403, "forbidden"),
+             rejected_after_a_lost_response(507, "storage_full"))
 
 
 def test_a_lost_response_causes_no_second_effect(everyone):
@@ -119,7 +130,15 @@ def test_a_lost_response_causes_no_second_effect(everyone):
         worker.result()
         assert t.task(id)["attempts"] == 1 and len(worker.seen("task")) == 1
 
-    everyone(lock, release, task)
+    def claim_whose_response_was_not_stored(t):
+        replay = b"HTTP/1.1 200 OK\r\nCoord-Node: n1\r\nIdempotency-Replayed: true\r\nContent-Length: 2\r\n\r\n{}"
+        id = t.c.do("enqueue", queue=t.name, payload={"do": "complete"})
+        worker = t.client([t.relay(first(replay)).url]).send("work", queue=t.name, ttl=LONG)
+        eventually(lambda: worker.seen("error") or t.task(id)["state"] == "done", "the task is done")
+        worker.tell("stop")
+        worker.result()
+
+    everyone(lock, release, task, claim_whose_response_was_not_stored)
 
 
 def test_a_response_without_coord_node_is_not_from_a_node(everyone):
@@ -214,6 +233,17 @@ def test_keys_transactions_and_fences_with_awkward_names(everyone):
         assert [t.c.do("delete", key=t.name) for _ in range(2)] == [True, False]
 
 
+def test_listing_keys(everyone):
+    @everyone
+    def _(t):
+        keys = [f"{t.name}/{key}" for key in ("a", "b/1", "b/2")]
+        t.api("POST", "txn", {"then": [{"op": "kv.put", "key": key, "value": "x"} for key in keys]})
+        assert t.c.do("entries", prefix=t.name + "/") == keys
+        assert t.c.do("entries", prefix=t.name + "/", reverse=True) == keys[::-1]
+        level = t.c.do("call", operation="kv.list", arguments={"prefix": t.name + "/", "separator": "/"})
+        assert ([each["key"] for each in level["keys"]], level["prefixes"]) == (keys[:1], [{"prefix": t.name + "/b/"}])
+
+
 def test_an_election(everyone):
     @everyone
     def _(t):
@@ -238,7 +268,8 @@ def test_each_end_of_an_attempt(everyone):
                 ({"do": "retry", "after": 3600}, {"state": "scheduled", "failures": 1}),
                 ({"do": "release", "delay": 3600}, {"state": "scheduled", "failures": 0, "releases": 1}),
                 ({"do": "permanent", "message": "no"}, {"state": "dead"}),
-                ({"do": "complete", "size": 70000}, {"state": "dead"})]
+                ({"do": "complete", "size": 70000}, {"state": "dead"}),
+                ({"do": "fail", "message": "later", "progress": {"row": 7}}, {"state": "scheduled", "progress": {"row": 7}})]
         ids = [t.c.do("enqueue", queue=t.name, payload=payload) for payload, _ in ends]
         worker = t.c.send("work", queue=t.name, concurrency=3, ttl=LONG)
         for id, (payload, expected) in zip(ids, ends):
@@ -246,6 +277,18 @@ def test_each_end_of_an_attempt(everyone):
         assert t.task(ids[2])["not_before"] > t.task(ids[1])["not_before"]
         worker.tell("stop")
         worker.result()
+
+
+def test_a_report_that_the_node_rejects_affects_only_its_task(everyone):
+    @everyone
+    def _(t):
+        payloads = [{"do": "complete", "depth": 40}, {"do": "retry", "after": 10 ** 9}, {"do": "complete"}]
+        deep, _, good = (t.api("POST", "queues/{}/tasks", {"payload": payload})["id"] for payload in payloads)
+        worker = t.c.send("work", queue=t.name, concurrency=3, ttl=LONG)
+        eventually(lambda: worker.seen("error") or [t.task(id)["state"] for id in (deep, good)] == ["dead", "done"], "both ends")
+        worker.tell("stop")
+        worker.result()
+        assert "cannot be stored" in t.task(deep)["error"]
 
 
 def test_a_worker_stops_without_costing_an_attempt(everyone):
@@ -383,6 +426,7 @@ def test_all_drivers_contend_for_one_lock(cases):
 def test_tls_tokens_and_variables(everyone, tmp_path):
     authority, stranger = Authority(tmp_path, "ca"), Authority(tmp_path, "stranger")
     server, (cert, key) = authority.certificate("n1", names="IP:127.0.0.1"), authority.certificate("alice")
+    successor = authority.certificate("bob")
     admin, (plain, secure) = "an-admin-token-that-is-long-enough-0123456789", free_ports(2)
     (tmp_path / "admin").write_text(admin)
     (tmp_path / "admin").chmod(0o600)
@@ -416,6 +460,18 @@ def test_tls_tokens_and_variables(everyone, tmp_path):
         file.write_text(tokens[1] + "\n")
         assert "second" in identity(c)
 
+    def renewed_certificate(t):
+        files = tmp_path / f"{t.name}.crt", tmp_path / f"{t.name}.key"
+        for file, source in zip(files, (cert, key)):
+            file.write_bytes(source.read_bytes())
+        with Tunnel(secure) as tunnel:
+            c = t.client([tunnel.url.replace("http", "https")], ca=authority.ca, cert=files[0], key=files[1])
+            assert "alice" in identity(c)
+            for file, source in zip(files, successor):
+                file.write_bytes(source.read_bytes())
+            tunnel.disconnect()
+            assert "bob" in identity(c)
+
     def variables(t):
         (directory := tmp_path / t.name).mkdir()
         (directory / "token").write_text(tokens[1])
@@ -432,4 +488,4 @@ def test_tls_tokens_and_variables(everyone, tmp_path):
         node.port = plain
         node.request("PUT", "/v1/auth/policies/all", {"rules": [{"path": "*", "may": ["read", "use"]}]}, as_admin)
         tokens = [create_token("first"), create_token("second")]
-        everyone(arguments, rotation, variables)
+        everyone(arguments, rotation, renewed_certificate, variables)

@@ -7,8 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.clients.driver import together
-from tests.clients.drivers.register_python import LIBRARY
-from tests.clients.relay import PASS, WITHHOLD
+from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD
 from tests.support.node import until
 
 pytestmark = pytest.mark.timing
@@ -41,10 +40,10 @@ def broken_lock_of_a_set(t):
     held.error("lost")
 
 
-def wait_for_lock(t, relay, seconds):
+def wait_for_lock(t, relay, seconds, **options):
     """Starts a lock command that is granted only after it has waited for that long."""
     token = t.api("POST", "locks/{}/acquire?ttl=1m")["token"]
-    lock = t.client([relay.url]).send("lock", name=t.name, ttl=TTL, wait=60)
+    lock = t.client([relay.url]).send("lock", name=t.name, ttl=TTL, wait=60, **options)
     eventually(lambda: relay.requests, "the request has been sent")
     time.sleep(seconds)
     t.api("POST", f"locks/{{}}/release?token={token}")
@@ -71,12 +70,55 @@ def cancelled_before_the_first_renewal(t):
 
 
 def max_hold(t):
-    if '"max_hold"' not in (LIBRARY / "coordd" / "types.py").read_text():
-        return  # The API does not have the argument.
     relay = t.relay()
     held = t.client([relay.url]).hold(name=t.name, ttl=TTL, max_hold=2.5)
     assert TTL * 0.8 < held.next("lost")["at"] - relay.requests[0].at < 2.5
     held.error("lost")
+
+
+def max_hold_after_a_wait(t):
+    held = wait_for_lock(t, t.relay(), TTL * 0.5, max_hold=TTL)
+    released = time.monotonic()
+    assert TTL * 0.4 < held.next("lost")["at"] - released < TTL * 0.95
+    held.error("lost")
+
+
+def late_grant(action):
+    """The grant is old when it arrives, because its response was slow or is a replay, and no renewal succeeds."""
+    def case(t):
+        def rule(request):
+            if "acquire" not in request.target:
+                return HANG
+            if len(relay.requests) == 1:
+                return action
+            time.sleep(TTL * 0.25)
+            return PASS
+
+        relay = t.relay(rule)
+        held = t.client([relay.url], timeout=3).send("lock", name=t.name, ttl=TTL)
+        assert held.end()["event"] == "error"
+        if held.seen("granted"):
+            assert held.next("lost")["at"] - relay.requests[0].at < TTL
+    return case
+
+
+def batch_of_renewals(t):
+    """One request renews all these grants. Each signal must reach only the grant that it concerns."""
+    relay = t.relay()
+    c = t.client([relay.url])
+    quiet, asked, taken, kept_alive = (c.hold(name=t.name + suffix, ttl=TTL, owner="me") for suffix in "abcd")
+    lead = c.hold("lead", name=t.name, ttl=TTL)
+    t.api("PUT", "kv/{}?lease=" + kept_alive.tell("data").result()["lease"], "x")  # This lease now outlives its lock.
+    eventually(lambda: len(relay.matching("leases/renew")) > 1, "a batch has been renewed")
+    t.api("POST", "locks/{}b/yield")
+    t.api("POST", "locks/{}d/break")
+    t.c.hold(name=t.name + "c", ttl=60, owner="me", on_conflict="takeover", wait=0).finish().result()
+    successor = t.c.hold("lead", name=t.name, ttl=60, candidate="other", priority=9, preempt=True)
+    eventually(lambda: asked.seen("yield") and all(each.seen("lost") for each in (taken, kept_alive, lead)), "the signals")
+    assert not quiet.seen("yield", "lost") and not taken.seen("yield"), quiet
+    for each in (quiet, asked, successor):
+        each.finish().result()
+    lead.cancel()
 
 
 def leader_campaigns_again(t):
@@ -88,8 +130,8 @@ def leader_campaigns_again(t):
 
 
 def member_joins_again_until_it_is_replaced(t):
-    member = t.c.hold("member", group=t.name, member="m", address="10.0.0.1:80", ttl=TTL, load=7)
-    eventually(lambda: member_of(t)["load"] == 7, "the load is reported")
+    member = t.c.hold("member", group=t.name, member="m", address="10.0.0.1:80", ttl=TTL, load=0.35)
+    eventually(lambda: member_of(t)["load"] == 0.35, "the load is reported")
     t.api("POST", "groups/{}/members/m/fail")
     eventually(lambda: member_of(t)["state"] != "failed", "it has joined again")
     assert member_of(t)["address"] == "10.0.0.1:80" and not member.seen("lost")
@@ -97,6 +139,56 @@ def member_joins_again_until_it_is_replaced(t):
     member.next("lost")
     member.error("lost")
     assert member_of(t)["address"] == "10.0.0.2:80" and member_of(t)["state"] != "left"
+
+
+def member_without_rejoin(t):
+    member = t.c.hold("member", group=t.name, member="m", ttl=TTL, rejoin=False)
+    t.api("POST", "groups/{}/members/m/fail")
+    member.next("lost")
+    member.error("lost")
+    assert member_of(t)["state"] == "failed"
+
+
+def member_with_invalid_values(t):
+    members = [t.c.hold("member", group=t.name, member=f"m{number}", ttl=TTL, rejoin=False, **values)
+               for number, values in enumerate([{"load": -1}, {"load": 2e9}, {"health": "ok"}])]
+    time.sleep(TTL * 0.9)
+    for member in members:
+        member.finish().result()
+
+
+def task_timeout(action):
+    """The node counts the timeout from the claim, however late the worker learns of it. A 60 s TTL means no renewals."""
+    def case(t):
+        def rule(request):
+            if "claim" in request.target and len(relay.requests) == 2 and action == LOSE:
+                time.sleep(1)
+            return action if len(relay.requests) == 1 else PASS
+
+        id = t.api("POST", "queues/{}/tasks", {"payload": {"do": "hold"}, "timeout": "3s", "max_attempts": 1})["id"]
+        relay = t.relay(rule)
+        worker = t.client([relay.url]).send("work", queue=t.name, ttl=60)
+        lost = worker.next("lost")
+        sent = {each.headers["idempotency-key"]: each.at for each in reversed(relay.matching("claim"))}
+        claimed = max(at for at in sent.values() if at < worker.seen("task")[0]["at"])
+        assert 2 < lost["at"] - claimed < 3, worker
+        worker.tell("stop")
+        worker.result()
+        assert t.task(id)["state"] != "done"
+    return case
+
+
+def task_timeout_after_a_wait(t):
+    relay = t.relay()
+    worker = t.client([relay.url]).send("work", queue=t.name, ttl=60)
+    eventually(lambda: relay.requests, "the worker waits")
+    time.sleep(1)
+    enqueued = time.monotonic()
+    id = t.api("POST", "queues/{}/tasks", {"payload": {"do": "hold"}, "timeout": "3s", "max_attempts": 1})["id"]
+    assert 2.2 < worker.next("lost")["at"] - enqueued < 3.2
+    worker.tell("stop")
+    worker.result()
+    assert t.task(id)["attempts"] == 1
 
 
 def member_is_drained_and_leaves(t):
@@ -122,6 +214,20 @@ def task_is_cancelled(t):
 def test_signals(everyone):
     everyone(broken_lock, broken_lock_of_a_set, grant_after_a_long_wait, cancelled_before_the_first_renewal, max_hold,
              leader_campaigns_again, member_joins_again_until_it_is_replaced, member_is_drained_and_leaves, task_is_cancelled)
+
+
+def test_signals_of_batches_and_members(everyone):
+    everyone(batch_of_renewals, member_without_rejoin, member_with_invalid_values)
+
+
+@pytest.mark.campaign
+def test_limits_count_from_the_grant(everyone):
+    everyone(max_hold_after_a_wait, task_timeout(PASS), task_timeout(1.0), task_timeout(LOSE), task_timeout_after_a_wait)
+
+
+@pytest.mark.campaign
+def test_a_late_grant_is_counted_from_its_request(everyone):
+    everyone(late_grant(TTL * 0.28), late_grant(LOSE))
 
 
 def test_the_signal_precedes_the_ttl_when_all_nodes_freeze(cluster, everyone):
@@ -200,6 +306,7 @@ def test_nothing_is_lost_when_the_leader_is_killed(cluster, cases):
     cluster.restart(order[0])
 
 
+@pytest.mark.campaign
 def test_1000_locks_survive_a_node_that_hangs(cluster, everyone):
     """This test comes last. It leaves its locks to expire, because releasing them would take as long as acquiring them."""
     ttl, order = 3, cluster.roles()[::-1]

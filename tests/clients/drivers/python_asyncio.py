@@ -37,6 +37,8 @@ class Scope:
 
     async def handle(self, task):
         emit(self.id, "task", task=task.id, attempt=task.attempt, token=task.token)
+        if "progress" in task.payload:
+            await task.progress(task.payload["progress"])
         if task.payload["do"] == "hold":
             await self.hold(task)
         return common.end_attempt(task.payload)
@@ -78,6 +80,8 @@ async def perform(scope, do, client=None, target=None, **options):
             other.stop.set()
         case "check":
             other.grant.check()
+        case "data":
+            return other.grant.data
         case "spin":
             common.spin(scope.id, other.grant, options["file"])
         case "upgrade" | "downgrade" | "proclaim":
@@ -85,6 +89,8 @@ async def perform(scope, do, client=None, target=None, **options):
             return other.grant.token
         case "get":
             return common.entry_result(await c.get(**options))
+        case "entries":
+            return [entry.key for entry in await c.entries(**options)]
         case "put" | "delete" | "enqueue" | "txn" | "call":
             return await getattr(c, do)(**common.txn_options(options))
         case _:

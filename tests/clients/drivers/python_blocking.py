@@ -35,6 +35,8 @@ class Scope:
 
     def handle(self, task):
         emit(self.id, "task", task=task.id, attempt=task.attempt, token=task.token)
+        if "progress" in task.payload:
+            task.progress(task.payload["progress"])
         if task.payload["do"] == "hold":
             self.hold(task)
         return common.end_attempt(task.payload)
@@ -75,6 +77,8 @@ def perform(scope, do, client=None, target=None, **options):
             other.stop.set()
         case "check":
             other.grant.check()
+        case "data":
+            return other.grant.data
         case "spin":
             common.spin(scope.id, other.grant, options["file"])
         case "upgrade" | "downgrade" | "proclaim":
@@ -82,6 +86,8 @@ def perform(scope, do, client=None, target=None, **options):
             return other.grant.token
         case "get":
             return common.entry_result(c.get(**options))
+        case "entries":
+            return [entry.key for entry in c.entries(**options)]
         case "put" | "delete" | "enqueue" | "txn" | "call":
             return getattr(c, do)(**common.txn_options(options))
         case _:

@@ -50,12 +50,14 @@ def end_attempt(payload):
             raise coordd.Release(delay=payload["delay"])
         case "permanent":
             raise coordd.Permanent(payload["message"])
+    if "depth" in payload:
+        return json.loads("[" * payload["depth"] + "]" * payload["depth"])
     return "x" * payload["size"] if "size" in payload else payload.get("result")
 
 
 def member_options(options):
-    load = options.pop("load", None)
-    return options | {"load": lambda: load}
+    load, health = options.pop("load", None), options.pop("health", None)
+    return options | {"load": lambda: load, "health": lambda: health}
 
 
 def txn_options(options):

@@ -39,9 +39,11 @@ class Scope {
     return this.hold(grant);
   };
 
-  handle = (task) => {
+  handle = async (task) => {
     const { payload } = task;
     emit(this.id, "task", { task: task.id });
+    if (payload.progress) await task.progress(payload.progress);
+    if (payload.depth) return JSON.parse("[".repeat(payload.depth) + "]".repeat(payload.depth));
     if (payload.do === "hold") return this.hold(task);
     if (payload.do === "fail") throw new Error(payload.message);
     if (payload.do === "permanent") throw new Permanent(payload.message);
@@ -66,8 +68,10 @@ const COMMANDS = {
     c.withLock(names ?? name, { ...options, signal: scope.cancel.signal }, scope.granted),
   lock_many: lockMany,
   lead: (scope, c, { name, ...options }) => c.lead(name, { ...options, signal: scope.cancel.signal }, scope.granted),
-  member: (scope, c, { group, member, load, ...options }) =>
-    c.withMember(group, member, { ...options, load: load && (() => load), signal: scope.cancel.signal }, scope.granted),
+  member: (scope, c, { group, member, load, health, ...options }) => {
+    const samples = { load: load && (() => load), health: health && (() => health) };
+    return c.withMember(group, member, { ...options, ...samples, signal: scope.cancel.signal }, scope.granted);
+  },
   work: (scope, c, { queue, ...options }) => c.work(queue, { ...options, signal: scope.cancel.signal }, scope.handle),
   async watch(scope, c, options) {
     for await (const { revision, reset, events } of c.watch({ ...options, signal: scope.cancel.signal })) {
@@ -75,6 +79,7 @@ const COMMANDS = {
     }
   },
   get: (_, c, { key }) => c.get(key).then((entry) => entry && { value: entry.text, revision: entry.revision }),
+  entries: async (_, c, { prefix, reverse }) => (await c.entries(prefix, { reverse })).map(({ key }) => key),
   put: (_, c, { key, value, ...options }) => c.put(key, value, options),
   delete: (_, c, { key }) => c.delete(key),
   txn: (_, c, { fence, ...transaction }) => c.txn(transaction, { fence }),
@@ -84,6 +89,7 @@ const COMMANDS = {
   cancel: (_, target) => target.cancel.abort(),
   stop: (_, target) => target.cancel.abort(),
   check: (_, target) => target.grant.check(),
+  data: (_, target) => target.grant.data,
   spin(scope, target, { file }) {
     emit(scope.id, "spinning");
     while (!existsSync(file)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);

@@ -34,25 +34,27 @@ func waitOf(s *seconds) time.Duration {
 }
 
 type command struct {
-	ID, Client, Target, Fence                int
-	Do, Name, Owner, Prefix, Path, Candidate string
-	Group, Member, Address, Queue, Key, File string
-	Operation, Token, CA, Cert               string
-	TokenFile                                string `json:"token_file"`
-	IdempotencyKey                           string `json:"idempotency_key"`
-	URLs, Names                              []string
-	Mode                                     coordd.Mode
-	TTL, Timeout                             seconds
-	MaxHold                                  seconds `json:"max_hold"`
-	Wait, Grace                              *seconds
-	Limit, Permits, Count, Concurrency       int
-	Load                                     int64
-	Since                                    *int64
-	IfMatch                                  *int64 `json:"if_match"`
-	Any, Initial                             bool
-	Value, Payload                           any
-	Arguments                                api.Args
-	If, Then, Else                           []api.Args
+	ID, Client, Target, Fence                    int
+	Do, Name, Owner, Prefix, Path, Candidate     string
+	Group, Member, Address, Queue, Key, File     string
+	Operation, Token, CA, Cert, Health           string
+	TokenFile                                    string `json:"token_file"`
+	IdempotencyKey                               string `json:"idempotency_key"`
+	OnConflict                                   string `json:"on_conflict"`
+	URLs, Names                                  []string
+	Mode                                         coordd.Mode
+	TTL, Timeout                                 seconds
+	MaxHold                                      seconds `json:"max_hold"`
+	Wait, Grace                                  *seconds
+	Limit, Permits, Count, Concurrency, Priority int
+	Load                                         float64
+	Rejoin                                       *bool
+	Since                                        *int64
+	IfMatch                                      *int64 `json:"if_match"`
+	Any, Initial, Preempt, Reverse               bool
+	Value, Payload                               any
+	Arguments                                    api.Args
+	If, Then, Else                               []api.Args
 
 	ctx              context.Context
 	cancel, finish   context.CancelFunc
@@ -125,15 +127,22 @@ func (c *command) granted(ctx context.Context, g *coordd.Grant) error {
 }
 
 type payload struct {
-	Do, Message  string
-	Result       any
-	Size         int
-	After, Delay seconds
+	Do, Message      string
+	Result, Progress any
+	Size, Depth      int
+	After, Delay     seconds
 }
 
 func (c *command) handle(ctx context.Context, task *coordd.Task[payload]) (any, error) {
 	c.emit("task", fields{"task": task.ID})
+	if task.Payload.Progress != nil {
+		if err := task.Progress(ctx, task.Payload.Progress); err != nil {
+			return nil, err
+		}
+	}
 	switch p := task.Payload; {
+	case p.Depth > 0:
+		return json.RawMessage(strings.Repeat("[", p.Depth) + strings.Repeat("]", p.Depth)), nil
 	case p.Do == "hold":
 		return nil, c.hold(ctx, task.Yield())
 	case p.Do == "fail":
@@ -183,6 +192,9 @@ func (c *command) options() (options []coordd.Option) {
 	if c.fencedBy != nil {
 		options = append(options, coordd.WithFence(c.fencedBy.grant.Load()))
 	}
+	if c.Reverse {
+		options = append(options, coordd.Descending())
+	}
 	if c.IfMatch != nil {
 		options = append(options, coordd.IfMatch(*c.IfMatch))
 	}
@@ -199,7 +211,7 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 		return nil, client.Close()
 	case "lock":
 		options := coordd.LockOptions{TTL: ttl, Wait: waitOf(c.Wait), Mode: c.Mode, Limit: c.Limit, Permits: c.Permits,
-			Any: c.Any, Owner: c.Owner, MaxHold: c.MaxHold.duration()}
+			Any: c.Any, Owner: c.Owner, MaxHold: c.MaxHold.duration(), Takeover: c.OnConflict == "takeover"}
 		if c.Names != nil {
 			return nil, client.WithLocks(c.ctx, c.Names, options, c.granted)
 		}
@@ -207,9 +219,14 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 	case "lock_many":
 		return nil, c.lockMany(client)
 	case "lead":
-		return nil, client.Lead(c.ctx, c.Name, coordd.LeadOptions{Candidate: c.Candidate, Value: c.Value, TTL: ttl}, c.granted)
+		options := coordd.LeadOptions{Candidate: c.Candidate, Value: c.Value, TTL: ttl, Priority: c.Priority, Preempt: c.Preempt}
+		return nil, client.Lead(c.ctx, c.Name, options, c.granted)
 	case "member":
-		options := coordd.MemberOptions{Address: c.Address, TTL: ttl, Load: func() int64 { return c.Load }}
+		options := coordd.MemberOptions{Address: c.Address, TTL: ttl, NoRejoin: c.Rejoin != nil && !*c.Rejoin,
+			Load: func() float64 { return c.Load }}
+		if c.Health != "" {
+			options.Health = func() string { return c.Health }
+		}
 		return nil, client.Member(c.ctx, c.Group, c.Member, options, func(ctx context.Context, me *coordd.Member) error {
 			c.grant.Store(me.Current())
 			c.emit("granted", fields{"token": me.Current().Token})
@@ -227,6 +244,13 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 			return nil, err
 		}
 		return fields{"value": string(entry.Value), "revision": entry.Revision}, err
+	case "entries":
+		entries, err := client.Entries(c.ctx, c.Prefix, c.options()...)
+		keys := []string{}
+		for _, entry := range entries {
+			keys = append(keys, entry.Key)
+		}
+		return keys, err
 	case "put":
 		return client.Put(c.ctx, c.Key, []byte(c.Value.(string)), c.options()...)
 	case "delete":
@@ -250,6 +274,8 @@ func (c *command) useTarget() (result any, err error) {
 		c.target.cancel()
 	case "check":
 		err = g.Check()
+	case "data":
+		result = g.Data()
 	case "spin":
 		c.emit("spinning", nil)
 		for _, err := os.Stat(c.File); err != nil; _, err = os.Stat(c.File) {
