@@ -37,8 +37,8 @@ type terms struct {
 	ExpiresInMs     int64  `json:"expires_in_ms"`
 	HeartbeatInMs   int64  `json:"heartbeat_in_ms"`
 	MaxHoldLeftMs   *int64 `json:"max_hold_left_ms"`
-	Yield           any
-	CancelRequested bool `json:"cancel_requested"`
+	Yield           any    // A request to yield, or a list of them in a batch of renewals.
+	CancelRequested bool   `json:"cancel_requested"`
 	Draining        bool
 }
 
@@ -145,6 +145,7 @@ func (g *Grant) Lease() string {
 func (g *Grant) Data() json.RawMessage {
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
+	g.ownsLease = false // The response has the lease ID, so the caller may attach keys to the lease.
 	return slices.Clone(g.data)
 }
 

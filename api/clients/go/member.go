@@ -14,13 +14,13 @@ import (
 type MemberOptions struct {
 	Address, Zone, Version string
 	Tags                   []string
-	Meta                   any           // A JSON value that other clients see.
-	Weight                 int           // Its share of the calls and shards, relative to the other members.
-	TTL                    time.Duration // How long the membership lasts without a heartbeat (default: that of the group).
-	RejectIfAlive          bool          // Fail with the code "member_alive" instead of replacing a member with the same ID.
-	NoRejoin               bool          // End the work when the membership may expire, instead of joining again.
-	Load                   func() int64  // Its result is sent with the heartbeats. It is called from another goroutine.
-	Health                 func() string // Like Load. It returns "pass", "warn" or "fail".
+	Meta                   any            // A JSON value that other clients see.
+	Weight                 int            // Its share of the calls and shards, relative to the other members.
+	TTL                    time.Duration  // How long the membership lasts without a heartbeat (default: that of the group).
+	RejectIfAlive          bool           // Fail with the code "member_alive" instead of replacing a member with the same ID.
+	NoRejoin               bool           // End the work when the membership may expire, instead of joining again.
+	Load                   func() float64 // Its result is sent with the heartbeats. It is called from another goroutine.
+	Health                 func() string  // Like Load. It returns "pass", "warn" or "fail".
 }
 
 // A Member is a place in a group. It outlasts a single membership, because the library joins again after one has expired.
@@ -125,13 +125,7 @@ func (g *Grant) sample(parent context.Context, options MemberOptions) {
 	defer cancel()
 	defer context.AfterFunc(g.ctx, cancel)()
 	for {
-		values := api.Args{}
-		if options.Load != nil {
-			values["load"] = options.Load()
-		}
-		if options.Health != nil {
-			values["health"] = options.Health()
-		}
+		values := g.heartbeatValues(options)
 		g.client.mu.Lock()
 		g.heartbeat = values
 		interval := g.heartbeatInterval
@@ -140,6 +134,26 @@ func (g *Grant) sample(parent context.Context, options MemberOptions) {
 			return
 		}
 	}
+}
+
+// heartbeatValues leaves out invalid values. A node would reject the whole heartbeat, which would end the membership.
+func (g *Grant) heartbeatValues(options MemberOptions) api.Args {
+	values := api.Args{}
+	if options.Load != nil {
+		if load := options.Load(); load >= 0 && load <= 1e9 {
+			values["load"] = load
+		} else {
+			g.client.log().Warn("coordd: Load must return a number from 0 to 1000000000", "name", g.Name, "load", load)
+		}
+	}
+	if options.Health != nil {
+		if health := options.Health(); health == "pass" || health == "warn" || health == "fail" {
+			values["health"] = health
+		} else {
+			g.client.log().Warn("coordd: Health must return pass, warn or fail", "name", g.Name, "health", health)
+		}
+	}
+	return values
 }
 
 // rejoin returns the next membership. If the node still has the previous one, it continues with the same token.

@@ -191,7 +191,8 @@ func (g *Grant) renewedLocked(sent time.Duration, t terms) {
 		g.countFrom(sent, t)
 		g.lastError = ""
 	}
-	if t.Yield != nil && t.Yield != false || t.CancelRequested || t.Draining {
+	requests, isList := t.Yield.([]any)
+	if len(requests) > 0 || !isList && t.Yield != nil || t.CancelRequested || t.Draining {
 		g.askToYieldLocked()
 	}
 }

@@ -116,7 +116,7 @@ func (c *Client) send(ctx context.Context, r *request, patience, limit time.Dura
 		result, failed, err := c.attempt(ctx, r, node, wait, limit)
 		if failed == nil {
 			// These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
-			if (result.status == 401 || result.status == 403) && r.doubtful() && r.method != "GET" {
+			if (result.status == 401 || result.status == 403 || result.status == 507) && r.doubtful() && r.method != "GET" {
 				err = &UnknownError{r.key, fmt.Sprintf("%s may have been executed; its retry failed: %v", r.name, err), nil}
 			}
 			return reply{result, sent}, err

@@ -69,6 +69,8 @@ func Release(delay time.Duration) error {
 
 // A report is the end of an attempt, as an item of "done" or "failed" in a queue.next request.
 type report struct {
+	grant     *Grant
+	alone     bool // A node has rejected a batch with this report, so it is sent by itself to find the one at fault.
 	field     string
 	item      api.Args
 	size      int
@@ -78,7 +80,7 @@ type report struct {
 // reportOf checks the result, so that a result that the node would reject fails only its own task and not the whole batch.
 func reportOf(g *Grant, result any, failure error) *report {
 	g.client.mu.Lock()
-	r := &report{field: "done", item: api.Args{"id": g.arguments["id"], "token": g.token}, expiresAt: g.expiresAt}
+	r := &report{grant: g, field: "done", item: api.Args{"id": g.arguments["id"], "token": g.token}, expiresAt: g.expiresAt}
 	g.client.mu.Unlock()
 	if failure == nil {
 		encoded, err := encodeJSON(result)
@@ -89,7 +91,7 @@ func reportOf(g *Grant, result any, failure error) *report {
 			r.item["result"], r.size = json.RawMessage(encoded), len(encoded)
 			return r
 		}
-		failure = Permanent(fmt.Errorf("the handler's result cannot be stored: %w", err))
+		failure = unstorable(err)
 	}
 	r.field, r.size, r.item["error"] = "failed", 2*errorBytes, errorText(failure)
 	end := &ending{}
@@ -102,6 +104,10 @@ func reportOf(g *Grant, result any, failure error) *report {
 		g.client.log().Warn("coordd: a task failed", "task", g.Name, "error", failure)
 	}
 	return r
+}
+
+func unstorable(cause error) error {
+	return Permanent(fmt.Errorf("the handler's result cannot be stored: %w", cause))
 }
 
 func errorText(err error) string {

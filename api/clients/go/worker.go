@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"coordd/api"
@@ -19,6 +20,8 @@ const (
 	reasonTimedOut         = "the task's timeout is about to end"
 	reasonAttemptEnded     = "the attempt has ended"
 )
+
+var errInterrupted = errors.New("the request was interrupted")
 
 // WorkOptions are the optional settings of a worker.
 type WorkOptions struct {
@@ -160,41 +163,75 @@ func (w *worker) poll() {
 	arguments := w.claimOf(slots)
 	arguments["wait"] = pollWait
 	w.polling = true
-	w.exchange(w.claiming, "queue.claim", arguments, slots, func(bool) { w.polling = false })
+	w.exchange(w.claiming, "queue.claim", arguments, slots, func(err error) {
+		w.polling = false
+		w.stopIfRejected(err)
+	})
 }
 
 func (w *worker) report() {
-	count, arguments := 0, api.Args{}
+	count, arguments, alone := 0, api.Args{}, w.reports[0].alone
 	for size := 0; count < min(len(w.reports), batchItems) && size < batchBytes; count++ {
 		r := w.reports[count]
+		if count > 0 && (alone || r.alone) {
+			break
+		}
 		items, _ := arguments[r.field].([]api.Args)
 		arguments[r.field], size = append(items, r.item), size+r.size
 	}
 	batch, slots := w.reports[:count:count], w.freeSlots()
-	if slots > 0 {
+	if alone {
+		slots = 0
+	} else if slots > 0 {
 		arguments["claim"] = w.claimOf(slots)
 	}
 	w.reports, w.reporting = w.reports[count:], true
-	w.exchange(w.client.background, "queue.next", arguments, slots, func(decided bool) {
+	w.exchange(w.client.background, "queue.next", arguments, slots, func(err error) {
 		w.reporting = false
+		if status := refusal(err).Status; status == 400 || status == 413 || status == 422 {
+			w.isolate(batch, err)
+			return
+		}
+		w.stopIfRejected(err)
 		for _, r := range batch {
-			if !decided && w.claiming.Err() == nil && now() < r.expiresAt {
+			if err != nil && w.claiming.Err() == nil && now() < r.expiresAt {
 				w.reports = append(w.reports, r)
 			}
 		}
 	})
 }
 
+// isolate ensures that a report that the node rejects affects only its own task.
+func (w *worker) isolate(batch []*report, rejection error) {
+	for _, r := range batch {
+		switch {
+		case !r.alone:
+			r.alone, w.reports = true, append(w.reports, r)
+		case r.field == "done":
+			w.reports = append(w.reports, reportOf(r.grant, nil, unstorable(rejection)))
+		default:
+			w.client.log().Warn("coordd: could not report a task, whose claim expires", "task", r.grant.Name, "error", rejection)
+		}
+	}
+}
+
+func (w *worker) stopIfRejected(err error) {
+	if err != nil && !unreachable(err) && err != errInterrupted && w.err == nil {
+		w.err = err
+		w.stop()
+	}
+}
+
 // A delivery is what one request has claimed.
 type delivery struct {
-	lease    string
-	tasks    []api.ClaimedTask
-	grants   []*Grant // It is empty unless the claim is valid.
-	received time.Duration
+	lease   string
+	tasks   []api.ClaimedTask
+	grants  []*Grant      // It is empty unless the claim is valid.
+	claimed time.Duration // When the timeouts of the tasks began at the earliest.
 }
 
 // exchange sends a request that may claim tasks in a new goroutine, starts the handlers, and then calls done.
-func (w *worker) exchange(ctx context.Context, operation string, arguments api.Args, slots int, done func(decided bool)) {
+func (w *worker) exchange(ctx context.Context, operation string, arguments api.Args, slots int, done func(error)) {
 	c := w.client
 	arguments["queue"] = w.queue
 	w.reserved += slots
@@ -204,25 +241,23 @@ func (w *worker) exchange(ctx context.Context, operation string, arguments api.A
 		if refusal(err).Status == 410 {
 			err = nil // An attempt whose response was lost was executed, and its claim has ended since.
 		}
-		interrupted := ctx.Err() != nil
-		if unreachable(err) && !interrupted {
+		if err != nil && ctx.Err() != nil {
+			err = errInterrupted
+		}
+		if unreachable(err) {
 			c.log().Warn("coordd: a worker cannot reach the cluster and keeps trying", "queue", w.queue, "error", err)
 			sleep(w.claiming, 200*time.Millisecond)
 		}
 		w.post(func() {
 			w.reserved -= slots
-			if err != nil && !unreachable(err) && !interrupted && w.err == nil {
-				w.err = err
-				w.stop()
-			}
 			if len(d.grants) > 0 && w.claiming.Err() == nil {
 				for i, g := range d.grants {
-					w.start(g, d.tasks[i], d.received)
+					w.start(g, d.tasks[i], d.claimed)
 				}
 			} else if d.lease != "" || slots > 0 && err != nil && r.doubtful() {
 				c.later(func(ctx context.Context) { c.undoClaim(ctx, r, d.lease) })
 			}
-			done(err == nil)
+			done(err)
 		})
 	}()
 }
@@ -234,8 +269,9 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 		Lease    string
 		Tasks    []json.RawMessage
 	}
+	start := now()
 	response, err := c.send(ctx, r, c.config.Timeout, 0)
-	if err == nil {
+	if err == nil && len(response.body) > 0 { // A replayed response has no fields if it was too large to store.
 		err = response.decode(&result)
 	}
 	for _, each := range result.Finished {
@@ -243,7 +279,7 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 			c.log().Warn("coordd: the result of a task was discarded, because its claim had ended", "task", w.queue+"/"+each.ID)
 		}
 	}
-	d := delivery{lease: result.Lease, tasks: make([]api.ClaimedTask, len(result.Tasks)), received: now()}
+	d := delivery{lease: result.Lease, tasks: make([]api.ClaimedTask, len(result.Tasks))}
 	var grants []*Grant
 	for i, data := range result.Tasks {
 		task := &d.tasks[i]
@@ -257,6 +293,9 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	if err != nil || len(grants) == 0 {
 		return d, err
 	}
+	if known, err := d.findClaimTime(ctx, c, r, start); !known {
+		return d, err
+	}
 	first := grants[0] // All tasks of a claim share one lease.
 	if confirmed, err := first.confirm(ctx); !confirmed {
 		return d, err
@@ -266,6 +305,30 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	}
 	d.grants = grants
 	return d, nil
+}
+
+// findClaimTime sets d.claimed, or returns false if the claim must be undone.
+// The request was first sent at start. It may have waited since, and its response may have been delayed.
+func (d *delivery) findClaimTime(ctx context.Context, c *Client, r *request, start time.Duration) (bool, error) {
+	received := now()
+	matters := func(t api.ClaimedTask) bool { return t.TimeoutMs > 0 && received-start > milliseconds(t.TimeoutMs)/20 }
+	if d.claimed = start; !slices.ContainsFunc(d.tasks, matters) {
+		return true, nil
+	}
+	if r.doubtful() { // A new leader extends all leases, so the age of a replayed claim is unknown.
+		return false, nil
+	}
+	response, err := c.send(ctx, repeatableRequest("lease.get", api.Args{"id": d.lease}), c.config.Timeout, 0)
+	if errors.Is(err, ErrRefused) {
+		return false, nil
+	}
+	var lease terms
+	if err == nil {
+		err = response.decode(&lease)
+	}
+	age := milliseconds(*either(d.tasks[0].ExpiresInMs, new(int64)) - lease.ExpiresInMs)
+	d.claimed = max(start, min(response.sentAt-age, received))
+	return err == nil, err
 }
 
 // undoClaim ends the lease of a claim, which returns its tasks to their places in the queue.
@@ -281,9 +344,9 @@ func (c *Client) undoClaim(ctx context.Context, r *request, lease string) {
 	}
 }
 
-func (w *worker) start(g *Grant, task api.ClaimedTask, received time.Duration) {
+func (w *worker) start(g *Grant, task api.ClaimedTask, claimed time.Duration) {
 	if timeout := milliseconds(task.TimeoutMs); timeout > 0 {
-		g.limit, g.limitReason = received+timeout-min(timeout, g.ttl)/10, reasonTimedOut
+		g.limit, g.limitReason = claimed+timeout-min(timeout, g.ttl)/10, reasonTimedOut
 	}
 	w.client.keep(g)
 	w.running[g] = struct{}{}

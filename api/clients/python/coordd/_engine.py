@@ -81,7 +81,7 @@ class Engine:
     async def _renew(self, group: list[Tenure]) -> None:
         try:
             await self.streams.run(flows.renew(self.nodes, group))
-        except Exception as error:  # For example, a member's load cannot be encoded as JSON.
+        except Exception as error:
             log.exception("a renewal failed unexpectedly")
             for tenure in group:
                 tenure.last_error, tenure.renew_at = repr(error), now() + tenure.ttl / 20
@@ -119,8 +119,9 @@ class Engine:
     async def _sample(self, tenure: Tenure, sample: Callable[[], Awaitable[Json]]) -> None:
         while True:
             try:
-                tenure.heartbeat = await sample()
+                tenure.heartbeat = flows.checked_heartbeat(await sample())
             except Exception:
+                tenure.heartbeat = {}
                 log.exception("the load or health function of member %r failed", tenure.name)
             await asyncio.sleep(tenure.data["heartbeat_in_ms"] / 2000)
 

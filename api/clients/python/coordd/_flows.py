@@ -19,6 +19,7 @@ Mode = Literal["exclusive", "shared", "semaphore"]
 OnConflict = Literal["takeover", "reject"]
 WAIT_MAX = 600.0  # The longest wait that a node accepts in one request.
 CLEANUP_LIMIT = 15.0  # A node that has died keeps its waiting requests for 10 s.
+LOAD_MAX = 1_000_000_000
 ENDED = (404, 409, 410)
 
 
@@ -196,6 +197,16 @@ def campaign(nodes: Nodes, name: str, wait: Duration | None, **arguments: Any) -
 
 def join(nodes: Nodes, arguments: Json) -> Acquisition:
     return Acquisition(nodes, "member", f"{arguments['group']}/{arguments['id']}", arguments, 0)
+
+
+def checked_heartbeat(values: Json) -> Json:
+    """A node rejects the whole heartbeat if one value is invalid, which would end the membership."""
+    load, health = values["load"], values["health"]
+    if load is not None and not 0 <= (load := float(load)) <= LOAD_MAX:
+        raise ValueError(f"load must return a number from 0 to {LOAD_MAX}, not {load!r}")
+    if health not in (None, "pass", "warn", "fail"):
+        raise ValueError(f'health must return "pass", "warn" or "fail", not {health!r}')
+    return {"load": load, "health": health}
 
 
 def rejoin(nodes: Nodes, previous: Tenure) -> Flow[Tenure | None]:

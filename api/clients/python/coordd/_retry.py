@@ -156,7 +156,7 @@ class Nodes:
                 result, outcome = yield from self._attempt(request, endpoint, wait, limit)
             except Refused as error:
                 # These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
-                if error.status in (401, 403) and request.doubtful_waits and request.method != "GET":
+                if error.status in (401, 403, 507) and request.doubtful_waits and request.method != "GET":
                     message = f"{request.operation} may have been executed; its retry failed: {error}"
                     raise Unknown(message, request.key) from error
                 raise

@@ -3,14 +3,14 @@
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from . import _flows as flows
 from ._engine import Engine
 from ._flows import log
 from ._grants import Tenure
-from ._retry import Flow, Nodes
+from ._retry import Flow, Nodes, Reply
 from ._time import Duration, now, seconds
 from ._wire import Json, Request, to_json
 from .errors import Error, Permanent, Refused, Release, Retry
@@ -20,6 +20,7 @@ RESULT_BYTES, ERROR_BYTES = 65536, 1024
 POLL_WAIT = 30.0
 SIGNAL_GRACE = 1.0  # How long handlers have to react to the stop signal before their tasks are released.
 TIMED_OUT = "the task's timeout is about to end"
+UNREPORTED = "could not report task %s, which runs again when its lease has expired: %s"
 
 
 @dataclass
@@ -28,6 +29,11 @@ class Report:
     field: str  # "done" or "failed"
     item: Json
     size: int
+    alone: bool = False  # A node has rejected a batch with this report, so it is sent by itself to find the one at fault.
+
+
+def unstorable(cause: Exception) -> Permanent:
+    return Permanent(f"the handler's result cannot be stored: {cause}")
 
 
 def report_of(tenure: Tenure, result: Any, error: BaseException | None) -> Report:
@@ -39,8 +45,8 @@ def report_of(tenure: Tenure, result: Any, error: BaseException | None) -> Repor
             if size > RESULT_BYTES:
                 raise ValueError(f"it has {size} bytes, and the limit is {RESULT_BYTES}")
             return Report(tenure, "done", item | {"result": result}, size)
-        except (TypeError, ValueError) as cause:
-            error = Permanent(f"the handler's result cannot be stored: {cause}")
+        except (TypeError, ValueError, RecursionError) as cause:
+            error = unstorable(cause)
     if not isinstance(error, Retry):
         log.warning("task %s failed", tenure.name, exc_info=error)
     message = "".join(each if each.isprintable() else " " for each in f"{type(error).__name__}: {error}"[:ERROR_BYTES])
@@ -52,9 +58,26 @@ def report_of(tenure: Tenure, result: Any, error: BaseException | None) -> Repor
 def undo_claim(nodes: Nodes, request: Request, lease: str | None) -> Flow[None]:
     """Ending the lease of a claim returns its tasks to their places in the queue."""
     if lease is None and (reply := (yield from flows.recover(nodes, request))):
-        lease = reply.value["lease"]
+        lease = (reply.value or {}).get("lease")
     if lease:
         yield from flows.recover(nodes, Request("lease.revoke", {"id": lease}, repeatable=True))
+
+
+def claim_time(nodes: Nodes, request: Request, reply: Reply, start: float) -> Flow[float | None]:
+    """Returns when the timeouts of the claimed tasks began at the earliest, or None if the claim must be undone.
+
+    The request was first sent at `start`. It may have waited since, and its response may have been delayed."""
+    received = now()
+    if all(received - start <= task["timeout_ms"] / 1000 / 20 for task in reply.value["tasks"] if task["timeout_ms"]):
+        return start
+    if request.doubtful_waits:  # A new leader extends all leases, so the age of a replayed claim is unknown.
+        return None
+    try:
+        lease = yield from nodes.send(Request("lease.get", {"id": reply.value["lease"]}))
+    except Refused:
+        return None
+    age: float = (reply.value["expires_in_ms"] - lease.value["expires_in_ms"]) / 1000
+    return max(start, min(lease.sent - age, received))
 
 
 class Worker:
@@ -131,40 +154,63 @@ class Worker:
             await self._exchange("queue.claim", self.claim | {"max": slots, "wait": POLL_WAIT}, slots)
 
     async def _report(self) -> None:
-        batch: list[Report] = []
-        size = 0
-        while self.reports and len(batch) < BATCH_ITEMS and size < BATCH_BYTES:
+        batch = [self.reports.pop(0)]
+        size, alone = batch[0].size, batch[0].alone
+        while not alone and self.reports and not self.reports[0].alone and len(batch) < BATCH_ITEMS and size < BATCH_BYTES:
             batch.append(self.reports.pop(0))
             size += batch[-1].size
-        slots = self._free_slots()
+        slots = 0 if alone else self._free_slots()
         arguments: Json = {field: [each.item for each in batch if each.field == field] or None for field in ("done", "failed")}
-        if not await self._exchange("queue.next", arguments | {"claim": self.claim | {"max": slots} if slots else None}, slots):
-            self.reports += [each for each in batch if now() < each.tenure.expires_at and not self.stopping.is_set()]
+        arguments["claim"] = self.claim | {"max": slots} if slots else None
+        try:
+            if not await self._exchange("queue.next", arguments, slots):
+                self.reports += [each for each in batch if now() < each.tenure.expires_at and not self.stopping.is_set()]
+        except Refused as error:
+            self._isolate(batch, error)
+
+    def _isolate(self, batch: list[Report], error: Refused) -> None:
+        """A report that the node rejects affects only its own task."""
+        for report in batch:
+            if not report.alone:
+                self.reports.append(replace(report, alone=True))
+            elif report.field == "done":
+                self.reports.append(report_of(report.tenure, None, unstorable(error)))
+            else:
+                log.warning(UNREPORTED, report.tenure.name, error)
 
     async def _exchange(self, operation: str, arguments: Json, slots: int) -> bool:
-        """Sends a request that may claim tasks, and starts their handlers. Returns False if it should be repeated."""
+        """Sends a request that may claim tasks, and starts their handlers. Returns False if it should be repeated.
+
+        It raises Refused if the node finds a report invalid."""
         request, lease, started = Request(operation, arguments | {"queue": self.queue}), None, False
         self.reserved += slots
         try:
+            start = now()
             reply = await self.engine.streams.run(self.nodes.send(request))
-            for each in reply.value.get("finished", []):
+            result = reply.value or {}  # A replayed response has no fields if it was too large to store.
+            for each in result.get("finished", []):
                 if each["code"] == "claim_lost":
                     log.warning("the result of task %s/%s was discarded, because its claim had ended", self.queue, each["id"])
-            lease, received = reply.value["lease"], now()
+            lease = result.get("lease")
             tenures = [Tenure("task", f"{self.queue}/{task['id']}", request.arguments, task, reply.sent)
-                       for task in reply.value["tasks"]]
+                       for task in result.get("tasks", [])]
             if self.engine.closed:
                 self.stopping.set()
             if not tenures:
                 return True
+            claimed = await self.engine.streams.run(claim_time(self.nodes, request, reply, start))
+            if claimed is None:
+                return True
             confirmed = await self.engine.streams.run(flows.confirm(self.nodes, tenures[0]))
             if confirmed and not self.stopping.is_set():
                 for tenure in tenures:
-                    self._start(tenure, tenures[0], received)
+                    self._start(tenure, tenures[0], claimed)
                 started = True
         except Exception as error:
             if isinstance(error, Refused) and error.status == 410:
                 return True  # An attempt whose response was lost was executed, and its claim has ended since.
+            if isinstance(error, Refused) and error.status in (400, 413, 422) and operation == "queue.next":
+                raise
             if isinstance(error, Refused) or not isinstance(error, Error):
                 self.error = self.error or error
                 self.stopping.set()
@@ -178,10 +224,10 @@ class Worker:
                 self.engine.later(undo_claim(self.nodes, request, lease))
         return True
 
-    def _start(self, tenure: Tenure, confirmed: Tenure, received: float) -> None:
+    def _start(self, tenure: Tenure, confirmed: Tenure, claimed: float) -> None:
         tenure.count_from(confirmed.renewed_at, {"expires_in_ms": (confirmed.expires_at - confirmed.renewed_at) * 1000})
         if timeout := tenure.data["timeout_ms"] / 1000:
-            tenure.limit, tenure.limit_reason = received + timeout - min(timeout, tenure.ttl) / 10, TIMED_OUT
+            tenure.limit, tenure.limit_reason = claimed + timeout - min(timeout, tenure.ttl) / 10, TIMED_OUT
         self.engine.keep(tenure)
         self.running[tenure] = asyncio.create_task(self._attempt(tenure))
 
@@ -209,7 +255,7 @@ class Worker:
             else:
                 self.reports.append(report_of(tenure, result, error))
         except (Error, TypeError, ValueError) as failure:
-            log.warning("could not report task %s, which runs again when its lease has expired: %s", tenure.name, failure)
+            log.warning(UNREPORTED, tenure.name, failure)
         finally:
             tenure.lose("the attempt has ended")
             self.running.pop(tenure, None)

@@ -86,6 +86,7 @@ export class GrantHandle<Data> implements Grant<Data>, Scoped {
   }
 
   get data(): Data {
+    this.#tenure.ownsLease = false; // The response has the lease ID, so the caller may attach keys to the lease.
     return this.#tenure.data as Data;
   }
 

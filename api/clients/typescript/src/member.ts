@@ -12,6 +12,7 @@ import { either, LazyAbort, onAbort } from "./signals.js";
 import { Tenure, type Renewal } from "./tenure.js";
 import { sleep } from "./time.js";
 
+const LOAD_MAX = 1_000_000_000;
 const HEALTH = ["pass", "warn", "fail"];
 const GONE_CODES = ["member_gone", "member_unknown", "group_not_found"];
 const REPLACED_CODES = ["member_fenced", "member_alive"];
@@ -21,8 +22,11 @@ export async function join(keeper: Keeper, group: string, id: string, options: M
   const goal: Goal = { kind: "member", name: `${group}/${id}`, args: { ...snakeCase(others), group, id }, wait: 0 };
   const heartbeat = (): Fields => {
     try {
-      const fields = { load: load && Math.round(load()), health: health?.() };
-      if (!Number.isSafeInteger(fields.load ?? 0)) throw new TypeError("load must return a finite number");
+      const fields = { load: load?.(), health: health?.() };
+      const amount = fields.load ?? 0;
+      if (!Number.isFinite(amount) || amount < 0 || amount > LOAD_MAX) {
+        throw new TypeError(`load must return a number from 0 to ${LOAD_MAX}`);
+      }
       if (!HEALTH.includes(fields.health ?? "pass")) throw new TypeError(`health must return one of ${HEALTH.join(", ")}`);
       return fields;
     } catch (error) {

@@ -152,7 +152,7 @@ export class Nodes {
       } catch (error) {
         if (!(error instanceof Refused)) throw error;
         // These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
-        if ((error.status === 401 || error.status === 403) && request.mayHaveRun) {
+        if ([401, 403, 507].includes(error.status) && request.mayHaveRun) {
           throw new Unknown(`${request.operation} may have been executed; its retry failed: ${error.message}`, request.key);
         }
         const next = earlier.pop();

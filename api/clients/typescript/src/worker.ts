@@ -10,7 +10,7 @@ import { TaskHandle } from "./grants.js";
 import type { Keeper } from "./keeper.js";
 import { Request, type Fields } from "./request.js";
 import { onAbort } from "./signals.js";
-import { Tenure, type Granted } from "./tenure.js";
+import { Tenure, type Granted, type Renewal } from "./tenure.js";
 import { milliseconds, now, settle, sleep } from "./time.js";
 import type { TaskFinished } from "./types.js";
 
@@ -33,9 +33,11 @@ interface Report {
   alone?: boolean;
 }
 
+/** A replayed response has no fields if it was too large to store. */
 interface Claimed {
-  lease: string | null;
-  tasks: Granted[];
+  lease?: string | null;
+  expires_in_ms: number;
+  tasks?: Granted[];
   finished?: TaskFinished[];
 }
 
@@ -170,17 +172,20 @@ export class Worker<Payload> {
     let unused: string | null | undefined; // The lease of tasks that were not started. It is undefined without a response.
     this.#reserved += slots;
     try {
-      const { value, sent } = await this.keeper.nodes.send<Claimed>(request, { signal });
-      const received = now();
-      unused = value.lease;
-      for (const { id, code } of value.finished ?? []) {
+      const start = now();
+      const { value, sent } = await this.keeper.nodes.send<Claimed | null>(request, { signal });
+      unused = value?.lease ?? null;
+      for (const { id, code } of value?.finished ?? []) {
         if (code === "claim_lost") this.keeper.warn(`the result of task ${queue}/${id} was discarded: its claim had ended`);
       }
+      if (!value?.tasks) return;
+      const claimed = await this.#claimTime(request, value, start, signal);
+      if (claimed === undefined) return;
       const tenures = value.tasks.map((task) => new Tenure("task", `${queue}/${task.id}`, { queue }, task, sent));
       const [first] = tenures;
       if (first && (await this.keeper.confirm(first, { signal })) && !this.#stopping.signal.aborted) {
         unused = null;
-        for (const tenure of tenures) this.#start(tenure, first, received);
+        for (const tenure of tenures) this.#start(tenure, first, claimed);
       }
     } catch (error) {
       // 410 means that an attempt whose response was lost was executed, and that its claim has ended since.
@@ -194,18 +199,35 @@ export class Worker<Payload> {
     }
   }
 
+  /**
+   * Returns when the timeouts of the claimed tasks began at the earliest, or nothing if the claim must be undone.
+   * The request was first sent at `start`. It may have waited since, and its response may have been delayed.
+   */
+  async #claimTime(request: Request, claim: Claimed, start: number, signal?: AbortSignal): Promise<number | undefined> {
+    const received = now();
+    if (!claim.tasks?.some(({ timeout_ms: timeout }) => timeout && received - start > timeout / 20)) return start;
+    if (request.mayHaveRun) return undefined; // A new leader extends all leases, so the age of a replayed claim is unknown.
+    try {
+      const { value, sent } = await this.keeper.nodes.send<Renewal>(new Request("lease.get", { id: claim.lease }), { signal });
+      return Math.max(start, Math.min(sent - (claim.expires_in_ms - value.expires_in_ms), received));
+    } catch (error) {
+      if (error instanceof Refused) return undefined;
+      throw error;
+    }
+  }
+
   /** Ending the lease of a claim returns its tasks to their places in the queue. */
   async #undoClaim(request: Request, lease: string | null | undefined): Promise<void> {
-    const id = lease ?? (await recover<Claimed>(this.keeper, request))?.value.lease;
+    const id = lease ?? (await recover<Claimed | null>(this.keeper, request))?.value?.lease;
     if (id) await recover(this.keeper, new Request("lease.revoke", { id }, { repeatable: true }));
   }
 
   /** The tasks of one claim share a lease, so the renewal that confirmed one of them counts for all. */
-  #start(tenure: Tenure, confirmed: Tenure, received: number): void {
+  #start(tenure: Tenure, confirmed: Tenure, claimed: number): void {
     tenure.countFrom(confirmed.renewedAt, { expires_in_ms: confirmed.expiresAt - confirmed.renewedAt });
     const timeout = tenure.data.timeout_ms;
     if (timeout) {
-      tenure.limit = received + timeout - Math.min(timeout, tenure.ttl) / 10;
+      tenure.limit = claimed + timeout - Math.min(timeout, tenure.ttl) / 10;
       tenure.limitReason = TIMED_OUT;
     }
     const task = new TaskHandle<Payload>(this.keeper, tenure);
