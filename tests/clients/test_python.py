@@ -6,6 +6,7 @@ import os
 import signal
 import sys
 import threading
+import time
 from datetime import timedelta
 
 import pytest
@@ -166,3 +167,11 @@ def test_a_response_may_arrive_byte_by_byte(data):
     truncated.feed(data[:-1])
     with pytest.raises(ConnectionError):
         truncated.feed(b"")
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has a clock that counts a suspend")
+def test_the_signal_fires_after_a_suspend(c, monkeypatch):
+    clock = time.clock_gettime
+    with pytest.raises(coordd.Lost, match="paused"), c.lock("suspended", ttl=600) as held:
+        monkeypatch.setattr(time, "clock_gettime", lambda id: clock(id) + 500 * (id == time.CLOCK_BOOTTIME))
+        assert held.lost.wait(100)
