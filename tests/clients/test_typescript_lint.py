@@ -1,14 +1,18 @@
 """The TypeScript library passes tsc in strict mode, and it and the JavaScript of the tests pass ESLint."""
 
+import importlib
 import json
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 from tests.clients.drivers import register_typescript as typescript
 from tests.support.node import TOP
 from tests.support.npm import npm_install
-from tests.tidy.rules import written
+
+sys.path.insert(0, str(TOP / "tests" / "tidy"))  # The modules there import each other by their plain names.
+written = importlib.import_module("rules").written
 
 # typescript-eslint parses with the JavaScript API of TypeScript 5. The library's own compiler is newer and lacks that API.
 LINTERS = "eslint@10.17.0", "typescript-eslint@8.77.0", "typescript@5.9.3"
