@@ -12,6 +12,9 @@ import (
 
 const keyRetention = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
 
+// A node needs a moment to notice that a waiting request was cancelled. Repeating its arguments then would wait again.
+var cancelPauses = []time.Duration{50 * time.Millisecond, 250 * time.Millisecond}
+
 // These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 var objectStates = []string{"queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"}
 
@@ -87,7 +90,7 @@ func (c *Client) attempt(ctx context.Context, r *request, node *endpoint, wait, 
 	if r.canShortenWait {
 		earlier = slices.DeleteFunc(slices.Clone(r.doubtfulWaits), func(each time.Duration) bool { return each == wait })
 	}
-	for asked := wait; ; asked, earlier = earlier[len(earlier)-1], earlier[:len(earlier)-1] {
+	for asked, pauses := wait, cancelPauses; ; {
 		encoded, err := r.encode(node, c.credentials.token(), asked)
 		if err != nil {
 			return outcome{}, nil, err
@@ -100,6 +103,12 @@ func (c *Client) attempt(ctx context.Context, r *request, node *endpoint, wait, 
 		}
 		if len(earlier) == 0 || refusal(err).Code != "idempotency_key_reused" {
 			return result, failed, err
+		}
+		if wait == 0 && len(pauses) > 0 {
+			sleep(ctx, pauses[0])
+			pauses = pauses[1:]
+		} else {
+			asked, earlier = earlier[len(earlier)-1], earlier[:len(earlier)-1]
 		}
 	}
 }

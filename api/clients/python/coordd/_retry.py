@@ -18,6 +18,8 @@ from .errors import Held, Refused, Unavailable, Unknown
 RESPONSE_LIMIT = 6.0  # A node responds with 504 after 5 s.
 KEY_RETENTION = 590.0  # Nodes keep idempotency keys for 10 minutes.
 PROBE_INTERVAL = 3.0
+# A node needs a moment to notice that a waiting request was cancelled. Repeating its arguments then would wait again.
+CANCEL_PAUSES = (0.05, 0.25)
 IDLE_LIMIT = 60.0  # By default, a node closes a connection after 75 idle seconds.
 IDLE_CONNECTIONS = 16
 # These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
@@ -123,7 +125,7 @@ class Nodes:
         # A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt has used
         # the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
         earlier = [each for each in request.doubtful_waits if each != wait] if request.can_shorten_wait else []
-        asked = wait
+        asked, pauses = wait, iter(() if wait else CANCEL_PAUSES)
         while True:
             known = asked in request.doubtful_waits
             if not known:
@@ -139,7 +141,10 @@ class Nodes:
             finally:
                 if not known and not (isinstance(result, Setback) and result.doubtful):
                     request.doubtful_waits.remove(asked)
-            asked = earlier.pop()
+            if pause := next(pauses, None):
+                yield pause
+            else:
+                asked = earlier.pop()
 
     def send(self, request: Request, patience: float | None = None, limit: float | None = None) -> Flow[Reply]:
         """Repeats the request until a node decides it, or until the nodes have failed for `patience` seconds."""

@@ -9,6 +9,8 @@ import { now, sleep } from "./time.js";
 
 export const RESPONSE_LIMIT = 6000; // A node responds with 504 after 5 s.
 export const KEY_RETENTION = 590_000; // Nodes keep idempotency keys for 10 minutes.
+// A node needs a moment to notice that a waiting request was cancelled. Repeating its arguments then would wait again.
+const CANCEL_PAUSES = [50, 250];
 // These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 const OBJECT_STATES = ["queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"];
 
@@ -138,6 +140,7 @@ export class Nodes {
   async #attempt(request: Request, node: Connections, wait: number, limit: number, signal: AbortSignal | undefined) {
     const { doubtfulWaits } = request;
     const earlier = request.canShortenWait ? [...doubtfulWaits].filter((each) => each !== wait) : [];
+    const pauses = wait ? [] : [...CANCEL_PAUSES];
     for (let asked = wait; ; ) {
       signal?.throwIfAborted();
       const message = request.encode(asked);
@@ -155,9 +158,10 @@ export class Nodes {
         if ([401, 403, 507].includes(error.status) && request.mayHaveRun) {
           throw new Unknown(`${request.operation} may have been executed; its retry failed: ${error.message}`, request.key);
         }
-        const next = earlier.pop();
-        if (error.code !== "idempotency_key_reused" || next === undefined) throw error;
-        asked = next;
+        if (error.code !== "idempotency_key_reused" || !earlier.length) throw error;
+        const pause = pauses.shift();
+        if (pause) await sleep(pause, signal);
+        else asked = earlier.pop() ?? asked;
       }
     }
   }
