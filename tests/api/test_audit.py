@@ -8,7 +8,7 @@ import pytest
 from tests.support.node import binary, until
 
 ADMIN = "an-admin-token-for-tests"
-ACTION = "privileged operation performed"
+ACTION = "audited operation performed"
 
 
 @pytest.fixture

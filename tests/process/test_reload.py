@@ -70,13 +70,13 @@ def test_who_takes_from_others_leaves_a_line(tmp_path):
     with Node(tmp_path, "--log-format", "json") as node:
         assert node.request("POST", "/v1/locks/a/acquire?ttl=10m&owner=x")[0] == 201
         assert node.request("POST", "/v1/locks/a/break?reason=it+hangs")[0] == 200
-        line = said(node, "privileged operation performed")
+        line = said(node, "audited operation performed")
         assert line.items() >= {"operation": "lock.break", "client": "127.0.0.1", "name": "a", "reason": "it hangs"}.items()
         assert node.request("POST", "/v1/locks/a/break")[0] == 409
         for key in "ab":
             assert node.request("PUT", f"/v1/kv/jobs/{key}", body="1")[0] == 201
         assert node.request("POST", "/v1/txn", {"then": [{"op": "kv.delete_prefix", "prefix": "jobs/"}]})[0] == 200
-        line = said(node, "privileged operation performed", 2)
+        line = said(node, "audited operation performed", 2)
         assert line.items() >= {"operation": "kv.delete_prefix", "client": "127.0.0.1", "prefix": "jobs/", "deleted": 2}.items()
 
 

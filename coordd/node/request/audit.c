@@ -9,7 +9,7 @@
 #include "coord/primitive/txn.h"
 #include "coordd/log.h"
 
-#define ACTION_MESSAGE "privileged operation performed"
+#define ACTION_MESSAGE "audited operation performed"
 
 enum {
     PAIRS_MAX = 24,
