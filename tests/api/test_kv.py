@@ -186,7 +186,7 @@ def test_keys_go_with_their_lease(client, key):
     for tail in "cab":
         put(client, f"{key}/{tail}", b"v", f"?lease={own}")
     holds = client.request("GET", f"/v1/leases/{own}")[2]["holds"]
-    assert holds == [{"path": f"/kv/{key}/{tail}"} for tail in "abc"]
+    assert holds == [{"path": f"/kv/{key}/{tail}", "waiting": False} for tail in "abc"]
     client.request("DELETE", f"/v1/leases/{own}")
     assert client.request("GET", f"/v1/kv?prefix={key}/&count_only=true")[2]["count"] == 0
 
