@@ -339,7 +339,8 @@ def test_a_renewal_restarts_the_lease_of_the_leader(client, name):
         until(lambda: left_ms() < 599_900, "some of the lease has passed", pause_s=0.02)
         before = left_ms()
         status, headers, renewed = act(client, name, "renew", term["token"])
-        assert status == 200 and set(renewed) == {"name", "token", "lease", "expires_in_ms", "candidates", "yield", "outranked_by"}
+        assert status == 200
+        assert set(renewed) == {"name", "token", "lease", "expires_in_ms", "candidates", "yield", "outranked_by"}
         assert (renewed["token"], renewed["lease"]) == (term["token"], term["lease"])
         assert 0 < renewed["expires_in_ms"] <= 600_000 and int(headers["Coord-Token"]) == term["token"]
         return left_ms() > before
