@@ -40,6 +40,7 @@ type terms struct {
 	Yield           any    // A request to yield, or a list of them in a batch of renewals.
 	CancelRequested bool   `json:"cancel_requested"`
 	Draining        bool
+	OnlyAttachment  string `json:"only_attachment"`
 }
 
 // A Grant is a lock, a set of locks, a leadership term, a task claim or a membership. The library renews it until it is
@@ -134,18 +135,12 @@ func (g *Grant) FenceFor(name string) string {
 }
 
 // Lease returns the ID of the lease. Keys that are attached to it are deleted when the lease ends.
-func (g *Grant) Lease() string {
-	g.client.mu.Lock()
-	defer g.client.mu.Unlock()
-	g.ownsLease = false
-	return g.lease
-}
+func (g *Grant) Lease() string { return g.lease }
 
 // Data returns the response that granted it. For a membership, it returns the response to the latest heartbeat if there is one.
 func (g *Grant) Data() json.RawMessage {
 	g.client.mu.Lock()
 	defer g.client.mu.Unlock()
-	g.ownsLease = false // The response has the lease ID, so the caller may attach keys to the lease.
 	return slices.Clone(g.data)
 }
 

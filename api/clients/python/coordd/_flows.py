@@ -84,10 +84,12 @@ def renew(nodes: Nodes, tenures: Sequence[Tenure]) -> Flow[None]:
         return
     renewed = {each["lease"]: each for each in reply.value["renewed"]}
     for tenure in tenures:
-        if tenure.lease in renewed:
-            tenure.renewed(reply.sent, renewed[tenure.lease])
-        else:
+        if tenure.lease not in renewed:
             tenure.lose("its lease has ended", "lease_over")
+        elif renewed[tenure.lease].get("only_attachment") == f"/{tenure.kind}s/{tenure.name}":
+            tenure.renewed(reply.sent, renewed[tenure.lease])
+        else:  # The lease may have outlived the grant, or the node is too old to report that.
+            tenure.owns_lease, tenure.renew_at = False, reply.sent
 
 
 def due_renewals(tenures: Sequence[Tenure], time: float) -> list[list[Tenure]]:
@@ -240,6 +242,7 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
     arguments = {name: tenure.arguments[name] for name in ("name", "owner", "priority", "delay", "meta", "limit")}
     arguments |= {"lease": tenure.lease, "mode": "semaphore" if permits else mode, "permits": permits}
     end = math.inf if wait is None else now() + seconds(wait)
+    tenure.owns_lease = False  # The waiting request has the path of the lock, so a batch would mistake it for the hold.
     # On a lease that outlived the lock, this request would acquire the lock again instead of changing it.
     yield from renew(nodes, [tenure])
     while True:

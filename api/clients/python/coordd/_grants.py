@@ -179,13 +179,11 @@ class BaseGrant(Generic[S]):
     @property
     def lease(self) -> str:
         """The ID of the lease. Keys that are attached to it are deleted when the lease ends."""
-        self._tenure.owns_lease = False
         return self._tenure.lease
 
     @property
     def data(self) -> Json:
         """The node's response. For a membership, it includes the fields of the latest heartbeat response."""
-        self._tenure.owns_lease = False  # The response has the lease ID, so the caller may attach keys to the lease.
         return self._tenure.data
 
     def __repr__(self) -> str:

@@ -81,12 +81,10 @@ export class GrantHandle<Data> implements Grant<Data>, Scoped {
   }
 
   get lease(): string {
-    this.#tenure.ownsLease = false;
     return this.#tenure.data.lease;
   }
 
   get data(): Data {
-    this.#tenure.ownsLease = false; // The response has the lease ID, so the caller may attach keys to the lease.
     return this.#tenure.data as Data;
   }
 
@@ -156,6 +154,7 @@ export class LockHandle extends FencingHandle<Lock["data"]> implements Lock {
     const { lease } = tenure.data;
     const args = { name, owner, priority, delay, meta, limit, permits, lease, mode: permits ? "semaphore" : mode };
     const end = now() + waitOf(wait);
+    tenure.ownsLease = false; // The waiting request has the path of the lock, so a batch would mistake it for the hold.
     // On a lease that outlived the lock, the request would acquire the lock again instead of changing it.
     await this.keeper.renew([tenure]);
     tenure.changes++;

@@ -14,6 +14,11 @@ const TICK_LIMIT = 1000; // Timers stop during a suspend. Regular ticks also spa
 const CLOSE_LIMIT = 5000;
 const CLOSED = "the client was closed";
 
+interface RenewedLease extends Renewal {
+  lease: string;
+  only_attachment?: string | null;
+}
+
 /** Whether a node has reported that the grant does not exist any more. */
 export function hasEnded(error: unknown): error is Refused {
   return error instanceof Refused && [404, 409, 410].includes(error.status);
@@ -140,12 +145,19 @@ export class Keeper {
 
   async #renewBatch(group: Tenure[], options: SendOptions): Promise<void> {
     const request = new Request("lease.renew_many", { ids: group.map((each) => each.data.lease) });
-    const { value, sent } = await this.nodes.send<{ renewed: (Renewal & { lease: string })[] }>(request, options);
+    const { value, sent } = await this.nodes.send<{ renewed: RenewedLease[] }>(request, options);
     const renewed = new Map(value.renewed.map((each) => [each.lease, each]));
     for (const tenure of group) {
       const response = renewed.get(tenure.data.lease);
-      if (response) tenure.renewed(sent, response);
-      else tenure.lose("its lease has ended", "lease_over");
+      if (!response) {
+        tenure.lose("its lease has ended", "lease_over");
+      } else if (response.only_attachment === `/${tenure.kind}s/${tenure.name}`) {
+        tenure.renewed(sent, response);
+      } else {
+        // The lease may have outlived the grant, or the node is too old to report that.
+        tenure.ownsLease = false;
+        tenure.renewAt = sent;
+      }
     }
   }
 

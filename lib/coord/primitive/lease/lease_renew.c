@@ -111,6 +111,7 @@ struct renewed_item {
     uint64_t lease, expires_in_ms;
     struct list yield; /* struct asked_hold */
     uint64_t max_hold_timer;
+    struct slice only_attachment;
 };
 static const struct field renewed_item_fields[] = {
     FIELD(1, LEASE, renewed_item, lease, "lease", .about = "ID of the lease."),
@@ -121,6 +122,9 @@ static const struct field renewed_item_fields[] = {
           .about = "Pending requests to give up objects that this lease holds. At most 100 attachments per "
                    "lease and 5,000 per request are checked."),
     MAX_HOLD_LEFT_FIELD(4, renewed_item, max_hold_timer),
+    FIELD(5, TEXT, renewed_item, only_attachment, "only_attachment", .flags = FIELD_NULL, .level = 5,
+          .about = "Path of the object that is attached to the lease, such as `/locks/deploy`, if there is "
+                   "exactly one; otherwise null. A lease with other attachments can outlive a grant."),
 };
 static const struct record renewed_item_record = RECORD("renewed_lease", renewed_item, renewed_item_fields);
 
@@ -161,6 +165,29 @@ static void look_for_yield(struct apply *apply, uint8_t primitive, struct slice 
     looks->left--;
 }
 
+struct attachments {
+    size_t count;
+    uint8_t last_primitive;
+    struct slice last_tag;
+};
+
+static void note_attachment(struct apply *apply, uint8_t primitive, struct slice tag, void *context)
+{
+    (void)apply;
+    struct attachments *seen = context;
+    *seen = (struct attachments){seen->count + 1, primitive, tag};
+}
+
+/* Returns an empty path unless the lease has exactly one attachment. */
+static struct slice only_attachment(struct apply *apply, uint64_t lease)
+{
+    struct attachments seen = {0};
+    lease_each_attachment(apply, lease, 2, note_attachment, &seen);
+    if (seen.count != 1) return (struct slice){0};
+    const struct primitive *primitive = primitive_by_code(seen.last_primitive);
+    return primitive->path ? primitive->path(apply, seen.last_tag) : (struct slice){0};
+}
+
 void lease_renewed_many(struct apply *apply, const void *arguments, const struct renewal *renewals,
                         size_t count)
 {
@@ -181,8 +208,8 @@ void lease_renewed_many(struct apply *apply, const void *arguments, const struct
         looks.yield = (struct list){0};
         lease_each_attachment(apply, lease, looks.left < HOLDS_MAX ? looks.left : HOLDS_MAX, look_for_yield,
                               &looks);
-        alive[result->renewed.count++] =
-            (struct renewed_item){lease, row.ttl_ms, looks.yield, max_hold_timer_of(apply, &row)};
+        alive[result->renewed.count++] = (struct renewed_item){
+            lease, row.ttl_ms, looks.yield, max_hold_timer_of(apply, &row), only_attachment(apply, lease)};
     }
     apply_answer(apply, OUTCOME_OK, &lease_renewed_many_record, result);
 }
