@@ -37,6 +37,7 @@ type terms struct {
 	ExpiresInMs     int64  `json:"expires_in_ms"`
 	HeartbeatInMs   int64  `json:"heartbeat_in_ms"`
 	MaxHoldLeftMs   *int64 `json:"max_hold_left_ms"`
+	TimeoutLeftMs   int64  `json:"timeout_left_ms"`
 	Yield           any    // A request to yield, or a list of them in a batch of renewals.
 	CancelRequested bool   `json:"cancel_requested"`
 	Draining        bool

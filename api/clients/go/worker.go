@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	"coordd/api"
@@ -20,6 +19,9 @@ const (
 	reasonTimedOut         = "the task's timeout is about to end"
 	reasonAttemptEnded     = "the attempt has ended"
 )
+
+// claimAgeMax is the most that a task may lose of its timeout if the age of its claim is unknown.
+const claimAgeMax = 5000 * time.Millisecond
 
 var errInterrupted = errors.New("the request was interrupted")
 
@@ -293,7 +295,7 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	if err != nil || len(grants) == 0 {
 		return d, err
 	}
-	if known, err := d.findClaimTime(ctx, c, r, start); !known {
+	if known, err := d.findClaimTime(ctx, grants, start); !known {
 		return d, err
 	}
 	first := grants[0] // All tasks of a claim share one lease.
@@ -309,26 +311,34 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 
 // findClaimTime sets d.claimed, or returns false if the claim must be undone.
 // The request was first sent at start. It may have waited since, and its response may have been delayed.
-func (d *delivery) findClaimTime(ctx context.Context, c *Client, r *request, start time.Duration) (bool, error) {
-	received := now()
-	matters := func(t api.ClaimedTask) bool { return t.TimeoutMs > 0 && received-start > milliseconds(t.TimeoutMs)/20 }
-	if d.claimed = start; !slices.ContainsFunc(d.tasks, matters) {
+func (d *delivery) findClaimTime(ctx context.Context, grants []*Grant, start time.Duration) (bool, error) {
+	received, timeout, shortest := now(), never, grants[0]
+	for i, task := range d.tasks {
+		if each := milliseconds(task.TimeoutMs); each > 0 && each < timeout {
+			timeout, shortest = each, grants[i]
+		}
+	}
+	if d.claimed = start; received-start <= timeout/20 {
 		return true, nil
 	}
-	if r.doubtful() { // A new leader extends all leases, so the age of a replayed claim is unknown.
-		return false, nil
-	}
-	response, err := c.send(ctx, repeatableRequest("lease.get", api.Args{"id": d.lease}), c.config.Timeout, 0)
+	r, limit := shortest.renewal(shortest.Name)
+	response, err := shortest.client.send(ctx, r, shortest.client.config.Timeout, limit)
 	if errors.Is(err, ErrRefused) {
 		return false, nil
 	}
-	var lease terms
+	var t terms
 	if err == nil {
-		err = response.decode(&lease)
+		err = response.decode(&t)
 	}
-	age := milliseconds(*either(d.tasks[0].ExpiresInMs, new(int64)) - lease.ExpiresInMs)
-	d.claimed = max(start, min(response.sentAt-age, received))
-	return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	grants[0].countFrom(response.sentAt, t)
+	if t.TimeoutLeftMs == 0 { // The node is too old to report it. A new claim gets the task without a wait.
+		return received-start <= min(timeout/4, claimAgeMax), nil
+	}
+	d.claimed = max(start, min(response.sentAt+milliseconds(t.TimeoutLeftMs)-timeout, received))
+	return true, nil
 }
 
 // undoClaim ends the lease of a claim, which returns its tasks to their places in the queue.
@@ -346,7 +356,7 @@ func (c *Client) undoClaim(ctx context.Context, r *request, lease string) {
 
 func (w *worker) start(g *Grant, task api.ClaimedTask, claimed time.Duration) {
 	if timeout := milliseconds(task.TimeoutMs); timeout > 0 {
-		g.limit, g.limitReason = claimed+timeout-min(timeout, g.ttl)/10, reasonTimedOut
+		g.limit, g.limitReason = claimed+timeout/100*99-min(timeout, g.ttl)/10, reasonTimedOut // Clocks may differ by 1%.
 	}
 	w.client.keep(g)
 	w.running[g] = struct{}{}

@@ -1,6 +1,7 @@
 """The worker loop. Both clients run it on their engine's event loop, and differ only in how they run a handler."""
 
 import asyncio
+import math
 import socket
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
@@ -10,7 +11,7 @@ from . import _flows as flows
 from ._engine import Engine
 from ._flows import log
 from ._grants import Tenure
-from ._retry import Flow, Nodes, Reply
+from ._retry import Flow, Nodes
 from ._time import Duration, now, seconds
 from ._wire import Json, Request, to_json
 from .errors import Error, Permanent, Refused, Release, Retry
@@ -18,6 +19,7 @@ from .errors import Error, Permanent, Refused, Release, Retry
 BATCH_ITEMS, BATCH_BYTES = 256, 1_000_000
 RESULT_BYTES, ERROR_BYTES = 65536, 1024
 POLL_WAIT = 30.0
+CLAIM_AGE_MAX = 5.0  # The most that a task may lose of its timeout if the age of its claim is unknown.
 SIGNAL_GRACE = 1.0  # How long handlers have to react to the stop signal before their tasks are released.
 TIMED_OUT = "the task's timeout is about to end"
 UNREPORTED = "could not report task %s, which runs again when its lease has expired: %s"
@@ -63,21 +65,24 @@ def undo_claim(nodes: Nodes, request: Request, lease: str | None) -> Flow[None]:
         yield from flows.recover(nodes, Request("lease.revoke", {"id": lease}, repeatable=True))
 
 
-def claim_time(nodes: Nodes, request: Request, reply: Reply, start: float) -> Flow[float | None]:
+def claim_time(nodes: Nodes, tenures: list[Tenure], start: float) -> Flow[float | None]:
     """Returns when the timeouts of the claimed tasks began at the earliest, or None if the claim must be undone.
 
     The request was first sent at `start`. It may have waited since, and its response may have been delayed."""
     received = now()
-    if all(received - start <= task["timeout_ms"] / 1000 / 20 for task in reply.value["tasks"] if task["timeout_ms"]):
+    shortest = min(tenures, key=lambda each: each.data["timeout_ms"] or math.inf)
+    timeout: float = shortest.data["timeout_ms"] / 1000
+    if not timeout or received - start <= timeout / 20:
         return start
-    if request.doubtful_waits:  # A new leader extends all leases, so the age of a replayed claim is unknown.
-        return None
     try:
-        lease = yield from nodes.send(Request("lease.get", {"id": reply.value["lease"]}))
+        reply = yield from nodes.send(shortest.renewals()[0], limit=flows.renewal_limit([shortest]))
     except Refused:
         return None
-    age: float = (reply.value["expires_in_ms"] - lease.value["expires_in_ms"]) / 1000
-    return max(start, min(lease.sent - age, received))
+    tenures[0].count_from(reply.sent, reply.value)
+    left_ms: int | None = reply.value.get("timeout_left_ms")
+    if left_ms is None:  # The node is too old to report it. A new claim gets the task without a wait.
+        return start if received - start <= min(timeout / 4, CLAIM_AGE_MAX) else None
+    return max(start, min(reply.sent + left_ms / 1000 - timeout, received))
 
 
 class Worker:
@@ -198,7 +203,7 @@ class Worker:
                 self.stopping.set()
             if not tenures:
                 return True
-            claimed = await self.engine.streams.run(claim_time(self.nodes, request, reply, start))
+            claimed = await self.engine.streams.run(claim_time(self.nodes, tenures, start))
             if claimed is None:
                 return True
             confirmed = await self.engine.streams.run(flows.confirm(self.nodes, tenures[0]))
@@ -227,7 +232,8 @@ class Worker:
     def _start(self, tenure: Tenure, confirmed: Tenure, claimed: float) -> None:
         tenure.count_from(confirmed.renewed_at, {"expires_in_ms": (confirmed.expires_at - confirmed.renewed_at) * 1000})
         if timeout := tenure.data["timeout_ms"] / 1000:
-            tenure.limit, tenure.limit_reason = claimed + timeout - min(timeout, tenure.ttl) / 10, TIMED_OUT
+            tenure.limit = claimed + 0.99 * timeout - min(timeout, tenure.ttl) / 10  # Clocks may differ by 1%.
+            tenure.limit_reason = TIMED_OUT
         self.engine.keep(tenure)
         self.running[tenure] = asyncio.create_task(self._attempt(tenure))
 

@@ -22,6 +22,7 @@ export interface Renewal {
   expires_in_ms: number;
   heartbeat_in_ms?: number;
   max_hold_left_ms?: number | null;
+  timeout_left_ms?: number | null;
   /** A request to yield, or a list of them in a batch of renewals. */
   yield?: object | null;
   cancel_requested?: boolean;

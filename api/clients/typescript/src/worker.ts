@@ -7,7 +7,7 @@ import type { Task, WorkOptions } from "./api.js";
 import { messageOf } from "./config.js";
 import { Permanent, Refused, Release, Retry, Unavailable, Unknown } from "./errors.js";
 import { TaskHandle } from "./grants.js";
-import type { Keeper } from "./keeper.js";
+import { responseLimit, type Keeper } from "./keeper.js";
 import { Request, type Fields } from "./request.js";
 import { onAbort } from "./signals.js";
 import { Tenure, type Granted, type Renewal } from "./tenure.js";
@@ -19,6 +19,7 @@ const BATCH_BYTES = 1_000_000;
 const RESULT_BYTES = 65_536;
 const ERROR_BYTES = 1024;
 const POLL_WAIT = 30_000;
+const CLAIM_AGE_MAX = 5000; // The most that a task may lose of its timeout if the age of its claim is unknown.
 const SIGNAL_GRACE = 1000; // How long handlers have to react to the stop signal before their tasks are released.
 const TIMED_OUT = "the task's timeout is about to end";
 
@@ -36,7 +37,6 @@ interface Report {
 /** A replayed response has no fields if it was too large to store. */
 interface Claimed {
   lease?: string | null;
-  expires_in_ms: number;
   tasks?: Granted[];
   finished?: TaskFinished[];
 }
@@ -178,12 +178,11 @@ export class Worker<Payload> {
       for (const { id, code } of value?.finished ?? []) {
         if (code === "claim_lost") this.keeper.warn(`the result of task ${queue}/${id} was discarded: its claim had ended`);
       }
-      if (!value?.tasks) return;
-      const claimed = await this.#claimTime(request, value, start, signal);
-      if (claimed === undefined) return;
-      const tenures = value.tasks.map((task) => new Tenure("task", `${queue}/${task.id}`, { queue }, task, sent));
+      const tenures = (value?.tasks ?? []).map((task) => new Tenure("task", `${queue}/${task.id}`, { queue }, task, sent));
       const [first] = tenures;
-      if (first && (await this.keeper.confirm(first, { signal })) && !this.#stopping.signal.aborted) {
+      if (!first) return;
+      const claimed = await this.#claimTime(tenures, start, signal);
+      if (claimed !== undefined && (await this.keeper.confirm(first, { signal })) && !this.#stopping.signal.aborted) {
         unused = null;
         for (const tenure of tenures) this.#start(tenure, first, claimed);
       }
@@ -203,13 +202,18 @@ export class Worker<Payload> {
    * Returns when the timeouts of the claimed tasks began at the earliest, or nothing if the claim must be undone.
    * The request was first sent at `start`. It may have waited since, and its response may have been delayed.
    */
-  async #claimTime(request: Request, claim: Claimed, start: number, signal?: AbortSignal): Promise<number | undefined> {
+  async #claimTime(tenures: Tenure[], start: number, signal?: AbortSignal): Promise<number | undefined> {
     const received = now();
-    if (!claim.tasks?.some(({ timeout_ms: timeout }) => timeout && received - start > timeout / 20)) return start;
-    if (request.mayHaveRun) return undefined; // A new leader extends all leases, so the age of a replayed claim is unknown.
+    const timeout = Math.min(...tenures.map((each) => each.data.timeout_ms || Infinity));
+    const shortest = tenures.find((each) => each.data.timeout_ms === timeout);
+    if (!shortest || received - start <= timeout / 20) return start;
     try {
-      const { value, sent } = await this.keeper.nodes.send<Renewal>(new Request("lease.get", { id: claim.lease }), { signal });
-      return Math.max(start, Math.min(sent - (claim.expires_in_ms - value.expires_in_ms), received));
+      const limit = responseLimit(shortest.ttl, 100);
+      const { value, sent } = await this.keeper.nodes.send<Renewal>(shortest.renewal(), { signal, limit });
+      tenures[0]?.countFrom(sent, value);
+      if (value.timeout_left_ms) return Math.max(start, Math.min(sent + value.timeout_left_ms - timeout, received));
+      // The node is too old to report the time left. A new claim gets the task without a wait.
+      return received - start <= Math.min(timeout / 4, CLAIM_AGE_MAX) ? start : undefined;
     } catch (error) {
       if (error instanceof Refused) return undefined;
       throw error;
@@ -227,7 +231,7 @@ export class Worker<Payload> {
     tenure.countFrom(confirmed.renewedAt, { expires_in_ms: confirmed.expiresAt - confirmed.renewedAt });
     const timeout = tenure.data.timeout_ms;
     if (timeout) {
-      tenure.limit = claimed + timeout - Math.min(timeout, tenure.ttl) / 10;
+      tenure.limit = claimed + 0.99 * timeout - Math.min(timeout, tenure.ttl) / 10; // Clocks may differ by 1%.
       tenure.limitReason = TIMED_OUT;
     }
     const task = new TaskHandle<Payload>(this.keeper, tenure);
