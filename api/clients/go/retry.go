@@ -12,8 +12,8 @@ import (
 
 const keyRetention = 590 * time.Second // Nodes keep idempotency keys for 10 minutes.
 
-// A node needs a moment to notice that a waiting request was cancelled. Repeating its arguments then would wait again.
-var cancelPauses = []time.Duration{50 * time.Millisecond, 250 * time.Millisecond}
+// replayLimit is how long the first repetition of an earlier wait may take when no wait is left.
+const replayLimit = 250 * time.Millisecond
 
 // These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 var objectStates = []string{"queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"}
@@ -85,12 +85,14 @@ func (c *Client) backoff(failures int) time.Duration {
 
 // attempt asks one node. A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt
 // has used the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
-func (c *Client) attempt(ctx context.Context, r *request, node *endpoint, wait, limit time.Duration) (outcome, *setback, error) {
+func (c *Client) attempt(
+	ctx context.Context, r *request, node *endpoint, wait, limit time.Duration, number int,
+) (outcome, *setback, error) {
 	var earlier []time.Duration
 	if r.canShortenWait {
 		earlier = slices.DeleteFunc(slices.Clone(r.doubtfulWaits), func(each time.Duration) bool { return each == wait })
 	}
-	for asked, pauses := wait, cancelPauses; ; {
+	for asked := wait; ; asked, earlier = earlier[len(earlier)-1], earlier[:len(earlier)-1] {
 		encoded, err := r.encode(node, c.credentials.token(), asked)
 		if err != nil {
 			return outcome{}, nil, err
@@ -104,11 +106,8 @@ func (c *Client) attempt(ctx context.Context, r *request, node *endpoint, wait, 
 		if len(earlier) == 0 || refusal(err).Code != "idempotency_key_reused" {
 			return result, failed, err
 		}
-		if wait == 0 && len(pauses) > 0 {
-			sleep(ctx, pauses[0])
-			pauses = pauses[1:]
-		} else {
-			asked, earlier = earlier[len(earlier)-1], earlier[:len(earlier)-1]
+		if wait == 0 { // The earlier arguments may start a new wait. The timeout closes the connection, which cancels it.
+			limit = min(limit, replayLimit*time.Duration(number))
 		}
 	}
 }
@@ -122,7 +121,7 @@ func (c *Client) send(ctx context.Context, r *request, patience, limit time.Dura
 	causes, rejected := map[*endpoint]string{}, map[*endpoint]bool{}
 	for failures := 1; ctx.Err() == nil; failures++ {
 		node := c.current.Load()
-		result, failed, err := c.attempt(ctx, r, node, wait, limit)
+		result, failed, err := c.attempt(ctx, r, node, wait, limit, failures)
 		if failed == nil {
 			// These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
 			if (result.status == 401 || result.status == 403 || result.status == 507) && r.doubtful() && r.method != "GET" {

@@ -18,8 +18,7 @@ from .errors import Held, Refused, Unavailable, Unknown
 RESPONSE_LIMIT = 6.0  # A node responds with 504 after 5 s.
 KEY_RETENTION = 590.0  # Nodes keep idempotency keys for 10 minutes.
 PROBE_INTERVAL = 3.0
-# A node needs a moment to notice that a waiting request was cancelled. Repeating its arguments then would wait again.
-CANCEL_PAUSES = (0.05, 0.25)
+REPLAY_LIMIT = 0.25  # How long the first repetition of an earlier wait may take when no wait is left.
 IDLE_LIMIT = 60.0  # By default, a node closes a connection after 75 idle seconds.
 IDLE_CONNECTIONS = 16
 # These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
@@ -121,11 +120,12 @@ class Nodes:
         """The pause is short until every node has been tried, and then grows to at most one second."""
         return random.uniform(0.5, 1) * min(0.01 * 4.0 ** min(failures // len(self.config.endpoints), 4), 1.0)
 
-    def _attempt(self, request: Request, endpoint: Endpoint, wait: float, limit: float) -> Flow[tuple[Any, Response | Failure]]:
+    def _attempt(self, request: Request, endpoint: Endpoint, wait: float, limit: float,
+                 failures: int) -> Flow[tuple[Any, Response | Failure]]:
         # A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt has used
         # the key, the node rejects the retry, and only the arguments of that attempt bring back its response.
         earlier = [each for each in request.doubtful_waits if each != wait] if request.can_shorten_wait else []
-        asked, pauses = wait, iter(() if wait else CANCEL_PAUSES)
+        asked = wait
         while True:
             known = asked in request.doubtful_waits
             if not known:
@@ -141,10 +141,9 @@ class Nodes:
             finally:
                 if not known and not (isinstance(result, Setback) and result.doubtful):
                     request.doubtful_waits.remove(asked)
-            if pause := next(pauses, None):
-                yield pause
-            else:
-                asked = earlier.pop()
+            asked = earlier.pop()
+            if not wait:  # These arguments may start a new wait. The timeout closes the connection, which cancels it.
+                limit = min(limit, REPLAY_LIMIT * (failures + 1))
 
     def send(self, request: Request, patience: float | None = None, limit: float | None = None) -> Flow[Reply]:
         """Repeats the request until a node decides it, or until the nodes have failed for `patience` seconds."""
@@ -158,7 +157,7 @@ class Nodes:
         while True:
             endpoint = self.current
             try:
-                result, outcome = yield from self._attempt(request, endpoint, wait, limit)
+                result, outcome = yield from self._attempt(request, endpoint, wait, limit, failures)
             except Refused as error:
                 # These errors precede the lookup of the key, so they do not show what became of an earlier attempt.
                 if error.status in (401, 403, 507) and request.doubtful_waits and request.method != "GET":

@@ -9,8 +9,7 @@ import { now, sleep } from "./time.js";
 
 export const RESPONSE_LIMIT = 6000; // A node responds with 504 after 5 s.
 export const KEY_RETENTION = 590_000; // Nodes keep idempotency keys for 10 minutes.
-// A node needs a moment to notice that a waiting request was cancelled. Repeating its arguments then would wait again.
-const CANCEL_PAUSES = [50, 250];
+const REPLAY_LIMIT = 250; // How long the first repetition of an earlier wait may take when no wait is left.
 // These errors are retryable, but they describe the object and not the node, so the caller decides what to do.
 const OBJECT_STATES = ["queue_full", "group_full", "nobody_eligible", "rate_limited", "breaker_open", "too_many_schedules"];
 
@@ -116,7 +115,7 @@ export class Nodes {
     let keyEnd = Infinity;
     for (let failures = 1; ; failures++) {
       const node = this.current;
-      const result = await this.#attempt(request, node, wait, limit, signal);
+      const result = await this.#attempt(request, node, wait, limit, failures, signal);
       if ("value" in result) return { value: result.value as T, sent };
       setbacks.set(node, result);
       if (!result.stay) this.leave(node);
@@ -137,10 +136,9 @@ export class Nodes {
    * A retry asks only for the rest of the wait, which makes it a different request. If an earlier attempt has used the key,
    * the node rejects the retry, and only the arguments of that attempt bring back its response.
    */
-  async #attempt(request: Request, node: Connections, wait: number, limit: number, signal: AbortSignal | undefined) {
+  async #attempt(request: Request, node: Connections, wait: number, limit: number, attempt: number, signal?: AbortSignal) {
     const { doubtfulWaits } = request;
     const earlier = request.canShortenWait ? [...doubtfulWaits].filter((each) => each !== wait) : [];
-    const pauses = wait ? [] : [...CANCEL_PAUSES];
     for (let asked = wait; ; ) {
       signal?.throwIfAborted();
       const message = request.encode(asked);
@@ -158,10 +156,11 @@ export class Nodes {
         if ([401, 403, 507].includes(error.status) && request.mayHaveRun) {
           throw new Unknown(`${request.operation} may have been executed; its retry failed: ${error.message}`, request.key);
         }
-        if (error.code !== "idempotency_key_reused" || !earlier.length) throw error;
-        const pause = pauses.shift();
-        if (pause) await sleep(pause, signal);
-        else asked = earlier.pop() ?? asked;
+        const next = earlier.pop();
+        if (error.code !== "idempotency_key_reused" || next === undefined) throw error;
+        asked = next;
+        // These arguments may start a new wait. The timeout closes the connection, which cancels it.
+        if (!wait) limit = Math.min(limit, REPLAY_LIMIT * attempt);
       }
     }
   }
