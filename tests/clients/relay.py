@@ -27,6 +27,11 @@ def response(status, code, retryable=False, headers="Coord-Node: relay\r\n"):
             f"{headers}\r\n{body}").encode()
 
 
+def success(result):
+    body = json.dumps(result)
+    return f"HTTP/1.1 200 OK\r\nCoord-Node: relay\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+
+
 def stream(*events):
     """A watch that sends these events and then stays open and silent."""
     lines = "".join(json.dumps(event) + "\n" for event in events)

@@ -179,15 +179,6 @@ def test_a_cancelled_acquire_leaves_nothing_held(everyone):
         t.api("POST", f"locks/{{}}/release?token={token}")
         eventually(lambda: not t.holders(), "the lock is free")
 
-    def before_the_node_has_noticed(t):
-        """The node still has the cancelled request. Repeating that request's arguments would start a new wait."""
-        t.api("POST", "locks/{}/acquire?ttl=10m")
-        actions = [HANG, response(422, "idempotency_key_reused")]
-        relay = t.relay(lambda request: actions.pop(0) if actions and "acquire" in request.target else PASS)
-        cancel(t, relay, lambda: relay.requests)
-        original, _, repeated, *_ = eventually(lambda: (sent := relay.matching("acquire"))[2:] and sent, "it asks again")
-        assert repeated.body != original.body
-
     def after_the_grant(t):
         relay = t.relay(first(WITHHOLD))
         cancel(t, relay, lambda: relay.requests and relay.requests[0].executed)
@@ -207,8 +198,7 @@ def test_a_cancelled_acquire_leaves_nothing_held(everyone):
         relay.disconnect()
         eventually(lambda: not t.holders(), "the lock is free")
 
-    everyone(before_it_arrives, while_it_waits, before_the_node_has_noticed, after_the_grant, while_it_is_held,
-             during_the_release)
+    everyone(before_it_arrives, while_it_waits, after_the_grant, while_it_is_held, during_the_release)
 
 
 def test_a_waiter_leaves_a_node_that_hangs(everyone):

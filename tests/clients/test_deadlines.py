@@ -1,5 +1,6 @@
 """The cases that every client library must pass and that depend on real time. All drivers go through each fault together."""
 
+import json
 import signal
 import time
 from pathlib import Path
@@ -7,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.clients.driver import together
-from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD
+from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD, response, success
 from tests.support.node import until
 
 pytestmark = pytest.mark.timing
@@ -108,7 +109,7 @@ def batch_of_renewals(t):
     c = t.client([relay.url])
     quiet, asked, taken, kept_alive = (c.hold(name=t.name + suffix, ttl=TTL, owner="me") for suffix in "abcd")
     lead = c.hold("lead", name=t.name, ttl=TTL)
-    t.api("PUT", "kv/{}?lease=" + kept_alive.tell("data").result()["lease"], "x")  # This lease now outlives its lock.
+    t.api("PUT", "kv/{}?lease=" + t.holders("d")[0]["lease"], "x")  # This lease now outlives its lock.
     eventually(lambda: len(relay.matching("leases/renew")) > 1, "a batch has been renewed")
     t.api("POST", "locks/{}b/yield")
     t.api("POST", "locks/{}d/break")
@@ -119,6 +120,78 @@ def batch_of_renewals(t):
     for each in (quiet, asked, successor):
         each.finish().result()
     lead.cancel()
+
+
+def lease_that_outlives_its_grant(t):
+    """After the break, each lease has a single attachment again, which is not the grant."""
+    relay = t.relay()
+    c = t.client([relay.url])
+    *broken, quiet, other = (c.hold(name=t.name + suffix, ttl=TTL) for suffix in ("a", "b", "/é %", "d"))
+    broken.append(c.hold("lead", name=t.name, ttl=TTL))
+    quiet.tell("data").result()
+    t.api("PUT", "kv/{}?lease=" + t.holders("a")[0]["lease"], "x")
+    t.api("POST", "locks/{}x/acquire?lease=" + t.holders("b")[0]["lease"])
+    t.api("POST", "locks/{}/acquire?lease=" + broken[2].tell("data").result()["lease"])
+    for path in ("locks/{}a", "locks/{}b", "elections/{}"):
+        t.api("POST", path + "/break")
+    eventually(lambda: all(each.seen("lost") for each in broken), "the stop signals")
+    batches = len(relay.matching("leases/renew"))
+    eventually(lambda: len(relay.matching("leases/renew")) > batches, "the other locks are still renewed in a batch")
+    broken[2].cancel()
+    for each in (quiet, other):
+        each.finish().result()
+
+
+def batch_at_an_older_node(t):
+    """The node does not report what is attached to the leases, so their renewal proves nothing."""
+    def rule(request):
+        if "leases/renew" not in request.target:
+            return PASS
+        return success({"renewed": [{"lease": id, "expires_in_ms": TTL * 1000} for id in json.loads(request.body)["ids"]]})
+
+    relay = t.relay(rule)
+    c = t.client([relay.url])
+    quiet, broken = (c.hold(name=t.name + suffix, ttl=TTL) for suffix in "ab")
+    t.api("POST", "locks/{}b/break")
+    eventually(lambda: broken.seen("lost") and relay.matching("a/renew"), "the locks are renewed by their tokens")
+    quiet.finish().result()
+
+
+def undo_that_starts_a_wait(t):
+    """The node forgets the cancelled request just before the undo repeats its arguments, so that the repetition waits."""
+    def rule(request):
+        if len(repetitions()) > 1:
+            return PASS
+        return HANG if len(relay.requests) == 1 else response(422, "idempotency_key_reused")
+
+    def repetitions():
+        return [each for each in relay.matching("acquire") if each.body == relay.requests[0].body]
+
+    t.api("POST", "locks/{}/acquire?ttl=10m")
+    relay = t.relay(rule)
+    c = t.client([relay.url])
+    lock = c.send("lock", name=t.name, ttl=60, wait=100)
+    eventually(lambda: relay.requests, "the request has been sent")
+    lock.cancel()
+    start = time.monotonic()
+    c.do("close")
+    assert time.monotonic() - start < 4 and len(repetitions()) > 1
+    eventually(lambda: not t.api("GET", "locks/{}")["waiters"], "nothing waits")
+
+
+def undo_whose_replay_is_late(t):
+    """The undo abandons the first replay of the grant, and releases what the next one reveals."""
+    def rule(request):
+        same = [each for each in relay.requests if each.body == relay.requests[0].body]
+        return WITHHOLD if request in same[:2] else PASS
+
+    relay = t.relay(rule)
+    c = t.client([relay.url])
+    lock = c.send("lock", name=t.name, ttl=60, wait=100)
+    eventually(lambda: relay.requests and relay.requests[0].executed, "the lock has been granted")
+    lock.cancel()
+    c.do("close")
+    assert not t.holders()
 
 
 def leader_campaigns_again(t):
@@ -191,6 +264,33 @@ def task_timeout_after_a_wait(t):
     assert t.task(id)["attempts"] == 1
 
 
+def late_claim_with_a_renewed_lease(t):
+    """A new Raft leader restarts the TTL of a lease, like this renewal. The lease then does not show the age of the claim."""
+    id = t.api("POST", "queues/{}/tasks", {"payload": {"do": "hold"}, "timeout": "3s", "max_attempts": 1})["id"]
+    relay = t.relay(lambda _: 1.5 if len(relay.requests) == 1 else PASS)
+    worker = t.client([relay.url]).send("work", queue=t.name, ttl=60)
+    eventually(lambda: relay.requests and relay.requests[0].executed, "the task has been claimed")
+    claimed, task = time.monotonic(), t.task(id)
+    time.sleep(1)
+    t.api("POST", f"leases/{task['lease']}/renew")
+    assert 2 < worker.next("lost")["at"] - claimed < 3, worker
+    worker.tell("stop")
+    worker.result()
+
+
+def late_claim_at_an_older_node(t):
+    """The node does not report the time left, so the worker returns the task and claims it again."""
+    relay = t.relay(lambda request: success({"expires_in_ms": 60000}) if "extend" in request.target else PASS)
+    worker = t.client([relay.url]).send("work", queue=t.name, ttl=60)
+    eventually(lambda: relay.requests, "the worker waits")
+    time.sleep(2)
+    enqueued = time.monotonic()
+    t.api("POST", "queues/{}/tasks", {"payload": {"do": "hold"}, "timeout": "3s", "max_attempts": 1})
+    assert worker.next("lost")["at"] - enqueued > 2.2 and relay.matching("extend")
+    worker.tell("stop")
+    worker.result()
+
+
 def member_is_drained_and_leaves(t):
     member = t.c.hold("member", group=t.name, member="m", ttl=TTL)
     t.api("POST", "groups/{}/members/m/drain")
@@ -217,7 +317,17 @@ def test_signals(everyone):
 
 
 def test_signals_of_batches_and_members(everyone):
-    everyone(batch_of_renewals, member_without_rejoin, member_with_invalid_values)
+    everyone(batch_of_renewals, member_without_rejoin, member_with_invalid_values, lease_that_outlives_its_grant,
+             batch_at_an_older_node)
+
+
+def test_an_undo_does_not_wait(everyone):
+    everyone(undo_that_starts_a_wait, undo_whose_replay_is_late)
+
+
+@pytest.mark.campaign
+def test_the_node_reports_the_age_of_a_late_claim(everyone):
+    everyone(late_claim_with_a_renewed_lease, late_claim_at_an_older_node)
 
 
 @pytest.mark.campaign
