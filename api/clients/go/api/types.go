@@ -1590,10 +1590,11 @@ type LeaseRenewManyArgs struct {
 }
 
 type RenewedLease struct {
-	Lease         string       `json:"lease"`
-	ExpiresInMs   int64        `json:"expires_in_ms"`
-	Yield         []YieldAsked `json:"yield"`
-	MaxHoldLeftMs *int64       `json:"max_hold_left_ms,omitempty"`
+	Lease          string       `json:"lease"`
+	ExpiresInMs    int64        `json:"expires_in_ms"`
+	Yield          []YieldAsked `json:"yield"`
+	MaxHoldLeftMs  *int64       `json:"max_hold_left_ms,omitempty"`
+	OnlyAttachment string       `json:"only_attachment"`
 }
 
 type RenewedLeases struct {

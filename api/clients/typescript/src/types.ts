@@ -186,7 +186,7 @@ export interface LeaseRenewArgs { id: string }
 export interface YieldAsked { path: string; yield: YieldRequest | null }
 export interface Lease { lease: string | null; owner: string; ttl_ms: number; expires_in_ms: number; waiters: number; meta: unknown; yield: Array<YieldAsked>; max_hold_left_ms?: number | null; warning?: string }
 export interface LeaseRenewManyArgs { ids: ReadonlyArray<string> }
-export interface RenewedLease { lease: string | null; expires_in_ms: number; yield: Array<YieldAsked>; max_hold_left_ms?: number | null }
+export interface RenewedLease { lease: string | null; expires_in_ms: number; yield: Array<YieldAsked>; max_hold_left_ms?: number | null; only_attachment: string | null }
 export interface RenewedLeases { renewed: Array<RenewedLease>; gone: Array<string>; warning?: string }
 export interface LeaseRevokeArgs { id: string }
 export interface LimitGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
