@@ -242,7 +242,7 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
     arguments = {name: tenure.arguments[name] for name in ("name", "owner", "priority", "delay", "meta", "limit")}
     arguments |= {"lease": tenure.lease, "mode": "semaphore" if permits else mode, "permits": permits}
     end = math.inf if wait is None else now() + seconds(wait)
-    tenure.owns_lease = False  # The waiting request has the path of the lock, so a batch would mistake it for the hold.
+    tenure.owns_lease = False  # An interrupted request may change the token, which only a renewal with the token reveals.
     # On a lease that outlived the lock, this request would acquire the lock again instead of changing it.
     yield from renew(nodes, [tenure])
     while True:

@@ -154,7 +154,7 @@ export class LockHandle extends FencingHandle<Lock["data"]> implements Lock {
     const { lease } = tenure.data;
     const args = { name, owner, priority, delay, meta, limit, permits, lease, mode: permits ? "semaphore" : mode };
     const end = now() + waitOf(wait);
-    tenure.ownsLease = false; // The waiting request has the path of the lock, so a batch would mistake it for the hold.
+    tenure.ownsLease = false; // An interrupted request may change the token, which only a renewal with the token reveals.
     // On a lease that outlived the lock, the request would acquire the lock again instead of changing it.
     await this.keeper.renew([tenure]);
     tenure.changes++;

@@ -124,7 +124,8 @@ static const struct field renewed_item_fields[] = {
     MAX_HOLD_LEFT_FIELD(4, renewed_item, max_hold_timer),
     FIELD(5, TEXT, renewed_item, only_attachment, "only_attachment", .flags = FIELD_NULL, .level = 5,
           .about = "Path of the object that is attached to the lease, such as `/locks/deploy`, if there is "
-                   "exactly one; otherwise null. A lease with other attachments can outlive a grant."),
+                   "exactly one and the lease does not merely wait for it; otherwise null. A lease with "
+                   "other attachments can outlive a grant."),
 };
 static const struct record renewed_item_record = RECORD("renewed_lease", renewed_item, renewed_item_fields);
 
@@ -178,13 +179,14 @@ static void note_attachment(struct apply *apply, uint8_t primitive, struct slice
     *seen = (struct attachments){seen->count + 1, primitive, tag};
 }
 
-/* Returns an empty path unless the lease has exactly one attachment. */
+/* Returns an empty path unless the lease has exactly one attachment, which is not a waiting request. */
 static struct slice only_attachment(struct apply *apply, uint64_t lease)
 {
     struct attachments seen = {0};
     lease_each_attachment(apply, lease, 2, note_attachment, &seen);
     if (seen.count != 1) return (struct slice){0};
     const struct primitive *primitive = primitive_by_code(seen.last_primitive);
+    if (primitive->is_wait && primitive->is_wait(seen.last_tag)) return (struct slice){0};
     return primitive->path ? primitive->path(apply, seen.last_tag) : (struct slice){0};
 }
 
