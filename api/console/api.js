@@ -18,6 +18,7 @@
 const BASE = new URL("../v1/", location.href).href;
 const TOKEN = `coordd token for ${BASE}`;
 const TIMEOUT_MS = 20_000;
+const DOT_SEGMENT = /(^|\/)\.\.?(\/|$)/;
 
 /** What the latest response reported about the node. `skew` is the node's clock minus the browser's clock. */
 export const node = { name: "", leader: "", skew: 0 };
@@ -94,17 +95,36 @@ export function withQuery(path, query = {}) {
 const headersOf = ({ fence, reason }) =>
   /** @type {[string, string][]} */ (Object.entries({ "Coord-Fence": fence, "Coord-Reason": reason }).filter(([, value]) => value));
 
+// A terminal interprets control characters in pasted text, and directional controls would disguise what a command does.
+const UNSAFE_TO_PASTE = /[^\P{Cc}\n]|\p{Bidi_Control}/u;
+
+/** @type {(text: string) => string} */
+const quote = (text) => `'${text.replaceAll("'", "'\\''")}'`;
+
+/**
+ * Returns a command that prints the text, and that is itself printable.
+ * @type {(text: string) => string}
+ */
+function printf(text) {
+  const octal = (/** @type {string} */ letter) => Array.from(bytesOf(letter), (byte) => `\\0${byte.toString(8).padStart(3, "0")}`).join("");
+  return `printf %b ${quote(text.replace(/[\\!\p{Cc}\p{Bidi_Control}]/gu, octal))}`;
+}
+
 /**
  * Returns the curl command that is equivalent to a call. It never contains the access token.
  * @type {(call: Call) => string}
  */
 export function curl(call) {
-  const quote = (/** @type {string} */ text) => `'${text.replaceAll("'", "'\\''")}'`;
+  const { body } = call;
+  const isPiped = UNSAFE_TO_PASTE.test(body ?? "");
+  const word = (/** @type {string} */ text) => (UNSAFE_TO_PASTE.test(text) ? `"$(${printf(text)})"` : quote(text));
   return [
+    ...(isPiped ? [printf(body ?? ""), "|"] : []),
     `curl ${call.method ? `-X ${call.method} ` : ""}${quote(BASE + withQuery(call.path, call.query))}`,
+    ...(DOT_SEGMENT.test(call.path) ? ["--path-as-is"] : []),
     ...(accessToken() ? ['-H "Authorization: Bearer $COORDD_ACCESS_TOKEN"'] : []),
-    ...headersOf(call).map(([name, value]) => `-H ${quote(`${name}: ${value}`)}`),
-    ...(call.body === undefined ? [] : [`--data-raw ${quote(call.body)}`]),
+    ...headersOf(call).map(([name, value]) => `-H ${word(`${name}: ${value}`)}`),
+    ...(body === undefined ? [] : [isPiped ? "--data-binary @-" : `--data-raw ${quote(body)}`]),
   ].join(" ");
 }
 
@@ -116,6 +136,8 @@ function unreachable(error) {
 /** @type {(response: Response) => Promise<Problem>} */
 async function problemOf(response) {
   const body = await response.json().catch(() => null);
+  const refused = body?.code === "txn_refused" && body.refused[0];
+  if (refused) return new Problem(response.status, refused.code, `The step ${refused.op} failed, so nothing was done. Check the current state.`);
   if (body?.code) return new Problem(response.status, body.code, body.detail ?? body.title);
   // Only a proxy responds without a problem document.
   return new Problem(response.status, response.status >= 500 ? "unreachable" : "error", `The response was HTTP ${response.status}.`);
@@ -126,7 +148,7 @@ async function problemOf(response) {
  * @type {(call: Call, accept: string, signal: AbortSignal) => Promise<Response>}
  */
 export async function open(call, accept, signal) {
-  if (/(^|\/)\.\.?(\/|$)/.test(call.path)) {
+  if (DOT_SEGMENT.test(call.path)) {
     throw new Problem(0, "unsupported_name", 'A browser cannot address an object named "." or "..". Use curl --path-as-is.');
   }
   const headers = new Headers({ Accept: accept });

@@ -1,10 +1,10 @@
 // Buttons that change something, and the dialog that confirms each change.
 
 import { Problem, asProblem, curl, hex, parse, send } from "./api.js";
-import { h, render } from "./dom.js";
+import { h, render, visible } from "./dom.js";
 import { code } from "./format.js";
 import { problem } from "./layout.js";
-import { health, may, refresh } from "./store.js";
+import { health, may, read, refresh } from "./store.js";
 
 /** @import {Call, Json} from "./api.js" */
 /** @import {Content} from "./dom.js" */
@@ -26,19 +26,32 @@ import { health, may, refresh } from "./store.js";
  * @property {Field[]} [fields]
  * @property {string} [typed] A name that the user must type to confirm.
  * @property {(values: Values) => Call} call
- * @property {(call: Call) => Promise<Json>} [perform] Replaces the single request, for actions that check first or need several.
+ * @property {(call: Call, isOpen: () => boolean) => Promise<Json>} [perform] Replaces the single request, for actions that need several.
  * @property {(data: Json) => Content} [result] Stays on the screen after the action has succeeded.
  */
 
 const CONFLICT = "Another client has changed this in the meantime, so nothing was done. Close the dialog to see the current state.";
+const UNCERTAIN = "An attempt got no definite response, so the action may have been applied. Submitting it again does not apply it twice.";
+
+const changed = () => new Problem(0, "changed", "This has changed since it was shown, so nothing was done. Close the dialog and check it again.");
+
+/** @type {(error: Problem) => boolean} */
+const leavesOutcomeUnknown = ({ status, code }) => [500, 504].includes(status) || ["unreachable", "duplicate_in_flight"].includes(code);
+
+/** The second click of a double click would land on whatever the first click has put there. */
+const ignoreRepeatedClick = (/** @type {MouseEvent} */ event) => {
+  if (event.detail < 2 || !(/** @type {Element} */ (event.target).closest("footer"))) return;
+  event.preventDefault();
+  event.stopPropagation();
+};
 
 const randomKey = () => Array.from(crypto.getRandomValues(new Uint8Array(16)), hex).join("");
 
-/** @type {(field: Field) => Content} */
-function input({ name, label, value, hint, choices, multiline, required }) {
-  const common = { name, id: `field-${name}`, required, "aria-describedby": hint && `hint-${name}`, spellcheck: "false" };
+/** @type {(field: Field, disabled?: boolean) => Content} */
+function input({ name, label, value, hint, choices, multiline, required }, disabled) {
+  const common = { name, id: `field-${name}`, required, disabled, "aria-describedby": hint && `hint-${name}`, spellcheck: "false" };
   const control = choices
-    ? h("select", common, choices.map((choice) => h("option", { selected: choice === value }, choice)))
+    ? h("select", common, choices.map((choice) => h("option", { value: choice, selected: choice === value }, choice)))
     : multiline
       ? h("textarea", { ...common, rows: 8 }, value)
       : h("input", { ...common, value, autocomplete: "off" });
@@ -53,7 +66,7 @@ function show(label, destructive, dialog) {
   if (dialog.typed) fields.push({ name: "typed", label: `Type ${dialog.typed} to confirm`, value: "", required: true });
   const values = Object.fromEntries(fields.map(({ name, value }) => [name, value]));
   const build = () => ({ method: "POST", reason: values.reason, ...dialog.call(values) });
-  /** @type {{key: string, busy?: boolean, error?: Problem, result?: Content}} */
+  /** @type {{key: string, busy?: boolean, uncertain?: boolean, error?: Problem, result?: Content}} */
   const state = { key: randomKey() };
 
   const oninput = (/** @type {{target: HTMLInputElement}} */ { target }) => {
@@ -68,13 +81,14 @@ function show(label, destructive, dialog) {
     draw();
     try {
       const call = { ...build(), idempotencyKey: state.key };
-      const data = dialog.perform ? await dialog.perform(call) : (await send(call)).data;
+      const data = dialog.perform ? await dialog.perform(call, () => element.open) : (await send(call)).data;
       state.result = dialog.result?.(data);
       if (!state.result) element.close();
     } catch (error) {
       state.error = asProblem(error);
-      // If the outcome is unknown, another attempt uses the same key, so that the action is applied only once.
-      if (state.error.status >= 400 && state.error.status < 500 && state.error.code !== "duplicate_in_flight") state.key = randomKey();
+      // Once an outcome is unknown, every further attempt sends the same request with the same key, so that it is applied only once.
+      state.uncertain ||= leavesOutcomeUnknown(state.error);
+      if (!state.uncertain && state.error.status >= 400 && state.error.status < 500) state.key = randomKey();
     }
     state.busy = false;
     draw();
@@ -93,13 +107,15 @@ function show(label, destructive, dialog) {
   }
 
   function draw() {
-    const close = h("button", { key: "close", type: "button", onclick: () => element.close() }, state.result ? "Close" : "Cancel");
-    const disabled = state.busy || (Boolean(dialog.typed) && values.typed !== dialog.typed);
+    const isSent = state.busy || state.uncertain;
+    const close = h("button", { key: "close", type: "button", onclick: () => element.close() }, state.result || isSent ? "Close" : "Cancel");
+    const disabled = state.busy || (Boolean(dialog.typed) && visible(values.typed) !== visible(dialog.typed ?? ""));
+    const advice = state.uncertain ? UNCERTAIN : state.error?.status === 412 && CONFLICT;
     const form = [
       dialog.text ? h("div.text", {}, dialog.text) : null,
-      h("div.fields", { class: fields.length > 6 && "many" }, fields.map(input)),
+      h("div.fields", { class: fields.length > 6 && "many" }, fields.map((field) => input(field, isSent))),
       h("div.field", {}, h("span", {}, "Equivalent command"), command()),
-      h("div", { role: "alert" }, state.error ? [problem(state.error), state.error.status === 412 && h("p", {}, CONFLICT)] : null),
+      h("div", { role: "alert" }, state.error ? [problem(state.error), advice && h("p", {}, advice)] : null),
     ];
     const submit = h("button", { class: destructive ? "danger" : "primary", disabled }, label);
     const content = state.result ? h("div.result", { role: "status" }, state.result) : form;
@@ -108,6 +124,7 @@ function show(label, destructive, dialog) {
   }
 
   element.setAttribute("aria-labelledby", "dialog-title");
+  element.addEventListener("click", ignoreRepeatedClick, true);
   element.onclose = () => element.remove();
   draw();
   element.showModal();
@@ -144,16 +161,22 @@ export const destructiveAction = button(true);
  * @type {(path: string, shown: Json, select: (data: Json) => unknown) => (call: Call) => Promise<Json>}
  */
 export function ifUnchanged(path, shown, select) {
-  let sent = "";
   return async (call) => {
-    // A retry skips the check, because the first attempt may have caused the change.
-    if (sent !== call.idempotencyKey && JSON.stringify(select((await send({ path })).data)) !== JSON.stringify(select(shown))) {
-      throw new Problem(0, "changed", "This has changed since it was shown, so nothing was done. Close the dialog and check it again.");
-    }
-    sent = call.idempotencyKey ?? "";
-    return (await send(call)).data;
+    if (JSON.stringify(select((await send({ path })).data)) !== JSON.stringify(select(shown))) throw changed();
+    const { data } = await send(call);
+    if (data.succeeded === false) throw changed();
+    return data;
   };
 }
+
+/**
+ * Returns a transaction. It makes an operation atomic with a check, which is either a condition or a write that changes nothing.
+ * @type {(steps: {if?: Json[], then: Json[]}) => Call}
+ */
+export const transaction = (steps) => ({ path: "txn", body: JSON.stringify(steps) });
+
+/** Only a user with all rights can present the fencing token of another identity's membership or run. */
+export const mayUseAnyToken = () => Boolean(read("auth/me").data?.all);
 
 /**
  * Parses the JSON that a user has typed.

@@ -43,6 +43,12 @@ function update(element, tag) {
   render(element, tag.children);
 }
 
+/**
+ * Escapes the characters that change the direction of the text after them, because one name could otherwise pose as another.
+ * @type {(text: string) => string}
+ */
+export const visible = (text) => text.replace(/[\u202a-\u202e\u2066-\u2069]/g, (letter) => `\\u${letter.charCodeAt(0).toString(16)}`);
+
 /** @type {(item: Tag | string | undefined) => string} */
 const identity = (item) => (typeof item === "object" ? `${item.tag} ${item.attributes.key}` : "");
 
@@ -64,8 +70,9 @@ export function render(parent, content) {
   items.forEach((item, index) => {
     let node = reused[index];
     if (typeof item === "string") {
-      node ??= document.createTextNode(item);
-      if (node.nodeValue !== item) node.nodeValue = item;
+      const text = parent.localName === "textarea" ? item : visible(item);
+      node ??= document.createTextNode(text);
+      if (node.nodeValue !== text) node.nodeValue = text;
     } else {
       node ??= item.tag === "svg" || parent.namespaceURI === SVG ? document.createElementNS(SVG, item.tag) : document.createElement(item.tag);
       update(node, item);

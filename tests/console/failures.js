@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, request } from "node:http";
-import { acquire } from "./data.js";
+import { acquire, addWaiter } from "./data.js";
 import { act, click, panel, see } from "./steps.js";
 
 export async function aNarrowTokenSeesItsOwnObjectsUntilItIsRevoked(t) {
@@ -19,6 +19,36 @@ export async function aNarrowTokenSeesItsOwnObjectsUntilItIsRevoked(t) {
   await t.api("DELETE", "auth/tokens/narrow");
   await see(page, ".sign-in", "unauthenticated");
   assert.doesNotMatch(await page.locator("body").innerText(), /mailer-1/);
+}
+
+export async function campaignANarrowTokenLearnsNothingAboutOtherTeams(t) {
+  await t.api("PUT", "auth/policies/blue", { rules: ["locks", "queues", "groups", "kv"].map((kind) => ({ path: `/${kind}/blue/*`, may: ["read"] })) });
+  const { token } = await t.api("POST", "auth/tokens?name=blue&policies=blue");
+  await acquire(t, "blue/lock", "blue-1");
+  await addWaiter(t, "locks", "blue/lock", "blue-2");
+  const get = async (path) => (await fetch(`${t.nodes.n1}/v1/${path}`, { headers: { Authorization: `Bearer ${token}`, Accept: "application/json" } })).json();
+  const { counts, tasks, members, queues, groups, locks, at_least } = await get("summary");
+  assert.deepEqual(Object.entries({ ...counts, ...tasks, ...members }).filter(([, count]) => count), [["locks", 1], ["contended_locks", 1]]);
+  assert.deepEqual([queues, groups, at_least, locks.map(({ name }) => name)], [[], [], [], ["blue/lock"]]);
+  const waiting = await get("locks?waiting=true&limit=1");
+  assert.deepEqual([waiting.locks.map(({ name }) => name), waiting.cursor], [["blue/lock"], null]);
+  assert.deepEqual((await get("kv?separator=/")).prefixes ?? [], []);
+}
+
+export async function campaignAHiddenTabSendsNothingAndMissesNoEvent(t) {
+  const { revision } = await t.api("PUT", "kv/hidden/first", "x");
+  const page = await t.newTab(`watch?prefix=/kv/hidden/&since=${revision - 1}`);
+  await see(page, "tbody tr:only-child", "/kv/hidden/first");
+  // A headless browser never hides a tab.
+  const hide = (value) => page.evaluate((value) => {
+    Object.defineProperty(document, "hidden", { value, configurable: true });
+    document.dispatchEvent(new Event("visibilitychange"));
+  }, value);
+  await hide(true);
+  await t.api("PUT", "kv/hidden/second", "x");
+  await assert.rejects(page.waitForRequest(/\/v1\//, { timeout: 4000 }), { name: "TimeoutError" });
+  await hide(false);
+  await see(page, "tbody tr:nth-child(2):last-child", "/kv/hidden/first");
 }
 
 export async function belowLevelFiveOnlyThePanelsThatNeedItFail(t) {

@@ -13,7 +13,8 @@ from tests.support.node import Node
 from tests.support.npm import npm_install
 
 HERE = Path(__file__).resolve().parent
-MODULES = ("questions.js", "actions.js", "appearance.js", "failures.js")  # The last case of the last module restarts nodes.
+# The last case of the last module restarts nodes.
+MODULES = ("questions.js", "actions.js", "races.js", "text.js", "appearance.js", "failures.js")
 ADMIN_TOKEN = "the-admin-token-of-the-console-tests"
 
 

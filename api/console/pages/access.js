@@ -111,7 +111,10 @@ const creators = () => [
       { name: "ttl", label: "TTL", hint: "Optional, for example 90d." },
     ],
     call: ({ token, policies, ttl }) => ({ path: "auth/tokens", query: { name: token, policies: policies.trim().replace(/\s*,\s*/g, ","), ttl } }),
-    result: ({ token }) => [h("p", {}, "Copy the token now. It cannot be shown again."), code(token ?? "")],
+    result: ({ token }) =>
+      token
+        ? [h("p", {}, "Copy the token now. It cannot be shown again."), code(token)]
+        : "An earlier attempt created the token, but its response with the secret was lost. Revoke the token and create it again.",
   })),
 ];
 

@@ -40,17 +40,15 @@ const deletePrefix = (prefix) =>
   destructiveAction("Delete prefix", "manage", `/kv/${text(prefix)}*`, async () => {
     const countKeys = async () => (await send({ path: "kv", query: { prefix, count_only: true } })).data.count;
     const total = await countKeys();
-    let sent = "";
     return {
       title: `Delete ${plural(total, "key")} with the prefix ${text(prefix)}`,
       text: `This includes all levels below the prefix, and cannot be undone. One request deletes at most ${number(DELETE_LIMIT)} keys.`,
       typed: text(prefix),
       call: () => ({ method: "DELETE", path: "kv", query: { prefix, limit: Math.max(1, Math.min(total, DELETE_LIMIT)) } }),
       async perform(call) {
-        if (sent !== call.idempotencyKey && (await countKeys()) > total) {
+        if ((await countKeys()) > total) {
           throw new Problem(0, "changed", "Keys have been added since they were counted, so nothing was deleted.");
         }
-        sent = call.idempotencyKey ?? "";
         return (await send(call)).data;
       },
       result: ({ deleted, more }) => `Deleted ${plural(deleted, "key")}.${more ? " More keys with this prefix remain." : ""}`,

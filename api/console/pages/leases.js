@@ -1,7 +1,7 @@
 // The list of leases, and the page of one lease.
 
 import { at } from "../api.js";
-import { destructiveAction, ifUnchanged } from "../dialog.js";
+import { destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, duration, name, objectLink, plural, text, time } from "../format.js";
 import { each, empty, facts, filter, heading, loaded, objectHeading, panel } from "../layout.js";
@@ -45,11 +45,10 @@ const revoke = (lease) =>
   destructiveAction("Revoke", "manage", `/leases/${lease.lease}`, () => ({
     title: `Revoke the lease ${lease.lease}${lease.owner ? ` of ${lease.owner}` : ""}`,
     text: [
-      `This ends the lease and the ${plural(lease.holds.length, "attachment")} that it has.`,
+      `This ends the lease and everything that is attached to it when you confirm. It has ${plural(lease.holds.length, "attachment")} now.`,
       h("ul", {}, each(lease.holds, (hold) => h("li", {}, name(hold.path), Boolean(hold.waiting) && " (waiting)"))),
     ],
     call: () => ({ method: "DELETE", path: at`leases/${lease.lease}` }),
-    perform: ifUnchanged(at`leases/${lease.lease}`, lease, ({ holds }) => holds),
     result: () => "The lease has been revoked.",
   }));
 

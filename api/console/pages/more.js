@@ -1,8 +1,8 @@
 // The small primitives: once, counters, latches, barriers, rate limits, circuit breakers and commits.
 
 import { at } from "../api.js";
-import { action, destructiveAction, ifUnchanged } from "../dialog.js";
-import { NONE, badge, brief, count, duration, json, name, number, time } from "../format.js";
+import { action, destructiveAction, ifUnchanged, mayUseAnyToken, transaction, typedJson } from "../dialog.js";
+import { NONE, badge, brief, count, duration, json, name, now, number, time } from "../format.js";
 import { allFacts, empty, filter, heading, loaded, objectHeading, panel, tabLinks } from "../layout.js";
 import { href, route } from "../route.js";
 import { editSettings } from "../settings.js";
@@ -13,16 +13,34 @@ import { paged, table } from "../table.js";
 /** @import {Content} from "../dom.js" */
 /** @typedef {{label: string, example: Call, columns: import("../table.js").Column[], actions?: (item: Json) => Content}} Kind */
 
+/** @type {(counter: Json, values: {[name: string]: string}) => Call} */
+const setCounter = ({ name, value }, typed) =>
+  transaction({
+    then: [
+      { op: "counter.add", name, by: 0, min: value, max: value },
+      { op: "counter.set", name, value: typedJson("The value", typed.value || "0"), ttl: typed.ttl || undefined },
+    ],
+  });
+
+/** @type {(latch: Json, values: {[name: string]: string}) => Call} */
+const setLatch = ({ name }, { count, ttl }) => ({ method: "PUT", path: at`latches/${name}`, query: { count, ttl } });
+
+/** @type {(item: Json) => string} */
+const remainingTtl = ({ expires }) => (expires ? `${Math.max(1, Math.ceil((Date.parse(expires) - now()) / 1000))}s` : "");
+
 /**
  * The action that replaces the number of a counter or latch.
- * @type {(kind: string, field: string) => (item: Json) => Content}
+ * @type {(kind: string, field: string, set: typeof setCounter) => (item: Json) => Content}
  */
-const setNumber = (kind, field) => (item) =>
+const setNumber = (kind, field, set) => (item) =>
   destructiveAction("Set", "use", `/${kind}/${item.name}`, () => ({
     title: `Set the ${field} of ${item.name}`,
     text: `The ${field} is ${number(item[field])}. If it has changed, nothing happens.`,
-    fields: [{ name: field, label: `New ${field}`, required: true }, { name: "ttl", label: "TTL", hint: "Optional, for example 1h." }],
-    call: (values) => ({ method: "PUT", path: at`${kind}/${item.name}`, query: { [field]: values[field], ttl: values.ttl } }),
+    fields: [
+      { name: field, label: `New ${field}`, required: true },
+      { name: "ttl", label: "TTL", value: remainingTtl(item), hint: "For example, 1h. If it is empty, the object never expires." },
+    ],
+    call: (values) => set(item, values),
     perform: ifUnchanged(at`${kind}/${item.name}`, item, (current) => current[field]),
   }));
 
@@ -31,7 +49,11 @@ const forget = (item) =>
   ["done", "lost"].includes(item.state) && destructiveAction("Forget", "manage", `/once/${item.name}`, () => ({
     title: `Forget the run of ${item.name}`,
     text: `Its state is ${item.state}. After it is forgotten, the next client runs the job again.`,
-    call: () => ({ method: "DELETE", path: at`once/${item.name}` }),
+    // Completing a run that is done only checks its token. Completing a lost run would report it as done.
+    call: () =>
+      item.state === "done" && mayUseAnyToken()
+        ? transaction({ then: [{ op: "once.complete", name: item.name, token: item.token }, { op: "once.forget", name: item.name }] })
+        : { method: "DELETE", path: at`once/${item.name}` },
     perform: ifUnchanged(at`once/${item.name}`, item, ({ state, token }) => [state, token]),
     result: () => "The run has been forgotten.",
   }));
@@ -86,7 +108,7 @@ const KINDS = {
     label: "Counters",
     example: { method: "POST", path: "counters/invoices/add" },
     columns: [["Value", 230, (counter) => number(counter.value), "number"], ["Expires", 130, (counter) => time(counter.expires)]],
-    actions: setNumber("counters", "value"),
+    actions: setNumber("counters", "value", setCounter),
   },
   latches: {
     label: "Latches",
@@ -96,7 +118,7 @@ const KINDS = {
       ["Count", 110, (latch) => number(latch.count), "number"],
       ["Expires", 130, (latch) => time(latch.expires)],
     ],
-    actions: setNumber("latches", "count"),
+    actions: setNumber("latches", "count", setLatch),
   },
   barriers: {
     label: "Barriers",

@@ -82,13 +82,13 @@ function actions(queue) {
 }
 
 /**
- * Repeats a bulk call until it has processed `total` tasks, which is the number that the user confirmed.
- * @type {(field: string, total: number) => (call: Call) => Promise<Json>}
+ * Repeats a bulk call until it has processed `total` tasks, which is the number that the user confirmed, or the dialog is closed.
+ * @type {(field: string, total: number) => (call: Call, isOpen: () => boolean) => Promise<Json>}
  */
 function inBatches(field, total) {
   const sum = { done: 0, kept: 0, cursor: null, batch: 0 }; // A retry after an error continues with the batch that failed.
-  return async (call) => {
-    for (let more = true; more && sum.done < total; sum.batch++) {
+  return async (call, isOpen) => {
+    for (let more = true; more && sum.done < total && isOpen(); sum.batch++) {
       const query = { ...call.query, limit: Math.min(BATCH, total - sum.done), cursor: sum.cursor };
       const { data } = await send({ ...call, query, idempotencyKey: `${call.idempotencyKey}-${sum.batch}` });
       Object.assign(sum, { done: sum.done + data[field], kept: sum.kept + data.kept, cursor: data.cursor });
