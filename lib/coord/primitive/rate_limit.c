@@ -279,7 +279,7 @@ static const struct operation operations[] = {
 };
 static const struct event_kind events[] = {
     {.code = LIMIT_REACHED, .name = "reached", .kept = &limit_record},
-    {.code = LIMIT_RESET, .name = "reset", .kept = &limit_record},
+    {.code = LIMIT_RESET, .name = "refilled", .kept = &limit_record},
 };
 const struct primitive limit_primitive = SIMPLE_PRIMITIVE("limit", LIMIT_CODE, .lease_ended = lease_ended,
                                                           .wait_ended = wait_ended, .timer = timer);

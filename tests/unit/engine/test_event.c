@@ -435,9 +435,21 @@ static void any_changes_are_taken_back(void **state)
     }
 }
 
+/* A client would take such an event for a message about its stream. */
+static void no_event_has_the_type_of_a_control_message(void **unused)
+{
+    static const char *const reserved[] = {"bookmark", "end", "keepalive", "reset"};
+    (void)unused;
+    for (const struct primitive *const *each = primitives; *each; each++)
+        for (size_t i = 0; i < (*each)->event_count; i++)
+            for (size_t k = 0; k < sizeof reserved / sizeof *reserved; k++)
+                assert_string_not_equal((*each)->events[i].name, reserved[k]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(no_event_has_the_type_of_a_control_message),
         COORD_TEST(nothing_was_told),
         COORD_TEST(entries_are_read_in_the_order_of_the_log),
         COORD_TEST(events_of_an_entry_come_together),
