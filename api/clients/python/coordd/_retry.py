@@ -68,7 +68,7 @@ def is_transient(response: Response, problem: Json) -> bool:
 
 
 def retry_after(response: Response) -> float:
-    value = response.headers.get("retry-after", "")
+    value = response.header("retry-after")
     return float(value) if value.isascii() and value.isdigit() else 0.0
 
 
@@ -93,7 +93,7 @@ def interpret(request: Request, outcome: Response | Failure) -> Any:
         if request.returns_text and outcome.status != 304:
             return outcome.body.decode()
         try:
-            return json.loads(outcome.body) if outcome.body else None
+            return json.loads(outcome.body.decode()) if outcome.body else None
         except ValueError:
             return Setback("the response is not valid JSON", True)
     problem = problem_of(outcome)

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator
+from contextlib import suppress
 
 from ._config import Config, Endpoint
 from ._flows import log
@@ -62,28 +63,35 @@ class Streams:
         except OSError as error:
             return Failure(error, sent=False)
         response, keep = Response(), False
+        loop, deadline = asyncio.get_running_loop(), now() + step.wait + step.limit
+        # Most responses arrive long before this timer fires, so they pay for nothing but the timer.
+        supervisors: list[asyncio.Task[None]] = []
+        timer = loop.call_later(min(step.wait + step.limit, PROBE_INTERVAL),
+                                lambda: supervisors.append(loop.create_task(self._supervise(step, reader, deadline))))
         try:
-            deadline = now() + step.wait + step.limit
             writer.write(step.data)
             while not response.complete:
-                if (left := deadline - now()) <= 0:
-                    raise TimeoutError
-                try:
-                    async with asyncio.timeout(min(left, PROBE_INTERVAL)):
-                        response.feed(await reader.read(65536))
-                except TimeoutError:
-                    if deadline - now() > step.limit and not await self._responds(step):
-                        raise
+                response.feed(await reader.read(65536))
             step.endpoint.last_response = now()
-            keep = response.reusable and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
+            keep = response.reusable and not reader.exception() and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
             return response
         except OSError as error:
             return Failure(error, sent=True)
         finally:
+            timer.cancel()
+            for supervisor in supervisors:
+                supervisor.cancel()
             if keep:
-                self._idle[step.endpoint].append(((reader, writer), now()))
+                self._idle[step.endpoint].append(((reader, writer), step.endpoint.last_response))
             else:
                 writer.transport.abort()
+
+    async def _supervise(self, step: Exchange, reader: asyncio.StreamReader, deadline: float) -> None:
+        """Makes the read of a slow response fail at the deadline, or when the node no longer responds to probes."""
+        with suppress(Exception):
+            while (left := deadline - now()) > 0 and (left <= step.limit or await self._responds(step)):
+                await asyncio.sleep(min(deadline - now(), PROBE_INTERVAL))
+        reader.set_exception(TimeoutError())
 
     async def _responds(self, step: Exchange) -> bool:
         return now() - step.endpoint.last_response < PROBE_INTERVAL or isinstance(

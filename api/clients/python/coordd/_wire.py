@@ -124,10 +124,10 @@ class Response:
 
     def __init__(self) -> None:
         self.status = 0
-        self.headers: dict[str, str] = {}
         self.body = bytearray()
         self.complete = self.reusable = False
         self._pending = bytearray()
+        self._head = ""  # The status line and the headers in lower case, each followed by CRLF.
         self._length: int | None = None
         self._chunked = False
 
@@ -158,16 +158,19 @@ class Response:
             raise ValueError
         if end < 0:
             return False
-        first, *lines = self._pending[:end].decode("latin-1").lower().split("\r\n")
+        self._head = self._pending[:end + 2].decode("latin-1").lower()
         del self._pending[:end + 4]
-        self.status = int(first.split()[1])
-        self.headers = {name: value.strip() for name, _, value in (line.partition(":") for line in lines)}
-        self._chunked = "chunked" in self.headers.get("transfer-encoding", "")
-        length = "0" if self.status in (204, 304) else self.headers.get("content-length")
-        self._length = None if length is None else int(length)
-        self.reusable = (first.startswith("http/1.1") and "close" not in self.headers.get("connection", "")
-                         and (self._chunked or length is not None))
+        self.status = int(self._head.split(None, 2)[1])
+        self._chunked = "chunked" in self.header("transfer-encoding")
+        length = "0" if self.status in (204, 304) else self.header("content-length")
+        self._length = int(length) if length else None
+        self.reusable = (self._head.startswith("http/1.1") and "close" not in self.header("connection")
+                         and (self._chunked or self._length is not None))
         return True
+
+    def header(self, name: str) -> str:
+        """Returns the value in lower case, or "". Searching for a few headers is much faster than parsing all of them."""
+        return self._head.partition(f"\r\n{name}:")[2].partition("\r\n")[0].strip()
 
     def _read_chunks(self) -> None:
         while (line_end := self._pending.find(b"\r\n")) >= 0:
@@ -183,4 +186,4 @@ class Response:
 
     @property
     def from_node(self) -> bool:
-        return "coord-node" in self.headers
+        return "\r\ncoord-node:" in self._head
