@@ -14,7 +14,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parents[2]))
 
-from tests.bench.compare.figures import number, table, where  # noqa: E402
+from tests.bench.compare.figures import commit, number, table, where  # noqa: E402
 from tests.clients.driver import environment  # noqa: E402
 from tests.clients.drivers import register_go, register_python, register_typescript  # noqa: E402
 from tests.support.go import toolchain  # noqa: E402
@@ -155,7 +155,7 @@ def main():
         with Node(Path(directory) / "node") as node:
             parts = [measure(node, forms) for measure in (measure_locks, measure_workers, measure_holding)]
     rows = [[name, *(cell for part in parts for cell in part[name])] for name in forms]
-    text = f"{where(*versions)}\n\n{table(HEADINGS, rows)}"
+    text = f"{where(commit(), *versions)}\n\n{table(HEADINGS, rows)}"
     print(text, end="")
     readme = HERE / "README.md"
     before, _, after = re.split(r"(?s)(?<=<!-- results -->\n)(.*)(?=<!-- end of results -->)", readme.read_text("utf-8"))
