@@ -268,7 +268,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--build", default=str(TOP / "build"))
     parser.add_argument("--seconds", type=float, default=2)
-    parser.add_argument("--keys", type=int, default=10_000_000)
+    parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--parts", default=",".join(PARTS))
     options = parser.parse_args()
     build = os.path.abspath(options.build)
