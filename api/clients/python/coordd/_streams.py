@@ -62,6 +62,7 @@ class Streams:
             reader, writer = self._reuse(step.endpoint) or await self._connect(step.endpoint, step.limit)
         except OSError as error:
             return Failure(error, sent=False)
+        writer.write(step.data)  # It reports errors through the reader. The next lines run while the node works.
         response, keep = Response(), False
         loop, deadline = asyncio.get_running_loop(), now() + step.wait + step.limit
         # Most responses arrive long before this timer fires, so they pay for nothing but the timer.
@@ -69,7 +70,6 @@ class Streams:
         timer = loop.call_later(min(step.wait + step.limit, PROBE_INTERVAL),
                                 lambda: supervisors.append(loop.create_task(self._supervise(step, reader, deadline))))
         try:
-            writer.write(step.data)
             while not response.complete:
                 response.feed(await reader.read(65536))
             step.endpoint.last_response = now()

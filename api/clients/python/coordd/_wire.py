@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Any
@@ -14,6 +15,7 @@ from ._time import milliseconds, seconds
 
 Json = dict[str, Any]
 HEAD_MAX = 65536
+UNRESERVED = re.compile(r"[\w.~-]*", re.ASCII).fullmatch
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False, ensure_ascii=False).encode
 
 
@@ -46,10 +48,12 @@ def _convert(value: Any, how: Any) -> Any:
         return value if isinstance(value, str) and value.isascii() else {"base64": base64.b64encode(_raw(value)).decode()}
     if how == "operation":
         how = OPERATIONS[value["op"]][6] if value.get("op") in OPERATIONS else {}
-    return {name: _convert(item, how.get(name)) for name, item in value.items() if item is not None}
+    return {name: _convert(item, how[name]) if name in how else item for name, item in value.items() if item is not None}
 
 
 def _escape(value: Any) -> str:
+    if isinstance(value, str) and UNRESERVED(value):
+        return value
     if isinstance(value, (list, tuple)):
         return ",".join(map(_escape, value))
     return quote(_raw(value if isinstance(value, (str, bytes)) else to_json(value)), safe="")
@@ -101,10 +105,12 @@ class Request:
         if self._raw_body:
             body, content_type = _raw(arguments.pop(self._raw_body, b"")), "application/octet-stream"
         else:
-            # Proxies may drop the body of a GET or DELETE, so it is used only for lists that a query cannot express.
-            in_query = self.method in ("GET", "DELETE")
-            fields = {name: arguments.pop(name) for name, value in list(arguments.items()) if not in_query
-                      or isinstance(value, (list, tuple)) and any("," in item or item != item.strip() for item in value)}
+            if self.method in ("GET", "DELETE"):
+                # Proxies may drop the body of these methods, so it is used only for lists that a query cannot express.
+                fields = {name: arguments.pop(name) for name, value in list(arguments.items())
+                          if isinstance(value, (list, tuple)) and any("," in item or item != item.strip() for item in value)}
+            else:
+                fields, arguments = arguments, {}
             body, content_type = to_json(_convert(fields, self._conversions)).encode() if fields else b"", "application/json"
         for position, (name, value) in enumerate(arguments.items()):
             how = self._conversions.get(name)
