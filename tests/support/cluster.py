@@ -82,6 +82,8 @@ class Member(Node):
 
 
 class Cluster:
+    kind_of_member = Member
+
     def __init__(self, directory, count=3, *flags, proxied=False, environment=None, secret="a secret of the cluster"):
         self.directory = Path(directory)
         self.flags, self.environment = list(flags), dict(environment or {})
@@ -108,10 +110,11 @@ class Cluster:
             self.ports[name], self.peer_ports[name] = free_ports(2)
             if self.proxy:
                 self.proxy.add(name, self.peer_ports[name])
-        node = Member(self.directory / name, "--name", name, "--listen", f"127.0.0.1:{self.ports[name]}",
-                    "--peer-listen", f"127.0.0.1:{self.peer_ports[name]}", "--advertise-peer", self.address(name),
-                    "--cluster-secret-file", str(self.secret), *flags, *self.flags,
-                    environment=self.environment | options.pop("environment", {}), **options)
+        node = self.kind_of_member(
+            self.directory / name, "--name", name, "--listen", f"127.0.0.1:{self.ports[name]}",
+            "--peer-listen", f"127.0.0.1:{self.peer_ports[name]}", "--advertise-peer", self.address(name),
+            "--cluster-secret-file", str(self.secret), *flags, *self.flags,
+            environment=self.environment | options.pop("environment", {}), **options)
         node.port = self.ports[name]
         self.nodes[name] = node
         return node

@@ -1,0 +1,3 @@
+# The etcd v3 API of real nodes; see README.md.
+add_pytests(etcd full nodes ENVIRONMENT
+  "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_SHIM=$<TARGET_FILE:disk_shim>" "TEST_SANITIZE=${COORDD_SANITIZE}")
