@@ -1,0 +1,197 @@
+/* One remote procedure call (RPC) of the etcd API. Services implement methods against the first half of this
+ * header, and transports (gRPC and the JSON gateway) drive RPCs through the second half.
+ *
+ * Invariants:
+ * 1. No function that a service calls runs a callback of that service, and none frees the RPC. An RPC is
+ *    freed from the event loop, immediately after its method's `close`.
+ * 2. Once an RPC has finished or its client has gone, `close` is the only callback that still runs. Sending,
+ *    submitting and finishing then have no effect, so a service need not check for that state.
+ * 3. Everything runs on the API thread that accepted the connection. */
+#ifndef COORDD_API_ETCD_RPC_H
+#define COORDD_API_ETCD_RPC_H
+
+#include "api/call/call.h"
+#include "api/etcd/messages.h"
+#include "api/etcd/rpc_status.h"
+
+enum {
+    RPC_REQUEST_MAX = 1536 * 1024 + 16 * 1024, /* one request in protobuf: 1.5 MiB plus overhead */
+    RPC_CONGESTED_BYTES = 64 * 1024,           /* unsent bytes at which an RPC is congested */
+};
+
+struct rpc;
+struct rpc_call;
+
+/* --- methods --- */
+
+enum rpc_method_flag {
+    RPC_CLIENT_STREAM = 1, /* The client sends any number of messages instead of exactly one. */
+    RPC_SERVER_STREAM = 2, /* The service sends any number of messages instead of exactly one. */
+    /* The method submits only vital calls (call_is_vital), so it is exempt from quotas and connection
+     * limits. */
+    RPC_VITAL = 4,
+};
+
+struct rpc_method {
+    const char *path; /* such as "/etcdserverpb.KV/Range"; NULL ends a table */
+    const struct etcd_type *request, *response;
+    unsigned flags;
+    size_t state_size; /* the size of the zeroed memory that rpc_state returns */
+
+    /* Handles one decoded request, which has already passed the client's quotas. With RPC_CLIENT_STREAM the
+     * request is valid only during the callback, and otherwise until the RPC is freed. */
+    void (*receive)(struct rpc *rpc, const void *request);
+    /* The remaining callbacks are optional. */
+    /* RPC_CLIENT_STREAM: the client will send no further requests, but it still reads responses. */
+    void (*half_close)(struct rpc *rpc);
+    void (*drained)(struct rpc *rpc); /* The RPC was congested and no longer is. */
+    void (*timer)(struct rpc *rpc);   /* The time of rpc_set_timer has passed. */
+    /* The RPC has finished, timed out or been cancelled, and its calls and streams have been cancelled.
+     * Release the state here; rpc_submit_detached still works. It also runs if `receive` never did. */
+    void (*close)(struct rpc *rpc);
+};
+
+/* Each service defines its table. A method of etcd that no table has fails with Unimplemented. */
+extern const struct rpc_method etcd_kv_methods[], etcd_watch_methods[], etcd_lease_methods[],
+    etcd_cluster_methods[], etcd_maintenance_methods[], etcd_auth_methods[], etcd_lock_methods[],
+    etcd_election_methods[];
+
+/* --- the service's side: state --- */
+
+void *rpc_state(struct rpc *rpc);
+/* This arena lives as long as the RPC, so a stream must not allocate from it for each message. */
+struct arena *rpc_arena(struct rpc *rpc);
+/* Gives access to dispatcher_view and dispatcher_now_ms. */
+struct dispatcher *rpc_dispatcher(struct rpc *rpc);
+/* Returns this node's URL for etcd clients. */
+const char *rpc_advertised_url(const struct rpc *rpc);
+/* Replaces the client's token for later calls. Authenticate uses this to check a password. */
+void rpc_set_token(struct rpc *rpc, struct slice token);
+/* Schedules the method's `timer`, and replaces an earlier time. A delay of UINT64_MAX cancels it. */
+void rpc_set_timer(struct rpc *rpc, uint64_t delay_ms);
+/* While an RPC is paused, further requests and the half-close wait in the transport. Never pause a stream of
+ * renewals, because the expiry barrier does not wait for it. */
+void rpc_pause(struct rpc *rpc, bool paused);
+/* Counts memory that the service keeps, such as joined pages, against the node's capacity until the RPC is
+ * freed. If there is no capacity, this finishes the RPC with an error and returns false. */
+bool rpc_reserve(struct rpc *rpc, size_t bytes);
+
+/* --- the service's side: calls to the node --- */
+
+/* Receives the node's response, or an error in its place, such as a timeout or an exceeded limit. In the
+ * second case only `operation`, `outcome` and `detail` are set. The call is freed afterwards, and so is its
+ * struct rpc_call. */
+typedef void rpc_done(struct rpc *rpc, const struct call *call, void *context);
+
+struct rpc_stream_handler {
+    /* With OUTCOME_OK the node has accepted the stream, and only `operation`, `outcome` and `revision` are
+     * set. Any other outcome ends the stream. */
+    rpc_done *begin;
+    /* Like stream_write in call.h. Unless `last` is true, call rpc_stream_written to get further chunks; if
+     * the RPC is congested, wait for `drained` first. After `last` the struct rpc_call is freed. */
+    void (*chunks)(struct rpc *rpc, struct chunk *const *chunks, size_t count, bool last, void *context);
+};
+
+/* Returns a call of this operation for the RPC's caller. Its `args` are allocated, and their top-level fields
+ * have their defaults. A call can outlive the RPC, so COPY every slice and list into call->arena. Pass it to
+ * one of the submit functions or to call_free. */
+struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation);
+
+/* Submits a call and takes its ownership. An RPC may have any number of calls in flight. Arguments outside
+ * the bounds of their fields end the call with OUTCOME_BAD_FIELD. `done` runs exactly once, unless the call
+ * is cancelled or the RPC ends first. The result is never NULL, and is only needed for rpc_cancel. */
+struct rpc_call *rpc_submit(struct rpc *rpc, struct call *call, rpc_done *done, void *context);
+/* Like rpc_submit for an OPERATION_STREAM. Set call->form first. */
+struct rpc_call *rpc_submit_stream(struct rpc *rpc, struct call *call,
+                                   const struct rpc_stream_handler *handler, void *context);
+/* Submits a call whose response is not needed, such as the cleanup in `close`. It must not wait. It follows
+ * the RPC's earlier calls, and it is dropped if the node is overloaded or shutting down. */
+void rpc_submit_detached(struct rpc *rpc, struct call *call);
+/* Cancels a call or a stream that has not ended, also from its own `begin` or `chunks`. None of its callbacks
+ * runs afterwards. A command may still take effect. */
+void rpc_cancel(struct rpc_call *call);
+/* Releases the chunks of the previous `chunks` callback, and returns their credit to the node. */
+void rpc_stream_written(struct rpc_call *call);
+
+/* --- the service's side: responses --- */
+
+/* Returns the header for a response, with this node's IDs and term. */
+struct etcd_header rpc_header(struct rpc *rpc, uint64_t revision);
+/* Encodes a response of the method's type immediately, so the message may be on the stack. Without
+ * RPC_SERVER_STREAM this also finishes the RPC successfully. */
+void rpc_send(struct rpc *rpc, const void *response);
+/* Sending always succeeds. A service that sends of its own accord stops while this is true, and continues in
+ * `drained`. No requests are delivered to a congested RPC. */
+bool rpc_is_congested(const struct rpc *rpc);
+
+/* Ends the RPC after the responses that were already sent. rpc_status.h has etcd's own errors, as in
+ * rpc_finish(rpc, ETCD_KEY_NOT_FOUND). The message is copied. */
+void rpc_finish(struct rpc *rpc, struct rpc_status status);
+void rpc_fail(struct rpc *rpc, enum rpc_code code, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Finishes the RPC with the status for a failed call (rpc_status_of). If an earlier command of the RPC may
+ * have taken effect, it never uses an error that clients treat as "not sent". */
+void rpc_fail_call(struct rpc *rpc, const struct call *call);
+
+/* --- the transport's side --- */
+
+/* None of these callbacks may call rpc_close or the other functions below. `context` is that of rpc_open. */
+struct rpc_transport {
+    /* Queues one response and returns its size. */
+    size_t (*send)(void *context, const struct etcd_type *type, const void *message);
+    /* Ends the response. It may run within any function below except rpc_close. */
+    void (*finish)(void *context, struct rpc_status status);
+    /* Returns the bytes that are queued but not yet written. */
+    size_t (*unsent)(const void *context);
+    /* rpc_wants_request was false and may now be true. This callback runs from the event loop, and it may
+     * call the functions below. */
+    void (*resume)(void *context);
+};
+
+/* The RPCs of one API thread. */
+struct rpc_host;
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const char *advertised_url);
+void rpc_host_free(struct rpc_host *host);
+/* Runs deferred callbacks and timers, and frees closed RPCs. Call it in each pass, before
+ * dispatcher_end_pass. */
+void rpc_host_run(struct rpc_host *host);
+/* Returns the CLOCK_BOOTTIME at which rpc_host_run must run next, or UINT64_MAX. */
+uint64_t rpc_host_deadline_ms(const struct rpc_host *host);
+/* Finishes all RPCs. Call it after dispatcher_drain. */
+void rpc_host_drain(struct rpc_host *host);
+
+/* Returns the method with this gRPC path. If there is none, it returns NULL and sets `status` to
+ * Unimplemented with advice. */
+const struct rpc_method *rpc_method_find(struct slice path, struct rpc_status *status);
+
+/* The slices only need to live during rpc_open. */
+struct rpc_options {
+    const struct rpc_method *method;
+    const struct rpc_transport *transport;
+    void *context;
+    /* The connection may belong to any protocol. Close its RPCs before closing it. */
+    struct client_connection *connection;
+    struct slice token;       /* with or without "Bearer "; `data` is NULL if the client sent none */
+    struct slice certificate; /* the name in the client's verified certificate, or empty */
+    uint64_t timeout_ms;      /* the client's deadline, from now; 0: none */
+    bool require_leader;      /* The RPC fails with "no leader" while the cluster has none. */
+};
+
+/* Never returns NULL, and runs no callback. */
+struct rpc *rpc_open(struct rpc_host *host, const struct rpc_options *options);
+/* If this is false, keep further requests and the half-close until `resume`. It is true for a finished RPC,
+ * which ignores them. */
+bool rpc_wants_request(struct rpc *rpc);
+/* Delivers one request in protobuf. The bytes only need to live during the call. */
+void rpc_receive_encoded(struct rpc *rpc, struct slice bytes);
+/* Delivers one decoded request, which had `size` bytes as protobuf or somewhat more. It must be allocated
+ * in rpc_arena, unless the method has RPC_CLIENT_STREAM. */
+void rpc_receive(struct rpc *rpc, const void *request, size_t size);
+void rpc_half_close(struct rpc *rpc);
+/* Reports that some of the queued bytes have been written. */
+void rpc_written(struct rpc *rpc);
+/* Call this exactly once: after `finish`, or when the client has gone. No callback of the transport runs
+ * afterwards. A transport rejects a malformed request with rpc_finish or rpc_fail. */
+void rpc_close(struct rpc *rpc);
+
+#endif
