@@ -215,8 +215,8 @@ struct primitive {
     uint64_t (*waiters)(struct apply *apply, struct slice tag);
     /* Returns the pending request that the holder of an attachment give it up, or NULL. May be NULL. */
     const struct yield_request *(*yield)(struct apply *apply, struct slice tag);
-    /* Whether an attachment is a grant, as opposed to a wait. Needed only by primitives with hold streams. */
-    bool (*is_grant)(struct slice tag);
+    /* Returns the fencing token of an attachment that is a lock hold or a term, or 0. May be NULL. */
+    uint64_t (*grant_token)(struct apply *apply, struct slice tag);
     /* Whether an attachment is a waiting request or its remembered place in a queue. May be NULL. */
     bool (*is_wait)(struct slice tag);
     /* Whether a stored response describes a grant that the client has lost although its lease is alive. The

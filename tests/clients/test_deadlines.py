@@ -142,6 +142,18 @@ def lease_that_outlives_its_grant(t):
         each.finish().result()
 
 
+def lock_acquired_again_on_its_lease(t):
+    """One transaction breaks the lock and acquires it again, so the lease has the same attachment with a new token."""
+    c = t.client([t.relay().url])
+    quiet, broken = (c.hold(name=t.name + suffix, ttl=TTL) for suffix in "ab")
+    name, lease = t.name + "b", broken.tell("data").result()["lease"]
+    t.api("POST", "txn", json.dumps({"then": [
+        {"op": "kv.put", "key": name, "value": "x", "lease": lease}, {"op": "lock.break", "name": name},
+        {"op": "lock.acquire", "name": name, "lease": lease}, {"op": "kv.delete", "key": name}]}))
+    eventually(lambda: broken.seen("lost"), "the stop signal")
+    quiet.finish().result()
+
+
 def batch_at_an_older_node(t):
     """The node does not report what is attached to the leases, so their renewal proves nothing."""
     def rule(request):
@@ -318,7 +330,7 @@ def test_signals(everyone):
 
 def test_signals_of_batches_and_members(everyone):
     everyone(batch_of_renewals, member_without_rejoin, member_with_invalid_values, lease_that_outlives_its_grant,
-             batch_at_an_older_node)
+             lock_acquired_again_on_its_lease, batch_at_an_older_node)
 
 
 def test_an_undo_does_not_wait(everyone):

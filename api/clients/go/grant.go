@@ -41,7 +41,7 @@ type terms struct {
 	Yield           any    // A request to yield, or a list of them in a batch of renewals.
 	CancelRequested bool   `json:"cancel_requested"`
 	Draining        bool
-	OnlyAttachment  string `json:"only_attachment"`
+	OnlyToken       int64 `json:"only_token"`
 }
 
 // A Grant is a lock, a set of locks, a leadership term, a task claim or a membership. The library renews it until it is

@@ -180,20 +180,12 @@ func (c *Client) renewLeases(group []*Grant) {
 			g.lastError, g.renewAt = either(r.lastFailure, err.Error()), retryAt
 		} else if !found {
 			g.loseLocked("its lease has ended", "lease_over")
-		} else if t.OnlyAttachment == g.path() {
+		} else if t.OnlyToken == g.token {
 			g.renewedLocked(response.sentAt, t)
 		} else { // The lease may have outlived the grant, or the node is too old to report that.
 			g.ownsLease, g.renewAt = false, response.sentAt
 		}
 	}
-}
-
-// path returns the path by which nodes name a lock or an election.
-func (g *Grant) path() string {
-	if g.kind == electionKind {
-		return "/elections/" + g.Name
-	}
-	return "/locks/" + g.Name
 }
 
 func (g *Grant) renewedLocked(sent time.Duration, t terms) {

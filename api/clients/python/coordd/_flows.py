@@ -86,7 +86,7 @@ def renew(nodes: Nodes, tenures: Sequence[Tenure]) -> Flow[None]:
     for tenure in tenures:
         if tenure.lease not in renewed:
             tenure.lose("its lease has ended", "lease_over")
-        elif renewed[tenure.lease].get("only_attachment") == f"/{tenure.kind}s/{tenure.name}":
+        elif renewed[tenure.lease].get("only_token") == tenure.token:
             tenure.renewed(reply.sent, renewed[tenure.lease])
         else:  # The lease may have outlived the grant, or the node is too old to report that.
             tenure.owns_lease, tenure.renew_at = False, reply.sent

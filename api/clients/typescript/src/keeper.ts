@@ -16,7 +16,7 @@ const CLOSED = "the client was closed";
 
 interface RenewedLease extends Renewal {
   lease: string;
-  only_attachment?: string | null;
+  only_token?: number | null;
 }
 
 /** Whether a node has reported that the grant does not exist any more. */
@@ -151,7 +151,7 @@ export class Keeper {
       const response = renewed.get(tenure.data.lease);
       if (!response) {
         tenure.lose("its lease has ended", "lease_over");
-      } else if (response.only_attachment === `/${tenure.kind}s/${tenure.name}`) {
+      } else if (response.only_token === tenure.data.token) {
         tenure.renewed(sent, response);
       } else {
         // The lease may have outlived the grant, or the node is too old to report that.

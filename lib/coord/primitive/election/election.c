@@ -579,11 +579,14 @@ static bool is_wait(struct slice tag)
            (kind == ELECTION_TAG_CANDIDATE || kind == ELECTION_TAG_PLACE);
 }
 
-static bool is_grant(struct slice what)
+static uint64_t grant_token(struct apply *apply, struct slice tag)
 {
     struct slice name, rest;
+    struct election election;
     char kind;
-    return object_parse_tag(what, &name, &kind, &rest) && kind == ELECTION_TAG_TERM;
+    if (!object_parse_tag(tag, &name, &kind, &rest) || kind != ELECTION_TAG_TERM) return 0;
+    election_load(&election, apply, name);
+    return election.row.token;
 }
 
 const struct primitive election_primitive = {
@@ -596,7 +599,7 @@ const struct primitive election_primitive = {
     .path = election_path,
     .waiters = election_waiters,
     .yield = election_yield_of_tag,
-    .is_grant = is_grant,
+    .grant_token = grant_token,
     .is_wait = is_wait,
     .token_is_current = election_is_current,
     .fence_prefix = "election/",

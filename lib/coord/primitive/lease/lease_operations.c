@@ -342,8 +342,7 @@ uint64_t lease_session_of(struct rows *rows, uint64_t node)
 static void find_grant(struct apply *apply, uint8_t code, struct slice what, void *found)
 {
     const struct primitive *primitive = primitive_by_code(code);
-    (void)apply;
-    *(bool *)found |= primitive->is_grant && primitive->is_grant(what);
+    *(bool *)found |= primitive->grant_token && primitive->grant_token(apply, what);
 }
 
 /* After a power cut, the clients of the old process have not seen their connections close. They may rely on

@@ -110,8 +110,7 @@ const struct record lease_renew_many_record = RECORD("lease_renew_many", renew_m
 struct renewed_item {
     uint64_t lease, expires_in_ms;
     struct list yield; /* struct asked_hold */
-    uint64_t max_hold_timer;
-    struct slice only_attachment;
+    uint64_t max_hold_timer, only_token;
 };
 static const struct field renewed_item_fields[] = {
     FIELD(1, LEASE, renewed_item, lease, "lease", .about = "ID of the lease."),
@@ -122,10 +121,9 @@ static const struct field renewed_item_fields[] = {
           .about = "Pending requests to give up objects that this lease holds. At most 100 attachments per "
                    "lease and 5,000 per request are checked."),
     MAX_HOLD_LEFT_FIELD(4, renewed_item, max_hold_timer),
-    FIELD(5, TEXT, renewed_item, only_attachment, "only_attachment", .flags = FIELD_NULL, .level = 5,
-          .about = "Path of the object that is attached to the lease, such as `/locks/deploy`, if there is "
-                   "exactly one and the lease does not merely wait for it; otherwise null. A lease with "
-                   "other attachments can outlive a grant."),
+    FIELD(5, UINT, renewed_item, only_token, "only_token", .flags = FIELD_NULL, .level = 5,
+          .about = "Fencing token of the lock hold or leadership term on the lease, if that is its only "
+                   "attachment; otherwise null. A lease with other attachments can outlive a grant."),
 };
 static const struct record renewed_item_record = RECORD("renewed_lease", renewed_item, renewed_item_fields);
 
@@ -179,15 +177,14 @@ static void note_attachment(struct apply *apply, uint8_t primitive, struct slice
     *seen = (struct attachments){seen->count + 1, primitive, tag};
 }
 
-/* Returns an empty path unless the lease has exactly one attachment, which is not a waiting request. */
-static struct slice only_attachment(struct apply *apply, uint64_t lease)
+/* Returns 0 unless the lease has exactly one attachment, which is a lock hold or a term. */
+static uint64_t only_token(struct apply *apply, uint64_t lease)
 {
     struct attachments seen = {0};
     lease_each_attachment(apply, lease, 2, note_attachment, &seen);
-    if (seen.count != 1) return (struct slice){0};
+    if (seen.count != 1) return 0;
     const struct primitive *primitive = primitive_by_code(seen.last_primitive);
-    if (primitive->is_wait && primitive->is_wait(seen.last_tag)) return (struct slice){0};
-    return primitive->path ? primitive->path(apply, seen.last_tag) : (struct slice){0};
+    return primitive->grant_token ? primitive->grant_token(apply, seen.last_tag) : 0;
 }
 
 void lease_renewed_many(struct apply *apply, const void *arguments, const struct renewal *renewals,
@@ -211,7 +208,7 @@ void lease_renewed_many(struct apply *apply, const void *arguments, const struct
         lease_each_attachment(apply, lease, looks.left < HOLDS_MAX ? looks.left : HOLDS_MAX, look_for_yield,
                               &looks);
         alive[result->renewed.count++] = (struct renewed_item){
-            lease, row.ttl_ms, looks.yield, max_hold_timer_of(apply, &row), only_attachment(apply, lease)};
+            lease, row.ttl_ms, looks.yield, max_hold_timer_of(apply, &row), only_token(apply, lease)};
     }
     apply_answer(apply, OUTCOME_OK, &lease_renewed_many_record, result);
 }

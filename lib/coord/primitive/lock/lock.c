@@ -373,11 +373,14 @@ static bool is_wait(struct slice tag)
     return object_parse_tag(tag, &name, &kind, &rest) && (kind == LOCK_TAG_WAITER || kind == LOCK_TAG_PLACE);
 }
 
-static bool is_grant(struct slice what)
+static uint64_t grant_token(struct apply *apply, struct slice tag)
 {
+    (void)apply;
     struct slice name, rest;
     char kind;
-    return object_parse_tag(what, &name, &kind, &rest) && kind == LOCK_TAG_HOLDER;
+    uint64_t token;
+    bool is_hold = object_parse_tag(tag, &name, &kind, &rest) && kind == LOCK_TAG_HOLDER;
+    return is_hold && take_u64be(&rest, &token) ? token : 0;
 }
 
 const struct primitive lock_primitive = {
@@ -392,7 +395,7 @@ const struct primitive lock_primitive = {
     .path = lock_path,
     .waiters = lock_waiters,
     .yield = lock_asked,
-    .is_grant = is_grant,
+    .grant_token = grant_token,
     .is_wait = is_wait,
     .token_is_current = lock_is_current,
     .fence_parent = "/locks/",
