@@ -4,7 +4,7 @@ import { Problem, asProblem, curl, hex, parse, send } from "./api.js";
 import { h, render, visible } from "./dom.js";
 import { code } from "./format.js";
 import { problem } from "./layout.js";
-import { health, may, read, refresh } from "./store.js";
+import { health, may, refresh } from "./store.js";
 
 /** @import {Call, Json} from "./api.js" */
 /** @import {Content} from "./dom.js" */
@@ -37,6 +37,9 @@ const changed = () => new Problem(0, "changed", "This has changed since it was s
 
 /** @type {(error: Problem) => boolean} */
 const leavesOutcomeUnknown = ({ status, code }) => [500, 504].includes(status) || ["unreachable", "duplicate_in_flight"].includes(code);
+
+/** @type {(error: Problem) => boolean} */
+const isConflict = ({ status, code }) => status === 412 || ["stale_token", "member_fenced"].includes(code);
 
 /** The second click of a double click would land on whatever the first click has put there. */
 const ignoreRepeatedClick = (/** @type {MouseEvent} */ event) => {
@@ -110,7 +113,7 @@ function show(label, destructive, dialog) {
     const isSent = state.busy || state.uncertain;
     const close = h("button", { key: "close", type: "button", onclick: () => element.close() }, state.result || isSent ? "Close" : "Cancel");
     const disabled = state.busy || (Boolean(dialog.typed) && visible(values.typed) !== visible(dialog.typed ?? ""));
-    const advice = state.uncertain ? UNCERTAIN : state.error?.status === 412 && CONFLICT;
+    const advice = state.uncertain ? UNCERTAIN : state.error && isConflict(state.error) && CONFLICT;
     const form = [
       dialog.text ? h("div.text", {}, dialog.text) : null,
       h("div.fields", { class: fields.length > 6 && "many" }, fields.map((field) => input(field, isSent))),
@@ -174,9 +177,6 @@ export function ifUnchanged(path, shown, select) {
  * @type {(steps: {if?: Json[], then: Json[]}) => Call}
  */
 export const transaction = (steps) => ({ path: "txn", body: JSON.stringify(steps) });
-
-/** Only a user with all rights can present the fencing token of another identity's membership or run. */
-export const mayUseAnyToken = () => Boolean(read("auth/me").data?.all);
 
 /**
  * Parses the JSON that a user has typed.

@@ -21,7 +21,7 @@ export async function aBreakFailsIfTheHolderHasChanged(t) {
   await click(page, "Break");
   await acquire(t, "handover", "third", { mode: "shared" });
   await submit(page, { Reason });
-  await see(page, "dialog .problem", "changed");
+  await see(page, "dialog .problem", "stale_token");
   assert.equal((await t.api("GET", "locks/handover")).holders.length, 2);
 }
 

@@ -37,11 +37,19 @@ export async function campaignADrainFailsIfTheMemberHasRejoined(t) {
   await t.api("DELETE", "groups/raced?force=true");
 }
 
+export async function campaignABreakFailsIfASharedLockHasGainedAHolder(t) {
+  const acquire = () => t.api("POST", "locks/raced/acquire?mode=shared&ttl=1h");
+  await acquire();
+  await race(t, "locks/raced", "Break", { Reason }, acquire);
+  assert.equal((await t.api("GET", "locks/raced")).holders.length, 2);
+}
+
 export async function campaignACancellationFailsIfAnotherWorkerHasTheTask(t) {
   const { id } = await t.api("POST", "queues/raced/tasks", { payload: 1 });
   const claim = async () => (await t.api("POST", "queues/raced/claim?ttl=1h")).tasks[0];
-  const { token } = await claim();
   const path = `queues/raced/tasks/${id}`;
+  await race(t, path, "Cancel task", { Reason }, claim);
+  const { token } = await t.api("GET", path);
   await race(t, path, "Cancel task", { Reason }, () => t.api("POST", `${path}/release`, { token }).then(claim));
   assert.equal((await t.api("GET", path)).cancel_requested, false);
   await act(await t.open(path), "Cancel task", { Reason });

@@ -1,7 +1,7 @@
 // The list of member groups, and the page of one group.
 
 import { at } from "../api.js";
-import { action, destructiveAction, ifUnchanged, mayUseAnyToken, transaction } from "../dialog.js";
+import { action, destructiveAction, ifUnchanged } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, plural, time } from "../format.js";
 import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
@@ -42,15 +42,11 @@ function memberActions(group, member) {
   const { id, state, token } = member;
   if (["failed", "left"].includes(state)) return null;
   const [path, url, undo] = [`/groups/${group}/members/${id}`, at`groups/${group}/members/${id}`, state === "draining"];
-  // The first step checks the token. The second is the one that the audit trail records.
-  const drain = { op: "group.drain", group, id, undo };
-  const drainCall = mayUseAnyToken() ? transaction({ then: [{ ...drain, token }, drain] }) : { path: `${url}/drain`, query: { undo: undo || null } };
   return [
     action(undo ? "End drain" : "Drain", "manage", path, () => ({
       title: `${undo ? "End the drain of" : "Drain"} ${id} in ${group}`,
       text: undo ? "The member receives work again." : "The member stays in the group, but receives no new work and hands over its shards.",
-      call: () => drainCall,
-      perform: ifUnchanged(url, member, (current) => current.token),
+      call: () => ({ path: `${url}/drain`, query: { if_token: token, undo: undo || null } }),
     })),
     destructiveAction("Fail", "manage", path, () => ({
       title: `Mark ${id} in ${group} as failed`,

@@ -1,7 +1,7 @@
 // The list of locks, and the page of one lock.
 
 import { at } from "../api.js";
-import { action, destructiveAction, ifUnchanged } from "../dialog.js";
+import { action, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
 import { waitForGraph } from "../graph.js";
@@ -56,10 +56,8 @@ export function holderActions(kind, object, holders, waiters) {
   const [path, url] = [`/${kind}s/${object.name}`, at`${kind}s/${object.name}`];
   const fence = (kind === "election" ? "election/" : "") + at`${object.name}:${holders[0].token}`;
   const who = holders.map(({ owner, token }) => `${owner || "a client without an owner name"} (token ${token})`).join(", ");
-  // The fence checks one holder atomically. A shared lock can also gain holders, which only another read can detect.
-  const perform = object.mode && object.mode !== "exclusive"
-    ? ifUnchanged(url, object, (lock) => lock.holders.map((/** @type {Json} */ holder) => holder.token))
-    : undefined;
+  // The fence checks one holder atomically. A shared lock can also gain holders, which its highest token shows.
+  const if_token = object.mode && object.mode !== "exclusive" ? object.token : null;
   return [
     action("Ask to yield", "use", path, () => ({
       title: `Request the release of ${object.name}`,
@@ -76,8 +74,7 @@ export function holderActions(kind, object, holders, waiters) {
     destructiveAction("Break", "manage", path, () => ({
       title: `Break the ${kind} ${object.name}`,
       text: `This takes the ${kind} from ${who}. It does not stop the holder's process. If the holder has changed, nothing happens.`,
-      call: ({ reason }) => ({ path: `${url}/break`, query: { reason }, reason: undefined, fence }),
-      perform,
+      call: ({ reason }) => ({ path: `${url}/break`, query: { reason, if_token }, reason: undefined, fence }),
     })),
   ];
 }

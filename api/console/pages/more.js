@@ -1,7 +1,7 @@
 // The small primitives: once, counters, latches, barriers, rate limits, circuit breakers and commits.
 
 import { at } from "../api.js";
-import { action, destructiveAction, ifUnchanged, mayUseAnyToken, transaction, typedJson } from "../dialog.js";
+import { action, destructiveAction, ifUnchanged, transaction, typedJson } from "../dialog.js";
 import { NONE, badge, brief, count, duration, json, name, now, number, time } from "../format.js";
 import { allFacts, empty, filter, heading, loaded, objectHeading, panel, tabLinks } from "../layout.js";
 import { href, route } from "../route.js";
@@ -49,12 +49,7 @@ const forget = (item) =>
   ["done", "lost"].includes(item.state) && destructiveAction("Forget", "manage", `/once/${item.name}`, () => ({
     title: `Forget the run of ${item.name}`,
     text: `Its state is ${item.state}. After it is forgotten, the next client runs the job again.`,
-    // Completing a run that is done only checks its token. Completing a lost run would report it as done.
-    call: () =>
-      item.state === "done" && mayUseAnyToken()
-        ? transaction({ then: [{ op: "once.complete", name: item.name, token: item.token }, { op: "once.forget", name: item.name }] })
-        : { method: "DELETE", path: at`once/${item.name}` },
-    perform: ifUnchanged(at`once/${item.name}`, item, ({ state, token }) => [state, token]),
+    call: () => ({ method: "DELETE", path: at`once/${item.name}`, query: { if_match: item.revision } }),
     result: () => "The run has been forgotten.",
   }));
 

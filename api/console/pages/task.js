@@ -1,12 +1,12 @@
 // The page of one task.
 
 import { at } from "../api.js";
-import { action, destructiveAction, ifUnchanged, transaction } from "../dialog.js";
+import { action, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, code, duration, json, name, time } from "../format.js";
 import { columns, each, facts, loaded, objectHeading, panel } from "../layout.js";
 import { href } from "../route.js";
-import { may, read } from "../store.js";
+import { read } from "../store.js";
 import { table } from "../table.js";
 import { leaseLink } from "./leases.js";
 
@@ -24,9 +24,8 @@ export function taskLink(queue, reference) {
 
 /** @type {(task: Json) => Content} */
 function actions(task) {
-  const { queue, id, state, lease } = task;
-  // No read checks the token of a claim, but a claim's own lease ends with it.
-  const checksLease = lease && may("read", `/leases/${lease}`);
+  const { queue, id, state, token } = task;
+  const condition = state === "claimed" ? { token } : { if_unclaimed: true };
   const url = at`queues/${queue}/tasks/${id}`;
   const canRedrive = state === "dead" || (state === "scheduled" && task.attempts > 0) || (state === "ready" && task.origin !== null);
   return [
@@ -39,13 +38,7 @@ function actions(task) {
     ["scheduled", "blocked", "ready", "claimed"].includes(state) && destructiveAction("Cancel task", "use", `/queues/${queue}/tasks/${id}`, () => ({
       title: `Cancel task ${id} in ${queue}`,
       text: state === "claimed" ? `This asks the worker ${task.worker ?? ""} to stop the task.` : `The task is ${state}, and will not run.`,
-      call: ({ reason }) => ({
-        ...(checksLease
-          ? transaction({ if: [{ op: "lease.get", id: lease }], then: [{ op: "queue.cancel", queue, id, reason }] })
-          : { method: "DELETE", path: url, query: { reason } }),
-        reason: undefined,
-      }),
-      perform: ifUnchanged(url, task, ({ token }) => token),
+      call: ({ reason }) => ({ method: "DELETE", path: url, query: { reason, ...condition }, reason: undefined }),
     })),
   ];
 }

@@ -262,11 +262,26 @@ static void timer(struct apply *apply, uint64_t at_ms, struct slice tag)
     reopen(apply, &once);
 }
 
+struct forget_args {
+    struct slice name;
+    uint64_t if_match;
+};
+static const struct field forget_fields[] = {
+    SIMPLE_NAME_ARG(1, forget_args),
+    FIELD(2, UINT, forget_args, if_match, "if_match", .level = 5, .min = 1,
+          .about = "Reopen the work only if this is still its `revision`."),
+};
+static const struct record forget_record = RECORD("once_forget", forget_args, forget_fields);
+
 static void forget(struct apply *apply, const void *arguments)
 {
-    const struct simple_name_args *args = arguments;
+    const struct forget_args *args = arguments;
     struct once once;
     simple_load(apply, &kind, args->name, &once);
+    if (args->if_match && args->if_match != once.object.revision) {
+        simple_answer(apply, &kind, OUTCOME_PRECONDITION_FAILED, &once);
+        return;
+    }
     if (once.state >= ONCE_DONE) reopen(apply, &once);
     simple_answer(apply, &kind, once.state == ONCE_OPEN ? OUTCOME_OK : OUTCOME_ONCE_HELD, &once);
 }
@@ -298,9 +313,10 @@ static const struct operation operations[6] = {
                                   "request is safe until another client begins the work.",
                    .outcomes = "ok stale_token"),
     SIMPLE_COMMAND(243, "once.forget", MAY_MANAGE, "DELETE", "/once/{name}", "", once_record,
-                   .args = &simple_name_record, .apply = forget,
+                   .args = &forget_record, .apply = forget,
                    .about = "Reopens work that is done or lost, so that it can run again.",
-                   .description = "The request fails while the work is running.", .outcomes = "ok once_held"),
+                   .description = "The request fails while the work is running.",
+                   .outcomes = "ok once_held precondition_failed"),
     SIMPLE_GET(244, "once.get", "/once/{name}", once_record, .args = &simple_name_record, .apply = get,
                .plain = "state owner", .about = "Returns the state, owner and result of a piece of work.",
                .description = "Work that has never been begun is `open`.", .outcomes = "ok"),

@@ -327,7 +327,7 @@ void group_leave(struct apply *apply, const void *arguments)
 
 struct drain_args {
     struct slice group, id;
-    uint64_t token;
+    uint64_t token, if_token;
     bool undo;
 };
 static const struct field drain_fields[] = {
@@ -337,6 +337,10 @@ static const struct field drain_fields[] = {
               "Fencing token of the membership. Without it, the request requires the `manage` permission."),
     FIELD(4, BOOL, drain_args, undo, "undo",
           .about = "End the drain, so that the member receives work again."),
+    FIELD(5, UINT, drain_args, if_token, "if_token", .level = 5, .min = 1,
+          .about =
+              "Act only if this is still the member's fencing token. Unlike `token`, it lets an operator "
+              "drain a member of another identity."),
 };
 const struct record group_drain_record = RECORD("group_drain", drain_args, drain_fields);
 
@@ -355,6 +359,7 @@ void group_drain(struct apply *apply, const void *arguments)
     if (!token && !may_manage(apply, args->group, args->id)) return;
     if (!token && member_get(&group, args->id, &member)) token = member.token;
     if (!group_member_is(&group, args->id, token, &member)) return;
+    if (args->if_token && !group_member_is(&group, args->id, args->if_token, &member)) return;
     if (args->token && !lease_is_own(apply, member.lease)) return;
     if (member.draining == args->undo) {
         member.draining = !args->undo;

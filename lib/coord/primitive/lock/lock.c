@@ -257,7 +257,7 @@ static const struct operation operations[] = {
      .description = "It also ends a lock delay, and the next waiter gets the lock immediately. The former "
                     "holders may keep working until their next renewal fails, so only fencing tokens protect "
                     "a resource in the meantime.",
-     .outcomes = "ok lock_not_held"},
+     .outcomes = "ok lock_not_held stale_token"},
     {.code = 50,
      .name = "lock.yield",
      .may = MAY_USE,

@@ -108,12 +108,15 @@ void lock_transfer(struct apply *apply, const void *arguments)
 
 struct break_args {
     struct slice name, reason;
+    uint64_t if_token;
 };
 static const struct field break_fields[] = {
     FIELD(1, NAME, break_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
           .about = "Name of the lock."),
     FIELD(2, TEXT, break_args, reason, "reason", .max = 255,
           .about = "Explanation to record in the lock's history."),
+    FIELD(3, UINT, break_args, if_token, "if_token", .level = 5, .min = 1,
+          .about = "Break the lock only if this is still the highest fencing token that it has granted."),
 };
 const struct record lock_break_record = RECORD("lock_break", break_args, break_fields);
 
@@ -146,6 +149,10 @@ void lock_break(struct apply *apply, const void *arguments)
     lock_load(&lock, apply, args->name);
     if (!lock.row.holders && !lock.row.delay) {
         apply_answer(apply, OUTCOME_LOCK_NOT_HELD, &lock_held_record, lock_facts(&lock, 0));
+        return;
+    }
+    if (args->if_token && args->if_token != lock.row.token) {
+        apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts(&lock, 0));
         return;
     }
     struct broken *result = arena_alloc(apply->arena, sizeof *result);
