@@ -296,7 +296,7 @@ static const struct operation operations[] = {
      .about = "Cancels a task.",
      .description = "A task that is not claimed is cancelled immediately. The worker of a claimed task is "
                     "asked to stop, and loses its claim after `grace`.",
-     .outcomes = "ok task_not_found task_over"},
+     .outcomes = "ok task_not_found task_over stale_token"},
     {.code = 155,
      .name = "queue.get_task",
      .tool = &get_task_tool,

@@ -326,7 +326,8 @@ void queue_extended(struct apply *apply, const void *arguments, const struct ren
 
 struct cancel_args {
     struct slice queue, id, reason;
-    uint64_t grace_ms;
+    uint64_t grace_ms, token;
+    bool if_unclaimed;
 };
 static const struct field cancel_fields[] = {
     QUEUE_FIELD(cancel_args),
@@ -337,6 +338,10 @@ static const struct field cancel_fields[] = {
           .initial = QUEUE_GRACE_MS,
           .about = "How long the worker of a claimed task has to stop before it loses the claim. With 0, it "
                    "loses the claim immediately."),
+    FIELD(5, UINT, cancel_args, token, "token", .min = 1, .level = 5,
+          .about = "Cancel the task only if it is currently claimed with this fencing token."),
+    FIELD(6, BOOL, cancel_args, if_unclaimed, "if_unclaimed", .level = 5,
+          .about = "Cancel the task only if no worker holds it. It cannot be combined with `token`."),
 };
 const struct record queue_cancel_record = RECORD("task_cancel", cancel_args, cancel_fields);
 
@@ -346,10 +351,19 @@ void queue_cancel(struct apply *apply, const void *arguments)
     struct queue queue;
     struct task task;
     queue_load(&queue, apply, args->queue);
-    if (!task_get(apply, task_id_of(args->id), &task) || !slice_equal(task.queue, queue.name)) {
+    if (args->token && args->if_unclaimed) {
+        apply_answer_detail(apply, OUTCOME_SENSELESS, NULL, NULL,
+                            SLICE("token and if_unclaimed cannot be combined; specify only one of them"));
+    } else if (!task_get(apply, task_id_of(args->id), &task) || !slice_equal(task.queue, queue.name)) {
         claim_refuse(&queue, args->id, OUTCOME_TASK_NOT_FOUND);
     } else if (task_is_terminal(task.state)) {
         claim_refuse(&queue, args->id, OUTCOME_TASK_OVER);
+    } else if (args->token && (task.state != TASK_CLAIMED || task.token != args->token)) {
+        refuse(&queue, args->id, OUTCOME_STALE_TOKEN,
+               SLICE("the task is not claimed with this token; read it again, or omit token"));
+    } else if (args->if_unclaimed && task.state == TASK_CLAIMED) {
+        refuse(&queue, args->id, OUTCOME_STALE_TOKEN,
+               SLICE("a worker has claimed the task; read it again, or omit if_unclaimed"));
     } else {
         task_ask_to_cancel(&queue, &task, args->reason, args->grace_ms);
         put_down(&queue, &task);
