@@ -1,10 +1,11 @@
-"""Runs flows and watches on asyncio streams."""
+"""Runs flows and watches on an event loop."""
 
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import suppress
 
 from ._config import Config, Endpoint
+from ._connection import Connection
 from ._flows import log
 from ._retry import (IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, RESPONSE_LIMIT, Exchange, Failure, Flow, Nodes, Setback, T,
                      interpret)
@@ -13,8 +14,6 @@ from ._watch import SILENCE_LIMIT, Batch, Position
 from ._wire import Response, probe
 from .errors import Refused
 
-Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
-
 
 class Streams:
     """A pool of connections for one event loop. Each connection carries one request at a time."""
@@ -22,6 +21,7 @@ class Streams:
     def __init__(self, config: Config) -> None:
         self._config = config
         self._idle: dict[Endpoint, list[tuple[Connection, float]]] = {endpoint: [] for endpoint in config.endpoints}
+        self._buffer = memoryview(bytearray(65536))
 
     async def run(self, flow: Flow[T]) -> T:
         outcome: Response | Failure | None = None
@@ -40,40 +40,43 @@ class Streams:
     def close(self) -> None:
         for endpoint in self._idle:
             while connection := self._reuse(endpoint):
-                connection[1].transport.abort()
+                connection.transport.abort()
 
     def _reuse(self, endpoint: Endpoint) -> Connection | None:
         while self._idle[endpoint]:
-            (reader, writer), since = self._idle[endpoint].pop()
-            if now() - since < IDLE_LIMIT and not reader.at_eof() and not writer.is_closing():
-                return reader, writer
-            writer.transport.abort()
+            connection, since = self._idle[endpoint].pop()
+            if now() - since < IDLE_LIMIT and connection.reusable:
+                return connection
+            connection.transport.abort()
         return None
 
     async def _connect(self, endpoint: Endpoint, limit: float) -> Connection:
+        loop, connection = asyncio.get_running_loop(), Connection(self._buffer)
         async with asyncio.timeout(limit):
             if endpoint.socket_path:
-                return await asyncio.open_unix_connection(endpoint.socket_path)
-            context = self._config.tls_context() if endpoint.tls else None
-            return await asyncio.open_connection(endpoint.host, endpoint.port, ssl=context)
+                await loop.create_unix_connection(lambda: connection, endpoint.socket_path)
+            else:
+                context = self._config.tls_context() if endpoint.tls else None
+                await loop.create_connection(lambda: connection, endpoint.host, endpoint.port, ssl=context)
+        return connection
 
     async def _exchange(self, step: Exchange) -> Response | Failure:
         try:
-            reader, writer = self._reuse(step.endpoint) or await self._connect(step.endpoint, step.limit)
+            connection = self._reuse(step.endpoint) or await self._connect(step.endpoint, step.limit)
         except OSError as error:
             return Failure(error, sent=False)
-        writer.write(step.data)  # It reports errors through the reader. The next lines run while the node works.
+        connection.transport.write(step.data)  # The read reports its errors. The next lines run while the node works.
         response, keep = Response(), False
         loop, deadline = asyncio.get_running_loop(), now() + step.wait + step.limit
         # Most responses arrive long before this timer fires, so they pay for nothing but the timer.
         supervisors: list[asyncio.Task[None]] = []
         timer = loop.call_later(min(step.wait + step.limit, PROBE_INTERVAL),
-                                lambda: supervisors.append(loop.create_task(self._supervise(step, reader, deadline))))
+                                lambda: supervisors.append(loop.create_task(self._supervise(step, connection, deadline))))
         try:
             while not response.complete:
-                response.feed(await reader.read(65536))
+                response.feed(await connection.read())
             step.endpoint.last_response = now()
-            keep = response.reusable and not reader.exception() and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
+            keep = response.reusable and connection.reusable and len(self._idle[step.endpoint]) < IDLE_CONNECTIONS
             return response
         except OSError as error:
             return Failure(error, sent=True)
@@ -82,16 +85,16 @@ class Streams:
             for supervisor in supervisors:
                 supervisor.cancel()
             if keep:
-                self._idle[step.endpoint].append(((reader, writer), step.endpoint.last_response))
+                self._idle[step.endpoint].append((connection, step.endpoint.last_response))
             else:
-                writer.transport.abort()
+                connection.transport.abort()
 
-    async def _supervise(self, step: Exchange, reader: asyncio.StreamReader, deadline: float) -> None:
+    async def _supervise(self, step: Exchange, connection: Connection, deadline: float) -> None:
         """Makes the read of a slow response fail at the deadline, or when the node no longer responds to probes."""
         with suppress(Exception):
             while (left := deadline - now()) > 0 and (left <= step.limit or await self._responds(step)):
                 await asyncio.sleep(min(deadline - now(), PROBE_INTERVAL))
-        reader.set_exception(TimeoutError())
+        connection.end(TimeoutError())
 
     async def _responds(self, step: Exchange) -> bool:
         return now() - step.endpoint.last_response < PROBE_INTERVAL or isinstance(
@@ -101,15 +104,15 @@ class Streams:
         """Reconnects until the caller stops reading or a node rejects the request."""
         failures = 0
         while True:
-            endpoint, request, response, writer = nodes.current, position.request(), Response(), None
+            endpoint, request, response, connection = nodes.current, position.request(), Response(), None
             data = request.encode(endpoint, self._config.token(), 0)
             setback = Setback("the stream ended", False)
             try:
-                reader, writer = await self._connect(endpoint, RESPONSE_LIMIT)
-                writer.write(data)
+                connection = await self._connect(endpoint, RESPONSE_LIMIT)
+                connection.transport.write(data)
                 while not (response.complete or position.stream_ended):
                     async with asyncio.timeout(SILENCE_LIMIT if response.status else RESPONSE_LIMIT):
-                        response.feed(await reader.read(65536))
+                        response.feed(await connection.read())
                     if response.status == 200 and response.from_node:
                         *lines, response.body = response.body.split(b"\n")
                         for line in lines:
@@ -126,8 +129,8 @@ class Streams:
             except (OSError, ValueError) as error:
                 setback.cause = str(error) or "timed out"
             finally:
-                if writer:
-                    writer.transport.abort()
+                if connection:
+                    connection.transport.abort()
             if not setback.stay:
                 nodes.leave(endpoint)
             failures += 1
