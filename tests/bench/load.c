@@ -4,6 +4,7 @@
  * bench_load PORT[,PORT]... [SYSTEM:]WORKLOAD CLIENTS SECONDS [PID|- [BYTES [KEYS [FROM]]]]
  *   pairs      acquire and release, a lock of its own for each client
  *   contended  the same, all on one lock, waiting in its queue
+ *   leased     the same, with one lease for each client (etcd and ZooKeeper always work that way)
  *   puts       writes BYTES (100) to one of KEYS keys at random, or to a key of its own
  *   gets       reads them
  * and of coordd alone
@@ -30,17 +31,12 @@ static const struct workload {
     enum act first, then;
     bool alternates, contended;
 } workloads[] = {
-    {"pairs", ACQUIRE, RELEASE, true, false},
-    {"contended", ACQUIRE, RELEASE, true, true},
-    {"puts", PUT, PUT, false, false},
-    {"gets", PUT, GET, false, false},
-    {"renew", ACQUIRE, RENEW, false, false},
-    {"count", COUNT, COUNT, false, false},
-    {"limit", LIMIT, LIMIT, false, false},
-    {"hello", HELLO, HELLO, false, false},
-    {"refused", REFUSED, REFUSED, false, false},
-    {"fill", FILL, FILL, false, false},
-    {"hold", HOLD, HOLD, false, false},
+    {"pairs", ACQUIRE, RELEASE, true, false}, {"contended", ACQUIRE, RELEASE, true, true},
+    {"leased", ACQUIRE, RELEASE, true, true}, {"puts", PUT, PUT, false, false},
+    {"gets", PUT, GET, false, false},         {"renew", ACQUIRE, RENEW, false, false},
+    {"count", COUNT, COUNT, false, false},    {"limit", LIMIT, LIMIT, false, false},
+    {"hello", HELLO, HELLO, false, false},    {"refused", REFUSED, REFUSED, false, false},
+    {"fill", FILL, FILL, false, false},       {"hold", HOLD, HOLD, false, false},
 };
 
 static const struct workload *workload;
@@ -145,6 +141,7 @@ int main(int argc, char **argv)
         all[i].act = workload->first;
         all[i].lock = workload->contended ? 0 : i;
         all[i].waits = workload->contended;
+        all[i].has_lease = strcmp(workload->name, "leased") == 0;
         peer->open(&all[i], (int)strtol(port, NULL, 10), epoll);
         port = strchr(port, ',') ? strchr(port, ',') + 1 : argv[1];
     }

@@ -10,10 +10,11 @@ enum act { ACQUIRE, RELEASE, PUT, GET, RENEW, COUNT, LIMIT, HELLO, REFUSED, FILL
 
 struct client {
     struct connection connection;
-    enum act act; /* under way */
-    int lock;     /* the number of its lock */
-    bool waits;   /* for a lock that others have */
-    bool failed;  /* the act */
+    enum act act;   /* under way */
+    int lock;       /* the number of its lock */
+    bool waits;     /* for a lock that others have */
+    bool has_lease; /* Its locks use one lease, even if the system could create one for each. */
+    bool failed;    /* the act */
     char lease[32], key[256];
     unsigned long long token;
     void *own; /* of a system's own */

@@ -65,8 +65,8 @@ static void ask(struct client *client)
     int own = (int)getpid();
     switch (client->act) {
     case ACQUIRE:
-        snprintf(path, sizeof path, "/v1/locks/bench-%d-%d/acquire?ttl=30s%s", own, client->lock,
-                 client->waits ? "&wait=60s" : "");
+        snprintf(path, sizeof path, "/v1/locks/bench-%d-%d/acquire?%s%s%s", own, client->lock,
+                 client->has_lease ? "lease=" : "ttl=60s", client->lease, client->waits ? "&wait=60s" : "");
         break;
     case RELEASE:
     case RENEW:
@@ -105,6 +105,12 @@ static void connect_to(struct client *client, int port, int epoll)
 {
     connection_open(&client->connection, client->connection.number, port, epoll,
                     ROOM > value_size * 2 ? ROOM : value_size * 2);
+    if (!client->has_lease) return;
+    http_send(client, "POST", "/v1/leases?ttl=60s", "", 0);
+    do connection_read(&client->connection);
+    while (!http_whole(&client->connection));
+    const char *lease = strstr(client->connection.answer, "\"lease\":");
+    if (lease) sscanf(lease, "\"lease\":\"%31[^\"]", client->lease);
 }
 
 static bool take(struct client *client)

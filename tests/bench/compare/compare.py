@@ -1,4 +1,4 @@
-"""Compares coordd with etcd, ZooKeeper, beanstalkd and Redis.
+"""Compares coordd with etcd, ZooKeeper, beanstalkd, Redis, and the floor that bench_floor measures.
 
     /usr/bin/python3 tests/bench/compare/compare.py [--build DIRECTORY] [--rounds N] [--seconds S] [--parts rates,failover]
 
@@ -24,6 +24,8 @@ from tests.bench.compare import failover, figures, servers  # noqa: E402
 # column -> (its class, its name in bench_load, its name in bench_queue)
 SYSTEMS = {
     "coordd": (servers.Coordd, "coordd", "coordd-next"),
+    "coordd, gRPC": ("coordd", "grpc", None),
+    "Floor": (servers.Floor, "coordd", None),
     "coordd, 1 node": (servers.CoorddAlone, "coordd", "coordd-next"),
     "etcd, gRPC": (servers.Etcd, "grpc", None),
     "etcd, JSON": ("etcd, gRPC", "etcd", None),
@@ -37,13 +39,27 @@ WORK = {
     "Acquire and release a lock, 1 client": ("pairs", 1, 2),
     "Acquire and release a lock, 64 clients": ("pairs", 64, 2),
     "Hand off one contended lock, 64 clients": ("contended", 64, 2),
+    "Hand off one contended lock with existing leases, 64 clients": ("leased", 64, 2),
     "Write a key, 64 clients": ("puts", 64, 1),
+    "Write a key through a follower, 64 clients": ("puts", 64, 1),
     "Read a key, 64 clients": ("gets", 64, 1),
     "Process a task, 1 client": (1, 1, 1),
     "Process a task, 64 clients": (1, 64, 1),
     "Process a task in batches of 100, 16 clients": (100, 16, 1),
 }
-PICTURE = [work for work, (kind, clients, _) in WORK.items() if isinstance(kind, str) or clients == 64]
+AT_FOLLOWER = "Write a key through a follower, 64 clients"
+# The rows that only some systems run.
+ONLY = {
+    "Hand off one contended lock with existing leases, 64 clients": ("coordd", "Floor", "coordd, 1 node"),
+    AT_FOLLOWER: ("coordd", "coordd, gRPC", "etcd, gRPC", "ZooKeeper"),
+    "Read a key, 64 clients": [system for system in SYSTEMS if system != "Floor"],
+}
+PICTURE = ["Acquire and release a lock, 1 client", "Acquire and release a lock, 64 clients",
+           "Hand off one contended lock, 64 clients", "Write a key, 64 clients", "Read a key, 64 clients",
+           "Process a task, 64 clients"]
+# row -> field of /proc/PID/status
+MEMORY = {"Resident memory after all workloads (MB)": "VmRSS", "Of that, heap and stacks (MB)": "RssAnon",
+          "Of that, pages of mapped files (MB)": "RssFile"}
 HEADLINE = ["Acquire and release a lock, 64 clients", "Write a key, 64 clients", "Read a key, 64 clients"]
 # row -> (row of WORK, field of its result)
 COSTS = {
@@ -59,9 +75,12 @@ def measure(build, server, system, work, seconds):
     """Returns {rate, p50_ms, p99_ms, cpu_us}, or None if the system does not support the workload."""
     kind, clients, requests = WORK[work]
     _, load, queue = SYSTEMS[system]
-    if not (load if isinstance(kind, str) else queue):
+    if not (load if isinstance(kind, str) else queue) or system not in ONLY.get(work, SYSTEMS):
         return None
-    port = str(server.ports[server.leader()])
+    node = server.leader()
+    if work == AT_FOLLOWER:
+        node = next(name for name in server.names if name != node)
+    port = str((server.etcd_ports if system == "coordd, gRPC" else server.ports)[node])
     command = ["bench_load", port, f"{load}:{kind}"] if isinstance(kind, str) else ["bench_queue", port, queue, str(kind)]
     before = servers.cpu_s(server.pids)
     done = subprocess.run([f"{build}/tests/bench/{command[0]}", *command[1:], str(clients), str(seconds)], capture_output=True,
@@ -96,12 +115,12 @@ def rates(build, rounds, seconds, directory):
                     one = measure(build, server, system, work, seconds)
                     if one:
                         found.setdefault(work, {}).setdefault(system, []).append(one)
-        memory = {system: servers.memory_mb(started[system].pids) for system, (kind, *_) in SYSTEMS.items()
-                  if not isinstance(kind, str)}
+        own = [system for system, (kind, *_) in SYSTEMS.items() if not isinstance(kind, str)]
+        memory = {field: {system: servers.memory_mb(started[system].pids, field) for system in own} for field in MEMORY.values()}
     finally:
         for server in started.values():
             server.close()
-    return {work: {system: middle(all_) for system, all_ in row.items()} for work, row in found.items()} | {"memory": memory}
+    return {work: {system: middle(all_) for system, all_ in row.items()} for work, row in found.items()} | memory
 
 
 def versions():
@@ -125,8 +144,8 @@ def show(found):
 
     throughput = {work: field(work, "rate") for work in WORK if work in found}
     costs = {title: field(work, key) for title, (work, key) in COSTS.items() if work in found}
-    costs |= {title: found[key] for title, key in (("Resident memory after all workloads (MB)", "memory"),
-                                                   ("Failover after `kill -9` of the leader (s)", "failover")) if key in found}
+    others = MEMORY | {"Failover after `kill -9` of the leader (s)": "failover"}
+    costs |= {title: found[key] for title, key in others.items() if key in found}
     text = "\n".join([found["where"] + "\n", table("Operations per second (higher is better)", throughput),
                       table("Latency and cost (lower is better)", costs)])
     figures.write("compare", text)
@@ -150,7 +169,7 @@ def main():
     build = os.path.abspath(options.build)
     os.environ["TEST_COORDD"] = f"{build}/coordd"
     for command in (["bash", "deploy/setup.sh", "bench", "test"], ["cmake", "-G", "Ninja", "-B", build, "-DCOORDD_TESTS=ON", "."],
-                    ["ninja", "-C", build, "coordd", "bench_load", "bench_queue"]):
+                    ["ninja", "-C", build, "coordd", "bench_load", "bench_queue", "bench_floor"]):
         subprocess.run(command, cwd=TOP, check=True, stdout=subprocess.DEVNULL)
     found = {"where": figures.where(figures.commit(), *versions())}
     with tempfile.TemporaryDirectory(dir=build) as directory:

@@ -7,8 +7,10 @@ needs. All are set so that an answer comes after an fsync (of a quorum, where th
 import http.client
 import json
 import os
+import re
 import socket
 import subprocess
+from pathlib import Path
 
 from tests.support.cluster import Cluster, free_ports
 from tests.support.node import until
@@ -33,7 +35,12 @@ def ask(port, method, path, body, timeout_s):
 
 class Coordd:
     def __init__(self, directory, count=3):
-        self.cluster = Cluster(directory, count).start()
+        self.cluster = Cluster(directory, count)
+        self.etcd_ports = dict(zip(self.cluster.founders, free_ports(count)))
+        founders = ",".join(f"{name}={self.cluster.address(name)}" for name in self.cluster.founders)
+        for name, port in self.etcd_ports.items():
+            self.cluster.make(name, "--initial-cluster", founders, "--etcd-listen", f"127.0.0.1:{port}")
+        self.cluster.start()
         self.ports, self.names = self.cluster.ports, list(self.cluster.nodes)
 
     @property
@@ -166,6 +173,20 @@ class ZooKeeper(Processes):
         return until(lambda: next((name for name in self.names if self.mode(name) == "leader"), None), "ZooKeeper has a leader")
 
 
+class Floor(Processes):
+    def __init__(self, directory):
+        super().__init__(directory, ["f1"])
+
+    def command(self, name):
+        program = Path(os.environ["TEST_COORDD"]).parent / "tests/bench/bench_floor"
+        return [str(program), str(self.directory / name), str(self.ports[name])]
+
+    @property
+    def pids(self):
+        leader = self.processes["f1"].pid
+        return [leader, *map(int, subprocess.check_output(["pgrep", "-P", str(leader)]).split())]
+
+
 class Beanstalkd(Processes):
     def __init__(self, directory):
         super().__init__(directory, ["b1"])
@@ -189,7 +210,7 @@ def cpu_s(pids):
     return sum(int(each[11]) + int(each[12]) for each in fields) / os.sysconf("SC_CLK_TCK")
 
 
-def memory_mb(pids):
-    """Resident memory of them all."""
-    pages = sum(int(open(f"/proc/{pid}/statm", encoding="utf-8").read().split()[1]) for pid in pids)
-    return pages * os.sysconf("SC_PAGE_SIZE") / 1e6
+def memory_mb(pids, field):
+    """Returns the total of a field of /proc/PID/status, such as VmRSS."""
+    statuses = (Path(f"/proc/{pid}/status").read_text(encoding="utf-8") for pid in pids)
+    return sum(int(re.search(rf"{field}:\s*(\d+)", status)[1]) for status in statuses) * 1024 / 1e6
