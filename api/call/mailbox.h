@@ -166,13 +166,17 @@ struct reason_count {
     const char *reason; /* NULL if this slot is unused */
     uint64_t count;
 };
-enum { REASONS_MAX = 12 };
+enum { REASONS_MAX = 12, VIEW_MEMBERS_MAX = 9 };
 enum node_phase { NODE_STARTING, NODE_RUNNING, NODE_STOPPING };
 struct node_view {
     enum node_phase phase;
     uint64_t cluster; /* 0 until the node belongs to a cluster */
     const char *role; /* "leader", "follower", "candidate", "learner", "observer" */
     char leader[64];  /* the leader's name, or "" if it is unknown */
+    /* the IDs of this node and of the leader; leader_id is 0 if the leader is unknown */
+    uint64_t member_id, leader_id;
+    /* the IDs of the connected members whose storage is full, including this node; the rest are 0 */
+    uint64_t full_members[VIEW_MEMBERS_MAX];
     uint64_t term, commit, applied, last_index, first_index;
     uint64_t leases, waiters;                 /* gauges */
     uint64_t voters, voters_connected, level; /* gauges of the cluster, as this node sees it */

@@ -5,6 +5,7 @@
 #include "coord/primitive/lease/lease_clock.h"
 #include "coord/wall_time.h"
 #include "coordd/node/cluster/members.h"
+#include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 #include "coordd/node/readiness.h"
 #include "coordd/node/request/pending.h"
@@ -31,6 +32,18 @@ static void set_watch_counts(const struct node *node, struct node_view *view)
     view->watches_reset = counts.resets;
 }
 
+static void set_full_members(const struct node *node, struct node_view *view)
+{
+    _Static_assert((int)VIEW_MEMBERS_MAX == (int)RAFT_MEMBERS_MAX, "the view must hold every member");
+    const struct raft_config *config = raft_config_in_force(node->raft);
+    size_t count = 0;
+    memset(view->full_members, 0, sizeof view->full_members);
+    for (size_t i = 0; i < config->member_count; i++) {
+        uint64_t id = config->members[i].node;
+        if (peer_info_is_full(node, id)) view->full_members[count++] = id;
+    }
+}
+
 void view_publish(struct node *node)
 {
     struct node_view *view = &node->view;
@@ -44,6 +57,8 @@ void view_publish(struct node *node)
     view->role = role(node);
     snprintf(view->leader, sizeof view->leader, "%s", node_member_name(node, status->leader));
     view->cluster = node->identity.cluster;
+    view->member_id = node->identity.node;
+    view->leader_id = status->leader;
     members_count_voters(node, &view->voters, &view->voters_connected);
     view->level = node->cluster.levels.cluster;
     view->term = status->term;
@@ -56,6 +71,7 @@ void view_publish(struct node *node)
     view->state_rows_dirty = state_dirty(node->contents.state);
     view->ready = readiness_check(node);
     view->storage_full = node->disk.health.full;
+    set_full_members(node, view);
     view->open = node->settings.open && !node->request.authorization.on;
     view->access_on = node->request.authorization.on;
     view->metrics_protected = node->request.authorization.metrics_protected;
@@ -70,6 +86,7 @@ void view_publish(struct node *node)
 void view_publish_without_cluster(struct node *node)
 {
     node->view.turn_ms = node->now_ms;
+    node->view.member_id = node->identity.node;
     node->view.phase = node->stopped ? NODE_STOPPING : NODE_STARTING;
     mailbox_show(node->settings.mailbox, &node->view);
 }

@@ -53,6 +53,13 @@ uint64_t peer_info_level(const struct node *node, uint64_t to)
     return peer && peer->level ? peer->level : LEVEL_OLDEST;
 }
 
+bool peer_info_is_full(const struct node *node, uint64_t id)
+{
+    if (id == node->identity.node) return node->disk.health.full;
+    const struct peer_info *peer = peer_info_find(node, id);
+    return peer && peer->full && peers_state(node->peers, id).up;
+}
+
 void peer_info_greeted(struct node *node, uint64_t id)
 {
     struct peer_info *peer = slot_of(node, id);

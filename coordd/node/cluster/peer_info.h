@@ -46,6 +46,8 @@ const struct peer_info *peer_info_find(const struct node *node, uint64_t id);
 struct peer_info peer_info_of(const struct node *node, uint64_t id);
 /* Returns the feature level for which records that go to this peer are encoded. */
 uint64_t peer_info_level(const struct node *node, uint64_t to);
+/* Whether the storage of this node or of a connected peer is full. */
+bool peer_info_is_full(const struct node *node, uint64_t id);
 
 void peer_info_greeted(struct node *node, uint64_t id);
 void peer_info_update(struct node *node, uint64_t id, const struct wire_about *about, bool differs);
