@@ -131,7 +131,9 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(AUTH_BEGIN_AUDITED, 5, "the journal records that access control was turned on")                        \
     X(MANAGE_AUDITED, 5, "manage revokes the leases of others, and each use of manage is in the journal")    \
     X(FENCE_NEEDS_RIGHT, 5, "a fence needs some right on the lock or election that it names")                \
-    X(HOLDS_EXPIRE, 5, "a node's old session that holds a grant expires, and is not ended by the new one")
+    X(HOLDS_EXPIRE, 5, "a node's old session that holds a grant expires, and is not ended by the new one")   \
+    X(OFFERS_CONFIRMED_EARLY, 5, "an entry can name the sessions whose offers it accepts immediately")       \
+    X(PAYLOAD_IN_TASK_ROW, 5, "a plain task with a small payload has no separate row for its body")
 
 enum rule {
 #define X(name, since, about) RULE_##name,
