@@ -113,7 +113,7 @@ static const char *decode_scalar(const struct etcd_field *field, struct slice js
                    ? NULL
                    : "must be a base64 string";
     if (json.data[0] != '"') return "must be a string";
-    *(struct slice *)value = json_unquote(json, arena);
+    *(struct slice *)value = arena_copy(arena, json_unquote(json, arena));
     return NULL;
 }
 

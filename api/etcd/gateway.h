@@ -1,0 +1,31 @@
+/* The conventions of etcd's JSON gateway: its paths, its request bodies and its error responses.
+ * api/http/http_etcd_gateway.c connects them to h2o. */
+#ifndef COORDD_API_ETCD_GATEWAY_H
+#define COORDD_API_ETCD_GATEWAY_H
+
+#include "api/call/problem.h"
+#include "api/etcd/messages.h"
+#include "api/etcd/rpc_status.h"
+
+struct gateway_route {
+    const char *path; /* after "/v3/" */
+    const char *grpc_path;
+    bool waits; /* The RPC may last until the client disconnects. */
+};
+
+/* Returns NULL if etcd has no such path. */
+const struct gateway_route *gateway_route_find(struct slice path);
+
+/* Consumes the next message of a body that is a sequence of JSON objects, and returns an empty slice at the end.
+ * It only finds the end of the message, and returns malformed text for the decoder to reject. */
+struct slice gateway_take_message(struct slice *body);
+
+/* Appends one response. A response of a stream is a line of the form {"result":...}. */
+void gateway_write_response(const struct etcd_type *type, const void *message, bool stream, struct buffer *out);
+
+/* These append the body of an error response and return its HTTP status. A problem is the error of a request
+ * that was rejected before it became an RPC. */
+int gateway_write_error(struct rpc_status status, bool stream, struct buffer *out);
+int gateway_write_problem(const struct problem *problem, struct buffer *out);
+
+#endif
