@@ -7,6 +7,7 @@
 #include "coordd/node/cluster/incarnation.h"
 #include "coordd/node/cluster/levels.h"
 #include "coordd/node/cluster/members.h"
+#include "coordd/node/cluster/peer_info.h"
 #include "coordd/node/context.h"
 #include "coordd/node/digests.h"
 #include "coordd/node/disk/snapshot_receiver.h"
@@ -101,6 +102,9 @@ static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kin
         break;
     case WIRE_RELAYED_INCARNATION:
         incarnation_receive_relayed(node, from, data);
+        break;
+    case WIRE_ETCD_URL:
+        peer_info_update_etcd_url(node, from, data);
         break;
     case WIRE_ABOUT:
     case WIRE_INCARNATION:

@@ -46,6 +46,10 @@ bool node_is_alone(const struct node *node);
  * turn. */
 bool node_serves_at_once(const struct node *node);
 
+/* Sets the URL at which this node serves the etcd API, and announces it to the other members. Any thread may
+ * call this. The string must outlive the node. */
+void node_set_etcd_url(struct node *node, const char *url);
+
 /* For the functions of peers.h that the main thread calls to reload secrets and certificates. */
 struct peers *node_peers(const struct node *node);
 

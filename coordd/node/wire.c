@@ -1,6 +1,7 @@
 #include "coordd/node/wire.h"
 
 #include "base/check.h"
+#include "coord/primitive/cluster.h"
 #include "coord/primitive/lease/lease.h"
 
 /* Binary data uses FIELD_TEXT, because the binary encoding accepts any bytes there. */
@@ -110,6 +111,11 @@ static const struct field about_fields[] = {
     FIELD(7, BOOL, wire_about, full, "full"),        FIELD(8, UINT, wire_about, wall_ms, "wall_ms"),
 };
 static const struct record about_record = RECORD("wire_about", wire_about, about_fields);
+
+static const struct field etcd_url_fields[] = {
+    FIELD(1, TEXT, wire_etcd_url, url, "url", .max = CLUSTER_ETCD_URL_MAX),
+};
+static const struct record etcd_url_record = RECORD("wire_etcd_url", wire_etcd_url, etcd_url_fields);
 
 static const struct field clock_fields[] = {
     FIELD(1, UINT, wire_clock, wall_ms, "wall_ms"),
@@ -255,6 +261,7 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_RESTORED] = &restored_record,
         [WIRE_RELAYED_INCARNATION] = &relayed_incarnation_record,
         [WIRE_JOIN_OBSERVER] = &join_record,
+        [WIRE_ETCD_URL] = &etcd_url_record,
     };
     // NOLINTNEXTLINE(bugprone-sizeof-expression): the elements of the array are pointers
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;

@@ -43,7 +43,8 @@ enum wire_kind {
     /* Also from level 5 on (cluster/incarnation.c): */
     WIRE_RELAYED_INCARNATION, /* A third node forwards a request for a WIRE_INCARNATION, or the response. */
     /* Like WIRE_JOIN, for an observer. Older versions ignore it, so they never add that node as a voter. */
-    WIRE_JOIN_OBSERVER
+    WIRE_JOIN_OBSERVER,
+    WIRE_ETCD_URL /* The URL at which the sender serves the etcd API. */
 };
 
 struct wire_proposal {
@@ -137,6 +138,10 @@ struct wire_about {
     uint64_t flush_ms; /* The flush time of the sender's disk plus 1 ms; 0 if it is not known yet. */
     bool full;         /* The sender's disk is full. */
     uint64_t wall_ms;  /* The sender's wall clock, for versions that do not know WIRE_CLOCK. */
+};
+
+struct wire_etcd_url {
+    struct slice url;
 };
 
 struct wire_digest {

@@ -334,8 +334,8 @@ static void route(struct node *node, struct cluster_request call)
     bool leader = node_open_term(node) != 0;
     if (node->leader.term) {
         perform(node, call);
-    } else if (!leader && call.operation == operation_cluster_get) {
-        get_view(node, &call); /* Without a leader, report this node's own view. */
+    } else if (call.operation == operation_cluster_get && (!leader || call.call->stale)) {
+        get_view(node, &call); /* Report this node's own view. */
     } else if (call.call) {
         call.number = ++node->cluster.admin.last_number;
         if (leader) forward(node, &call);
@@ -397,8 +397,10 @@ void cluster_admin_receive_response(struct node *node, const struct wire_answer 
         const struct record *shape = wire->shape == WIRE_RESULT ? call->operation->result : NULL;
         void *result = shape ? arena_alloc(&call->call->arena, shape->size) : NULL;
         if (shape && !record_decode(shape, result, wire->data, &call->call->arena)) return;
-        if (result && call->operation == operation_cluster_get && !((struct cluster_view *)result)->level)
-            cluster_view_add_peer_info(node, result);
+        if (result && call->operation == operation_cluster_get) {
+            if (!((struct cluster_view *)result)->level) cluster_view_add_peer_info(node, result);
+            cluster_view_add_etcd_urls(node, result);
+        }
         struct answer response = {
             .outcome = (enum outcome)wire->outcome, .shape = shape, .data = result, .detail = wire->detail};
         if (response.outcome == OUTCOME_OK) journal_writer_action(node, call->call);

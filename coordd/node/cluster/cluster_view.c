@@ -75,6 +75,15 @@ void cluster_view_add_peer_info(struct node *node, struct cluster_view *view)
     }
 }
 
+void cluster_view_add_etcd_urls(struct node *node, struct cluster_view *view)
+{
+    struct cluster_member *members = view->members.items;
+    uint64_t id;
+    for (size_t i = 0; i < view->members.count && cluster_view_parse_id(members[i].id, &id); i++)
+        if (!members[i].etcd_url.size)
+            members[i].etcd_url = arena_copy(&node->turn, slice_text(peer_info_etcd_url(node, id)));
+}
+
 static struct cluster_member view_member(struct node *node, const struct raft_member *member,
                                          const struct raft_peer_status *peer)
 {
@@ -114,6 +123,7 @@ struct cluster_view cluster_view_build(struct node *node, struct cluster_member 
                                   .members = {members, shown},
                                   .note = slice_text(removed ? MEMBERS_REMOVED : "")};
     cluster_view_add_peer_info(node, &result);
+    cluster_view_add_etcd_urls(node, &result);
     return result;
 }
 

@@ -45,6 +45,8 @@ void levels_send(struct node *node, uint64_t to)
     struct wire_clock clock = {0};
     wall_clocks_report(peer, &clock);
     about.wall_ms = clock.wall_ms;
+    struct wire_etcd_url etcd = {slice_text(peer_info_etcd_url(node, node->identity.node))};
+    if (etcd.url.size) node_send(node, to, WIRE_ETCD_URL, &etcd);
     /* The clock goes first, so that the reply to WIRE_ABOUT can report when it arrived. */
     node_send(node, to, WIRE_CLOCK, &clock);
     node_send(node, to, WIRE_ABOUT, &about);
@@ -88,10 +90,13 @@ void levels_receive(struct node *node, uint64_t from, const struct wire_about *a
 static void broadcast(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
-    if (node->cluster.levels.broadcast_ms && node->now_ms < node->cluster.levels.broadcast_ms + BROADCAST_MS)
-        return;
-    node->cluster.levels.broadcast_ms = node->now_ms;
-    if (!node->cluster.levels.began_ms) node->cluster.levels.began_ms = node->now_ms;
+    struct levels *levels = &node->cluster.levels;
+    const char *etcd_url = node->cluster.peer_infos.own_etcd_url;
+    bool due = !levels->broadcast_ms || node->now_ms >= levels->broadcast_ms + BROADCAST_MS;
+    if (!due && etcd_url == levels->broadcast_etcd_url) return;
+    levels->broadcast_ms = node->now_ms;
+    levels->broadcast_etcd_url = etcd_url;
+    if (!levels->began_ms) levels->began_ms = node->now_ms;
     for (size_t i = 0; i < config->member_count; i++)
         if (config->members[i].node != node->identity.node) levels_send(node, config->members[i].node);
     digests_send(node); /* An earlier frame may have been lost. */

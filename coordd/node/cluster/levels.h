@@ -9,6 +9,7 @@
 struct node;
 
 struct levels {
+    const char *broadcast_etcd_url;  /* This node's etcd URL as of the last broadcast, or NULL. */
     uint64_t began_ms, broadcast_ms; /* When this node first and last reported to all members. */
     uint64_t cluster;                /* The cluster feature level as of the last levels_tick. */
     uint64_t tables;                 /* level_tables(cluster) */

@@ -60,6 +60,22 @@ bool peer_info_is_full(const struct node *node, uint64_t id)
     return peer && peer->full && peers_state(node->peers, id).up;
 }
 
+const char *peer_info_etcd_url(const struct node *node, uint64_t id)
+{
+    if (id == node->identity.node) {
+        const char *url = node->cluster.peer_infos.own_etcd_url;
+        return url ? url : "";
+    }
+    const struct peer_info *peer = peer_info_find(node, id);
+    return peer ? peer->etcd_url : "";
+}
+
+void node_set_etcd_url(struct node *node, const char *url)
+{
+    node->cluster.peer_infos.own_etcd_url = url;
+    mailbox_wake(node->settings.mailbox);
+}
+
 void peer_info_greeted(struct node *node, uint64_t id)
 {
     struct peer_info *peer = slot_of(node, id);
@@ -78,6 +94,12 @@ void peer_info_update(struct node *node, uint64_t id, const struct wire_about *a
     peer->full = about->full;
     peer->differs = differs;
     snprintf(peer->version, sizeof peer->version, "%.*s", SLICE_ARGS(about->version));
+}
+
+void peer_info_update_etcd_url(struct node *node, uint64_t id, const struct wire_etcd_url *announced)
+{
+    struct peer_info *peer = slot_of(node, id);
+    snprintf(peer->etcd_url, sizeof peer->etcd_url, "%.*s", SLICE_ARGS(announced->url));
 }
 
 void peer_info_set_clock(struct node *node, size_t slot, const struct peer_clock *clock)

@@ -1,7 +1,9 @@
-/* What other nodes have reported about themselves: their version and level, their disk and their clock. */
+/* What other nodes have reported about themselves: their version and level, their disk, their clock and
+ * their URL for etcd clients. */
 #ifndef COORDD_NODE_CLUSTER_PEER_INFO_H
 #define COORDD_NODE_CLUSTER_PEER_INFO_H
 
+#include "coord/primitive/cluster.h"
 #include "coordd/node/wire.h"
 #include "raft/raft.h"
 
@@ -34,10 +36,12 @@ struct peer_info {
     bool full;
     struct peer_clock clock;
     char version[VERSION_SIZE];
+    char etcd_url[CLUSTER_ETCD_URL_MAX + 1];
 };
 
 struct peer_infos {
     struct peer_info slots[PEER_INFO_MAX]; /* Members, and nodes that want to join. */
+    const char *_Atomic own_etcd_url;      /* Set by the main thread; NULL until then. */
 };
 
 /* Returns the stored record, even if the peer is disconnected, or NULL. */
@@ -48,9 +52,13 @@ struct peer_info peer_info_of(const struct node *node, uint64_t id);
 uint64_t peer_info_level(const struct node *node, uint64_t to);
 /* Whether the storage of this node or of a connected peer is full. */
 bool peer_info_is_full(const struct node *node, uint64_t id);
+/* Returns the etcd URL of this node, or the last one that a peer has announced, even if that peer is
+ * disconnected. Returns "" if there is none. */
+const char *peer_info_etcd_url(const struct node *node, uint64_t id);
 
 void peer_info_greeted(struct node *node, uint64_t id);
 void peer_info_update(struct node *node, uint64_t id, const struct wire_about *about, bool differs);
+void peer_info_update_etcd_url(struct node *node, uint64_t id, const struct wire_etcd_url *announced);
 void peer_info_set_clock(struct node *node, size_t slot, const struct peer_clock *clock);
 
 #endif

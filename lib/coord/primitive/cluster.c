@@ -35,6 +35,8 @@ static const struct field member_fields[] = {
     FIELD(13, UINT, cluster_member, clock_behind_ms, "clock_behind_ms", .flags = FIELD_NULL, .level = 3,
           .about = "How far the member's clock is behind the other members' clocks, or null if it is not "
                    "considered wrong in that direction."),
+    FIELD(14, TEXT, cluster_member, etcd_url, "etcd_url", .flags = FIELD_NULL, .level = 5,
+          .about = "URL at which the member serves the etcd API, or null if it has announced none."),
 };
 static const struct record member_record = RECORD("cluster_member", cluster_member, member_fields);
 

@@ -7,6 +7,8 @@
 
 #include "coord/operation.h"
 
+enum { CLUSTER_ETCD_URL_MAX = 255 };
+
 struct cluster_get_args {
     uint8_t nothing;
 };
@@ -19,6 +21,7 @@ struct cluster_member {
     /* The highest cluster feature level that the member supports (level.h), or 0 if it is unknown. */
     uint64_t level;
     uint64_t clock_ahead_ms, clock_behind_ms; /* the member's clock skew if its clock is wrong; otherwise 0 */
+    struct slice etcd_url;
 };
 struct cluster_view {
     struct slice cluster_id, leader;
