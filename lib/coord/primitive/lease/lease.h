@@ -135,10 +135,36 @@ void lease_on_expire_ended(struct apply *apply, uint64_t lease, struct slice tag
 void lease_expiry_actions_run(struct apply *apply);
 
 /* --- lease_operations.c --- */
-extern const struct operation *const operation_lease_create, *const operation_lease_get;
+extern const struct operation *const operation_lease_create, *const operation_lease_renew;
+extern const struct operation *const operation_lease_get, *const operation_lease_list;
+extern const struct operation *const operation_lease_revoke;
+struct lease_create_args {
+    uint64_t ttl_ms;
+    struct slice owner, meta;
+    struct list on_expire; /* struct operation_item */
+};
+struct lease_key {
+    struct slice key;
+};
+struct lease_view { /* The result of lease.get. */
+    uint64_t lease, ttl_ms, expires_in_ms, created_ms, kind;
+    struct slice owner, meta, by;
+    struct list holds, on_expire;
+    struct list keys; /* struct lease_key; empty unless `all_keys` was set */
+};
+enum { LEASE_PAGE_MAX = 1000 };
+struct lease_list_args {
+    struct slice prefix;
+    uint64_t limit, cursor;
+};
+struct lease_list_result {
+    struct list leases; /* struct lease_view */
+    uint64_t cursor, revision;
+};
 bool lease_emits_events(const void *view); /* Whether the lease in a result of lease.get emits events. */
 struct lease_id_args {
     uint64_t id;
+    bool all_keys; /* Only for lease.get, and only the etcd API sets it. */
 };
 extern const struct record lease_id_record;
 /* Loads a lease that a client named. If clients cannot use it, responds with an error and returns false. */

@@ -6,6 +6,7 @@
 #include "coord/budget.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
+#include "coord/primitive/kv/kv.h"
 #include "coord/primitive/txn.h"
 
 enum { HOLDS_MAX = 100 /* looked at in one answer */, SCANNED_MAX = 10000 };
@@ -26,26 +27,22 @@ bool lease_named(struct apply *apply, uint64_t lease, struct lease_row *row)
 
 /* --- create --- */
 
-struct create_args {
-    uint64_t ttl_ms;
-    struct slice owner, meta;
-    struct list on_expire; /* struct operation_item */
-};
-
 static const struct field create_fields[] = {
-    FIELD(1, DURATION, create_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_KEYS_TTL_MAX_MS,
-          .max_first = LEASE_TTL_MAX_MS, .max_level = 3, .initial = LEASE_TTL_DEFAULT_MS,
+    FIELD(1, DURATION, lease_create_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS,
+          .max = LEASE_KEYS_TTL_MAX_MS, .max_first = LEASE_TTL_MAX_MS, .max_level = 3,
+          .initial = LEASE_TTL_DEFAULT_MS,
           .about = "Time after the last renewal at which the lease expires. If it exceeds 24 hours, only "
                    "keys can be attached to the lease."),
-    FIELD(2, TEXT, create_args, owner, "owner", .max = 255,
+    FIELD(2, TEXT, lease_create_args, owner, "owner", .max = 255,
           .about = "Label that shows other clients who uses the lease, such as a host name."),
-    FIELD(3, JSON, create_args, meta, "meta", .max = 4096, .about = "Any JSON value to show with the lease."),
-    FIELD(4, OPERATIONS, create_args, on_expire, "on_expire", .level = 3, .max = TXN_OPERATIONS_MAX,
+    FIELD(3, JSON, lease_create_args, meta, "meta", .max = 4096,
+          .about = "Any JSON value to show with the lease."),
+    FIELD(4, OPERATIONS, lease_create_args, on_expire, "on_expire", .level = 3, .max = TXN_OPERATIONS_MAX,
           .among = primitives,
           .about = "Operations to run as one transaction when the lease expires. They do not run if the "
                    "lease is revoked, or if its creator has lost the permissions for them."),
 };
-static const struct record create_record = RECORD("lease_create", create_args, create_fields);
+static const struct record create_record = RECORD("lease_create", lease_create_args, create_fields);
 
 /* The answer to a create may be given again, to a retry: then less is left. */
 static const struct field made_fields[] = {
@@ -62,7 +59,7 @@ static const struct record made_record = RECORD("lease_made", lease_result, made
 
 static void create(struct apply *apply, const void *arguments)
 {
-    const struct create_args *args = arguments;
+    const struct lease_create_args *args = arguments;
     struct lease_row row;
     if (!lease_on_expire_accepts(apply, args->on_expire)) return;
     uint64_t lease = lease_start(apply, LEASE_NAMED, args->ttl_ms, args->owner, args->meta);
@@ -75,8 +72,10 @@ static void create(struct apply *apply, const void *arguments)
 
 static const struct field id_fields[] = {
     FIELD(1, LEASE, lease_id_args, id, "id", .flags = FIELD_REQUIRED, .about = "ID of the lease."),
+    FIELD(2, BOOL, lease_id_args, all_keys, "all_keys", .flags = FIELD_HIDDEN, .level = 5),
 };
-const struct record lease_id_record = RECORD("lease_id", lease_id_args, id_fields);
+const struct record lease_id_record = {"lease_id", sizeof(struct lease_id_args), id_fields, 1};
+static const struct record get_record = RECORD("lease_id", lease_id_args, id_fields);
 
 /* --- revoke --- */
 
@@ -125,11 +124,9 @@ static const struct field hold_item_fields[] = {
 };
 static const struct record hold_item_record = RECORD("lease_hold", hold_item, hold_item_fields);
 
-struct lease_view {
-    uint64_t lease, ttl_ms, expires_in_ms, created_ms, kind;
-    struct slice owner, meta, by;
-    struct list holds, on_expire;
-};
+static const struct field key_fields[] = {FIELD(1, BYTES, lease_key, key, "key")};
+static const struct record key_record = RECORD("lease_key", lease_key, key_fields);
+
 static const struct field lease_view_fields[] = {
     FIELD(1, LEASE, lease_view, lease, "lease", .about = "ID of the lease."),
     FIELD(2, TEXT, lease_view, owner, "owner", .about = "Owner label of the lease."),
@@ -148,6 +145,7 @@ static const struct field lease_view_fields[] = {
           .about = "The identity that owns the lease; null if access control was off when it was created."),
     FIELD(10, LIST, lease_view, on_expire, "on_expire", .record = &lease_action_record, .level = 5,
           .about = "The commands that may run when the lease expires, without their arguments."),
+    FIELD(11, LIST, lease_view, keys, "keys", .record = &key_record, .flags = FIELD_HIDDEN, .level = 5),
 };
 static const struct record lease_view_record = RECORD("lease_view", lease_view, lease_view_fields);
 
@@ -181,6 +179,22 @@ bool lease_emits_events(const void *view)
     return ((const struct lease_view *)view)->kind == LEASE_NAMED;
 }
 
+static void add_key(struct apply *apply, uint8_t primitive, struct slice tag, void *keys)
+{
+    budget_spend(apply, BUDGET_ATTACHMENT);
+    if (primitive == KV_CODE) buffer_add(keys, &(struct lease_key){tag}, sizeof(struct lease_key));
+}
+
+static struct list keys_of(struct apply *apply, uint64_t lease)
+{
+    struct buffer found = {0};
+    lease_each_attachment(apply, lease, SIZE_MAX, add_key, &found);
+    struct list keys = {arena_alloc(apply->arena, found.size), found.size / sizeof(struct lease_key)};
+    if (found.size) memcpy(keys.items, found.data, found.size);
+    buffer_free(&found);
+    return keys;
+}
+
 static void get(struct apply *apply, const void *arguments)
 {
     const struct lease_id_args *args = arguments;
@@ -189,40 +203,33 @@ static void get(struct apply *apply, const void *arguments)
     struct lease_view *result = arena_alloc(apply->arena, sizeof *result);
     size_t bytes = 0;
     view(apply, &row, result, &bytes);
+    if (args->all_keys) result->keys = keys_of(apply, row.id);
     budget_spend(apply, BUDGET_OPERATION + bytes / BUDGET_ON_EXPIRE_BYTES);
     apply_answer(apply, OUTCOME_OK, &lease_view_record, result);
 }
 
-struct list_args {
-    struct slice prefix;
-    uint64_t limit, cursor;
-};
 static const struct field list_fields[] = {
-    FIELD(1, TEXT, list_args, prefix, "prefix", .max = 255,
+    FIELD(1, TEXT, lease_list_args, prefix, "prefix", .max = 255,
           .about = "Lists only leases whose `owner` starts with this string."),
-    FIELD(2, UINT, list_args, limit, "limit", .min = 1, .max = 1000, .initial = 100,
+    FIELD(2, UINT, lease_list_args, limit, "limit", .min = 1, .max = LEASE_PAGE_MAX, .initial = 100,
           .about = "Maximum number of leases to return."),
-    FIELD(3, LEASE, list_args, cursor, "cursor", .about = "The `cursor` of the previous page."),
+    FIELD(3, LEASE, lease_list_args, cursor, "cursor", .about = "The `cursor` of the previous page."),
 };
-static const struct record list_record = RECORD("lease_list", list_args, list_fields);
+static const struct record list_record = RECORD("lease_list", lease_list_args, list_fields);
 
-struct list_result {
-    struct list leases;
-    uint64_t cursor, revision;
-};
 static const struct field list_result_fields[] = {
-    FIELD(1, LIST, list_result, leases, "leases", .record = &lease_view_record,
+    FIELD(1, LIST, lease_list_result, leases, "leases", .record = &lease_view_record,
           .about = "Leases, oldest first."),
-    FIELD(2, LEASE, list_result, cursor, "cursor",
+    FIELD(2, LEASE, lease_list_result, cursor, "cursor",
           .about = "Cursor for the next page, or null on the last page."),
-    FIELD(3, UINT, list_result, revision, "revision", .about = "Revision at which the list was read."),
+    FIELD(3, UINT, lease_list_result, revision, "revision", .about = "Revision at which the list was read."),
 };
-static const struct record list_result_record = RECORD("leases", list_result, list_result_fields);
+static const struct record list_result_record = RECORD("leases", lease_list_result, list_result_fields);
 
 static void list(struct apply *apply, const void *arguments)
 {
-    const struct list_args *args = arguments;
-    struct list_result *result = arena_alloc(apply->arena, sizeof *result);
+    const struct lease_list_args *args = arguments;
+    struct lease_list_result *result = arena_alloc(apply->arena, sizeof *result);
     struct lease_view *views = arena_alloc(apply->arena, args->limit * sizeof *views);
     struct lease_row row;
     result->leases.items = views;
@@ -438,7 +445,7 @@ static const struct operation operations[] = {
                 .method = "GET",
                 .path = "/v1/leases/{id}",
                 .kind = OPERATION_QUERY,
-                .args = &lease_id_record,
+                .args = &get_record,
                 .result = &lease_view_record,
                 .apply = get,
                 .object = "/leases/{id}",
@@ -500,7 +507,10 @@ static const struct operation operations[] = {
                   .about = "Restores the full TTL of checkpointed leases that have been renewed."},
 };
 const struct operation *const operation_lease_create = &operations[OP_CREATE];
+const struct operation *const operation_lease_renew = &operations[OP_RENEW];
 const struct operation *const operation_lease_get = &operations[OP_GET];
+const struct operation *const operation_lease_list = &operations[OP_LIST];
+const struct operation *const operation_lease_revoke = &operations[OP_REVOKE];
 const struct operation *const operation_lease_silent = &operations[OP_SILENT];
 const struct operation *const operation_lease_heard = &operations[OP_HEARD];
 const struct operation *const operation_lease_expire = &operations[OP_EXPIRE];
