@@ -16,9 +16,12 @@ enum {
     BUDGET_EVENT = 25,      /* The additional cost of each event that such an operation emits. */
     BUDGET_PAGE = 5000,     /* The cost if it returns a page; about that of the most expensive page. */
     BUDGET_KEY_DELETED = 7,
-    BUDGET_ATTACHMENT = 4, /* Inspecting one attachment of a lease. */
-    BUDGET_LEASE = 4,      /* Inspecting one lease for a list. */
+    BUDGET_KEY_RETURNED = 2, /* Returning one key of a range. */
+    BUDGET_ATTACHMENT = 4,   /* Inspecting one attachment of a lease. */
+    BUDGET_LEASE = 4,        /* Inspecting one lease for a list. */
     BUDGET_LEASE_SHOWN = 40,
+    BUDGET_BYTES_REWRITTEN =
+        64,             /* Writing this many bytes that the request does not contain costs one row. */
     BUDGET_BYTES = 1024 /* Reading this many bytes of a value costs as much as one row. */
 };
 

@@ -130,6 +130,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(AUDIT_TRAIL, 5, "the journal records the arguments of actions, and a flood displaces only itself")     \
     X(AUTH_BEGIN_AUDITED, 5, "the journal records that access control was turned on")                        \
     X(MANAGE_AUDITED, 5, "manage revokes the leases of others, and each use of manage is in the journal")    \
+    X(LARGER_TXNS, 5, "a transaction has up to 384 operations and 4 MiB of results, not 128 and 1.5 MiB")    \
     X(FENCE_NEEDS_RIGHT, 5, "a fence needs some right on the lock or election that it names")                \
     X(HOLDS_EXPIRE, 5, "a node's old session that holds a grant expires, and is not ended by the new one")   \
     X(OFFERS_CONFIRMED_EARLY, 5, "an entry can name the sessions whose offers it accepts immediately")       \

@@ -44,6 +44,8 @@ enum operation_flag {
      * from its size, and its result must not depend on the rest of the entry. That excludes bulk operations,
      * and grants, which an entry makes only once per object. */
     OPERATION_BATCHABLE = 256,
+    OPERATION_FAILS_TXN =
+        512, /* A query whose failure rolls back its transaction, as that of a command does. */
 };
 
 /* The permission that a client needs (access.h) on the objects that the operation's `on` names. */
@@ -111,6 +113,9 @@ struct operation {
     /* For a command that can wait: returns true if it would only join a queue in the current state, so
      * that it is not urgent. It must not write. NULL means that this cannot be predicted. */
     bool (*queues)(struct apply *apply, const void *args);
+    /* Optional, for a command that frees an object. Returns the session of the waiter that would probably
+     * receive the object as a provisional grant (offer.h), or 0. It must not change the rows. */
+    uint64_t (*successor)(struct apply *apply, const void *args);
     /* For a command that needs less than MAY_MANAGE: returns true if these arguments need it anyway.
      * `apply` checks the permission, and this function makes the request an audited action. NULL means
      * that no arguments need it. */

@@ -16,9 +16,6 @@
 #include "coord/old_detail.h"
 #include "coord/primitive/journal.h"
 
-struct txn_args {
-    struct list conditions, then, otherwise; /* struct operation_item */
-};
 static const struct field txn_fields[] = {
     FIELD(1, OPERATIONS, txn_args, conditions, "if", .max = TXN_OPERATIONS_MAX, .among = primitives,
           .about = "The conditions. Each one is a read operation, and holds if it succeeds. An empty list "
@@ -30,11 +27,6 @@ static const struct field txn_fields[] = {
 };
 static const struct record txn_record = RECORD("txn_args", txn_args, txn_fields);
 
-struct txn_result {
-    bool succeeded;
-    struct list results; /* struct operation_result */
-    uint64_t revision;
-};
 static const struct field done_fields[] = {
     FIELD(1, BOOL, txn_result, succeeded, "succeeded",
           .about = "True if all conditions held and `then` ran; false if `else` ran."),
@@ -45,12 +37,6 @@ static const struct field done_fields[] = {
 };
 static const struct record done_record = RECORD("txn", txn_result, done_fields);
 
-struct txn_refusal {
-    bool succeeded;
-    uint64_t position;
-    struct list refused; /* the one struct operation_result */
-    uint64_t branch;
-};
 enum branch { BRANCH_IF = 1, BRANCH_THEN, BRANCH_ELSE };
 static const char *const branch_choices[] = {"if", "then", "else", NULL};
 static const struct field refused_fields[] = {
@@ -230,9 +216,9 @@ static struct slice senseless(const struct apply *apply, const struct txn_args *
     *count += args->conditions.count;
     struct slice why = senseless_branch(apply, args->then, depth, count);
     if (!why.size) why = senseless_branch(apply, args->otherwise, depth, count);
-    if (!why.size && *count > TXN_OPERATIONS_MAX)
+    if (!why.size && *count > (rule_holds(apply, RULE_LARGER_TXNS) ? TXN_TOTAL_MAX : TXN_OPERATIONS_MAX))
         why = slice_text(
-            DETAIL(apply, "a transaction can have at most 128 conditions and operations in total; split it",
+            DETAIL(apply, "a transaction can have at most 384 conditions and operations in total; split it",
                    "a transaction has at most 128 conditions and operations"));
     return why;
 }
@@ -246,7 +232,7 @@ static const struct txn_refusal too_large, too_much;
 
 /* What was decided, in the order in which the transactions begin; and the size of the results so far. */
 struct decisions {
-    bool held[TXN_OPERATIONS_MAX + 1];
+    bool held[TXN_TOTAL_MAX + 1];
     size_t count, used, bytes;
 };
 
@@ -321,6 +307,11 @@ static struct operation_result waits(const struct apply *apply, const struct ope
                    "a transaction does not wait"))};
 }
 
+static size_t results_max(const struct apply *apply)
+{
+    return rule_holds(apply, RULE_LARGER_TXNS) ? TXN_ANSWER_MAX : TXN_ANSWER_FIRST_MAX;
+}
+
 static size_t size_of(const struct apply *apply, const struct operation_result *result)
 {
     struct buffer bytes = {0};
@@ -355,10 +346,11 @@ static const struct txn_refusal *run(struct apply *apply, const struct txn_args 
                                           : txn_run(apply, &items[i], &results[i], &replayed);
         if (!answered) results[i] = waits(apply, &items[i]);
         if (!is_txn(&items[i])) decisions->bytes += size_of(apply, &results[i]);
-        if (decisions->bytes > TXN_ANSWER_MAX) return &too_large; /* the rest is not gathered first */
+        if (decisions->bytes > results_max(apply)) return &too_large; /* the rest is not gathered first */
         if (budget_is_exceeded(apply)) return &too_much;
-        bool command = items[i].operation->kind == OPERATION_COMMAND;
-        if (command && !is_success(&results[i]))
+        const struct operation *operation = items[i].operation;
+        bool must_succeed = operation->kind == OPERATION_COMMAND || (operation->flags & OPERATION_FAILS_TXN);
+        if (must_succeed && !is_success(&results[i]))
             return refusal_of(apply, held ? BRANCH_THEN : BRANCH_ELSE, i, &results[i]);
     }
     return NULL;
@@ -368,7 +360,7 @@ static bool is_too_large(const struct apply *apply, const struct txn_result *res
 {
     struct buffer bytes = {0};
     record_encode_at(&done_record, result, apply->level, &bytes);
-    bool large = bytes.size > TXN_ANSWER_MAX;
+    bool large = bytes.size > results_max(apply);
     buffer_free(&bytes);
     return large;
 }
@@ -390,7 +382,7 @@ static void refuse(struct apply *apply, const struct txn_refusal *refusal)
             apply, OUTCOME_SENSELESS, NULL, NULL,
             slice_text(DETAIL(
                 apply,
-                "the results exceed 1.5 MiB in total, so nothing was changed; read less in one transaction",
+                "the results exceed 4 MiB in total, so nothing was changed; read less in one transaction",
                 "the results are larger than 1.5 MiB together: read less")));
     else if (refusal == &too_much)
         apply_answer_detail(
@@ -487,7 +479,7 @@ static const struct operation operations[] = {
                     "If every condition in `if` holds, the operations in `then` run; otherwise those in "
                     "`else` run. Both cases return 200, so check `succeeded`. If a write fails, all changes "
                     "are rolled back and the response is 409 `txn_refused`. A transaction can have at most "
-                    "128 conditions and operations, and none of them can wait.",
+                    "384 conditions and operations, 128 in each list, and none of them can wait.",
                 .outcomes = "ok txn_refused budget_exceeded senseless"},
     [OP_GUARDED] = {.code = 71,
                     .name = "guarded",
@@ -497,6 +489,7 @@ static const struct operation operations[] = {
                     .about = "Runs an operation at most once for each Idempotency-Key, and only while its "
                              "Coord-Fence is current."},
 };
+const struct operation *const operation_txn = &operations[OP_TXN];
 const struct operation *const operation_guarded = &operations[OP_GUARDED];
 
 const struct primitive txn_primitive = {

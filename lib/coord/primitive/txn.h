@@ -7,10 +7,12 @@
 
 enum {
     TXN_CODE = 7,
-    TXN_OPERATIONS_MAX = 128, /* conditions and operations, including nested ones */
+    TXN_OPERATIONS_MAX = 128, /* in one list; below level 5 also in total */
+    TXN_TOTAL_MAX = 384,      /* conditions and operations, including nested ones */
     TXN_DEPTH_MAX = 4,
-    TXN_ANSWER_MAX = 1536 * 1024, /* the total size of all results, in bytes */
-    FENCE_MAX = 264,              /* the size of "election/" and a name, in bytes */
+    TXN_ANSWER_MAX = 4 * 1024 * 1024,   /* the total size of all results, in bytes */
+    TXN_ANSWER_FIRST_MAX = 1536 * 1024, /* the same below level 5 */
+    FENCE_MAX = 264,                    /* the size of "election/" and a name, in bytes */
     RETRY_KEY_MAX = 255,
     RETRY_KEPT_MS = 10 * 60 * 1000, /* how long the response to an idempotency key is stored */
     RETRY_KEPT_MAX = 1000 * 1000,   /* the number of stored responses for each identity */
@@ -18,6 +20,22 @@ enum {
     RETRY_SMALL_MAX = 1024,         /* Larger responses count toward RETRY_LARGE_BYTES. */
     RETRY_LARGE_BYTES = 64 * 1024 * 1024
 };
+
+struct txn_args {
+    struct list conditions, then, otherwise; /* struct operation_item */
+};
+struct txn_result {
+    bool succeeded;
+    struct list results; /* struct operation_result */
+    uint64_t revision;
+};
+struct txn_refusal {
+    bool succeeded;
+    uint64_t position;
+    struct list refused; /* the one struct operation_result */
+    uint64_t branch;
+};
+extern const struct operation *const operation_txn;
 
 /* Runs one operation within the current log entry, and moves its response from apply->answers to `result`.
  * Returns false if the operation is waiting and has no response yet. */

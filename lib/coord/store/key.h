@@ -35,6 +35,7 @@ enum key_kind {
     KEY_KEY_DELETED = 'x',     /* deleted KV key -> its newest kv_version, for the history */
     KEY_VERSION = 'v',         /* index, KV key -> kv_version with the value */
     KEY_SPACE = 'K',           /* (none) -> kv_space: the dense revision */
+    KEY_COMPACTED = '<',       /* (none) -> the revision of the last etcd compaction */
     KEY_LEASE_KEYS = 'n',      /* lease -> number of its KV keys, if more than one */
     KEY_GUARD = 'g',           /* KV key prefix -> guard_row: the lock that guards it */
     KEY_RETRY = 'i',           /* idempotency key -> retry_row; (none) -> number of keys */

@@ -10,54 +10,49 @@
 
 /* --- put --- */
 
-struct put_args {
-    struct slice key, value;
-    uint64_t ttl_ms, lease, if_match;
-    bool if_none_match, prev, if_exists;
-};
 static const struct field put_fields[] = {
-    FIELD(1, BYTES, put_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
+    FIELD(1, BYTES, kv_put_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
           .about = "The key, which can contain any bytes."),
-    FIELD(2, BYTES, put_args, value, "value", .flags = FIELD_EXPECTED, .max = KV_VALUE_MAX,
+    FIELD(2, BYTES, kv_put_args, value, "value", .flags = FIELD_EXPECTED, .max = KV_VALUE_MAX,
+          .max_first = KV_VALUE_FIRST_MAX, .max_level = 5,
           .about = "The value, which can contain any bytes. Over HTTP, it is the request body."),
-    FIELD(3, DURATION, put_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_KEYS_TTL_MAX_MS,
+    FIELD(3, DURATION, kv_put_args, ttl_ms, "ttl", .min = LEASE_TTL_MIN_MS, .max = LEASE_KEYS_TTL_MAX_MS,
           .max_first = LEASE_TTL_MAX_MS, .max_level = 3,
           .about = "Delete the key after this time. The next put replaces or removes the TTL. Cannot be "
                    "combined with `lease`."),
-    FIELD(4, LEASE, put_args, lease, "lease",
+    FIELD(4, LEASE, kv_put_args, lease, "lease",
           .about = "An existing lease to attach the key to. The key is deleted when the lease ends."),
-    FIELD(5, UINT, put_args, if_match, "if_match", .min = 1,
+    FIELD(5, UINT, kv_put_args, if_match, "if_match", .min = 1,
           .about =
               "Write only if the key's revision equals this number. The `If-Match` header does the same."),
-    FIELD(6, BOOL, put_args, if_none_match, "if_none_match",
+    FIELD(6, BOOL, kv_put_args, if_none_match, "if_none_match",
           .about = "Write only if the key does not exist. The header `If-None-Match: *` does the same."),
-    FIELD(7, BOOL, put_args, prev, "prev",
+    FIELD(7, BOOL, kv_put_args, prev, "prev",
           .about = "Return the previous version of the key. This also requires read permission."),
-    FIELD(8, BOOL, put_args, if_exists, "if_exists",
+    FIELD(8, BOOL, kv_put_args, if_exists, "if_exists",
           .about = "Write only if the key exists. The header `If-Match: *` does the same."),
+    FIELD(9, BOOL, kv_put_args, ignore_value, "ignore_value", .level = 5,
+          .about = "Keep the current value, and change only the lease or TTL. The key must exist."),
+    FIELD(10, BOOL, kv_put_args, ignore_lease, "ignore_lease", .level = 5,
+          .about = "Keep the current lease or TTL without renewing it. The key must exist."),
 };
-static const struct record put_record = RECORD("kv_put", put_args, put_fields);
+static const struct record put_record = RECORD("kv_put", kv_put_args, put_fields);
 
-struct put_result {
-    struct slice key;
-    uint64_t revision, create_revision, version, lease, expires_in_ms;
-    bool created;
-    const void *prev;
-};
 static const struct field put_result_fields[] = {
-    FIELD(1, BYTES, put_result, key, "key", .about = "The key."),
-    FIELD(2, UINT, put_result, revision, "revision",
+    FIELD(1, BYTES, kv_put_result, key, "key", .about = "The key."),
+    FIELD(2, UINT, kv_put_result, revision, "revision",
           .about = "Revision of this put, which is now the key's revision."),
-    FIELD(3, UINT, put_result, create_revision, "create_revision", .about = "Revision that created the key."),
-    FIELD(4, UINT, put_result, version, "version", .about = "Number of puts since the key was created."),
-    FIELD(5, LEASE, put_result, lease, "lease", .about = "Lease that the key is attached to, or null."),
-    FIELD(6, REMAINING, put_result, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,
+    FIELD(3, UINT, kv_put_result, create_revision, "create_revision",
+          .about = "Revision that created the key."),
+    FIELD(4, UINT, kv_put_result, version, "version", .about = "Number of puts since the key was created."),
+    FIELD(5, LEASE, kv_put_result, lease, "lease", .about = "Lease that the key is attached to, or null."),
+    FIELD(6, REMAINING, kv_put_result, expires_in_ms, "expires_in_ms", .flags = FIELD_NULL,
           .about = "Time until the key expires, or null if the request had no `ttl`."),
-    FIELD(7, BOOL, put_result, created, "created", .about = "True if the key did not exist before."),
-    FIELD(8, RECORD, put_result, prev, "prev", .record = &kv_prev_record,
+    FIELD(7, BOOL, kv_put_result, created, "created", .about = "True if the key did not exist before."),
+    FIELD(8, RECORD, kv_put_result, prev, "prev", .record = &kv_prev_record,
           .about = "The previous version, if the request set `prev` and the key existed."),
 };
-static const struct record put_result_record = RECORD("kv_put_result", put_result, put_result_fields);
+static const struct record put_result_record = RECORD("kv_put_result", kv_put_result, put_result_fields);
 
 static bool refuse(struct apply *apply, struct slice why)
 {
@@ -74,7 +69,7 @@ static bool refuse_second_change(struct apply *apply)
             "duplicate key: a transaction changes a key once")));
 }
 
-static bool sensible(struct apply *apply, const struct put_args *args)
+static bool sensible(struct apply *apply, const struct kv_put_args *args)
 {
     if (args->ttl_ms && args->lease)
         return refuse(apply,
@@ -89,6 +84,11 @@ static bool sensible(struct apply *apply, const struct put_args *args)
                           "if_none_match requires a missing key, but if_match and if_exists require an "
                           "existing one; set only one of them",
                           "if_match and if_exists need the key to be there, if_none_match that it is not")));
+    if (args->ignore_value && args->value.size)
+        return refuse(apply, SLICE("ignore_value keeps the current value; send no value with it"));
+    if (args->ignore_lease && (args->lease || args->ttl_ms))
+        return refuse(apply,
+                      SLICE("ignore_lease keeps the current lease; send neither lease nor ttl with it"));
     return true;
 }
 
@@ -121,14 +121,14 @@ static bool holds(struct apply *apply, struct slice key, uint64_t if_match, bool
     return false;
 }
 
-static bool is_new(struct apply *apply, const struct put_args *args, const struct kv_version *live)
+static bool is_new(struct apply *apply, const struct kv_put_args *args, const struct kv_version *live)
 {
     if (!args->if_none_match || !live) return true;
     kv_refuse(apply, OUTCOME_PRECONDITION_FAILED, args->key, live);
     return false;
 }
 
-static bool has_room(struct apply *apply, const struct put_args *args, const struct kv_version *live)
+static bool has_room(struct apply *apply, const struct kv_put_args *args, const struct kv_version *live)
 {
     if (!args->lease || (live && live->lease == args->lease)) return true;
     bool room = kv_lease_keys(apply, args->lease) < KV_LEASE_KEYS_MAX;
@@ -140,9 +140,9 @@ static bool has_room(struct apply *apply, const struct put_args *args, const str
 }
 
 /* Off the lease it was attached to, which ends when it was its own, and onto the new one. */
-static uint64_t attach(struct apply *apply, const struct put_args *args, const struct kv_version *live)
+static uint64_t attach(struct apply *apply, const struct kv_put_args *args, const struct kv_version *live)
 {
-    uint64_t before = live ? live->lease : 0, lease = args->lease;
+    uint64_t before = live ? live->lease : 0, lease = args->ignore_lease ? before : args->lease;
     if (lease && lease == before) return lease;
     if (before) kv_detach(apply, args->key, before);
     if (args->ttl_ms) lease = lease_start(apply, LEASE_OWN, args->ttl_ms, SLICE(""), SLICE(""));
@@ -150,9 +150,16 @@ static uint64_t attach(struct apply *apply, const struct put_args *args, const s
     return lease;
 }
 
+/* The request is small, so a transaction is charged for rewriting the value. */
+static struct slice current_value(struct apply *apply, struct slice key, const struct kv_version *live)
+{
+    budget_spend(apply, BUDGET_OPERATION + live->size / BUDGET_BYTES_REWRITTEN);
+    return kv_value(apply, key, live->revision);
+}
+
 static void put(struct apply *apply, const void *arguments)
 {
-    const struct put_args *args = arguments;
+    const struct kv_put_args *args = arguments;
     struct kv_version newest, made;
     const struct kv_version *old = kv_newest(apply, args->key, &newest) ? &newest : NULL;
     const struct kv_version *live = old && !old->deleted ? old : NULL;
@@ -164,12 +171,17 @@ static void put(struct apply *apply, const void *arguments)
         refuse_second_change(apply);
         return;
     }
+    if (!live && (args->ignore_value || args->ignore_lease)) {
+        kv_refuse(apply, OUTCOME_KEY_NOT_FOUND, args->key, NULL);
+        return;
+    }
     if (!holds(apply, args->key, args->if_match, args->if_exists, live) || !is_new(apply, args, live) ||
         !has_room(apply, args, live))
         return;
-    struct put_result *result = arena_alloc(apply->arena, sizeof *result);
+    struct kv_put_result *result = arena_alloc(apply->arena, sizeof *result);
     if (args->prev && live) result->prev = kv_prev(apply, args->key, live->revision);
-    kv_write(apply, args->key, old, args->value, attach(apply, args, live), &made);
+    struct slice value = args->ignore_value ? current_value(apply, args->key, live) : args->value;
+    kv_write(apply, args->key, old, value, attach(apply, args, live), &made);
     result->key = args->key;
     result->revision = made.revision;
     result->create_revision = made.create_revision;
@@ -182,40 +194,29 @@ static void put(struct apply *apply, const void *arguments)
 
 /* --- delete --- */
 
-struct delete_args {
-    struct slice key;
-    uint64_t if_match;
-    bool prev, if_exists;
-};
 static const struct field delete_fields[] = {
-    FIELD(1, BYTES, delete_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
+    FIELD(1, BYTES, kv_delete_args, key, "key", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
           .about = "The key, which can contain any bytes."),
-    FIELD(2, UINT, delete_args, if_match, "if_match", .min = 1,
+    FIELD(2, UINT, kv_delete_args, if_match, "if_match", .min = 1,
           .about =
               "Delete only if the key's revision equals this number. The `If-Match` header does the same."),
-    FIELD(3, BOOL, delete_args, prev, "prev",
+    FIELD(3, BOOL, kv_delete_args, prev, "prev",
           .about = "Return the previous version of the key. This also requires read permission."),
-    FIELD(4, BOOL, delete_args, if_exists, "if_exists",
+    FIELD(4, BOOL, kv_delete_args, if_exists, "if_exists",
           .about = "Fail with 412 if the key does not exist. The header `If-Match: *` does the same."),
 };
-static const struct record delete_record = RECORD("kv_delete", delete_args, delete_fields);
+static const struct record delete_record = RECORD("kv_delete", kv_delete_args, delete_fields);
 
-struct delete_result {
-    struct slice key;
-    uint64_t revision;
-    bool deleted;
-    const void *prev;
-};
 static const struct field delete_result_fields[] = {
-    FIELD(1, BYTES, delete_result, key, "key", .about = "The key."),
-    FIELD(2, BOOL, delete_result, deleted, "deleted", .about = "False if the key did not exist."),
-    FIELD(3, UINT, delete_result, revision, "revision",
+    FIELD(1, BYTES, kv_delete_result, key, "key", .about = "The key."),
+    FIELD(2, BOOL, kv_delete_result, deleted, "deleted", .about = "False if the key did not exist."),
+    FIELD(3, UINT, kv_delete_result, revision, "revision",
           .about = "Revision at which the request was applied."),
-    FIELD(4, RECORD, delete_result, prev, "prev", .record = &kv_prev_record,
+    FIELD(4, RECORD, kv_delete_result, prev, "prev", .record = &kv_prev_record,
           .about = "The previous version, if the request set `prev` and the key existed."),
 };
 static const struct record delete_result_record =
-    RECORD("kv_delete_result", delete_result, delete_result_fields);
+    RECORD("kv_delete_result", kv_delete_result, delete_result_fields);
 
 static void erase(struct apply *apply, struct slice key, const struct kv_version *live)
 {
@@ -225,7 +226,7 @@ static void erase(struct apply *apply, struct slice key, const struct kv_version
 
 static void delete_one(struct apply *apply, const void *arguments)
 {
-    const struct delete_args *args = arguments;
+    const struct kv_delete_args *args = arguments;
     struct kv_version newest;
     const struct kv_version *live = kv_newest(apply, args->key, &newest) && !newest.deleted ? &newest : NULL;
     if (args->prev && !may_return_prev(apply, args->key)) return;
@@ -235,8 +236,8 @@ static void delete_one(struct apply *apply, const void *arguments)
         return;
     }
     if (!holds(apply, args->key, args->if_match, args->if_exists, live)) return;
-    struct delete_result *result = arena_alloc(apply->arena, sizeof *result);
-    *result = (struct delete_result){.key = args->key, .deleted = live, .revision = apply->index};
+    struct kv_delete_result *result = arena_alloc(apply->arena, sizeof *result);
+    *result = (struct kv_delete_result){.key = args->key, .deleted = live, .revision = apply->index};
     if (args->prev && live) result->prev = kv_prev(apply, args->key, live->revision);
     if (live) erase(apply, args->key, live);
     apply_answer(apply, OUTCOME_OK, &delete_result_record, result);
@@ -244,42 +245,42 @@ static void delete_one(struct apply *apply, const void *arguments)
 
 /* --- delete many --- */
 
-struct delete_prefix_args {
-    struct slice prefix, from, to;
-    uint64_t limit;
-};
 static const struct field delete_prefix_fields[] = {
-    FIELD(1, BYTES, delete_prefix_args, prefix, "prefix", .max = KV_KEY_MAX,
+    FIELD(1, BYTES, kv_delete_prefix_args, prefix, "prefix", .max = KV_KEY_MAX,
           .about = "Delete the keys that start with this prefix."),
-    FIELD(2, BYTES, delete_prefix_args, from, "from", .max = KV_KEY_MAX + 1,
+    FIELD(2, BYTES, kv_delete_prefix_args, from, "from", .max = KV_KEY_MAX + 1,
           .about = "Start of the key range (inclusive)."),
-    FIELD(3, BYTES, delete_prefix_args, to, "to", .max = KV_KEY_MAX + 1,
+    FIELD(3, BYTES, kv_delete_prefix_args, to, "to", .max = KV_KEY_MAX + 1,
           .about = "End of the key range (exclusive)."),
-    FIELD(4, UINT, delete_prefix_args, limit, "limit", .min = 1, .max = KV_DELETE_MAX,
+    FIELD(4, UINT, kv_delete_prefix_args, limit, "limit", .min = 1, .max = KV_DELETE_MAX,
           .about = "Delete at most this many keys, in key order. Without it, the request fails if more than "
                    "10,000 keys match."),
+    FIELD(5, BOOL, kv_delete_prefix_args, prev, "prev", .level = 5,
+          .about = "Return the deleted keys with their values, which may have 8 MiB in total. This also "
+                   "requires read permission."),
 };
 static const struct record delete_prefix_record =
-    RECORD("kv_delete_prefix", delete_prefix_args, delete_prefix_fields);
+    RECORD("kv_delete_prefix", kv_delete_prefix_args, delete_prefix_fields);
 
-struct delete_prefix_result {
-    uint64_t deleted, revision;
-    bool more;
-};
 static const struct field delete_prefix_result_fields[] = {
-    FIELD(1, UINT, delete_prefix_result, deleted, "deleted", .about = "Number of keys that were deleted."),
-    FIELD(2, BOOL, delete_prefix_result, more, "more",
+    FIELD(1, UINT, kv_delete_prefix_result, deleted, "deleted", .about = "Number of keys that were deleted."),
+    FIELD(2, BOOL, kv_delete_prefix_result, more, "more",
           .about = "True if matching keys remain because of `limit`."),
-    FIELD(3, UINT, delete_prefix_result, revision, "revision",
+    FIELD(3, UINT, kv_delete_prefix_result, revision, "revision",
           .about = "Revision at which the request was applied."),
+    FIELD(
+        4, LIST, kv_delete_prefix_result, prev, "prev", .flags = FIELD_ON_REQUEST, .record = &kv_item_record,
+        .level = 5,
+        .about =
+            "The deleted keys in byte order. Present only if the request set `prev` and keys were deleted."),
 };
 static const struct record delete_prefix_result_record =
-    RECORD("kv_delete_prefix_result", delete_prefix_result, delete_prefix_result_fields);
+    RECORD("kv_delete_prefix_result", kv_delete_prefix_result, delete_prefix_result_fields);
 
 /* May each of the first `limit` keys be deleted? Which they are, and whether there are more. Answers when
  * not. */
 static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
-                   struct delete_prefix_result *result, const struct kv_found **found)
+                   struct kv_delete_prefix_result *result, const struct kv_found **found)
 {
     bool guards = kv_any_guard(apply);
     struct kv_version version;
@@ -309,15 +310,39 @@ static uint64_t deleted_before(const struct apply *apply)
     return count;
 }
 
+/* Sets result->prev, or responds with an error if that would be too large. */
+static bool collect_prev(struct apply *apply, const struct kv_found *found,
+                         struct kv_delete_prefix_result *result)
+{
+    uint64_t bytes = 0;
+    for (const struct kv_found *one = found; one; one = one->next) bytes += one->key.size + one->version.size;
+    if (bytes > KV_PREV_BYTES_MAX) {
+        kv_refuse_limit(apply, KV_PREV_BYTES_MAX,
+                        SLICE("the previous keys and values exceed 8 MiB, so nothing was deleted; delete a "
+                              "smaller range, or do not request them"));
+        return false;
+    }
+    struct kv_item *item = arena_alloc(apply->arena, result->deleted * sizeof *item);
+    result->prev = (struct list){item, result->deleted};
+    for (; found; found = found->next, item++) {
+        *item = kv_item_of(found->key, &found->version);
+        item->value = kv_value(apply, item->key, item->revision);
+    }
+    budget_spend(apply, result->deleted * BUDGET_KEY_RETURNED);
+    return true;
+}
+
 static void delete_prefix(struct apply *apply, const void *arguments)
 {
-    const struct delete_prefix_args *args = arguments;
-    struct delete_prefix_result *result = arena_alloc(apply->arena, sizeof *result);
+    const struct kv_delete_prefix_args *args = arguments;
+    struct kv_delete_prefix_result *result = arena_alloc(apply->arena, sizeof *result);
     if (!args->prefix.size && !args->from.size && !args->to.size) {
         refuse(apply, slice_text(DETAIL(apply, "no keys are selected; set prefix, from or to",
                                         "say which keys: a prefix, or from and to")));
         return;
     }
+    if (args->prev && !access_allows_prefix(apply, MAY_READ, access_path(apply->arena, "/kv/", args->prefix)))
+        return;
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
     uint64_t before = deleted_before(apply), room = before < KV_DELETE_MAX ? KV_DELETE_MAX - before : 0;
     bool limited = args->limit && args->limit <= room;
@@ -336,6 +361,7 @@ static void delete_prefix(struct apply *apply, const void *arguments)
                          "give a limit, and repeat while there are more")));
         return;
     }
+    if (args->prev && !collect_prev(apply, found, result)) return;
     budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
     apply->kv.deleted_by_prefix += result->deleted;
     kv_delete_all(apply, found, result->deleted);
@@ -366,6 +392,7 @@ static const struct tool list_tool = {
     .description = "Lists the keys with a prefix. If the result has a cursor, pass it to get the next page.",
 };
 
+/* The first rows are in the order of enum kv_operation. */
 static const struct operation operations[] = {
     {.code = 100,
      .name = "kv.put",
@@ -384,7 +411,8 @@ static const struct operation operations[] = {
      .description = "The request body is the value. Use `if_match` for compare-and-swap and `if_none_match` "
                     "to create a key only if it is missing. A put without `ttl` or `lease` makes the key "
                     "permanent, even if it had a TTL before.",
-     .outcomes = "ok created precondition_failed guarded lease_not_found lease_over lease_full senseless"},
+     .outcomes = "ok created precondition_failed key_not_found guarded lease_not_found lease_over lease_full "
+                 "senseless"},
     {.code = 101,
      .name = "kv.get",
      .tool = &get_tool,
@@ -466,6 +494,32 @@ static const struct operation operations[] = {
                     "`lease`. A missing key has revision 0, version 0 and no lease, and fails every "
                     "comparison of its value. An empty range is compared like a missing key.",
      .outcomes = "ok precondition_failed too_many_keys budget_exceeded senseless"},
+    {.code = 110,
+     .name = "kv.range",
+     .may = MAY_READ,
+     .on = "/kv/{key}|/kv/{prefix}*",
+     .kind = OPERATION_QUERY,
+     .flags = OPERATION_TXN | OPERATION_FAILS_TXN,
+     .level = 5,
+     .args = &kv_range_args_record,
+     .result = &kv_range_record,
+     .refusal = &kv_refusal_record,
+     .apply = kv_range,
+     .about = "Sorts, filters and counts a range of keys in a transaction.",
+     .description = "Unlike `kv.list`, it has no pages and needs read permission on the whole `prefix`. If "
+                    "it fails, the transaction is rolled back.",
+     .outcomes = "ok revision_gone revision_ahead too_many_keys budget_exceeded senseless"},
+    {.code = 111,
+     .name = "kv.compact",
+     .may = MAY_MANAGE,
+     .on = "/kv/*",
+     .kind = OPERATION_COMMAND,
+     .level = 5,
+     .args = &kv_compact_args_record,
+     .refusal = &kv_refusal_record,
+     .apply = kv_compact,
+     .about = "Hides the revisions below a mark from etcd clients.",
+     .outcomes = "ok revision_gone revision_ahead"},
     {.code = 106,
      .name = "guard.put",
      .may = MAY_MANAGE,
@@ -523,6 +577,11 @@ static const struct operation operations[] = {
      .description = "The keys themselves are not changed.",
      .outcomes = "ok"},
 };
+
+const struct operation *kv_operation(enum kv_operation which)
+{
+    return &operations[which];
+}
 
 static bool exists(struct apply *apply, const struct condition *condition)
 {

@@ -6,13 +6,14 @@
  *     KEY_VERSION index key -> kv_version
  *     KEY_SPACE             -> kv_space
  *     KEY_LEASE_KEYS lease  -> the number of keys attached to the lease, if there are several
+ *     KEY_COMPACTED         -> the compaction mark
  *     KEY_GUARD prefix      -> guard_row
  *
  * Tombstones have their own kind of row, so that a scan of the current state does not have to skip them.
  *
  * A revision is the index of a log entry. Every entry that changes a key also receives a dense revision
  * (`space_revision`), which is 2 for the first such entry and then increases by one. No other entry
- * consumes a dense revision. These are the revisions that an etcd gateway shows.
+ * consumes a dense revision. No API shows the dense revision, but it is part of the released rows.
  *
  * A version's row exists while it is the newest version, or while the event of the entry that replaced it
  * is in the event history. The row of a deletion exists while its own event is in the history. The state
@@ -41,15 +42,15 @@
 
 #include "coord/event.h"
 #include "coord/store/key.h"
+#include "coord/primitive/kv/kv_records.h"
 #include "coord/primitive/lease/lease.h"
 
-enum {
-    KV_CODE = 6,
-    KV_KEY_MAX = 480,
-    KV_VALUE_MAX = 1024 * 1024,
-    KV_LEASE_KEYS_MAX = 10000,
-    KV_DELETE_MAX = 10000
-};
+enum { KV_CODE = 6, KV_LEASE_KEYS_MAX = 10000 };
+/* The rows that one response inspects, whether their keys exist or not. Tests set lower limits. */
+#ifndef KV_LIST_LOOKS
+#define KV_LIST_LOOKS 20000
+#define KV_COUNT_LOOKS 50000
+#endif
 #define KV_NEWEST UINT64_MAX
 
 struct kv_version {
@@ -117,6 +118,7 @@ struct kv_scan {
     bool endless;    /* The scan has no upper bound, and `to` is unused. */
     bool reverse;    /* The scan descends. `next` is then exclusive, and `to` is the inclusive lower bound. */
     uint64_t at;
+    struct slice found; /* the last key inspected; valid until the next write to the rows */
 };
 /* Starts a scan of the keys that start with `prefix` and are in the range [from, to). An empty argument
  * imposes no restriction. */
@@ -148,7 +150,7 @@ enum { KV_EVENTS = 4 };
 extern const struct record kv_prev_record;
 /* Returns a version as clients see it (kv_prev_record), allocated in the arena. Returns NULL if the
  * version does not exist or is a deletion. */
-const void *kv_prev(struct apply *apply, struct slice key, uint64_t revision);
+const struct kv_prev *kv_prev(struct apply *apply, struct slice key, uint64_t revision);
 void kv_tell_put(struct apply *apply, struct slice key, uint64_t before, uint64_t extra_bytes);
 void kv_tell_deleted(struct apply *apply, struct slice key, uint64_t before, uint64_t reason,
                      uint64_t extra_bytes);
@@ -170,11 +172,22 @@ struct kv_refusal { /* The details of an error response. Fields that do not appl
 /* Responds with an error about a key. If `version` is NULL or a deletion, the key does not exist. */
 void kv_refuse(struct apply *apply, enum outcome outcome, struct slice key, const struct kv_version *version);
 void kv_refuse_limit(struct apply *apply, uint64_t limit, struct slice detail);
+/* Returns whether `revision` is in the range, and responds with an error if it is not. */
+bool kv_revision_within(struct apply *apply, uint64_t revision, uint64_t oldest, uint64_t newest);
 /* Returns whether the state after the log entry `*at` can still be read, and responds with an error if it
  * cannot. An `*at` of 0 is replaced with KV_NEWEST. */
 bool kv_readable(struct apply *apply, uint64_t *at);
 void kv_get(struct apply *apply, const void *args);
 void kv_list(struct apply *apply, const void *args);
+
+/* --- kv_range.c --- */
+extern const struct record kv_item_record, kv_range_args_record, kv_range_record, kv_compact_args_record;
+/* Returns an item without its value. The key is not copied. */
+struct kv_item kv_item_of(struct slice key, const struct kv_version *version);
+void kv_range(struct apply *apply, const void *args);
+/* Returns the revision below which etcd clients may not read or watch, or 0. Compaction deletes nothing. */
+uint64_t kv_compaction_mark(struct rows *rows);
+void kv_compact(struct apply *apply, const void *args);
 
 /* --- kv_compare.c --- */
 extern const struct record kv_compare_args_record, kv_compare_record;

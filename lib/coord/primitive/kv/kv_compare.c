@@ -10,50 +10,44 @@
 
 enum { KEYS_MAX = 10000 };
 
-enum target { TARGET_REVISION = 1, TARGET_VERSION, TARGET_VALUE, TARGET_EXISTS, TARGET_CREATE, TARGET_LEASE };
 static const char *const target_choices[] = {"revision",        "version", "value", "exists",
                                              "create_revision", "lease",   NULL};
 
-enum result { RESULT_EQUAL = 1, RESULT_NOT_EQUAL, RESULT_GREATER, RESULT_LESS };
 static const char *const result_choices[] = {"equal", "not_equal", "greater", "less", NULL};
 
-struct compare_args {
-    struct slice key, prefix, from, to, value;
-    uint64_t target, result, revision, version, create_revision, lease;
-    bool exists;
-};
 static const struct field compare_fields[] = {
-    FIELD(1, BYTES, compare_args, key, "key", .min = 1, .max = KV_KEY_MAX,
+    FIELD(1, BYTES, kv_compare_args, key, "key", .min = 1, .max = KV_KEY_MAX,
           .about = "The key to compare. Cannot be combined with `prefix`, `from` or `to`."),
-    FIELD(2, BYTES, compare_args, prefix, "prefix", .min = 1, .max = KV_KEY_MAX,
+    FIELD(2, BYTES, kv_compare_args, prefix, "prefix", .min = 1, .max = KV_KEY_MAX,
           .about = "Compare every key that starts with this prefix."),
-    FIELD(3, BYTES, compare_args, from, "from", .min = 1, .max = KV_KEY_MAX + 1,
+    FIELD(3, BYTES, kv_compare_args, from, "from", .min = 1, .max = KV_KEY_MAX + 1,
           .about = "Start of the range of keys to compare (inclusive)."),
-    FIELD(4, BYTES, compare_args, to, "to", .min = 1, .max = KV_KEY_MAX + 1,
+    FIELD(4, BYTES, kv_compare_args, to, "to", .min = 1, .max = KV_KEY_MAX + 1,
           .about = "End of the range of keys to compare (exclusive)."),
-    FIELD(5, CHOICE, compare_args, target, "target", .flags = FIELD_AGREES, .choices = target_choices,
+    FIELD(5, CHOICE, kv_compare_args, target, "target", .flags = FIELD_AGREES, .choices = target_choices,
           .about =
               "The property to compare. It is needed only to compare with an empty value or with no lease."),
-    FIELD(6, CHOICE, compare_args, result, "result", .choices = result_choices, .initial = RESULT_EQUAL,
+    FIELD(6, CHOICE, kv_compare_args, result, "result", .choices = result_choices, .initial = KV_EQUAL,
           .about = "The comparison operator. With `greater`, the key's property must be greater than the "
                    "given value."),
-    FIELD(7, UINT, compare_args, revision, "revision", .flags = FIELD_AGREES,
+    FIELD(7, UINT, kv_compare_args, revision, "revision", .flags = FIELD_AGREES,
           .about = "Compare with the revision of the key's last put, which is 0 for a missing key."),
-    FIELD(8, UINT, compare_args, version, "version", .flags = FIELD_AGREES,
+    FIELD(8, UINT, kv_compare_args, version, "version", .flags = FIELD_AGREES,
           .about =
               "Compare with the number of puts since the key was created, which is 0 for a missing key."),
-    FIELD(9, BYTES, compare_args, value, "value", .flags = FIELD_AGREES, .min = 1, .max = KV_VALUE_MAX,
+    FIELD(9, BYTES, kv_compare_args, value, "value", .flags = FIELD_AGREES, .min = 1, .max = KV_VALUE_MAX,
+          .max_first = KV_VALUE_FIRST_MAX, .max_level = 5,
           .about = "Compare with the key's value. To compare with an empty value, omit this and set `target` "
                    "to `value`."),
-    FIELD(10, BOOL, compare_args, exists, "exists", .flags = FIELD_AGREES,
+    FIELD(10, BOOL, kv_compare_args, exists, "exists", .flags = FIELD_AGREES,
           .about = "Whether the key must exist."),
-    FIELD(11, UINT, compare_args, create_revision, "create_revision", .flags = FIELD_AGREES,
+    FIELD(11, UINT, kv_compare_args, create_revision, "create_revision", .flags = FIELD_AGREES,
           .about = "Compare with the revision that created the key, which is 0 for a missing key."),
-    FIELD(12, LEASE, compare_args, lease, "lease", .flags = FIELD_AGREES,
+    FIELD(12, LEASE, kv_compare_args, lease, "lease", .flags = FIELD_AGREES,
           .about = "Compare with the key's lease. To require that there is none, omit this and set `target` "
                    "to `lease`."),
 };
-const struct record kv_compare_args_record = RECORD("kv_compare", compare_args, compare_fields);
+const struct record kv_compare_args_record = RECORD("kv_compare", kv_compare_args, compare_fields);
 
 struct compared {
     struct slice key;
@@ -74,14 +68,14 @@ const struct record kv_compare_record = RECORD("kv_compared", compared, compared
 /* --- what is asked --- */
 
 /* Numbers are given by being there; where none is, 0 and false all say: the key is not there. */
-static uint64_t target_of(const struct compare_args *args, unsigned *given)
+static uint64_t target_of(const struct kv_compare_args *args, unsigned *given)
 {
-    const bool has[] = {[TARGET_REVISION] = args->revision,      [TARGET_VERSION] = args->version,
-                        [TARGET_VALUE] = args->value.size,       [TARGET_EXISTS] = args->exists,
-                        [TARGET_CREATE] = args->create_revision, [TARGET_LEASE] = args->lease};
-    uint64_t target = args->target ? args->target : TARGET_VERSION;
+    const bool has[] = {[KV_TARGET_REVISION] = args->revision,      [KV_TARGET_VERSION] = args->version,
+                        [KV_TARGET_VALUE] = args->value.size,       [KV_TARGET_EXISTS] = args->exists,
+                        [KV_TARGET_CREATE] = args->create_revision, [KV_TARGET_LEASE] = args->lease};
+    uint64_t target = args->target ? args->target : KV_TARGET_VERSION;
     *given = 0;
-    for (unsigned i = TARGET_REVISION; i <= TARGET_LEASE; i++) {
+    for (unsigned i = KV_TARGET_REVISION; i <= KV_TARGET_LEASE; i++) {
         if (!has[i]) continue;
         ++*given;
         if (!args->target) target = i;
@@ -90,7 +84,7 @@ static uint64_t target_of(const struct compare_args *args, unsigned *given)
     return target;
 }
 
-static struct slice senseless(const struct apply *apply, const struct compare_args *args, uint64_t target,
+static struct slice senseless(const struct apply *apply, const struct kv_compare_args *args, uint64_t target,
                               unsigned given)
 {
     bool range = args->prefix.size || args->from.size || args->to.size;
@@ -103,7 +97,7 @@ static struct slice senseless(const struct apply *apply, const struct compare_ar
                    "set only one of revision, version, value, exists, create_revision and lease; "
                    "use a separate condition for each",
                    "compare one of revision, version, value, exists, create_revision and lease"));
-    if (target == TARGET_EXISTS && args->result > RESULT_NOT_EQUAL)
+    if (target == KV_TARGET_EXISTS && args->result > KV_NOT_EQUAL)
         return slice_text(DETAIL(apply, "result must be equal or not_equal when exists is compared",
                                  "exists can only be equal or not_equal"));
     return (struct slice){0};
@@ -112,10 +106,10 @@ static struct slice senseless(const struct apply *apply, const struct compare_ar
 /* Who asks for `greater` or `less` has seen a revision, and asks what came after it. When a restore has lost
  * that one, all that is there came after it, as if nothing had been seen: what the restore put back may be
  * another version than the client knows. */
-static uint64_t not_lost(struct apply *apply, const struct compare_args *args, uint64_t revision)
+static uint64_t not_lost(struct apply *apply, const struct kv_compare_args *args, uint64_t revision)
 {
-    uint64_t seen = revision - (args->result == RESULT_LESS);
-    bool ordered = args->result == RESULT_GREATER || args->result == RESULT_LESS;
+    uint64_t seen = revision - (args->result == KV_LESS);
+    bool ordered = args->result == KV_GREATER || args->result == KV_LESS;
     bool lost =
         revision && ordered && rule_holds(apply, RULE_LOST_REVISIONS) && events_lost(apply->rows, seen);
     return lost ? revision - seen : revision;
@@ -123,16 +117,16 @@ static uint64_t not_lost(struct apply *apply, const struct compare_args *args, u
 
 /* --- comparing --- */
 
-static bool result_is(const struct compare_args *args, int order)
+static bool result_is(const struct kv_compare_args *args, int order)
 {
-    switch ((enum result)args->result) {
-    case RESULT_EQUAL:
+    switch ((enum kv_relation)args->result) {
+    case KV_EQUAL:
         return order == 0;
-    case RESULT_NOT_EQUAL:
+    case KV_NOT_EQUAL:
         return order != 0;
-    case RESULT_GREATER:
+    case KV_GREATER:
         return order > 0;
-    case RESULT_LESS:
+    case KV_LESS:
         return order < 0;
     }
     return false;
@@ -143,7 +137,7 @@ static int order_of(uint64_t a, uint64_t b)
     return (a > b) - (a < b);
 }
 
-static bool value_fits(struct apply *apply, const struct compare_args *args, struct slice key,
+static bool value_fits(struct apply *apply, const struct kv_compare_args *args, struct slice key,
                        const struct kv_version *version)
 {
     struct kv_version full;
@@ -155,21 +149,21 @@ static bool value_fits(struct apply *apply, const struct compare_args *args, str
 
 static const struct kv_version none; /* of a key that is not there: all zeroes */
 
-static bool fits(struct apply *apply, const struct compare_args *args, uint64_t target, struct slice key,
+static bool fits(struct apply *apply, const struct kv_compare_args *args, uint64_t target, struct slice key,
                  const struct kv_version *version)
 {
-    switch ((enum target)target) {
-    case TARGET_REVISION:
+    switch ((enum kv_target)target) {
+    case KV_TARGET_REVISION:
         return result_is(args, order_of(version->revision, args->revision));
-    case TARGET_VERSION:
+    case KV_TARGET_VERSION:
         return result_is(args, order_of(version->version, args->version));
-    case TARGET_VALUE:
+    case KV_TARGET_VALUE:
         return value_fits(apply, args, key, version);
-    case TARGET_EXISTS:
+    case KV_TARGET_EXISTS:
         return result_is(args, (version->version != 0) - args->exists);
-    case TARGET_CREATE:
+    case KV_TARGET_CREATE:
         return result_is(args, order_of(version->create_revision, args->create_revision));
-    case TARGET_LEASE:
+    case KV_TARGET_LEASE:
         return result_is(args, order_of(version->lease, args->lease));
     }
     return false;
@@ -187,7 +181,7 @@ static void answer_fits(struct apply *apply, struct slice key, bool exists, cons
     apply_answer(apply, OUTCOME_OK, &kv_compare_record, compared);
 }
 
-static void compare_key(struct apply *apply, const struct compare_args *args, uint64_t target)
+static void compare_key(struct apply *apply, const struct kv_compare_args *args, uint64_t target)
 {
     struct kv_version version;
     bool there = kv_at(apply, args->key, KV_NEWEST, &version);
@@ -198,7 +192,7 @@ static void compare_key(struct apply *apply, const struct compare_args *args, ui
         kv_refuse(apply, OUTCOME_PRECONDITION_FAILED, args->key, &version);
 }
 
-static void compare_range(struct apply *apply, const struct compare_args *args, uint64_t target)
+static void compare_range(struct apply *apply, const struct kv_compare_args *args, uint64_t target)
 {
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
     struct kv_version version;
@@ -224,7 +218,7 @@ static void compare_range(struct apply *apply, const struct compare_args *args, 
 
 void kv_compare(struct apply *apply, const void *arguments)
 {
-    struct compare_args copy = *(const struct compare_args *)arguments, *args = &copy;
+    struct kv_compare_args copy = *(const struct kv_compare_args *)arguments, *args = &copy;
     unsigned given;
     uint64_t target = target_of(args, &given);
     struct slice why = senseless(apply, args, target, given);

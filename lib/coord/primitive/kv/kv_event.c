@@ -13,19 +13,15 @@ static const struct slice keys_path = {(const uint8_t *)"/kv/", 4},
 
 /* --- shapes --- */
 
-struct prev {
-    struct slice value;
-    uint64_t revision, create_revision, version, lease;
-};
 static const struct field prev_fields[] = {
-    FIELD(1, BYTES, prev, value, "value", .about = "The previous value."),
-    FIELD(2, UINT, prev, revision, "revision", .about = "Revision that wrote the previous value."),
-    FIELD(3, UINT, prev, create_revision, "create_revision", .about = "Revision that created the key."),
-    FIELD(4, UINT, prev, version, "version",
+    FIELD(1, BYTES, kv_prev, value, "value", .about = "The previous value."),
+    FIELD(2, UINT, kv_prev, revision, "revision", .about = "Revision that wrote the previous value."),
+    FIELD(3, UINT, kv_prev, create_revision, "create_revision", .about = "Revision that created the key."),
+    FIELD(4, UINT, kv_prev, version, "version",
           .about = "Number of puts from the creation of the key up to this version."),
-    FIELD(5, LEASE, prev, lease, "lease", .about = "Lease that the key was attached to, or null."),
+    FIELD(5, LEASE, kv_prev, lease, "lease", .about = "Lease that the key was attached to, or null."),
 };
-const struct record kv_prev_record = RECORD("kv_prev", prev, prev_fields);
+const struct record kv_prev_record = RECORD("kv_prev", kv_prev, prev_fields);
 
 struct kept {
     uint64_t before, reason;
@@ -142,15 +138,15 @@ void kv_tell_guard(struct apply *apply, enum kv_event kind, struct slice prefix,
 
 /* --- reading --- */
 
-static struct prev *prev_of(struct apply *apply, const struct kv_version *version)
+static struct kv_prev *prev_of(struct apply *apply, const struct kv_version *version)
 {
-    struct prev *prev = arena_alloc(apply->arena, sizeof *prev);
-    *prev = (struct prev){version->value, version->revision, version->create_revision, version->version,
-                          version->lease};
+    struct kv_prev *prev = arena_alloc(apply->arena, sizeof *prev);
+    *prev = (struct kv_prev){version->value, version->revision, version->create_revision, version->version,
+                             version->lease};
     return prev;
 }
 
-static struct prev *find_prev(struct apply *apply, struct slice key, uint64_t revision)
+static struct kv_prev *find_prev(struct apply *apply, struct slice key, uint64_t revision)
 {
     struct kv_version version;
     if (!revision) return NULL;
@@ -158,9 +154,9 @@ static struct prev *find_prev(struct apply *apply, struct slice key, uint64_t re
     return version.deleted ? NULL : prev_of(apply, &version);
 }
 
-const void *kv_prev(struct apply *apply, struct slice key, uint64_t revision)
+const struct kv_prev *kv_prev(struct apply *apply, struct slice key, uint64_t revision)
 {
-    struct prev *prev = find_prev(apply, key, revision);
+    struct kv_prev *prev = find_prev(apply, key, revision);
     if (prev) prev->value = arena_copy(apply->arena, prev->value);
     return prev;
 }

@@ -420,6 +420,7 @@ static bool next_newest(struct apply *apply, struct kv_scan *scan, struct kv_ver
     } else if (!there) {
         return false;
     }
+    scan->found = key;
     scan->next.size = 1;
     key_bytes(&scan->next, key);
     if (!scan->reverse) key_byte(&scan->next, 0);

@@ -8,12 +8,6 @@ enum { LIST_DEFAULT = 100, LIST_MAX = 1000, LIST_BYTES = 2 * 1024 * 1024 /* of v
 
 enum { SEPARATOR_MAX = 16 };
 
-/* Rows looked at for one answer, be they keys that are there or not. */
-#ifndef KV_LIST_LOOKS
-#define KV_LIST_LOOKS 20000
-#define KV_COUNT_LOOKS 50000
-#endif
-
 /* --- refusals --- */
 
 static const struct field refusal_fields[] = {
@@ -65,17 +59,21 @@ void kv_refuse_limit(struct apply *apply, uint64_t limit, struct slice detail)
     apply_answer_detail(apply, OUTCOME_TOO_MANY_KEYS, &kv_refusal_record, facts, detail);
 }
 
-bool kv_readable(struct apply *apply, uint64_t *at)
+bool kv_revision_within(struct apply *apply, uint64_t revision, uint64_t oldest, uint64_t newest)
 {
-    uint64_t oldest = events_floor(apply->rows);
-    if (!*at) *at = KV_NEWEST;
-    if (*at == KV_NEWEST || (*at >= oldest && *at <= apply->index)) return true;
+    if (revision >= oldest && revision <= newest) return true;
     struct kv_refusal *facts = refusal(apply);
     facts->oldest = oldest;
-    facts->newest = apply->index;
-    apply_answer(apply, *at < oldest ? OUTCOME_REVISION_GONE : OUTCOME_REVISION_AHEAD, &kv_refusal_record,
-                 facts);
+    facts->newest = newest;
+    apply_answer(apply, revision < oldest ? OUTCOME_REVISION_GONE : OUTCOME_REVISION_AHEAD,
+                 &kv_refusal_record, facts);
     return false;
+}
+
+bool kv_readable(struct apply *apply, uint64_t *at)
+{
+    if (!*at) *at = KV_NEWEST;
+    return *at == KV_NEWEST || kv_revision_within(apply, *at, events_floor(apply->rows), apply->index);
 }
 
 /* --- one key --- */
