@@ -71,14 +71,20 @@ class Stream(Closing):
             raise item
         return item
 
-    def error(self):
-        """Skips the remaining responses and returns the error that ends the stream."""
+    def end(self):
+        """Skips the remaining responses, and returns the error that ends the stream, or None."""
         try:
             while self.receive() is not None:
                 pass
         except EtcdError as error:
             return error
-        raise AssertionError("the stream ended without an error")
+        return None
+
+    def error(self):
+        """Like end(), for a stream that must fail."""
+        error = self.end()
+        assert error, "the stream ended without an error"
+        return error
 
 
 class Client(Closing):

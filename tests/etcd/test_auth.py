@@ -1,0 +1,110 @@
+"""Authenticate, and access control for the Lease, Cluster and Maintenance services."""
+
+import pytest
+
+from tests.etcd.servers import EtcdNode
+from tests.support.node import until
+
+ADMIN = "an-admin-token-for-tests"
+AUTH_FAILED = ("INVALID_ARGUMENT", "etcdserver: authentication failed, invalid user ID or password")
+NO_TOKEN = ("INVALID_ARGUMENT", "etcdserver: user name is empty")
+INVALID_TOKEN = ("UNAUTHENTICATED", "etcdserver: invalid auth token")
+DENIED = ("PERMISSION_DENIED", "etcdserver: permission denied")
+
+
+@pytest.fixture(scope="module")
+def guarded(tmp_path_factory):
+    """A node with access control."""
+    directory = tmp_path_factory.mktemp("guarded")
+    (directory / "admin").write_text(ADMIN)
+    (directory / "admin").chmod(0o600)
+    with EtcdNode(directory, "--admin-token-file", str(directory / "admin")) as node:
+        yield node
+
+
+@pytest.fixture(params=["grpc", "gateway"])
+def connect(request, guarded):
+    """Returns a function that opens a client with a token. The test runs once for each transport."""
+    clients = []
+
+    def open_client(token=None):
+        clients.append(getattr(guarded, request.param)(token=token))
+        return clients[-1]
+
+    yield open_client
+    for client in clients:
+        client.close()
+
+
+def as_admin(node, method, path, body=None):
+    status, _, response = node.request(method, path, body, {"Authorization": f"Bearer {ADMIN}"})
+    assert status < 300, response
+    return response
+
+
+def create_token(node, name, rules):
+    """`rules` maps paths to rights. An earlier token with that name is revoked."""
+    node.request("DELETE", f"/v1/auth/tokens/{name}", headers={"Authorization": f"Bearer {ADMIN}"})
+    as_admin(node, "PUT", f"/v1/auth/policies/{name}", {"rules": [{"path": path, "may": may} for path, may in rules.items()]})
+    return as_admin(node, "POST", "/v1/auth/tokens", {"name": name, "policies": [name]})["token"]
+
+
+def test_without_access_control_clients_learn_that_they_need_no_token(any_client):
+    for password in ("", "anything"):
+        error = any_client.error("Authenticate", name="root", password=password)
+        assert error.args == ("FAILED_PRECONDITION", "etcdserver: authentication is not enabled")
+
+
+def test_a_token_is_the_password_and_its_policy_applies(guarded, connect):
+    password = create_token(guarded, "app", {"/kv/app/*": ["read", "use"]})
+    client = connect(connect().call("Authenticate", name="any name", password=password).token)
+    client.put(b"app/a", b"1")
+    assert client.get(b"app/a").value == b"1"
+    assert client.error("Put", key=b"other").args == DENIED
+    assert client.error("Range", key=b"other").args == DENIED
+    assert connect().error("Range", key=b"app/a").args == NO_TOKEN
+
+    as_admin(guarded, "DELETE", "/v1/auth/tokens/app")
+    assert client.error("Range", key=b"app/a").args == INVALID_TOKEN
+    assert client.error("Status").args == INVALID_TOKEN
+    assert client.error("Authenticate", name="app", password=password).args == AUTH_FAILED
+    assert client.call("Authenticate", name="root", password=ADMIN).token  # The revoked token in the header is ignored.
+
+
+@pytest.mark.parametrize("password", ["", " ", "wrong", "a.b.c", ADMIN + "\n", "x" * 100000], ids=range(6))
+def test_a_wrong_password_fails_even_with_a_valid_token_in_the_header(connect, password):
+    assert connect(ADMIN).error("Authenticate", name="root", password=password).args == AUTH_FAILED
+
+
+def test_only_its_owner_uses_a_lease(guarded, connect):
+    owner, other = (connect(create_token(guarded, name, {"/kv/*": ["read", "use"]})) for name in ("owner", "other"))
+    lease = owner.grant(600)
+    owner.put(b"leased", lease=lease)
+    assert connect().error("LeaseGrant", TTL=600).args == NO_TOKEN
+    assert other.error("LeaseRevoke", ID=lease).args == DENIED
+    assert other.error("LeaseTimeToLive", ID=lease, keys=True).args == DENIED
+    assert other.error("LeaseLeases").args == DENIED
+    for client, expected in ((other, DENIED), (connect("wrong"), INVALID_TOKEN)):
+        with client.stream("LeaseKeepAlive", {"ID": lease}) as stream:
+            assert stream.error().args == expected
+    with owner.stream("LeaseKeepAlive", {"ID": lease}) as stream:
+        assert stream.receive().TTL == 600
+    assert owner.call("LeaseTimeToLive", ID=lease, keys=True).keys == [b"leased"]
+    owner.call("LeaseRevoke", ID=lease)
+    assert owner.call("LeaseTimeToLive", ID=lease).TTL == -1
+
+
+def test_the_member_list_needs_the_same_permission_as_in_the_native_api(guarded, connect):
+    assert connect().error("MemberList").args == NO_TOKEN
+    assert connect(create_token(guarded, "keys", {"/kv/*": ["read"]})).error("MemberList").args == DENIED
+    assert len(connect(create_token(guarded, "cluster", {"/cluster": ["read"]})).call("MemberList").members) == 1
+
+
+def test_status_needs_no_token_but_hides_protected_metrics(guarded, connect):
+    assert connect().call("Status").dbSize > 0
+    create_token(guarded, "monitoring", {"/metrics": ["read"]})
+    until(lambda: connect().call("Status").dbSize == 0, "the size is hidden", pause_s=0.02)
+    assert connect(ADMIN).call("Status").dbSize > 0
+    as_admin(guarded, "DELETE", "/v1/auth/tokens/monitoring")
+    as_admin(guarded, "DELETE", "/v1/auth/policies/monitoring")
+    until(lambda: connect().call("Status").dbSize > 0, "the size is shown", pause_s=0.02)
