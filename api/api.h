@@ -10,6 +10,7 @@
 #include "api/call/capacity.h"
 
 struct ssl_ctx_st; /* OpenSSL's SSL_CTX */
+struct ssl_st;     /* OpenSSL's SSL */
 
 enum { API_LISTENERS_MAX = 32 };
 
@@ -23,6 +24,9 @@ struct api_settings {
      * "unix:/run/coordd/coordd.sock". Port 0 selects any free port. If TLS is configured, the prefix
      * http:// turns it off for one address. Unix sockets never use TLS. */
     const char *listen;
+    /* The TCP address of the etcd API in the same format, or NULL, and the URL by which clients reach it. If
+     * the URL is NULL, it is derived from the address. */
+    const char *etcd_listen, *etcd_advertise;
     struct api_tls tls;
     unsigned socket_mode; /* the file mode of Unix sockets; 0 selects 0660 */
     unsigned threads;
@@ -50,6 +54,9 @@ struct api *api_start(const struct api_settings *settings, char *error, size_t e
 unsigned api_port(const struct api *api);
 /* Returns the listen addresses in the format of the settings, with the ports that were actually bound. */
 const char *api_listens(const struct api *api);
+/* These return the address of the etcd API in the same way, and its URL for clients. Both are "" if it is off. */
+const char *api_etcd_listens(const struct api *api);
+const char *api_etcd_url(const struct api *api);
 /* Returns the effective connection limit. It is below the setting if the process may not open enough
  * files. */
 size_t api_connections_max(const struct api *api);
@@ -63,6 +70,9 @@ const char *api_most_rejected_address(struct api *api, char text[CAPACITY_ADDRES
 
 /* Sets the TLS context for new connections. Open connections keep theirs. Any thread may call this. */
 void api_secure(struct api *api, struct api_tls tls);
+
+/* Returns true if the handshake of this connection may select HTTP/2. */
+bool api_offers_http2(const struct ssl_st *tls);
 
 /* Counts the clients since the start that had a problem with TLS. */
 struct api_tls_trouble {

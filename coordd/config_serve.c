@@ -56,6 +56,40 @@ static bool check_listen(const struct config *config, char *error, size_t error_
     return REJECT("--listen has too many addresses; the maximum is %d", API_LISTENERS_MAX);
 }
 
+/* Returns what follows http:// or https://, or the whole text if it begins with neither. */
+static struct slice without_scheme(const char *text)
+{
+    size_t size = strncmp(text, "http://", 7) == 0 ? 7 : strncmp(text, "https://", 8) == 0 ? 8 : 0;
+    return slice_text(text + size);
+}
+
+static bool is_host_and_port(struct slice address)
+{
+    for (size_t i = 0; i < address.size; i++)
+        if (address.data[i] <= ' ' || address.data[i] > '~' || strchr(",/\"\\@?#", address.data[i]))
+            return false;
+    return has_port(address);
+}
+
+static bool check_etcd(const struct config *config, char *error, size_t error_size)
+{
+    enum { URL_MAX = 255 };
+    const char *listen = config->etcd_listen, *url = config->etcd_advertise;
+    if (!listen) return !url || REJECT("--etcd-advertise requires --etcd-listen");
+    if (!is_host_and_port(without_scheme(listen)) || strlen(listen) > URL_MAX - strlen("https://65535"))
+        return REJECT("--etcd-listen must be one HOST:PORT with a port from 0 to 65535, not '%s'", listen);
+    if (strncmp(listen, "https://", 8) == 0 && !config->tls_cert)
+        return REJECT("--etcd-listen %s needs --tls-cert and --tls-key", listen);
+    if (!url) return true;
+    struct slice address = without_scheme(url);
+    if (address.size == strlen(url) || !is_host_and_port(address) || address.data[0] == ':' ||
+        strlen(url) > URL_MAX)
+        return REJECT(
+            "--etcd-advertise must be http://HOST:PORT or https://HOST:PORT, of at most %d bytes, not '%s'",
+            URL_MAX, url);
+    return true;
+}
+
 static bool check_peer_port(const struct config *config, char *error, size_t error_size)
 {
     const char *listen = config->peer_listen, *colon = listen ? strrchr(listen, ':') : NULL;
@@ -76,5 +110,6 @@ bool config_can_serve(const struct config *config, char *error, size_t error_siz
         return REJECT("TLS needs --tls-cert and --tls-key; set both");
     if (config->observer && !config->join)
         return REJECT("--observer requires --join, because an observer cannot bootstrap a cluster");
-    return check_listen(config, error, error_size) && check_peer_port(config, error, error_size);
+    return check_listen(config, error, error_size) && check_etcd(config, error, error_size) &&
+           check_peer_port(config, error, error_size);
 }

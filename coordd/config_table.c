@@ -29,6 +29,13 @@ const struct config_row config_rows[] = {
     ROW("ui", SWITCH, ui, "true|false", .initial = "true",
         .about = "Serve the web console at /ui/. The console uses only the HTTP API, with the access token "
                  "of its user."),
+    ROW("etcd-listen", ADDRESS, etcd_listen, "HOST:PORT", .unset = "the etcd API is off",
+        .about = "Address of the etcd v3 API, which serves gRPC and the JSON gateway on one port. With "
+                 "--tls-cert it uses TLS, unless the address starts with http://."),
+    ROW("etcd-advertise", ADDRESS, etcd_advertise, "URL",
+        .unset = "--etcd-listen, with the machine's name in place of a wildcard address",
+        .about = "URL by which etcd clients reach this node, such as https://n1.example.com:2379. Clients "
+                 "that discover the cluster's members connect to it."),
     ROW("tls-cert", PATH, tls_cert, "FILE", .file_reloaded = true,
         .about = "Certificate chain that this node presents to clients (PEM or DER). It turns on HTTPS for "
                  "every --listen address that does not start with http:// or unix:."),

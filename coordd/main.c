@@ -133,6 +133,8 @@ static struct api *open_api(const struct config *config, const struct admin_toke
 {
     char error[1024] = "";
     struct api_settings settings = {.listen = config->listen,
+                                    .etcd_listen = config->etcd_listen,
+                                    .etcd_advertise = config->etcd_advertise,
                                     .tls = api_tls_current(),
                                     .socket_mode = (unsigned)strtoul(config->socket_mode, NULL, 8),
                                     .threads = (unsigned)config->api_threads,
@@ -222,6 +224,9 @@ static void announce(const char *fact, const struct config *config, const struct
     char address[ADDRESS_SIZE], console[2 * ADDRESS_SIZE] = "";
     if (config->ui && local_address(api, address))
         snprintf(console, sizeof console, "%s%s/ui/", strstr(address, "://") ? "" : "http://", address);
+    if (config->etcd_listen)
+        LOG(INFO, "serving the etcd v3 API", {"etcd_listen", api_etcd_listens(api)},
+            {"url", api_etcd_url(api)});
     LOG(INFO, fact, {"listen", api_listens(api)}, {"data_dir", config->data_dir}, {"version", COORDD_VERSION},
         {"console", *console ? console : "off"});
     greet(config, api, console);
@@ -239,6 +244,12 @@ static void check_peer_port(const struct config *config, struct peers *peers)
             {"peer", peers_address(peers)}, {"do", "give all nodes a --cluster-secret-file"});
 }
 
+/* Returns true if clients on other machines may be able to connect. */
+static bool is_reachable(const struct config *config)
+{
+    return check_open(config->listen) || check_open(config->etcd_listen);
+}
+
 static int serve_node(const struct config *config, const struct admin_tokens *admin, struct node *node,
                       struct mailbox *mailbox, const sigset_t *signals)
 {
@@ -253,9 +264,10 @@ static int serve_node(const struct config *config, const struct admin_tokens *ad
     if (alone) wait_until_ready(mailbox);
     struct api *api = open_api(config, admin, node, mailbox);
     if (api) {
+        node_set_etcd_url(node, api_etcd_url(api));
         announce(alone ? "ready" : "listening: this node will be ready when the cluster has a leader", config,
                  api);
-        if (check_open(config->listen) && !config->admin_token_file && mailbox_view(mailbox).open)
+        if (is_reachable(config) && !config->admin_token_file && mailbox_view(mailbox).open)
             LOG(WARN, "access control is off: any client that can reach this node has full access",
                 {"listen", api_listens(api)}, {"do", "set --admin-token-file to turn on access control"});
         notify("READY=1"); /* a node that waits for the others has started: they may come after it */
@@ -317,7 +329,7 @@ static int serve(int argc, char **argv)
                                      .observer = config.observer,
                                      .level = config.max_level,
                                      .misconfigured = &misconfigured,
-                                     .open = check_open(config.listen),
+                                     .open = is_reachable(&config),
                                      .admin = admin.first.size > 0,
                                      .cluster_secret_file = config.cluster_secret_file,
                                      .second_cluster_secret_file = config.second_cluster_secret_file,

@@ -210,7 +210,7 @@ void call_fail(struct exchange *exchange, const struct problem *problem)
 {
     call_cancel(exchange);
     count_request(exchange, problem->outcome);
-    exchange->connection->protocol->send_error(exchange, problem);
+    exchange->protocol->send_error(exchange, problem);
 }
 
 /* A read can simply be retried, but a write may still take effect. */
@@ -259,7 +259,7 @@ static void withhold(struct exchange *exchange, struct call *call)
         .detail = SLICE("this node is sending too many large responses and has no memory left for this one")};
     metric_add(&dispatcher->metrics->refused[REFUSED_BYTES], 1);
     count_request(exchange, problem.outcome);
-    exchange->connection->protocol->send_error(exchange, &problem);
+    exchange->protocol->send_error(exchange, &problem);
     discard(dispatcher, call);
 }
 
@@ -279,7 +279,7 @@ static void convert_response(struct call *call)
 
 static void respond(struct exchange *exchange, struct call *call)
 {
-    const struct protocol *protocol = exchange->connection->protocol;
+    const struct protocol *protocol = exchange->protocol;
     convert_response(call);
     size_t size = protocol->encode_response(exchange, call);
     if (call->operation->kind != OPERATION_RENEWAL &&
@@ -313,6 +313,7 @@ void call_finish(struct dispatcher *dispatcher, struct call *call)
         return;
     }
     count_request(exchange, call->outcome);
+    exchange->stream_revision = call->revision;
     stream_attach(call->stream, exchange);
     call_free(call);
 }

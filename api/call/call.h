@@ -31,8 +31,8 @@ enum {
 struct client_connection;
 struct exchange;
 
-/* The callbacks of a protocol. send_response, send_error and stream_write may close the exchange or its whole
- * connection before they return; the others must not. */
+/* The callbacks of a protocol. Except for `address` and encode_response, they may close the exchange or its
+ * whole connection before they return. */
 struct protocol {
     /* Returns the client's address as text for the audit log. The text must live as long as the arena. */
     struct slice (*address)(const struct client_connection *connection, struct arena *arena);
@@ -66,12 +66,14 @@ struct client_connection {
 /* One request and its response. Protocols may read this struct, but only the files of api/call/ change it. */
 struct exchange {
     struct client_connection *connection;
+    const struct protocol *protocol; /* that of the connection, unless exchange_open_part gave another */
     LIST_ENTRY(exchange) link;
     /* The requested operation, once call_prepare has succeeded. Read this instead of call->operation, which
      * the node may change while it owns the call. */
     const struct operation *operation;
-    struct call *call;     /* Set while the node has the call; call->request points back here. */
-    struct stream *stream; /* Set once the node has accepted the stream. */
+    struct call *call;        /* Set while the node has the call; call->request points back here. */
+    struct stream *stream;    /* Set once the node has accepted the stream. */
+    uint64_t stream_revision; /* the revision of the response with which the node accepted the stream */
     struct timer deadline;
     uint64_t started_ns;
     size_t metrics_row;
@@ -104,6 +106,12 @@ void client_connection_close(struct client_connection *connection);
 bool client_connection_count_error(struct client_connection *connection, bool unauthenticated);
 
 void exchange_open(struct exchange *exchange, struct client_connection *connection);
+/* Opens an exchange for one of several calls that serve a single request. The quotas were applied to `whole`,
+ * so exchange_admit is not needed. The response goes to `protocol`, which needs no `address`. */
+void exchange_open_part(struct exchange *exchange, const struct exchange *whole,
+                        const struct protocol *protocol);
+/* Moves an exchange to another connection of the same thread, so that it outlives its own. */
+void exchange_move(struct exchange *exchange, struct client_connection *connection);
 /* Releases everything that the exchange has, without running any callback. If the node still has the call or
  * feeds the stream, it is notified that the client has gone, and a grant that arrives later is undone.
  * Closing an exchange again, or one that has not passed call_prepare, has no effect. */

@@ -120,7 +120,22 @@ void exchange_count_sent(struct exchange *exchange, size_t bytes)
 
 void exchange_open(struct exchange *exchange, struct client_connection *connection)
 {
-    *exchange = (struct exchange){.connection = connection};
+    *exchange = (struct exchange){.connection = connection, .protocol = connection->protocol};
+}
+
+void exchange_open_part(struct exchange *exchange, const struct exchange *whole,
+                        const struct protocol *protocol)
+{
+    *exchange = (struct exchange){
+        .connection = whole->connection, .protocol = protocol, .client = whole->client, .admitted = true};
+}
+
+void exchange_move(struct exchange *exchange, struct client_connection *connection)
+{
+    exchange->connection = connection;
+    if (!exchange->operation) return;
+    LIST_REMOVE(exchange, link);
+    LIST_INSERT_HEAD(&connection->exchanges, exchange, link);
 }
 
 bool exchange_take_waiting_slot(struct exchange *exchange, struct problem *problem)

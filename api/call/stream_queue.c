@@ -87,8 +87,7 @@ static void flush(struct stream *stream)
     stream->in_flight = count;
     stream->finished = last;
     exchange_count_sent(exchange, front_bytes(stream, count));
-    exchange->connection->protocol->stream_write(exchange, count ? stream->queue + stream->first : NULL,
-                                                 count, last);
+    exchange->protocol->stream_write(exchange, count ? stream->queue + stream->first : NULL, count, last);
 }
 
 static void return_credit(struct stream *stream)
@@ -164,7 +163,7 @@ void stream_attach(struct stream *stream, struct exchange *exchange)
     } else {
         LIST_INSERT_HEAD(&dispatcher->watches, stream, link);
     }
-    exchange->connection->protocol->stream_begin(exchange);
+    exchange->protocol->stream_begin(exchange);
 }
 
 void stream_detach(struct stream *stream)

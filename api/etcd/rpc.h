@@ -107,6 +107,9 @@ struct rpc_call *rpc_submit_stream(struct rpc *rpc, struct call *call,
 /* Submits a call whose response is not needed, such as the cleanup in `close`. It must not wait. It follows
  * the RPC's earlier calls, and it is dropped if the node is overloaded or shutting down. */
 void rpc_submit_detached(struct rpc *rpc, struct call *call);
+/* Keeps a call that does not wait from being cancelled when the RPC ends. Its `done` still runs, as the one
+ * exception to invariant 2, and the method's `close` waits for it. */
+void rpc_outlive(struct rpc_call *call);
 /* Cancels a call or a stream that has not ended, also from its own `begin` or `chunks`. None of its callbacks
  * runs afterwards. A command may still take effect. */
 void rpc_cancel(struct rpc_call *call);
@@ -135,7 +138,7 @@ void rpc_fail_call(struct rpc *rpc, const struct call *call);
 
 /* --- the transport's side --- */
 
-/* None of these callbacks may call rpc_close or the other functions below. `context` is that of rpc_open. */
+/* `context` is that of rpc_open. `send` and `finish` may call rpc_close, but no other function below. */
 struct rpc_transport {
     /* Queues one response and returns its size. */
     size_t (*send)(void *context, const struct etcd_type *type, const void *message);
@@ -150,19 +153,27 @@ struct rpc_transport {
 
 /* The RPCs of one API thread. */
 struct rpc_host;
-struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const char *advertised_url);
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes *routes,
+                              const char *advertised_url);
 void rpc_host_free(struct rpc_host *host);
 /* Runs deferred callbacks and timers, and frees closed RPCs. Call it in each pass, before
  * dispatcher_end_pass. */
 void rpc_host_run(struct rpc_host *host);
-/* Returns the CLOCK_BOOTTIME at which rpc_host_run must run next, or UINT64_MAX. */
+/* Returns the CLOCK_BOOTTIME at which rpc_host_run must run next: 0 if it has work now, or UINT64_MAX. */
 uint64_t rpc_host_deadline_ms(const struct rpc_host *host);
+/* Returns true if the thread has so many open RPCs that a transport should reject further ones. */
+bool rpc_host_is_full(const struct rpc_host *host);
 /* Finishes all RPCs. Call it after dispatcher_drain. */
 void rpc_host_drain(struct rpc_host *host);
 
 /* Returns the method with this gRPC path. If there is none, it returns NULL and sets `status` to
  * Unimplemented with advice. */
 const struct rpc_method *rpc_method_find(struct slice path, struct rpc_status *status);
+/* Counts an RPC in the metrics. A transport calls this only for a request that it rejects without rpc_open.
+ * `method` may be NULL. */
+void rpc_count(struct metrics *metrics, const struct rpc_method *method, enum rpc_code code);
+/* Appends the sums of those counts over all threads to the /metrics page. */
+void rpc_metrics_text(struct metrics *const *all, size_t count, struct buffer *out);
 
 /* The slices only need to live during rpc_open. */
 struct rpc_options {

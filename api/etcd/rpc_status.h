@@ -61,6 +61,9 @@ struct rpc_status {
 #define ETCD_STOPPED RPC_STATUS(UNAVAILABLE, "etcdserver: server stopped")
 #define ETCD_TIMED_OUT RPC_STATUS(UNAVAILABLE, "etcdserver: request timed out")
 
+/* Returns the name that gRPC gives to the code, such as "NotFound". */
+const char *rpc_code_name(enum rpc_code code);
+
 /* Returns the status for a failed call. If etcd has no equivalent error, the message has coordd's error code
  * and `detail`, and is allocated in the arena. */
 struct rpc_status rpc_status_of(enum outcome outcome, struct slice detail, struct arena *arena);

@@ -79,6 +79,9 @@ static void set_alarm(struct loop *loop)
 {
     const struct heap *const heaps[] = {&loop->timeouts, &loop->backup_pauses, &loop->delayed_errors, NULL};
     uint64_t at_ms = dispatcher_deadline_ms(&loop->dispatcher);
+    uint64_t rpcs_ms =
+        loop->rpcs ? rpc_host_deadline_ms(loop->rpcs) : 0; /* With 0 the next pass does not wait. */
+    if (rpcs_ms && rpcs_ms < at_ms) at_ms = rpcs_ms;
     if (loop->accept_again_ms && loop->accept_again_ms < at_ms) at_ms = loop->accept_again_ms;
     for (size_t i = 0; heaps[i]; i++) {
         const struct timer *first = heap_first(heaps[i]);
@@ -104,9 +107,11 @@ static void pass(struct loop *loop, int32_t wait_ms)
     wait_ms = secure_wait_ms(loop, wait_ms);
     /* This may write a response, so it must precede the h2o loop, which completes the write. */
     bool busy = dispatcher_begin_pass(&loop->dispatcher);
+    busy |= loop->rpcs && (!rpc_host_deadline_ms(loop->rpcs) || !LIST_EMPTY(&loop->grpc_writers));
     if (h2o_evloop_run(loop->evloop, busy ? 0 : wait_ms) && errno != EINTR)
         fatal("event loop: %s", strerror(errno));
     secure_proceed(loop);
+    if (loop->rpcs) etcd_end_pass(loop);
     dispatcher_end_pass(&loop->dispatcher, passes_to_read_all(loop));
     set_alarm(loop);
     stats_tick(loop->api->pages.stats, loop_now_ms(loop));
@@ -118,6 +123,7 @@ static void open_loop(struct loop *loop)
 {
     struct api *api = loop->api;
     dispatcher_open(&loop->dispatcher, &api->shared, loop->metrics);
+    if (*api_etcd_url(api)) loop->rpcs = rpc_host_new(&loop->dispatcher, api->routes, api_etcd_url(api));
     loop->evloop = h2o_evloop_create();
     h2o_context_init(&loop->context, loop->evloop, &api->config);
     loop->config = api->config;
@@ -143,6 +149,7 @@ static void drain(struct loop *loop)
     loop->context.shutdown_requested = 1; /* h2o's function for this would also start a timer for HTTP/2. */
     accept_stop(loop);
     dispatcher_drain(&loop->dispatcher);
+    if (loop->rpcs) rpc_host_drain(loop->rpcs);
     refuse_send_delayed(loop, UINT64_MAX);
     while (loop->connection_count && boottime_ms() < until_ms) {
         connections_shut_idle(loop);
@@ -164,6 +171,7 @@ static void close_loop(struct loop *loop)
         h2o_context_dispose(&loop->context);
         h2o_evloop_destroy(loop->evloop);
         free(queue);
+        if (loop->rpcs) rpc_host_free(loop->rpcs);
     }
     heap_free(&loop->timeouts);
     heap_free(&loop->handshakes);
@@ -226,6 +234,8 @@ static void free_api(struct api *api)
     admin_free(api->shared.admin);
     capacity_free(api->shared.capacity);
     buffer_free(&api->listens);
+    buffer_free(&api->etcd_listens);
+    buffer_free(&api->etcd_url);
     quota_free(api->shared.quota);
     SSL_CTX_free(api->tls);
     pthread_mutex_destroy(&api->tls_mutex);
@@ -351,6 +361,16 @@ unsigned api_port(const struct api *api)
 const char *api_listens(const struct api *api)
 {
     return (const char *)api->listens.data;
+}
+
+const char *api_etcd_listens(const struct api *api)
+{
+    return (const char *)api->etcd_listens.data;
+}
+
+const char *api_etcd_url(const struct api *api)
+{
+    return (const char *)api->etcd_url.data;
 }
 
 size_t api_connections_max(const struct api *api)

@@ -16,6 +16,7 @@
 #include "api/api.h"
 #include "api/call/body.h"
 #include "api/call/call.h"
+#include "api/etcd/rpc.h"
 #include "api/http/framing.h"
 #include "api/http/origin_check.h"
 #include "api/http/pages.h"
@@ -44,6 +45,7 @@ struct listener {
     h2o_socket_t *socket;
     bool local;  /* a Unix socket */
     bool secure; /* TLS */
+    bool etcd;   /* It serves the etcd API instead of /v1. */
 };
 
 /* An address from which a TLS handshake has failed recently. */
@@ -80,6 +82,9 @@ struct loop {
     struct heap delayed_errors; /* delayed error responses */
     size_t freed_bytes;         /* bytes of aborted large requests that were freed in this pass */
 
+    struct rpc_host *rpcs;                 /* NULL without an etcd port */
+    LIST_HEAD(, grpc_socket) grpc_writers; /* gRPC connections that may have output */
+
     struct heap handshakes;       /* TLS handshakes that are ready for their next step */
     uint64_t handshakes_ns;       /* No handshake step runs before this time... */
     uint64_t handshakes_yield_ns; /* ...or before this one if `served_others` is set. */
@@ -114,11 +119,13 @@ struct connection {
     struct request request;
     struct loop *loop;
     h2o_socket_t *socket;
-    struct secure *secure; /* NULL without TLS */
+    struct secure *secure;    /* NULL without TLS */
+    struct grpc_socket *grpc; /* Set for HTTP/2 on the etcd port, which h2o does not handle. */
     struct connection *next, **place;
     enum metrics_refusal over_limit; /* the limit that makes this a spare connection, or REFUSED_NOT */
     bool in_flight;                  /* The request has a call with the node or an open stream. */
     bool local;                      /* The client connected over a Unix socket. */
+    bool etcd;                       /* The client connected to the etcd port. */
     bool plaintext_on_tls;           /* The client speaks plain HTTP on a TLS port. */
     bool closing;                    /* The read side was shut down so that h2o closes the connection. */
     bool still_sending;              /* The request was rejected while the client was still sending it. */
@@ -142,10 +149,11 @@ struct socket_file {
 struct api {
     struct dispatcher_shared shared;
     pthread_mutex_t tls_mutex;
-    SSL_CTX *tls;          /* NULL without TLS */
-    char tls_failure[120]; /* why the last handshake failed */
-    unsigned port;         /* the first TCP port, or 0 if there are only Unix sockets */
-    struct buffer listens; /* the listen addresses with their actual ports */
+    SSL_CTX *tls;                         /* NULL without TLS */
+    char tls_failure[120];                /* why the last handshake failed */
+    unsigned port;                        /* the first TCP port, or 0 if there are only Unix sockets */
+    struct buffer listens;                /* the listen addresses with their actual ports */
+    struct buffer etcd_listens, etcd_url; /* the same for the etcd port, and its URL for clients */
     struct socket_file files[HTTP_LISTENERS_MAX];
     size_t file_count;
     char *node;
@@ -197,7 +205,7 @@ void listen_remove_files(struct api *api);
 
 /* --- http_secure.c --- */
 
-/* Starts TLS on a new connection, and calls flight_open when the handshake has succeeded. */
+/* Starts TLS on a new connection, and calls connection_begin when the handshake has succeeded. */
 void secure_open(struct connection *connection);
 void secure_close(struct connection *connection);
 /* Closes the connection and returns true if its handshake is unfinished. */
@@ -215,6 +223,10 @@ bool secure_has_partial_record(const struct connection *connection);
 bool secure_peek_alert(const struct connection *connection);
 /* Writes directly to the socket. h2o must have no write in flight. */
 void secure_write(const struct connection *connection, const char *text, size_t size);
+/* Works like send(), for a connection on which h2o never writes. After EAGAIN, pass the same bytes again. */
+ssize_t secure_send(const struct connection *connection, struct slice bytes);
+/* Returns true if the handshake has selected HTTP/2. */
+bool secure_is_http2(const struct connection *connection);
 /* Makes the next close skip close_notify, which would take another pass. */
 void secure_skip_close_notify(const struct connection *connection);
 /* Returns the name in the client's verified certificate, or NULL. It lives as long as the connection. */
@@ -224,6 +236,8 @@ const char *connection_certificate(const struct connection *connection);
 
 void accept_start(struct loop *loop);
 void accept_stop(struct loop *loop);
+/* Starts to read requests from a connection that needs no TLS handshake, or no further one. */
+void connection_begin(struct connection *connection);
 void connections_shut_idle(struct loop *loop);
 /* Shuts down all connections, including those with a request in progress. */
 void connections_shut(struct loop *loop);
@@ -233,6 +247,21 @@ void connection_shut(struct connection *connection);
 /* Returns true if the connection is within the limits. A spare connection becomes a regular one if capacity
  * has become free. */
 bool connection_has_room(struct connection *connection);
+
+/* --- http_etcd.c --- */
+
+/* Finds out whether the client speaks gRPC or HTTP/1.1, and starts that protocol. */
+void etcd_open(struct connection *connection);
+void etcd_close(struct connection *connection);
+/* Runs the deferred work of the RPCs, and writes the output of the gRPC connections. */
+void etcd_end_pass(struct loop *loop);
+/* Returns true for a gRPC connection without streams. */
+bool etcd_is_idle(const struct connection *connection);
+/* These handle the connection's timeout, close it to make room for another, and end it at shutdown. Each
+ * returns false if that is left to the caller, and may close the connection otherwise. */
+bool etcd_expire(struct connection *connection);
+bool etcd_evict(struct connection *connection);
+bool etcd_shut(struct connection *connection);
 
 /* --- http_head.c --- */
 

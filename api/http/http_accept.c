@@ -107,6 +107,7 @@ static void on_close(void *arg)
 {
     struct connection *connection = arg;
     struct loop *loop = connection->loop;
+    etcd_close(connection);
     secure_close(connection);
     flight_close(connection);
     delist(connection);
@@ -128,12 +129,18 @@ static uint64_t address_of(h2o_socket_t *socket)
     return capacity_address((struct sockaddr *)&address);
 }
 
+void connection_begin(struct connection *connection)
+{
+    (connection->etcd ? etcd_open : flight_open)(connection);
+}
+
 static void open_connection(const struct listener *listener, h2o_socket_t *socket)
 {
     struct loop *loop = listener->loop;
     struct connection *connection = memory_new(sizeof *connection);
     connection->loop = loop;
     connection->local = listener->local;
+    connection->etcd = listener->etcd;
     connection->socket = socket;
     client_connection_open(&connection->client, &loop->dispatcher, &http_protocol, address_of(socket));
     take_in(connection);
@@ -145,7 +152,7 @@ static void open_connection(const struct listener *listener, h2o_socket_t *socke
     if (listener->secure)
         secure_open(connection);
     else
-        flight_open(connection);
+        connection_begin(connection);
 }
 
 /* An accept that fails for want of descriptors would spin: the listener stays readable. */
@@ -200,7 +207,8 @@ static void shut_idle(struct connection *connection)
 {
     for (struct connection *next; connection; connection = next) {
         next = connection->next;
-        if (!secure_abort_handshake(connection) && !connection->closing && flight_is_idle(connection))
+        if (!secure_abort_handshake(connection) && !etcd_shut(connection) && !connection->closing &&
+            flight_is_idle(connection))
             connection_shut(connection);
     }
 }

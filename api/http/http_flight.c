@@ -240,7 +240,7 @@ void flight_expire(struct loop *loop)
         heap_remove(&loop->timeouts, first);
         if (connection->socket->_cb.read == on_linger_read)
             end_lingering(connection);
-        else if (secure_abort_handshake(connection))
+        else if (secure_abort_handshake(connection) || etcd_expire(connection))
             continue;
         else if (!is_reading(connection))
             check_write_timeout(connection, now_ms); /* The read timeout restarts after the response. */
@@ -261,12 +261,13 @@ void flight_evict_idle(struct loop *loop, uint64_t address)
     struct connection *oldest = NULL;
     for (size_t i = 0; i < loop->timeouts.count; i++) {
         struct connection *connection = CONTAINER_OF(loop->timeouts.timers[i], struct connection, timeout);
-        bool waits = is_reading(connection) && connection->since_ms + HTTP_REQUEST_MS <= now_ms;
+        bool waits = (is_reading(connection) || etcd_is_idle(connection)) &&
+                     connection->since_ms + HTTP_REQUEST_MS <= now_ms;
         if (waits && (!address || connection->client.address == address) &&
             (!oldest || connection->since_ms < oldest->since_ms))
             oldest = connection;
     }
-    if (!oldest || !flight_is_idle(oldest)) return;
+    if (!oldest || etcd_evict(oldest) || !flight_is_idle(oldest)) return;
     loop->served = oldest;
     secure_skip_close_notify(oldest);
     loop->read(oldest->socket, h2o_socket_error_closed);

@@ -92,17 +92,18 @@ static void add_listener(struct loop *loop, const struct listener *listener)
 
 /* Listens on one address in every thread. If the port is 0, all threads share the port that the first one
  * gets. */
-static bool listen_in_loops(struct api *api, const struct addrinfo *info, bool secure, unsigned *port)
+static bool listen_in_loops(struct api *api, const struct addrinfo *info, struct listener listener,
+                            unsigned *port)
 {
     struct sockaddr_storage address = {0};
     socklen_t size = info->ai_addrlen;
     memcpy(&address, info->ai_addr, size);
     if (*port) *port_in(&address) = htons((uint16_t)*port);
     for (unsigned i = 0; i < api->loop_count; i++) {
-        int fd = listen_at((struct sockaddr *)&address, size, api->loop_count > 1);
-        if (fd < 0) return false;
-        add_listener(&api->loops[i], &(struct listener){.fd = fd, .secure = secure});
-        CHECK(getsockname(fd, (struct sockaddr *)&address, &size) == 0);
+        listener.fd = listen_at((struct sockaddr *)&address, size, api->loop_count > 1);
+        if (listener.fd < 0) return false;
+        add_listener(&api->loops[i], &listener);
+        CHECK(getsockname(listener.fd, (struct sockaddr *)&address, &size) == 0);
     }
     *port = ntohs(*port_in(&address));
     return true;
@@ -118,7 +119,8 @@ static bool is_duplicate(const struct addrinfo *all, const struct addrinfo *info
 }
 
 /* Listens on every address of the name. For example, localhost may be both 127.0.0.1 and ::1. */
-static bool listen_on_port(struct api *api, const char *listen, bool secure, char *error, size_t error_size)
+static bool listen_on_port(struct api *api, const char *listen, struct listener kind, char *error,
+                           size_t error_size)
 {
     struct addrinfo *all = resolve(listen, error, error_size);
     if (!all) return false;
@@ -127,7 +129,7 @@ static bool listen_on_port(struct api *api, const char *listen, bool secure, cha
     for (const struct addrinfo *info = all; info && done; info = info->ai_next) {
         if (is_duplicate(all, info)) continue;
         if (api->loops[0].listener_count == HTTP_LISTENERS_MAX) break;
-        done = listen_in_loops(api, info, secure, &port) || errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT;
+        done = listen_in_loops(api, info, kind, &port) || errno == EADDRNOTAVAIL || errno == EAFNOSUPPORT;
     }
     int saved_errno = errno;
     freeaddrinfo(all);
@@ -135,9 +137,9 @@ static bool listen_on_port(struct api *api, const char *listen, bool secure, cha
         snprintf(error, error_size, "cannot listen on %s: %s", listen, strerror(saved_errno));
         return false;
     }
-    if (!api->port) api->port = port;
-    buffer_printf(&api->listens, "%s%.*s:%u", secure ? "https://" : "", (int)(strrchr(listen, ':') - listen),
-                  listen, port);
+    if (!api->port && !kind.etcd) api->port = port;
+    buffer_printf(kind.etcd ? &api->etcd_listens : &api->listens, "%s%.*s:%u", kind.secure ? "https://" : "",
+                  (int)(strrchr(listen, ':') - listen), listen, port);
     return true;
 }
 
@@ -221,23 +223,38 @@ void listen_remove_files(struct api *api)
 
 /* --- all addresses --- */
 
-static bool listen_on(struct api *api, const struct api_settings *settings, const char *listen, char *error,
-                      size_t error_size)
+static bool listen_on(struct api *api, const struct api_settings *settings, const char *listen, bool etcd,
+                      char *error, size_t error_size)
 {
     if (api->loops[0].listener_count == HTTP_LISTENERS_MAX) {
         snprintf(error, error_size, "cannot listen on %s: at most %d listen addresses are allowed", listen,
                  HTTP_LISTENERS_MAX);
         return false;
     }
-    if (api->listens.size) buffer_add_byte(&api->listens, ',');
-    if (strncmp(listen, "unix:", 5) == 0)
+    if (api->listens.size && !etcd) buffer_add_byte(&api->listens, ',');
+    if (strncmp(listen, "unix:", 5) == 0 && !etcd)
         return listen_on_file(api, listen + 5, settings->socket_mode, error, error_size);
-    bool secure = api->tls != NULL, plain = strncmp(listen, "http://", 7) == 0;
+    bool plain = strncmp(listen, "http://", 7) == 0;
+    struct listener kind = {.secure = api->tls && !plain, .etcd = etcd};
     if (strncmp(listen, "https://", 8) != 0)
-        return listen_on_port(api, listen + (plain ? 7 : 0), secure && !plain, error, error_size);
-    if (secure) return listen_on_port(api, listen + 8, true, error, error_size);
+        return listen_on_port(api, listen + (plain ? 7 : 0), kind, error, error_size);
+    if (kind.secure) return listen_on_port(api, listen + 8, kind, error, error_size);
     snprintf(error, error_size, "listen address %s needs --tls-cert and --tls-key", listen);
     return false;
+}
+
+/* Clients cannot connect to a wildcard address, so the machine's name takes its place. */
+static void derive_url(struct slice listen, struct buffer *url)
+{
+    bool secure = slice_starts_with(listen, SLICE("https://"));
+    char name[HOST_NAME_MAX + 1] = "";
+    if (secure) listen = slice_skip(listen, strlen("https://"));
+    const uint8_t *colon = memrchr(listen.data, ':', listen.size);
+    struct slice host = slice_of(listen.data, (size_t)(colon - listen.data)),
+                 port = slice_skip(listen, host.size);
+    if (!host.size || slice_is(host, "*") || slice_is(host, "0.0.0.0") || slice_is(host, "[::]"))
+        host = gethostname(name, sizeof name - 1) == 0 && *name ? slice_text(name) : SLICE("localhost");
+    buffer_printf(url, "%s://%.*s%.*s", secure ? "https" : "http", SLICE_ARGS(host), SLICE_ARGS(port));
 }
 
 bool listen_all(struct api *api, const struct api_settings *settings, char *error, size_t error_size)
@@ -245,9 +262,17 @@ bool listen_all(struct api *api, const struct api_settings *settings, char *erro
     char *all = h2o_strdup(NULL, settings->listen, SIZE_MAX).base, *rest = all, *each;
     bool done = true;
     while (done && (each = strsep(&rest, ",")))
-        done = listen_on(api, settings, each + strspn(each, " "), error, error_size);
+        done = listen_on(api, settings, each + strspn(each, " "), false, error, error_size);
     free(all);
+    if (done && settings->etcd_listen)
+        done = listen_on(api, settings, settings->etcd_listen, true, error, error_size);
+    if (done && settings->etcd_advertise)
+        buffer_add_text(&api->etcd_url, settings->etcd_advertise);
+    else if (done && settings->etcd_listen)
+        derive_url(buffer_slice(&api->etcd_listens), &api->etcd_url);
     buffer_add_byte(&api->listens, 0);
+    buffer_add_byte(&api->etcd_listens, 0);
+    buffer_add_byte(&api->etcd_url, 0);
     if (done) return true;
     for (unsigned i = 0; i < api->loop_count; i++)
         while (api->loops[i].listener_count)

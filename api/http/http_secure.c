@@ -41,6 +41,8 @@ struct secure {
     char *name;           /* the name in the client's verified certificate, or NULL */
 };
 
+static char offers_http2; /* Its address marks the OpenSSL connections of the etcd port. */
+
 static uint64_t clock_ns(clockid_t clock)
 {
     struct timespec now;
@@ -74,6 +76,7 @@ static void create_tls(struct secure *secure)
     secure->tls = h2o_tls(socket);
     secure->direct = BIO_new_socket(h2o_socket_get_fd(socket), BIO_NOCLOSE);
     CHECK(secure->tls && secure->direct);
+    if (secure->connection->etcd) SSL_set_app_data(secure->tls, &offers_http2);
     secure->of_h2o = SSL_get_wbio(secure->tls);
     BIO_up_ref(secure->of_h2o);
     BIO_up_ref(secure->direct);
@@ -127,6 +130,33 @@ void secure_write(const struct connection *connection, const char *text, size_t 
     write_to(secure, secure->direct);
     if (SSL_write(secure->tls, text, (int)size) <= 0) ERR_clear_error();
     write_to(secure, secure->of_h2o);
+}
+
+ssize_t secure_send(const struct connection *connection, struct slice bytes)
+{
+    struct secure *secure = connection->secure;
+    ERR_clear_error();
+    SSL_set_mode(secure->tls, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
+    write_to(secure, secure->direct);
+    int sent = SSL_write(secure->tls, bytes.data, (int)bytes.size);
+    int ssl_error = sent > 0 ? SSL_ERROR_NONE : SSL_get_error(secure->tls, sent);
+    write_to(secure, secure->of_h2o);
+    if (sent > 0) return sent;
+    errno = ssl_error == SSL_ERROR_WANT_WRITE ? EAGAIN : EPROTO;
+    return -1;
+}
+
+bool api_offers_http2(const SSL *tls)
+{
+    return SSL_get_app_data(tls) == &offers_http2;
+}
+
+bool secure_is_http2(const struct connection *connection)
+{
+    const unsigned char *name;
+    unsigned size;
+    SSL_get0_alpn_selected(connection->secure->tls, &name, &size);
+    return slice_is(slice_of(name, size), "h2");
 }
 
 void secure_skip_close_notify(const struct connection *connection)
@@ -236,7 +266,7 @@ static void finish(struct secure *secure)
     write_to(secure, secure->of_h2o);
     update_failure_rate(secure->connection->loop, 0);
     metric_add(&secure->connection->loop->metrics->handshakes, 1);
-    flight_open(secure->connection);
+    connection_begin(secure->connection);
 }
 
 static void step(struct secure *secure)
@@ -315,7 +345,7 @@ static void on_first(h2o_socket_t *socket, const char *error)
     } else {
         secure_close(connection);
         connection->plaintext_on_tls = true;
-        flight_open(connection);
+        connection_begin(connection);
     }
 }
 

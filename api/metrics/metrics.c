@@ -4,6 +4,7 @@
 #include "api/metrics/figures.h"
 #include "base/memory.h"
 #include "api/call/problem.h"
+#include "api/etcd/rpc.h"
 #include "api/http/route.h"
 
 #include <dirent.h>
@@ -366,6 +367,7 @@ void metrics_text(struct metrics *const *all, size_t count, const struct routes 
     buffer_add_text(out, "} 1\n");
     requests(&exposition);
     durations(&exposition);
+    rpc_metrics_text(all, count, out);
     edge(&exposition);
     certificate(&exposition);
     refusals(&exposition);

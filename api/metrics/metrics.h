@@ -10,6 +10,7 @@
 struct routes; /* api/http/route.h */
 
 enum { METRICS_BUCKETS = 12, METRICS_SLOTS = 120, METRICS_WINDOWS = 2 };
+enum { METRICS_ETCD_METHODS = 32, METRICS_ETCD_CODES = 17 };
 
 /* The limit that a connection or request ran into. */
 enum metrics_refusal {
@@ -51,6 +52,7 @@ struct metrics {
     metric handshakes, handshakes_failed; /* TLS handshakes */
     metric wrong_tls, wrong_plain;        /* TLS clients on a plaintext port, and the reverse */
     metric certificate_ends;              /* the expiry in seconds since 1970; 0 without a certificate */
+    metric etcd_requests[METRICS_ETCD_METHODS][METRICS_ETCD_CODES]; /* see rpc_count */
 };
 
 /* Returns the name of the limit, as it appears in /metrics and in the log. */

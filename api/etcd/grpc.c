@@ -1,0 +1,220 @@
+/* The HTTP/2 session of a gRPC connection: its settings, the callbacks of libnghttp2, and the limits on
+ * frames that cost the server more than the client. */
+#include "api/etcd/grpc_internal.h"
+
+#include "base/check.h"
+#include "base/memory.h"
+
+enum {
+    STREAM_WINDOW = 1024 * 1024,
+    CONNECTION_WINDOW = 16 * 1024 * 1024,
+    /* Each cancelled call is a reset, and a client may cancel all of its calls at once. */
+    RESETS_BURST = 8 * GRPC_STREAMS_MAX,
+    RESETS_PER_SECOND = 4 * GRPC_STREAMS_MAX,
+    SETTINGS_PER_TICK = 256, /* A SETTINGS frame may have to update every stream. */
+    CONTINUATIONS_MAX = 8,
+    /* Frames other than DATA that wait for a client that does not read: three for each stream, and some more. */
+    QUEUED_FRAMES_MAX = 4 * GRPC_STREAMS_MAX,
+};
+
+static void terminate(struct grpc *grpc, uint32_t error)
+{
+    if (!grpc->terminated) nghttp2_session_terminate_session(grpc->session, error);
+    grpc->terminated = true;
+}
+
+static struct grpc_stream *find_stream(const struct grpc *grpc, int32_t id)
+{
+    return nghttp2_session_get_stream_user_data(grpc->session, id);
+}
+
+/* --- the callbacks of libnghttp2 --- */
+
+static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *header, void *context)
+{
+    struct grpc *grpc = context;
+    grpc->continuations = header->type == NGHTTP2_CONTINUATION ? grpc->continuations + 1 : 0;
+    grpc->settings_frames += header->type == NGHTTP2_SETTINGS;
+    if (grpc->continuations > CONTINUATIONS_MAX || grpc->settings_frames > SETTINGS_PER_TICK ||
+        nghttp2_session_get_outbound_queue_size(session) > QUEUED_FRAMES_MAX)
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    return 0;
+}
+
+static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+{
+    struct grpc *grpc = context;
+    if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
+    grpc_head_reset(&grpc->head);
+    grpc->opening = grpc_stream_new(grpc, frame->hd.stream_id);
+    nghttp2_session_set_stream_user_data(session, frame->hd.stream_id, grpc->opening);
+    return 0;
+}
+
+static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
+                     size_t name_size, const uint8_t *value, size_t value_size, uint8_t flags, void *context)
+{
+    struct grpc *grpc = context;
+    (void)session, (void)flags;
+    if (grpc->opening && grpc->opening->id == frame->hd.stream_id)
+        grpc_head_add(&grpc->head, slice_of(name, name_size), slice_of(value, value_size));
+    return 0;
+}
+
+static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *data, size_t size,
+                   void *context)
+{
+    struct grpc_stream *stream = find_stream(context, id);
+    (void)flags;
+    nghttp2_session_consume_connection(session, size);
+    if (stream) grpc_stream_data(stream, slice_of(data, size));
+    return 0;
+}
+
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+{
+    struct grpc *grpc = context;
+    (void)session;
+    if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
+    struct grpc_stream *stream = find_stream(grpc, frame->hd.stream_id);
+    if (!stream) return 0;
+    if (stream == grpc->opening) {
+        grpc->opening = NULL;
+        grpc_head_finish(&grpc->head);
+        if (!grpc->going_away || stream->id <= grpc->last_stream) grpc_stream_begin(stream);
+        grpc_head_reset(&grpc->head);
+    }
+    if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) grpc_stream_half_close(stream);
+    return 0;
+}
+
+/* If the response ends before the request, a reset without an error tells the client to stop sending. */
+static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+{
+    (void)context;
+    if (frame->hd.type == NGHTTP2_HEADERS && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) &&
+        nghttp2_session_get_stream_remote_close(session, frame->hd.stream_id) == 0)
+        nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
+    return 0;
+}
+
+static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error, void *context)
+{
+    struct grpc *grpc = context;
+    struct grpc_stream *stream = find_stream(grpc, id);
+    (void)error;
+    if (!stream) return 0;
+    if (stream == grpc->opening) grpc->opening = NULL;
+    nghttp2_session_set_stream_user_data(session, id, NULL);
+    grpc_stream_free(stream);
+    return 0;
+}
+
+/* --- the connection --- */
+
+static nghttp2_session *new_session(struct grpc *grpc)
+{
+    nghttp2_session_callbacks *callbacks = NULL;
+    nghttp2_option *option = NULL;
+    nghttp2_session *session = NULL;
+    CHECK(nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0);
+    nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_begin_frame);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin_headers);
+    nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
+    nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
+    nghttp2_option_set_no_http_messaging(option, 1); /* See grpc_head.c. */
+    nghttp2_option_set_no_auto_window_update(option, 1);
+    nghttp2_option_set_no_closed_streams(option, 1);
+    nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);
+    CHECK(nghttp2_session_server_new2(&session, callbacks, grpc, option) == 0);
+    nghttp2_option_del(option);
+    nghttp2_session_callbacks_del(callbacks);
+    return session;
+}
+
+struct grpc *grpc_new(const struct grpc_options *options)
+{
+    static const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, GRPC_STREAMS_MAX},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW},
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GRPC_HEADERS_MAX},
+        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
+    };
+    struct grpc *grpc = memory_new(sizeof *grpc);
+    grpc->options = *options;
+    grpc->dispatcher = options->connection->dispatcher;
+    grpc->session = new_session(grpc);
+    CHECK(nghttp2_submit_settings(grpc->session, NGHTTP2_FLAG_NONE, settings,
+                                  sizeof settings / sizeof *settings) == 0);
+    CHECK(nghttp2_session_set_local_window_size(grpc->session, NGHTTP2_FLAG_NONE, 0, CONNECTION_WINDOW) == 0);
+    return grpc;
+}
+
+void grpc_free(struct grpc *grpc)
+{
+    nghttp2_session_del(grpc->session);
+    for (struct grpc_stream *stream = LIST_FIRST(&grpc->streams), *next; stream; stream = next) {
+        next = LIST_NEXT(stream, link);
+        grpc_stream_free(stream);
+    }
+    grpc_head_reset(&grpc->head);
+    free(grpc);
+}
+
+/* libnghttp2 answers most protocol errors by itself. It returns an error for a wrong preface and for floods. */
+void grpc_input(struct grpc *grpc, struct slice bytes)
+{
+    if (grpc->terminated) return;
+    ssize_t result = nghttp2_session_mem_recv(grpc->session, bytes.data, bytes.size);
+    if (result < 0)
+        terminate(grpc, result == NGHTTP2_ERR_BAD_CLIENT_MAGIC ? NGHTTP2_PROTOCOL_ERROR
+                                                               : NGHTTP2_ENHANCE_YOUR_CALM);
+}
+
+bool grpc_output(struct grpc *grpc, struct buffer *out, size_t limit)
+{
+    while (out->size < limit) {
+        const uint8_t *data = NULL;
+        ssize_t size = grpc->broken ? 0 : nghttp2_session_mem_send(grpc->session, &data);
+        if (size < 0) grpc->broken = grpc->terminated = true;
+        if (size <= 0) return false;
+        buffer_add(out, data, (size_t)size);
+    }
+    return true;
+}
+
+bool grpc_is_done(const struct grpc *grpc)
+{
+    return grpc->terminated ||
+           (!nghttp2_session_want_read(grpc->session) && !nghttp2_session_want_write(grpc->session));
+}
+
+size_t grpc_stream_count(const struct grpc *grpc)
+{
+    return grpc->stream_count;
+}
+
+void grpc_tick(struct grpc *grpc)
+{
+    uint64_t now_ms = dispatcher_now_ms(grpc->dispatcher);
+    grpc->settings_frames = 0;
+    /* An unfinished header block stops the whole connection. */
+    if (grpc->opening && now_ms >= grpc->opening->request_ms + GRPC_STALL_MS)
+        terminate(grpc, NGHTTP2_ENHANCE_YOUR_CALM);
+    for (struct grpc_stream *stream = LIST_FIRST(&grpc->streams); stream; stream = LIST_NEXT(stream, link))
+        grpc_stream_tick(stream, now_ms);
+}
+
+/* libnghttp2 accepts new streams until it has sent the GOAWAY, and then drops those above its ID. They must
+ * not reach a service in between (invariant 2), which on_frame ensures. */
+void grpc_go_away(struct grpc *grpc)
+{
+    if (grpc->going_away) return;
+    grpc->going_away = true;
+    grpc->last_stream = nghttp2_session_get_last_proc_stream_id(grpc->session);
+    nghttp2_submit_goaway(grpc->session, NGHTTP2_FLAG_NONE, grpc->last_stream, NGHTTP2_NO_ERROR, NULL, 0);
+    grpc->options.on_output(grpc->options.context);
+}

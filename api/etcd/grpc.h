@@ -1,0 +1,51 @@
+/* The server's side of one gRPC connection, on top of libnghttp2. It takes bytes and returns bytes, and never
+ * touches a socket. Each HTTP/2 stream is one RPC (rpc.h).
+ *
+ * Invariants:
+ * 1. Input is always accepted, so that a renewal never waits behind another stream. Flow control and the
+ *    limits below bound the memory instead.
+ * 2. A stream that a service has seen is never refused or left above the ID in a GOAWAY, because clients
+ *    repeat such a request even if it is a write. */
+#ifndef COORDD_API_ETCD_GRPC_H
+#define COORDD_API_ETCD_GRPC_H
+
+#include "api/etcd/rpc.h"
+
+enum {
+    GRPC_STREAMS_MAX = 16 * 1024, /* concurrent streams of one connection */
+    GRPC_HEADERS_MAX = 32 * 1024, /* the headers of one request, as HTTP/2 measures them */
+    GRPC_STALL_MS = 10 * 1000,    /* for a request to arrive, and for a reader to make progress */
+    GRPC_TICK_MS = 5 * 1000,
+};
+
+struct grpc;
+
+struct grpc_options {
+    struct rpc_host *host;
+    struct client_connection *connection;
+    struct slice certificate; /* the name in the client's certificate; it must outlive the connection */
+    void *context;
+    /* There is new output. Call grpc_output later, not from this callback. */
+    void (*on_output)(void *context);
+    /* Returns false if the connection exceeds a connection limit, so that it may only renew leases. */
+    bool (*has_room)(void *context);
+};
+
+struct grpc *grpc_new(const struct grpc_options *options);
+/* Cancels the remaining RPCs. */
+void grpc_free(struct grpc *grpc);
+
+/* Processes bytes from the client. Call grpc_output afterwards. */
+void grpc_input(struct grpc *grpc, struct slice bytes);
+/* Appends frames to `out` until it has at least `limit` bytes. Returns true if there may be more. */
+bool grpc_output(struct grpc *grpc, struct buffer *out, size_t limit);
+/* Returns true if the connection should be closed once the output has been written. */
+bool grpc_is_done(const struct grpc *grpc);
+size_t grpc_stream_count(const struct grpc *grpc);
+
+/* Ends stalled streams. Call it at least every GRPC_TICK_MS. */
+void grpc_tick(struct grpc *grpc);
+/* Sends GOAWAY. The open streams may finish, and the connection is then done. */
+void grpc_go_away(struct grpc *grpc);
+
+#endif

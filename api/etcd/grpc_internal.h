@@ -1,0 +1,81 @@
+/* What grpc.c, grpc_head.c and grpc_stream.c share. */
+#ifndef COORDD_API_ETCD_GRPC_INTERNAL_H
+#define COORDD_API_ETCD_GRPC_INTERNAL_H
+
+#include "api/etcd/grpc.h"
+
+#include <nghttp2/nghttp2.h>
+
+/* The headers of the request that is arriving. HTTP/2 does not interleave header blocks, so a connection
+ * needs only one. */
+struct grpc_head {
+    const struct rpc_method *method;
+    struct rpc_status error; /* why the request is rejected, unless its code is RPC_OK */
+    struct buffer token;
+    size_t size;
+    uint64_t timeout_ms;
+    bool post, grpc_content, has_path, has_etcd_token, require_leader;
+};
+
+struct grpc_stream {
+    struct grpc *grpc;
+    LIST_ENTRY(grpc_stream) link;
+    int32_t id;
+    struct rpc *rpc; /* NULL before the headers are complete, and once the RPC has finished */
+
+    struct buffer input; /* an incomplete message, or messages that the RPC does not want yet */
+    size_t input_taken;  /* the bytes at its front that were delivered */
+    size_t uncredited;   /* received bytes that the client has not got back as flow-control credit */
+    uint64_t request_ms; /* since when the stream has waited for the rest of a request; 0: it does not */
+
+    struct buffer output;
+    size_t output_taken;
+    uint64_t progress_ms; /* when the output last began or advanced */
+    enum rpc_code code;
+    struct buffer message; /* the status message, in percent-encoding */
+
+    size_t bytes; /* its share of grpc->bytes */
+    bool many_requests, has_request, half_closed, half_close_delivered;
+    bool held;       /* The RPC does not want the next message yet. */
+    bool rejected;   /* Further input is discarded. */
+    bool responding; /* The response headers have been submitted. */
+    bool deferred;   /* libnghttp2 waits for nghttp2_session_resume_data. */
+    bool finished;
+};
+
+struct grpc {
+    struct grpc_options options;
+    struct dispatcher *dispatcher;
+    nghttp2_session *session;
+    LIST_HEAD(, grpc_stream) streams;
+    size_t stream_count;
+    struct grpc_head head;
+    struct grpc_stream *opening; /* the stream to which `head` belongs, or NULL */
+    size_t bytes;                /* the buffers of all streams */
+    unsigned settings_frames;    /* since the last tick */
+    unsigned continuations;      /* in the current header block */
+    int32_t last_stream;         /* the ID in the GOAWAY, if `going_away` is set */
+    bool going_away;
+    bool broken;     /* libnghttp2 cannot produce output any more. */
+    bool terminated; /* A connection error has occurred, so further input is ignored. */
+};
+
+/* --- grpc_head.c --- */
+
+void grpc_head_reset(struct grpc_head *head);
+void grpc_head_add(struct grpc_head *head, struct slice name, struct slice value);
+/* Checks the complete head, and sets head->error if the request must be rejected. */
+void grpc_head_finish(struct grpc_head *head);
+
+/* --- grpc_stream.c --- */
+
+struct grpc_stream *grpc_stream_new(struct grpc *grpc, int32_t id);
+void grpc_stream_free(struct grpc_stream *stream);
+/* Opens the RPC that grpc->head describes, or rejects it. */
+void grpc_stream_begin(struct grpc_stream *stream);
+void grpc_stream_data(struct grpc_stream *stream, struct slice bytes);
+void grpc_stream_half_close(struct grpc_stream *stream);
+/* Ends the stream if it has stalled. */
+void grpc_stream_tick(struct grpc_stream *stream, uint64_t now_ms);
+
+#endif

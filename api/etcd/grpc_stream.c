@@ -1,0 +1,387 @@
+/* One HTTP/2 stream as the transport of one RPC: the framing of messages, flow control, and the status in the
+ * trailers. */
+#include "api/etcd/grpc_internal.h"
+
+#include "base/memory.h"
+
+enum {
+    PREFIX_SIZE = 5, /* A message begins with a flag for compression and its size in 4 bytes. */
+    MESSAGE_TEXT_MAX = 1024,
+    /* While the node is overloaded, a connection can still open this many streams, and twice as many for
+     * renewals. */
+    STREAMS_GUARANTEED = 64,
+};
+
+#define NO_COPY (NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE)
+#define HEADER(name, value)                                                                                  \
+    {                                                                                                        \
+        (uint8_t *)(name), (uint8_t *)(value), sizeof(name) - 1, sizeof(value) - 1, NO_COPY                  \
+    }
+
+static struct capacity *capacity_of(const struct grpc_stream *stream)
+{
+    return stream->grpc->dispatcher->shared->capacity;
+}
+
+static uint64_t now_ms(const struct grpc_stream *stream)
+{
+    return dispatcher_now_ms(stream->grpc->dispatcher);
+}
+
+/* Counts the buffers of the connection against the node's capacity, unless they are small. */
+static void count_buffers(struct grpc_stream *stream)
+{
+    struct grpc *grpc = stream->grpc;
+    size_t bytes = stream->input.capacity + stream->output.capacity;
+    size_t before = grpc->bytes > CAPACITY_SMALL_BYTES ? grpc->bytes : 0;
+    grpc->bytes += bytes - stream->bytes;
+    stream->bytes = bytes;
+    size_t after = grpc->bytes > CAPACITY_SMALL_BYTES ? grpc->bytes : 0;
+    if (after == before) return;
+    metric_add(&grpc->dispatcher->metrics->bytes_in_flight, after - before);
+    if (after > before)
+        capacity_add_bytes(capacity_of(stream), after - before);
+    else
+        capacity_remove_bytes(capacity_of(stream), before - after);
+}
+
+/* Unlike buffer_reserve, this does not round a large size up, so that it takes no more of the capacity. */
+static void reserve_exactly(struct buffer *buffer, size_t total)
+{
+    if (total <= buffer->capacity) return;
+    buffer->data = memory_resize(buffer->data, total);
+    buffer->capacity = total;
+}
+
+/* Drops the front of a buffer. Moving the rest only when it is the smaller part keeps the cost linear. */
+static void drop_taken(struct buffer *buffer, size_t *taken)
+{
+    size_t rest = buffer->size - *taken;
+    if (rest > *taken) return;
+    struct buffer smaller = {0};
+    if (rest) buffer_add(&smaller, buffer->data + *taken, rest);
+    buffer_free(buffer);
+    *buffer = smaller;
+    *taken = 0;
+}
+
+/* --- responses --- */
+
+static size_t unsent(const void *context)
+{
+    const struct grpc_stream *stream = context;
+    return stream->output.size - stream->output_taken;
+}
+
+/* Fills in up to two headers, and returns their number. */
+static size_t status_headers(const struct grpc_stream *stream, nghttp2_nv *headers)
+{
+    static const char *const numbers[RPC_CODES] = {"0", "1",  "2",  "3",  "4",  "5",  "6",  "7", "8",
+                                                   "9", "10", "11", "12", "13", "14", "15", "16"};
+    headers[0] = (nghttp2_nv)HEADER("grpc-status", "");
+    headers[0].value = (uint8_t *)numbers[stream->code];
+    headers[0].valuelen = strlen(numbers[stream->code]);
+    if (!stream->message.size) return 1;
+    headers[1] = (nghttp2_nv)HEADER("grpc-message", "");
+    headers[1].value = stream->message.data;
+    headers[1].valuelen = stream->message.size;
+    headers[1].flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
+    return 2;
+}
+
+static ssize_t read_output(nghttp2_session *session, int32_t id, uint8_t *space, size_t size, uint32_t *flags,
+                           nghttp2_data_source *source, void *context)
+{
+    struct grpc_stream *stream = source->ptr;
+    (void)context;
+    if (size > unsent(stream)) size = unsent(stream);
+    if (size) {
+        memcpy(space, stream->output.data + stream->output_taken, size);
+        stream->output_taken += size;
+        stream->progress_ms = now_ms(stream);
+        drop_taken(&stream->output, &stream->output_taken);
+        count_buffers(stream);
+        if (stream->rpc) rpc_written(stream->rpc);
+    }
+    if (stream->finished && !unsent(stream)) {
+        nghttp2_nv trailers[2];
+        *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
+        if (nghttp2_submit_trailer(session, id, trailers, status_headers(stream, trailers)))
+            return NGHTTP2_ERR_CALLBACK_FAILURE;
+    } else if (!size) {
+        stream->deferred = true;
+        return NGHTTP2_ERR_DEFERRED;
+    }
+    return (ssize_t)size;
+}
+
+/* Tells libnghttp2 about new output. An RPC that ends without any has its status in the response headers. */
+static void announce_output(struct grpc_stream *stream)
+{
+    struct grpc *grpc = stream->grpc;
+    if (!stream->responding) {
+        nghttp2_nv headers[4] = {HEADER(":status", "200"), HEADER("content-type", "application/grpc")};
+        nghttp2_data_provider body = {.source.ptr = stream, .read_callback = read_output};
+        bool empty = !unsent(stream);
+        nghttp2_submit_response(grpc->session, stream->id, headers,
+                                2 + (empty ? status_headers(stream, headers + 2) : 0), empty ? NULL : &body);
+    } else if (stream->deferred) {
+        nghttp2_session_resume_data(grpc->session, stream->id);
+    }
+    stream->responding = true;
+    stream->deferred = false;
+    grpc->options.on_output(grpc->options.context);
+}
+
+static size_t send_message(void *context, const struct etcd_type *type, const void *message)
+{
+    struct grpc_stream *stream = context;
+    struct buffer *output = &stream->output;
+    size_t size = etcd_protobuf_size(type, message);
+    uint8_t prefix[PREFIX_SIZE] = {0, (uint8_t)(size >> 24), (uint8_t)(size >> 16), (uint8_t)(size >> 8),
+                                   (uint8_t)size};
+    if (!output->size) {
+        stream->progress_ms = now_ms(stream);
+        reserve_exactly(output, PREFIX_SIZE + size + 16);
+    }
+    buffer_add(output, prefix, PREFIX_SIZE);
+    etcd_encode_protobuf(type, message, output);
+    count_buffers(stream);
+    announce_output(stream);
+    return size;
+}
+
+static void close_rpc(struct grpc_stream *stream)
+{
+    if (stream->rpc) rpc_close(stream->rpc);
+    stream->rpc = NULL;
+    stream->request_ms = 0;
+}
+
+/* The message may contain a client's bytes, so everything but printable ASCII is escaped. HTTP/2 also forbids
+ * a space at either end. */
+static void finish(void *context, struct rpc_status status)
+{
+    struct grpc_stream *stream = context;
+    size_t size = status.message.size < MESSAGE_TEXT_MAX ? status.message.size : MESSAGE_TEXT_MAX;
+    for (size_t i = 0; i < size; i++) {
+        uint8_t byte = status.message.data[i];
+        if (byte < ' ' || byte > '~' || byte == '%' || (byte == ' ' && (i == 0 || i + 1 == size)))
+            buffer_printf(&stream->message, "%%%02X", byte);
+        else
+            buffer_add_byte(&stream->message, byte);
+    }
+    stream->code = status.code;
+    stream->finished = true;
+    close_rpc(stream);
+    announce_output(stream);
+}
+
+/* --- requests --- */
+
+static bool takes_requests(const struct grpc_stream *stream)
+{
+    return stream->rpc && !stream->rejected && (stream->many_requests || !stream->has_request);
+}
+
+static void reject(struct grpc_stream *stream, struct rpc_status status)
+{
+    stream->rejected = true;
+    rpc_finish(stream->rpc, status);
+}
+
+static size_t announced_size(struct slice bytes)
+{
+    return (size_t)bytes.data[1] << 24 | (size_t)bytes.data[2] << 16 | (size_t)bytes.data[3] << 8 |
+           bytes.data[4];
+}
+
+/* Delivers the complete messages at the front of `bytes`, and returns the rest. */
+static struct slice deliver_messages(struct grpc_stream *stream, struct slice bytes)
+{
+    stream->held = false;
+    while (takes_requests(stream) && bytes.size >= PREFIX_SIZE) {
+        size_t size = announced_size(bytes);
+        if (bytes.data[0] == 1) {
+            reject(stream, RPC_STATUS(UNIMPLEMENTED, "coordd: compressed messages are not supported; turn "
+                                                     "compression off in the client"));
+        } else if (bytes.data[0]) {
+            reject(stream, RPC_STATUS(INTERNAL, "coordd: a message has an invalid compression flag"));
+        } else if (size > RPC_REQUEST_MAX) {
+            reject(stream, ETCD_REQUEST_TOO_LARGE);
+        } else if (bytes.size - PREFIX_SIZE < size || (stream->held = !rpc_wants_request(stream->rpc))) {
+            break;
+        } else {
+            stream->has_request = true;
+            stream->request_ms = 0;
+            rpc_receive_encoded(stream->rpc, slice_of(bytes.data + PREFIX_SIZE, size));
+            bytes = slice_skip(bytes, PREFIX_SIZE + size);
+        }
+    }
+    return bytes;
+}
+
+/* Makes room for `total` bytes of input, if the node has the capacity. */
+static bool reserve_input(struct grpc_stream *stream, size_t total)
+{
+    if (total <= stream->input.capacity) return true;
+    if (!capacity_has_bytes(capacity_of(stream), total)) {
+        metric_add(&stream->grpc->dispatcher->metrics->refused[REFUSED_BYTES], 1);
+        reject(stream, RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this node is receiving too many large "
+                                               "requests; retry later or use another node"));
+        return false;
+    }
+    reserve_exactly(&stream->input, total);
+    return true;
+}
+
+static void keep_input(struct grpc_stream *stream, struct slice bytes)
+{
+    size_t total = stream->input.size + bytes.size;
+    if (total <= stream->input.capacity || reserve_input(stream, total + (stream->held ? total / 2 : 0)))
+        buffer_add_slice(&stream->input, bytes);
+}
+
+static struct slice pending_input(const struct grpc_stream *stream)
+{
+    if (!stream->input.size) return (struct slice){0};
+    return slice_skip(buffer_slice(&stream->input), stream->input_taken);
+}
+
+static void deliver_half_close(struct grpc_stream *stream)
+{
+    if (!stream->half_closed || stream->half_close_delivered || !stream->rpc || stream->held) return;
+    if (takes_requests(stream) && pending_input(stream).size) {
+        reject(stream, RPC_STATUS(INTERNAL, "coordd: the request ends in the middle of a message"));
+    } else if (rpc_wants_request(stream->rpc)) {
+        stream->half_close_delivered = true;
+        rpc_half_close(stream->rpc);
+    }
+}
+
+/* Delivers what is buffered, and updates the stream's memory, timeout and flow control. */
+static void advance(void *context)
+{
+    struct grpc_stream *stream = context;
+    struct grpc *grpc = stream->grpc;
+    struct slice rest = deliver_messages(stream, pending_input(stream));
+    stream->input_taken = stream->input.size - rest.size;
+    if (stream->input_taken) drop_taken(&stream->input, &stream->input_taken);
+    rest = pending_input(stream);
+    if (takes_requests(stream) && !stream->held && rest.size >= PREFIX_SIZE)
+        reserve_input(stream, stream->input_taken + PREFIX_SIZE + announced_size(rest));
+    deliver_half_close(stream);
+    if (!takes_requests(stream)) {
+        buffer_free(&stream->input);
+        stream->input_taken = 0;
+    }
+    count_buffers(stream);
+    if (!takes_requests(stream) || stream->held || (stream->many_requests && !rest.size))
+        stream->request_ms = 0;
+    else if (!stream->request_ms)
+        stream->request_ms = now_ms(stream);
+    if (stream->held || !stream->uncredited) return;
+    nghttp2_session_consume_stream(grpc->session, stream->id, stream->uncredited);
+    stream->uncredited = 0;
+    grpc->options.on_output(grpc->options.context);
+}
+
+/* Most messages arrive in one piece, and are delivered without a copy. */
+void grpc_stream_data(struct grpc_stream *stream, struct slice bytes)
+{
+    stream->uncredited += bytes.size;
+    if (!stream->input.size) bytes = deliver_messages(stream, bytes);
+    if (bytes.size && takes_requests(stream)) keep_input(stream, bytes);
+    advance(stream);
+}
+
+void grpc_stream_half_close(struct grpc_stream *stream)
+{
+    stream->half_closed = true;
+    advance(stream);
+}
+
+/* --- the life of a stream --- */
+
+struct grpc_stream *grpc_stream_new(struct grpc *grpc, int32_t id)
+{
+    struct grpc_stream *stream = memory_new(sizeof *stream);
+    stream->grpc = grpc;
+    stream->id = id;
+    stream->request_ms = now_ms(stream);
+    LIST_INSERT_HEAD(&grpc->streams, stream, link);
+    grpc->stream_count++;
+    return stream;
+}
+
+void grpc_stream_free(struct grpc_stream *stream)
+{
+    close_rpc(stream);
+    buffer_free(&stream->input);
+    buffer_free(&stream->output);
+    buffer_free(&stream->message);
+    count_buffers(stream);
+    LIST_REMOVE(stream, link);
+    stream->grpc->stream_count--;
+    free(stream);
+}
+
+static struct rpc_status check_limits(const struct grpc_stream *stream, bool vital)
+{
+    struct grpc *grpc = stream->grpc;
+    if (!vital && !grpc->options.has_room(grpc->options.context)) {
+        grpc_go_away(grpc);
+        return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many connections to this node are open");
+    }
+    if (grpc->stream_count > (vital ? 2u : 1u) * STREAMS_GUARANTEED &&
+        (rpc_host_is_full(grpc->options.host) || !capacity_bytes_free(capacity_of(stream))))
+        return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many requests are in progress on this node; "
+                                       "retry later or use another node");
+    return RPC_SUCCESS;
+}
+
+void grpc_stream_begin(struct grpc_stream *stream)
+{
+    static const struct rpc_transport transport = {
+        .send = send_message, .finish = finish, .unsent = unsent, .resume = advance};
+    struct grpc *grpc = stream->grpc;
+    const struct grpc_head *head = &grpc->head;
+    bool vital = head->method && (head->method->flags & RPC_VITAL);
+    struct rpc_status error = head->error.code != RPC_OK ? head->error : check_limits(stream, vital);
+    if (error.code != RPC_OK || !head->method) {
+        rpc_count(grpc->dispatcher->metrics, head->method, error.code);
+        finish(stream, error);
+        return;
+    }
+    /* Streams take turns, so that a large response delays no other, and renewals go first. */
+    nghttp2_extpri priority = {
+        .urgency = vital ? NGHTTP2_EXTPRI_URGENCY_HIGH : NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+    nghttp2_session_change_extpri_stream_priority(grpc->session, stream->id, &priority, 1);
+    stream->many_requests = head->method->flags & RPC_CLIENT_STREAM;
+    if (stream->many_requests) stream->request_ms = 0;
+    stream->rpc = rpc_open(grpc->options.host, &(struct rpc_options){.method = head->method,
+                                                                     .transport = &transport,
+                                                                     .context = stream,
+                                                                     .connection = grpc->options.connection,
+                                                                     .token = buffer_slice(&head->token),
+                                                                     .certificate = grpc->options.certificate,
+                                                                     .timeout_ms = head->timeout_ms,
+                                                                     .require_leader = head->require_leader});
+}
+
+/* An application may stop reading a watch for a long time, which etcd allows. Such a stream is reset only if
+ * the node is short of memory. Clients report a reset with this code as an error and do not repeat it. */
+void grpc_stream_tick(struct grpc_stream *stream, uint64_t now)
+{
+    const struct capacity *capacity = capacity_of(stream);
+    if (stream->rpc && stream->request_ms && now >= stream->request_ms + GRPC_STALL_MS) {
+        reject(stream, RPC_STATUS(DEADLINE_EXCEEDED, "coordd: the request did not arrive within 10 s"));
+        advance(stream);
+    } else if (unsent(stream) && now >= stream->progress_ms + GRPC_STALL_MS &&
+               capacity_bytes_used(capacity) > capacity_bytes_free(capacity)) {
+        close_rpc(stream);
+        stream->progress_ms = now;
+        nghttp2_submit_rst_stream(stream->grpc->session, NGHTTP2_FLAG_NONE, stream->id,
+                                  NGHTTP2_INTERNAL_ERROR);
+    }
+}

@@ -1,0 +1,449 @@
+/* The life of an RPC, and the host that runs the deferred callbacks and timers of one thread. */
+#include "api/etcd/rpc_internal.h"
+
+#include "base/memory.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <strings.h>
+
+enum {
+    ERROR_DELAY_MS = 1000,
+    LEADERLESS_MS = 3000, /* As in etcd, a stream that requires a leader survives an election. */
+    VITAL_UNSENT_MAX = 4 * 1024 * 1024, /* unsent responses up to which renewals are still delivered */
+    LEADER_CHECK_MS = 500,
+    MESSAGE_MAX = 512,
+    STEPS_PER_PASS = 64 * 1024, /* A service that keeps retrying a rejected call cannot block the thread. */
+};
+
+/* --- state --- */
+
+void *rpc_state(struct rpc *rpc)
+{
+    return rpc->state;
+}
+
+struct arena *rpc_arena(struct rpc *rpc)
+{
+    return &rpc->arena;
+}
+
+struct dispatcher *rpc_dispatcher(struct rpc *rpc)
+{
+    return rpc->host->dispatcher;
+}
+
+const char *rpc_advertised_url(const struct rpc *rpc)
+{
+    return rpc->host->advertised_url;
+}
+
+struct etcd_header rpc_header(struct rpc *rpc, uint64_t revision)
+{
+    const struct node_view *view = dispatcher_view(rpc->host->dispatcher);
+    return (struct etcd_header){.cluster_id = view->cluster,
+                                .member_id = view->member_id,
+                                .revision = (int64_t)revision,
+                                .raft_term = view->term};
+}
+
+void rpc_set_token(struct rpc *rpc, struct slice token)
+{
+    struct slice scheme = SLICE("Bearer ");
+    if (token.size >= scheme.size && strncasecmp((const char *)token.data, "bearer ", scheme.size) == 0)
+        token = slice_skip(token, scheme.size);
+    uint8_t *text = arena_alloc(&rpc->arena, scheme.size + token.size);
+    memcpy(text, scheme.data, scheme.size);
+    if (token.size) memcpy(text + scheme.size, token.data, token.size);
+    rpc->info.authorization = slice_of(text, scheme.size + token.size);
+}
+
+void rpc_set_timer(struct rpc *rpc, uint64_t delay_ms)
+{
+    if (delay_ms == UINT64_MAX || rpc->finished)
+        heap_remove(&rpc->host->timers, &rpc->timer);
+    else
+        heap_set(&rpc->host->timers, &rpc->timer,
+                 dispatcher_now_ms(rpc->host->dispatcher) + (delay_ms ? delay_ms : 1));
+}
+
+void rpc_schedule(struct rpc *rpc)
+{
+    if (!rpc->ready) TAILQ_INSERT_TAIL(&rpc->host->ready, rpc, ready_link);
+    rpc->ready = true;
+}
+
+void rpc_pause(struct rpc *rpc, bool paused)
+{
+    rpc->paused = paused;
+    if (!paused && rpc->holds_request) rpc_schedule(rpc);
+}
+
+/* --- memory --- */
+
+static void count_bytes(struct rpc *rpc, size_t total)
+{
+    size_t before = rpc->reserved > CAPACITY_SMALL_BYTES ? rpc->reserved : 0;
+    size_t after = total > CAPACITY_SMALL_BYTES ? total : 0;
+    rpc->reserved = total;
+    if (after == before) return;
+    metric_add(&rpc->host->dispatcher->metrics->bytes_in_flight, after - before);
+    if (after > before)
+        capacity_add_bytes(rpc_capacity(rpc), after - before);
+    else
+        capacity_remove_bytes(rpc_capacity(rpc), before - after);
+}
+
+static void fail_for_capacity(struct rpc *rpc)
+{
+    metric_add(&rpc->host->dispatcher->metrics->refused[REFUSED_BYTES], 1);
+    rpc_fail_call(rpc, &(struct call){.outcome = OUTCOME_OVERLOADED,
+                                      .detail = SLICE("this node has no memory left for so large a response; "
+                                                      "retry later, or request fewer keys")});
+}
+
+bool rpc_reserve(struct rpc *rpc, size_t bytes)
+{
+    if (rpc->reserved + bytes > CAPACITY_SMALL_BYTES && bytes > capacity_bytes_free(rpc_capacity(rpc))) {
+        fail_for_capacity(rpc);
+        return false;
+    }
+    count_bytes(rpc, rpc->reserved + bytes);
+    return true;
+}
+
+/* --- responses --- */
+
+bool rpc_is_congested(const struct rpc *rpc)
+{
+    return rpc->congested;
+}
+
+void rpc_send(struct rpc *rpc, const void *response)
+{
+    const struct rpc_method *method = rpc->method;
+    bool stream = method->flags & RPC_SERVER_STREAM;
+    if (rpc->finished) return;
+    /* The response takes the place of the memory that was reserved for building it. */
+    size_t size = stream ? 0 : etcd_protobuf_size(method->response, response);
+    if (size > rpc->reserved && !capacity_has_bytes(rpc_capacity(rpc), size - rpc->reserved)) {
+        fail_for_capacity(rpc);
+        return;
+    }
+    size = rpc->transport->send(rpc->context, method->response, response);
+    if (!rpc->has_streams) exchange_count_sent(&rpc->admission, size);
+    if (!stream)
+        rpc_finish(rpc, RPC_SUCCESS);
+    else if (!rpc->finished && rpc->transport->unsent(rpc->context) >= RPC_CONGESTED_BYTES)
+        rpc->congested = true;
+}
+
+static bool is_leader_stream(const struct rpc *rpc)
+{
+    return rpc->require_leader && (rpc->method->flags & RPC_SERVER_STREAM);
+}
+
+static void stop(struct rpc *rpc, enum rpc_code code)
+{
+    rpc->finished = true;
+    rpc->host->leader_streams -= is_leader_stream(rpc);
+    rpc_count(rpc->host->dispatcher->metrics, rpc->method, code);
+    rpc_cancel_calls(rpc);
+    heap_remove(&rpc->host->timers, &rpc->timer);
+    heap_remove(&rpc->host->deadlines, &rpc->deadline);
+}
+
+/* As under /v1, an address that keeps running into the quotas or the access checks gets its errors late. */
+static bool should_delay(struct rpc *rpc, struct rpc_status status)
+{
+    struct dispatcher *dispatcher = rpc->host->dispatcher;
+    if (status.code == RPC_OK) return false;
+    bool unauthenticated = status.code == RPC_UNAUTHENTICATED ||
+                           slice_equal(status.message, ETCD_AUTH_FAILED.message) ||
+                           slice_equal(status.message, ETCD_USER_EMPTY.message);
+    if (!unauthenticated && status.code != RPC_PERMISSION_DENIED && status.code != RPC_RESOURCE_EXHAUSTED)
+        return false;
+    return client_connection_count_error(rpc->admission.connection, unauthenticated) &&
+           !dispatcher->draining && rpc->reserved <= CAPACITY_SMALL_BYTES;
+}
+
+void rpc_finish(struct rpc *rpc, struct rpc_status status)
+{
+    struct rpc_host *host = rpc->host;
+    if (rpc->finished) return;
+    if (status.message.size) status.message = arena_copy(&rpc->arena, status.message);
+    stop(rpc, status.code);
+    if (!should_delay(rpc, status)) {
+        rpc->transport->finish(rpc->context, status);
+        return;
+    }
+    metric_add(&host->dispatcher->metrics->refused[REFUSED_REFUSALS], 1);
+    rpc->delayed = status;
+    heap_set(&host->deadlines, &rpc->deadline, dispatcher_now_ms(host->dispatcher) + ERROR_DELAY_MS);
+}
+
+void rpc_fail(struct rpc *rpc, enum rpc_code code, const char *format, ...)
+{
+    char text[MESSAGE_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    rpc_finish(rpc, (struct rpc_status){code, slice_text(text)});
+}
+
+/* Ends the RPC without waiting for a delay. */
+static void finish_now(struct rpc *rpc, struct rpc_status status)
+{
+    struct rpc_status delayed = rpc->delayed;
+    if (delayed.code == RPC_OK) {
+        rpc_finish(rpc, status);
+        return;
+    }
+    rpc->delayed.code = RPC_OK;
+    heap_remove(&rpc->host->deadlines, &rpc->deadline);
+    rpc->transport->finish(rpc->context, delayed);
+}
+
+/* --- the transport's side --- */
+
+struct rpc *rpc_open(struct rpc_host *host, const struct rpc_options *options)
+{
+    struct arena arena = {0};
+    struct rpc *rpc = arena_alloc(&arena, sizeof *rpc);
+    rpc->arena = arena;
+    rpc->host = host;
+    rpc->method = options->method;
+    rpc->transport = options->transport;
+    rpc->context = options->context;
+    rpc->require_leader = options->require_leader;
+    rpc->state = arena_alloc(&rpc->arena, rpc->method->state_size);
+    rpc->info.path = slice_text(rpc->method->path);
+    rpc->info.certificate = arena_copy(&rpc->arena, options->certificate);
+    if (options->token.size) rpc_set_token(rpc, options->token);
+    exchange_open(&rpc->admission, options->connection);
+    LIST_INSERT_HEAD(&host->rpcs, rpc, link);
+    host->rpc_count++;
+    host->leader_streams += is_leader_stream(rpc);
+    /* The clock is truncated to milliseconds, so one is added to keep the deadline from passing early. */
+    if (options->timeout_ms)
+        heap_set(&host->deadlines, &rpc->deadline,
+                 dispatcher_now_ms(host->dispatcher) + options->timeout_ms + 1);
+    return rpc;
+}
+
+/* The expiry barrier does not wait for a request that the transport holds. A client that renews thousands of
+ * leases at once is therefore served even while its responses pile up. */
+static bool is_blocked(const struct rpc *rpc)
+{
+    if (rpc->paused || !rpc->congested) return rpc->paused;
+    return !(rpc->method->flags & RPC_VITAL) || rpc->transport->unsent(rpc->context) > VITAL_UNSENT_MAX ||
+           !capacity_bytes_free(rpc_capacity(rpc));
+}
+
+bool rpc_wants_request(struct rpc *rpc)
+{
+    rpc->holds_request = !rpc->finished && is_blocked(rpc);
+    return !rpc->holds_request;
+}
+
+static bool admit(struct rpc *rpc, size_t size)
+{
+    struct rpc_host *host = rpc->host;
+    struct dispatcher *dispatcher = host->dispatcher;
+    struct problem problem = {0};
+    bool first = !rpc->received;
+    if (rpc->finished || (!first && !(rpc->method->flags & RPC_CLIENT_STREAM))) return false;
+    rpc->received = true;
+    rpc->info.body_size = size;
+    metric_add(&dispatcher->metrics->body_bytes_in, size);
+    if (size > RPC_REQUEST_MAX) {
+        problem.outcome = OUTCOME_BODY_TOO_LARGE;
+    } else if (dispatcher->draining) {
+        problem.outcome = OUTCOME_SHUTTING_DOWN;
+    } else if (first && rpc->require_leader && !dispatcher_view(dispatcher)->leader[0]) {
+        problem.outcome = OUTCOME_NO_LEADER;
+    } else if (!(rpc->method->flags & RPC_VITAL) && quota_is_on(dispatcher->shared->quota)) {
+        const struct caller *caller = caller_of(rpc->info.authorization, rpc->info.certificate,
+                                                dispatcher->shared->admin, &host->scratch);
+        exchange_admit(&rpc->admission, caller, size, &problem);
+    }
+    if (!problem.outcome) return true;
+    rpc_fail_call(rpc, &(struct call){.outcome = problem.outcome, .detail = problem.detail});
+    return false;
+}
+
+void rpc_receive(struct rpc *rpc, const void *request, size_t size)
+{
+    if (admit(rpc, size)) rpc->method->receive(rpc, request);
+    arena_reset(&rpc->host->scratch);
+}
+
+static void decode(struct rpc *rpc, struct slice bytes)
+{
+    bool stream = rpc->method->flags & RPC_CLIENT_STREAM;
+    struct arena *arena = stream ? &rpc->host->scratch : &rpc->arena;
+    struct etcd_decode_error error = {0};
+    const void *request =
+        etcd_decode_protobuf(rpc->method->request, stream ? bytes : arena_copy(arena, bytes), arena, &error);
+    if (!request && error.too_complex) {
+        rpc_finish(rpc, ETCD_TOO_MANY_OPS);
+    } else if (!request) {
+        rpc_fail(rpc, RPC_INTERNAL, "coordd: cannot decode the request: %.*s", SLICE_ARGS(error.text));
+    } else {
+        if (!stream) count_bytes(rpc, arena_size(arena));
+        rpc->method->receive(rpc, request);
+    }
+}
+
+void rpc_receive_encoded(struct rpc *rpc, struct slice bytes)
+{
+    if (admit(rpc, bytes.size)) decode(rpc, bytes);
+    arena_reset(&rpc->host->scratch);
+}
+
+void rpc_half_close(struct rpc *rpc)
+{
+    if (rpc->finished) return;
+    if (rpc->method->flags & RPC_CLIENT_STREAM) {
+        if (rpc->method->half_close) rpc->method->half_close(rpc);
+    } else if (!rpc->received) {
+        rpc_finish(rpc, RPC_STATUS(INTERNAL, "coordd: the request has no message"));
+    }
+}
+
+void rpc_written(struct rpc *rpc)
+{
+    if (rpc->congested && !rpc->finished && rpc->transport->unsent(rpc->context) < RPC_CONGESTED_BYTES)
+        rpc_schedule(rpc);
+}
+
+void rpc_close(struct rpc *rpc)
+{
+    const char *address = rpc->admission.connection->address_text;
+    if (!rpc->finished) stop(rpc, RPC_CANCELLED);
+    heap_remove(&rpc->host->deadlines, &rpc->deadline);
+    rpc->delayed.code = RPC_OK;
+    rpc->transport = NULL;
+    if (rpc->method->close) rpc->address = arena_copy(&rpc->arena, slice_text(address));
+    exchange_open(&rpc->admission, &rpc->host->detached);
+    rpc_schedule(rpc);
+}
+
+/* --- the host --- */
+
+static struct slice no_address(const struct client_connection *connection, struct arena *arena)
+{
+    (void)connection, (void)arena;
+    return (struct slice){0};
+}
+
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes *routes,
+                              const char *advertised_url)
+{
+    static const struct protocol detached = {.address = no_address};
+    struct rpc_host *host = memory_new(sizeof *host);
+    host->dispatcher = dispatcher;
+    host->routes = routes;
+    host->advertised_url = advertised_url;
+    client_connection_open(&host->detached, dispatcher, &detached, 0);
+    TAILQ_INIT(&host->ready);
+    TAILQ_INIT(&host->ready_calls);
+    TAILQ_INIT(&host->starved);
+    return host;
+}
+
+void rpc_host_free(struct rpc_host *host)
+{
+    while (!TAILQ_EMPTY(&host->ready)) rpc_host_run(host);
+    client_connection_close(&host->detached);
+    heap_free(&host->deadlines);
+    heap_free(&host->timers);
+    arena_free(&host->scratch);
+    free(host);
+}
+
+static void free_rpc(struct rpc *rpc)
+{
+    rpc->ready = true; /* This keeps the callback from scheduling it again. */
+    if (rpc->method->close) rpc->method->close(rpc);
+    rpc_free_calls(rpc);
+    count_bytes(rpc, 0);
+    LIST_REMOVE(rpc, link);
+    rpc->host->rpc_count--;
+    struct arena arena = rpc->arena; /* It contains the RPC. */
+    arena_free(&arena);
+}
+
+static void run_ready(struct rpc *rpc)
+{
+    TAILQ_REMOVE(&rpc->host->ready, rpc, ready_link);
+    rpc->ready = false;
+    if (!rpc->transport) {
+        if (!rpc->outliving) free_rpc(rpc);
+        return;
+    }
+    if (rpc->congested && !rpc->finished && rpc->transport->unsent(rpc->context) < RPC_CONGESTED_BYTES) {
+        rpc->congested = false;
+        if (rpc->method->drained) rpc->method->drained(rpc);
+    }
+    if (rpc->holds_request && !rpc->finished && rpc_wants_request(rpc)) rpc->transport->resume(rpc->context);
+}
+
+static void check_leader(struct rpc_host *host, uint64_t now_ms)
+{
+    if (now_ms < host->leader_check_ms) return;
+    host->leader_check_ms = now_ms + LEADER_CHECK_MS;
+    if (!host->leader_streams || dispatcher_view(host->dispatcher)->leader[0]) {
+        host->leaderless_ms = 0;
+    } else if (!host->leaderless_ms) {
+        host->leaderless_ms = now_ms;
+    } else if (now_ms >= host->leaderless_ms + LEADERLESS_MS) {
+        for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
+            if (is_leader_stream(rpc)) rpc_fail_call(rpc, &(struct call){.outcome = OUTCOME_NO_LEADER});
+    }
+}
+
+void rpc_host_run(struct rpc_host *host)
+{
+    uint64_t now_ms = dispatcher_now_ms(host->dispatcher);
+    check_leader(host, now_ms);
+    for (struct timer *first; (first = heap_first(&host->deadlines)) && first->at_ms <= now_ms;)
+        finish_now(CONTAINER_OF(first, struct rpc, deadline),
+                   RPC_STATUS(DEADLINE_EXCEEDED, "context deadline exceeded"));
+    for (struct timer *first; (first = heap_first(&host->timers)) && first->at_ms <= now_ms;) {
+        struct rpc *rpc = CONTAINER_OF(first, struct rpc, timer);
+        heap_remove(&host->timers, first);
+        rpc->method->timer(rpc);
+    }
+    rpc_feed_starved(host);
+    for (size_t left = STEPS_PER_PASS; left; left--) {
+        if (!TAILQ_EMPTY(&host->ready_calls))
+            rpc_run_ready_call(host);
+        else if (!TAILQ_EMPTY(&host->ready))
+            run_ready(TAILQ_FIRST(&host->ready));
+        else
+            break;
+    }
+}
+
+uint64_t rpc_host_deadline_ms(const struct rpc_host *host)
+{
+    const struct timer *deadline = heap_first(&host->deadlines), *timer = heap_first(&host->timers);
+    uint64_t at_ms = TAILQ_EMPTY(&host->starved) ? UINT64_MAX : host->starved_retry_ms;
+    if (!TAILQ_EMPTY(&host->ready) || !TAILQ_EMPTY(&host->ready_calls)) return 0;
+    if (host->leader_streams && host->leader_check_ms < at_ms) at_ms = host->leader_check_ms;
+    if (deadline && deadline->at_ms < at_ms) at_ms = deadline->at_ms;
+    return timer && timer->at_ms < at_ms ? timer->at_ms : at_ms;
+}
+
+bool rpc_host_is_full(const struct rpc_host *host)
+{
+    return host->rpc_count >= host->dispatcher->calls_max;
+}
+
+void rpc_host_drain(struct rpc_host *host)
+{
+    for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
+        finish_now(rpc, rpc->commands ? ETCD_TIMED_OUT : ETCD_STOPPED);
+}

@@ -1,0 +1,315 @@
+/* The calls and streams that an RPC has with the node. Each has its own exchange (api/call/call.h). */
+#include "api/etcd/rpc_internal.h"
+
+#include "api/http/route.h"
+#include "base/memory.h"
+
+enum {
+    STARVED_RETRY_MS = 10,
+    CHUNKS_CAPACITY_MAX = 4 * 1024 * 1024, /* Chunks never wait for more free capacity than this. */
+};
+
+struct rpc_call {
+    struct exchange exchange;
+    struct rpc *rpc;
+    LIST_ENTRY(rpc_call) link;
+    struct rpc_call_queue *queue; /* the host's queue that it is in, or NULL */
+    TAILQ_ENTRY(rpc_call) queue_link;
+    rpc_done *done;
+    const struct rpc_stream_handler *handler; /* NULL unless this is a stream */
+    void *context;
+    struct call *rejected; /* a call that was never submitted, with its error */
+    struct held_chunks *held;
+    bool outlives;
+    bool ending; /* The last `chunks` callback is running. */
+};
+
+/* Chunks that wait for capacity. They stay valid because the stream's write is still in flight. */
+struct held_chunks {
+    struct chunk *chunks[STREAM_CHUNKS_PER_WRITE];
+    size_t count;
+    bool last;
+};
+
+static struct rpc_call *call_of(struct exchange *exchange)
+{
+    return CONTAINER_OF(exchange, struct rpc_call, exchange);
+}
+
+static void enqueue(struct rpc_call *call, struct rpc_call_queue *queue)
+{
+    call->queue = queue;
+    TAILQ_INSERT_TAIL(queue, call, queue_link);
+}
+
+static void dequeue(struct rpc_call *call)
+{
+    if (call->queue) TAILQ_REMOVE(call->queue, call, queue_link);
+    call->queue = NULL;
+}
+
+static void destroy(struct rpc_call *call)
+{
+    exchange_close(&call->exchange);
+    dequeue(call);
+    if (call->outlives && --call->rpc->outliving == 0) rpc_schedule(call->rpc);
+    LIST_REMOVE(call, link);
+    if (call->rejected) call_free(call->rejected);
+    free(call->held);
+    free(call);
+}
+
+/* The struct stays until the RPC is freed, because the service may still use its pointer. */
+static void silence(struct rpc_call *call)
+{
+    if (call->outlives) {
+        exchange_move(&call->exchange, &call->rpc->host->detached);
+        return;
+    }
+    exchange_close(&call->exchange);
+    dequeue(call);
+}
+
+void rpc_outlive(struct rpc_call *call)
+{
+    if (call->rpc->finished || call->outlives) return;
+    call->outlives = true;
+    call->rpc->outliving++;
+}
+
+void rpc_cancel(struct rpc_call *call)
+{
+    if (!call->rpc->finished && !call->ending) destroy(call);
+}
+
+void rpc_cancel_calls(struct rpc *rpc)
+{
+    for (struct rpc_call *call = LIST_FIRST(&rpc->calls); call; call = LIST_NEXT(call, link)) silence(call);
+}
+
+void rpc_free_calls(struct rpc *rpc)
+{
+    for (struct rpc_call *call = LIST_FIRST(&rpc->calls), *next; call; call = next) {
+        next = LIST_NEXT(call, link);
+        destroy(call);
+    }
+}
+
+/* --- responses --- */
+
+static bool may_have_taken_effect(enum outcome outcome)
+{
+    return problem_facts(outcome)->status < 400 || outcome == OUTCOME_OUTCOME_UNKNOWN;
+}
+
+static void complete(struct rpc_call *call, const struct call *response)
+{
+    struct rpc *rpc = call->rpc;
+    rpc_done *done = call->done;
+    void *context = call->context;
+    const struct operation *submitted = call->exchange.operation;
+    if (submitted && submitted->kind == OPERATION_COMMAND && !may_have_taken_effect(response->outcome))
+        rpc->commands--;
+    destroy(call);
+    done(rpc, response, context);
+}
+
+/* The size is not known before the service has built its response, so rpc_send checks the capacity. */
+static size_t encode_response(struct exchange *exchange, const struct call *call)
+{
+    (void)exchange, (void)call;
+    return 0;
+}
+
+static void send_response(struct exchange *exchange, struct call *call)
+{
+    complete(call_of(exchange), call);
+}
+
+static void send_error(struct exchange *exchange, const struct problem *problem)
+{
+    complete(call_of(exchange), &(struct call){.operation = exchange->operation,
+                                               .outcome = problem->outcome,
+                                               .detail = problem->detail});
+}
+
+/* --- streams --- */
+
+static void stream_begin(struct exchange *exchange)
+{
+    struct rpc_call *call = call_of(exchange);
+    struct call accepted = {
+        .operation = exchange->operation, .outcome = OUTCOME_OK, .revision = exchange->stream_revision};
+    call->rpc->has_streams = true;
+    call->done(call->rpc, &accepted, call->context);
+}
+
+/* The node shares a chunk among all streams, but each RPC makes a copy of its own. Without this check, one
+ * large event for many slow watchers would take any amount of memory. */
+static bool has_capacity_for(const struct rpc_call *call, const struct held_chunks *write)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < write->count; i++) bytes += write->chunks[i]->size;
+    if (write->last || (bytes <= CAPACITY_SMALL_BYTES && !rpc_is_congested(call->rpc))) return true;
+    return capacity_bytes_free(rpc_capacity(call->rpc)) >=
+           (bytes < CHUNKS_CAPACITY_MAX ? bytes : CHUNKS_CAPACITY_MAX);
+}
+
+/* The service may end the stream during the callback, so the chunks get a reference for its duration. */
+static void deliver(struct rpc_call *call, const struct held_chunks *write)
+{
+    struct rpc *rpc = call->rpc;
+    const struct rpc_stream_handler *handler = call->handler;
+    for (size_t i = 0; i < write->count; i++) chunk_hold(write->chunks[i]);
+    call->ending = write->last;
+    handler->chunks(rpc, write->chunks, write->count, write->last, call->context);
+    if (write->last) destroy(call);
+    for (size_t i = 0; i < write->count; i++) chunk_release(write->chunks[i]);
+}
+
+static void stream_write(struct exchange *exchange, struct chunk *const *chunks, size_t count, bool last)
+{
+    struct rpc_call *call = call_of(exchange);
+    struct rpc_host *host = call->rpc->host;
+    struct held_chunks write = {.count = count, .last = last};
+    for (size_t i = 0; i < count; i++) write.chunks[i] = chunks[i];
+    if (has_capacity_for(call, &write)) {
+        deliver(call, &write);
+        return;
+    }
+    if (TAILQ_EMPTY(&host->starved))
+        host->starved_retry_ms = dispatcher_now_ms(host->dispatcher) + STARVED_RETRY_MS;
+    call->held = memory_new(sizeof write);
+    *call->held = write;
+    enqueue(call, &host->starved);
+}
+
+void rpc_feed_starved(struct rpc_host *host)
+{
+    for (struct rpc_call *call; (call = TAILQ_FIRST(&host->starved)) && has_capacity_for(call, call->held);) {
+        struct held_chunks write = *call->held;
+        free(call->held);
+        call->held = NULL;
+        dequeue(call);
+        deliver(call, &write);
+    }
+    host->starved_retry_ms = dispatcher_now_ms(host->dispatcher) + STARVED_RETRY_MS;
+}
+
+void rpc_stream_written(struct rpc_call *call)
+{
+    if (!call->queue && !call->rpc->finished) enqueue(call, &call->rpc->host->ready_calls);
+}
+
+void rpc_run_ready_call(struct rpc_host *host)
+{
+    struct rpc_call *call = TAILQ_FIRST(&host->ready_calls);
+    struct call *rejected = call->rejected;
+    dequeue(call);
+    if (!rejected) {
+        stream_written(&call->exchange);
+        return;
+    }
+    call->rejected = NULL;
+    complete(call, rejected);
+    call_free(rejected);
+}
+
+/* --- submitting --- */
+
+static const struct protocol call_protocol = {
+    .encode_response = encode_response,
+    .send_response = send_response,
+    .send_error = send_error,
+    .stream_begin = stream_begin,
+    .stream_write = stream_write,
+};
+
+/* A call is counted like the same operation of the native API. */
+static size_t metrics_row_of(struct rpc_host *host, const struct operation *operation)
+{
+    size_t slot = (uintptr_t)operation / sizeof *operation % RPC_ROWS_CACHED, count, row = 0;
+    if (host->rows[slot].operation == operation) return host->rows[slot].row;
+    for (count = routes_count(host->routes); row < count; row++)
+        if (routes_at(host->routes, row)->operation == operation) break;
+    host->rows[slot].operation = operation;
+    return host->rows[slot].row = row < count ? row : metrics_row_of_none(host->dispatcher->metrics);
+}
+
+struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
+{
+    struct call *call = call_new();
+    call->operation = operation;
+    call->args = arena_alloc(&call->arena, operation->args->size);
+    for (size_t i = 0; i < operation->args->field_count; i++) {
+        const struct field *field = &operation->args->fields[i];
+        if (field->initial)
+            memcpy((char *)call->args + field->offset, &field->initial, sizeof field->initial);
+    }
+    call_identify(&rpc->admission, call, &rpc->info);
+    if (rpc->address.size) call->address = arena_copy(&call->arena, rpc->address);
+    return call;
+}
+
+/* Returns false, with the error in the call, if it could not be submitted. */
+static bool submit(struct rpc *rpc, struct exchange *exchange, struct call *call)
+{
+    struct problem problem = {.outcome = OUTCOME_BAD_FIELD,
+                              .detail = rpc_check_bounds(call->operation->args, call->args, &call->arena)};
+    size_t row = metrics_row_of(rpc->host, call->operation);
+    exchange_open_part(exchange, &rpc->admission, &call_protocol);
+    if (problem.detail.size || !call_prepare(exchange, call, &rpc->info, &problem)) {
+        call->outcome = problem.outcome;
+        call->detail = problem.detail;
+        metrics_request(rpc->host->dispatcher->metrics, row, problem.outcome, 0);
+        return false;
+    }
+    rpc->commands += call->operation->kind == OPERATION_COMMAND;
+    call_submit(exchange, call, row);
+    return true;
+}
+
+struct rpc_call *rpc_submit(struct rpc *rpc, struct call *call, rpc_done *done, void *context)
+{
+    struct rpc_call *pending = memory_new(sizeof *pending);
+    pending->rpc = rpc;
+    pending->done = done;
+    pending->context = context;
+    LIST_INSERT_HEAD(&rpc->calls, pending, link);
+    if (rpc->finished) {
+        call_free(call);
+    } else if (!submit(rpc, &pending->exchange, call)) {
+        pending->rejected = call;
+        enqueue(pending, &rpc->host->ready_calls);
+    }
+    return pending;
+}
+
+struct rpc_call *rpc_submit_stream(struct rpc *rpc, struct call *call,
+                                   const struct rpc_stream_handler *handler, void *context)
+{
+    struct rpc_call *pending = rpc_submit(rpc, call, handler->begin, context);
+    pending->handler = handler;
+    return pending;
+}
+
+void rpc_submit_detached(struct rpc *rpc, struct call *call)
+{
+    struct exchange exchange;
+    if (submit(rpc, &exchange, call))
+        exchange_close(&exchange);
+    else
+        call_free(call);
+}
+
+void rpc_fail_call(struct rpc *rpc, const struct call *call)
+{
+    bool anonymous = !rpc->info.authorization.data && !rpc->info.certificate.size;
+    bool unauthenticated = call->outcome == OUTCOME_UNAUTHENTICATED;
+    if (rpc->commands && (unauthenticated || problem_facts(call->outcome)->retryable))
+        rpc_finish(rpc, ETCD_TIMED_OUT);
+    else if (unauthenticated && anonymous)
+        rpc_finish(rpc, ETCD_USER_EMPTY);
+    else
+        rpc_finish(rpc, rpc_status_of(call->outcome, call->detail, &rpc->arena));
+}

@@ -1,0 +1,87 @@
+/* What the files rpc*.c share. Services and transports do not use it. */
+#ifndef COORDD_API_ETCD_RPC_INTERNAL_H
+#define COORDD_API_ETCD_RPC_INTERNAL_H
+
+#include "api/etcd/rpc.h"
+
+enum { RPC_ROWS_CACHED = 64 };
+
+TAILQ_HEAD(rpc_call_queue, rpc_call);
+
+struct rpc_host {
+    struct dispatcher *dispatcher;
+    const struct routes *routes;
+    const char *advertised_url;
+    struct client_connection detached; /* for calls that outlive their client's connection */
+
+    LIST_HEAD(, rpc) rpcs;
+    size_t rpc_count;
+    TAILQ_HEAD(, rpc) ready;           /* RPCs that have a deferred callback */
+    struct rpc_call_queue ready_calls; /* calls that were rejected, and streams whose chunks were written */
+    struct rpc_call_queue starved;     /* streams whose chunks wait for capacity */
+    uint64_t starved_retry_ms;
+    struct heap deadlines, timers;
+    size_t leader_streams; /* streams that require a leader */
+    uint64_t leader_check_ms;
+    uint64_t leaderless_ms; /* since when the node has known no leader; 0: it knows one */
+
+    struct arena scratch; /* for the duration of one request message */
+    struct {
+        const struct operation *operation;
+        size_t row;
+    } rows[RPC_ROWS_CACHED]; /* a cache of the operations' rows in the metrics */
+};
+
+struct rpc {
+    struct rpc_host *host;
+    const struct rpc_method *method;
+    const struct rpc_transport *transport; /* NULL after rpc_close */
+    void *context;
+    struct exchange admission; /* It only applies the quotas; each call has an exchange of its own. */
+    struct arena arena;
+    struct request_info info;
+    struct slice address; /* the client's address for the audit log, kept for detached calls */
+    void *state;
+
+    LIST_ENTRY(rpc) link;
+    TAILQ_ENTRY(rpc) ready_link;
+    LIST_HEAD(, rpc_call) calls;
+    size_t commands;  /* submitted commands that have, or may have, taken effect */
+    size_t outliving; /* calls for which `close` waits (rpc_outlive) */
+    size_t reserved;  /* bytes that count against the node's capacity */
+    struct timer deadline, timer;
+    struct rpc_status delayed; /* an error that is sent at `deadline`, unless its code is RPC_OK */
+
+    bool require_leader, received, paused, finished;
+    bool has_streams;   /* api/call/ counts the bytes of streams, so the responses are not counted again. */
+    bool ready;         /* It is in host->ready. */
+    bool congested;     /* The service is owed a `drained`. */
+    bool holds_request; /* The transport is owed a `resume`. */
+};
+
+static inline struct capacity *rpc_capacity(const struct rpc *rpc)
+{
+    return rpc->host->dispatcher->shared->capacity;
+}
+
+/* --- rpc.c --- */
+
+/* Puts the RPC into host->ready. */
+void rpc_schedule(struct rpc *rpc);
+
+/* --- rpc_call.c --- */
+
+/* Cancels the calls of an RPC that has finished. Their structs remain until rpc_free_calls. */
+void rpc_cancel_calls(struct rpc *rpc);
+void rpc_free_calls(struct rpc *rpc);
+/* Runs the deferred callback of the first call in host->ready_calls. */
+void rpc_run_ready_call(struct rpc_host *host);
+/* Delivers the chunks for which there is capacity by now. */
+void rpc_feed_starved(struct rpc_host *host);
+
+/* --- rpc_bounds.c --- */
+
+/* Returns an error message if a value is outside the bounds of its field, and otherwise an empty slice. */
+struct slice rpc_check_bounds(const struct record *record, const void *data, struct arena *arena);
+
+#endif

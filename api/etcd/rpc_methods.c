@@ -1,0 +1,93 @@
+/* The list of all methods, the advice for those that coordd does not implement, and their metrics. */
+#include "api/etcd/rpc.h"
+
+#include "api/metrics/figures.h"
+#include "base/check.h"
+
+#include <pthread.h>
+
+_Static_assert((int)METRICS_ETCD_CODES == (int)RPC_CODES, "the metrics have a counter for each code");
+
+/* The position of a method is its row in the metrics. The row after the last one counts unknown methods. */
+static struct {
+    pthread_once_t once;
+    size_t count;
+    const struct rpc_method *methods[METRICS_ETCD_METHODS];
+    struct slice paths[METRICS_ETCD_METHODS];
+} known = {.once = PTHREAD_ONCE_INIT};
+
+static void collect_methods(void)
+{
+    const struct rpc_method *const services[] = {
+        etcd_kv_methods,          etcd_lease_methods, etcd_watch_methods, etcd_cluster_methods,
+        etcd_maintenance_methods, etcd_auth_methods,  etcd_lock_methods,  etcd_election_methods};
+    for (size_t i = 0; i < sizeof services / sizeof(const struct rpc_method *); i++)
+        for (const struct rpc_method *method = services[i]; method->path; method++) {
+            CHECK(known.count + 1 < METRICS_ETCD_METHODS);
+            known.methods[known.count] = method;
+            known.paths[known.count++] = slice_text(method->path);
+        }
+}
+
+static size_t method_count(void)
+{
+    pthread_once(&known.once, collect_methods);
+    return known.count;
+}
+
+#define NOT_IMPLEMENTED "coordd does not implement this method: "
+
+/* The first matching prefix applies. */
+static const struct {
+    const char *prefix, *message;
+} advice[] = {
+    {"/etcdserverpb.KV/RangeStream", NOT_IMPLEMENTED "use Range with a limit"},
+    {"/etcdserverpb.Auth/User", NOT_IMPLEMENTED "instead of a user, create an access token with the /v1 API, "
+                                                "and use it as the password"},
+    {"/etcdserverpb.Auth/Role", NOT_IMPLEMENTED "instead of a role, create a policy with the /v1 API"},
+    {"/etcdserverpb.Auth/",
+     NOT_IMPLEMENTED "start the nodes with --admin-token-file to turn on access control"},
+    {"/etcdserverpb.Cluster/",
+     NOT_IMPLEMENTED "start a new node with --join, and manage members under /v1/cluster"},
+    {"/etcdserverpb.Maintenance/MoveLeader",
+     NOT_IMPLEMENTED "transfer leadership with POST /v1/cluster/transfer"},
+    {"/etcdserverpb.Maintenance/Snapshot", NOT_IMPLEMENTED "use `coordd backup`"},
+    {"/etcdserverpb.Maintenance/Defragment", NOT_IMPLEMENTED "each node compacts its files automatically"},
+    {"/etcdserverpb.Maintenance/Hash", NOT_IMPLEMENTED "each node verifies the checksums of its own log"},
+    {"/etcdserverpb.Maintenance/Downgrade", NOT_IMPLEMENTED "use --max-level to keep an upgrade reversible"},
+    {"/grpc.health.v1.", NOT_IMPLEMENTED "use GET /health, /livez or /readyz on this port"},
+    {"", NOT_IMPLEMENTED "this port serves etcd's KV, Watch, Lease, Lock and Election services"},
+};
+
+const struct rpc_method *rpc_method_find(struct slice path, struct rpc_status *status)
+{
+    size_t count = method_count(), row = 0;
+    for (size_t i = 0; i < count; i++)
+        if (slice_equal(path, known.paths[i])) return known.methods[i];
+    while (!slice_starts_with(path, slice_text(advice[row].prefix))) row++;
+    *status = (struct rpc_status){RPC_UNIMPLEMENTED, slice_text(advice[row].message)};
+    return NULL;
+}
+
+void rpc_count(struct metrics *metrics, const struct rpc_method *method, enum rpc_code code)
+{
+    size_t count = method_count(), row = 0;
+    while (row < count && known.methods[row] != method) row++;
+    metric_add(&metrics->etcd_requests[row][code], 1);
+}
+
+void rpc_metrics_text(struct metrics *const *all, size_t count, struct buffer *out)
+{
+    figure_head(out, "etcd_requests_total", "counter",
+                "Completed requests and streams of the etcd API, by method and gRPC status code.");
+    for (size_t row = 0; row <= method_count(); row++)
+        for (enum rpc_code code = RPC_OK; code < RPC_CODES; code++) {
+            uint64_t sum = 0;
+            for (size_t i = 0; i < count; i++)
+                sum += atomic_load_explicit(&all[i]->etcd_requests[row][code], memory_order_relaxed);
+            if (!sum) continue;
+            buffer_printf(out, "coordd_etcd_requests_total{method=\"%s\",code=\"%s\"} %llu\n",
+                          known.methods[row] ? strrchr(known.methods[row]->path, '.') + 1 : "unknown",
+                          rpc_code_name(code), (unsigned long long)sum);
+        }
+}
