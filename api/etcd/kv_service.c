@@ -1,3 +1,115 @@
-#include "api/etcd/rpc.h"
+/* The KV service. Each write is one command, and kv_range.c implements reads. */
+#include "api/etcd/kv_internal.h"
 
-const struct rpc_method etcd_kv_methods[] = {{0}};
+#include "coord/operation.h"
+
+struct continuation {
+    etcd_kv_done *done;
+    void *context;
+};
+
+static void applied(struct rpc *rpc, const struct call *call, void *context)
+{
+    const struct continuation *next = context;
+    if (call->outcome != OUTCOME_OK && call->outcome != OUTCOME_CREATED) {
+        etcd_kv_fail(rpc, call);
+        return;
+    }
+    struct etcd_header header = rpc_header(rpc, call->revision);
+    next->done(rpc, etcd_response_of(rpc_arena(rpc), call->operation, call->result, header), next->context);
+}
+
+static void submit_command(struct rpc *rpc, const struct etcd_request_op *request, etcd_kv_done *done,
+                           void *context)
+{
+    struct rpc_status status = etcd_check_operation(request);
+    if (status.code) {
+        rpc_finish(rpc, status);
+        return;
+    }
+    struct continuation *next = arena_alloc(rpc_arena(rpc), sizeof *next);
+    *next = (struct continuation){done, context};
+    struct call *call = rpc_call_new(rpc, etcd_operation_of(request));
+    etcd_set_args(&call->arena, request, call->args);
+    rpc_submit(rpc, call, applied, next);
+}
+
+void etcd_kv_put(struct rpc *rpc, const struct etcd_put_request *request, etcd_kv_done *done, void *context)
+{
+    submit_command(rpc, &(struct etcd_request_op){.put = request}, done, context);
+}
+
+void etcd_kv_delete_range(struct rpc *rpc, const struct etcd_delete_range_request *request,
+                          etcd_kv_done *done, void *context)
+{
+    submit_command(rpc, &(struct etcd_request_op){.delete_range = request}, done, context);
+}
+
+void etcd_kv_txn(struct rpc *rpc, const struct etcd_txn_request *request, etcd_kv_done *done, void *context)
+{
+    submit_command(rpc, &(struct etcd_request_op){.txn = request}, done, context);
+}
+
+/* --- methods --- */
+
+static void send_response(struct rpc *rpc, void *response, void *context)
+{
+    (void)context;
+    rpc_send(rpc, response);
+}
+
+static void range(struct rpc *rpc, const void *request)
+{
+    etcd_kv_range(rpc, request, send_response, NULL);
+}
+
+static void put(struct rpc *rpc, const void *request)
+{
+    etcd_kv_put(rpc, request, send_response, NULL);
+}
+
+static void delete_range(struct rpc *rpc, const void *request)
+{
+    etcd_kv_delete_range(rpc, request, send_response, NULL);
+}
+
+static void txn(struct rpc *rpc, const void *request)
+{
+    etcd_kv_txn(rpc, request, send_response, NULL);
+}
+
+static void compacted(struct rpc *rpc, const struct call *call, void *context)
+{
+    (void)context;
+    if (call->outcome == OUTCOME_OK)
+        rpc_send(rpc, &(struct etcd_header_response){rpc_header(rpc, call->revision)});
+    else
+        etcd_kv_fail(rpc, call);
+}
+
+/* Compaction deletes nothing, so `physical` has nothing to wait for. */
+static void compact(struct rpc *rpc, const void *message)
+{
+    const struct etcd_compaction_request *request = message;
+    if (request->revision < 0 || request->revision > FIELD_SIGNED_MAX) {
+        rpc_finish(rpc, request->revision < 0 ? ETCD_COMPACTED : ETCD_FUTURE_REVISION);
+        return;
+    }
+    struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_COMPACT));
+    ((struct kv_compact_args *)call->args)->revision = (uint64_t)request->revision;
+    rpc_submit(rpc, call, compacted, NULL);
+}
+
+#define METHOD(name, in, out, function)                                                                      \
+    {                                                                                                        \
+        .path = "/etcdserverpb.KV/" name, .request = &(in), .response = &(out), .receive = (function)        \
+    }
+
+const struct rpc_method etcd_kv_methods[] = {
+    METHOD("Range", etcd_range_request_type, etcd_range_response_type, range),
+    METHOD("Put", etcd_put_request_type, etcd_put_response_type, put),
+    METHOD("DeleteRange", etcd_delete_range_request_type, etcd_delete_range_response_type, delete_range),
+    METHOD("Txn", etcd_txn_request_type, etcd_txn_response_type, txn),
+    METHOD("Compact", etcd_compaction_request_type, etcd_header_response_type, compact),
+    {0},
+};
