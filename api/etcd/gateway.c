@@ -64,7 +64,8 @@ const struct gateway_route *gateway_route_find(struct slice path)
 {
     if (slice_take_until(&path, '/').size) return NULL;
     struct slice version = slice_take_until(&path, '/');
-    if (!slice_is(version, "v3") && !slice_is(version, "v3beta") && !slice_is(version, "v3alpha")) return NULL;
+    if (!slice_is(version, "v3") && !slice_is(version, "v3beta") && !slice_is(version, "v3alpha"))
+        return NULL;
     for (size_t i = 0; i < sizeof routes / sizeof *routes; i++)
         if (slice_is(path, routes[i].path)) return &routes[i];
     return NULL;
@@ -92,7 +93,8 @@ struct slice gateway_take_message(struct slice *body)
     return slice_of(text.data, size);
 }
 
-void gateway_write_response(const struct etcd_type *type, const void *message, bool stream, struct buffer *out)
+void gateway_write_response(const struct etcd_type *type, const void *message, bool stream,
+                            struct buffer *out)
 {
     if (stream) buffer_add_text(out, "{\"result\":");
     etcd_encode_json(type, message, out);
@@ -151,7 +153,8 @@ int gateway_write_error(struct rpc_status status, bool stream, struct buffer *ou
 
 int gateway_write_problem(const struct problem *problem, struct buffer *out)
 {
-    if (problem->outcome == OUTCOME_BODY_TOO_LARGE) return gateway_write_error(ETCD_REQUEST_TOO_LARGE, false, out);
+    if (problem->outcome == OUTCOME_BODY_TOO_LARGE)
+        return gateway_write_error(ETCD_REQUEST_TOO_LARGE, false, out);
     const struct outcome_facts *facts = problem_facts(problem->outcome);
     struct rpc_status status = {RPC_INVALID_ARGUMENT,
                                 problem->detail.size ? problem->detail : slice_text(facts->title)};

@@ -21,7 +21,8 @@ const struct gateway_route *gateway_route_find(struct slice path);
 struct slice gateway_take_message(struct slice *body);
 
 /* Appends one response. A response of a stream is a line of the form {"result":...}. */
-void gateway_write_response(const struct etcd_type *type, const void *message, bool stream, struct buffer *out);
+void gateway_write_response(const struct etcd_type *type, const void *message, bool stream,
+                            struct buffer *out);
 
 /* These append the body of an error response and return its HTTP status. A problem is the error of a request
  * that was rejected before it became an RPC. */
