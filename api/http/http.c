@@ -107,6 +107,7 @@ static void pass(struct loop *loop, int32_t wait_ms)
     wait_ms = secure_wait_ms(loop, wait_ms);
     /* This may write a response, so it must precede the h2o loop, which completes the write. */
     bool busy = dispatcher_begin_pass(&loop->dispatcher);
+    busy |= gateway_proceed(loop);
     busy |= loop->rpcs && (!rpc_host_deadline_ms(loop->rpcs) || !LIST_EMPTY(&loop->grpc_writers));
     if (h2o_evloop_run(loop->evloop, busy ? 0 : wait_ms) && errno != EINTR)
         fatal("event loop: %s", strerror(errno));
@@ -231,6 +232,7 @@ static void free_api(struct api *api)
     routes_free(api->routes);
     buffer_free(&api->openapi);
     origin_check_free(api->origin_check);
+    if (api->etcd_origin_check) origin_check_free(api->etcd_origin_check);
     admin_free(api->shared.admin);
     capacity_free(api->shared.capacity);
     buffer_free(&api->listens);
@@ -333,6 +335,17 @@ static struct api *make_api(const struct api_settings *settings)
     return api;
 }
 
+/* MemberList sends clients to the advertised URL, so the gateway accepts that host too. */
+static struct origin_check *etcd_origin_check(const struct api *api, const struct api_settings *settings)
+{
+    struct buffer addresses = {0};
+    buffer_printf(&addresses, "%s,%s%c", api_etcd_listens(api), api_etcd_url(api), 0);
+    struct origin_check *check =
+        origin_check_new((const char *)addresses.data, settings->node, settings->hosts);
+    buffer_free(&addresses);
+    return check;
+}
+
 struct api *api_start(const struct api_settings *settings, char *error, size_t error_size)
 {
     struct api *api = make_api(settings);
@@ -340,6 +353,7 @@ struct api *api_start(const struct api_settings *settings, char *error, size_t e
         free_api(api);
         return NULL;
     }
+    if (settings->etcd_listen) api->etcd_origin_check = etcd_origin_check(api, settings);
     configure(api);
     CHECK(pthread_barrier_init(&api->started, NULL, api->loop_count + 1) == 0);
     sigset_t all, before;

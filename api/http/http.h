@@ -80,7 +80,8 @@ struct loop {
     struct heap timeouts;       /* the read, write and linger timeouts of the connections */
     struct heap backup_pauses;  /* backups that pause before their next piece */
     struct heap delayed_errors; /* delayed error responses */
-    size_t freed_bytes;         /* bytes of aborted large requests that were freed in this pass */
+    LIST_HEAD(, gateway_request) gateway_requests; /* those that have work for gateway_proceed */
+    size_t freed_bytes; /* bytes of aborted large requests that were freed in this pass */
 
     struct rpc_host *rpcs;                 /* NULL without an etcd port */
     LIST_HEAD(, grpc_socket) grpc_writers; /* gRPC connections that may have output */
@@ -107,11 +108,12 @@ struct request {
     h2o_req_t *req;
     const struct route *route;
     enum reply_form form;
-    struct mcp_request *mcp;   /* Set for a message to /mcp; stored in the pool of `req`. */
-    bool polled;               /* h2o polls the socket to detect a disconnect. */
-    bool watched;              /* The socket is in loop->hangup_epoll. */
-    h2o_generator_t generator; /* of a stream, set when its head is sent */
-    struct slice warning;      /* for the head of a stream; stored in the pool of `req` */
+    struct mcp_request *mcp;         /* Set for a message to /mcp; stored in the pool of `req`. */
+    struct gateway_request *gateway; /* Set for an RPC on the etcd port; stored in the pool of `req`. */
+    bool polled;                     /* h2o polls the socket to detect a disconnect. */
+    bool watched;                    /* The socket is in loop->hangup_epoll. */
+    h2o_generator_t generator;       /* of a stream, set when its head is sent */
+    struct slice warning;            /* for the head of a stream; stored in the pool of `req` */
 };
 
 struct connection {
@@ -158,7 +160,7 @@ struct api {
     size_t file_count;
     char *node;
     size_t node_size;
-    struct origin_check *origin_check;
+    struct origin_check *origin_check, *etcd_origin_check;
     struct routes *routes;
     struct buffer openapi;
     struct pages pages;
@@ -291,6 +293,19 @@ struct reply mcp_reply_to_problem(const struct request *request, const struct pr
                                   struct buffer *body);
 struct reply mcp_reply_to_call(const struct request *request, const struct call *call, struct buffer *body);
 
+/* --- http_etcd_gateway.c --- */
+
+void serve_etcd_gateway(struct request *request, const struct request_head *head, struct slice path);
+/* Writes queued responses and delivers further messages. Returns true if it did anything, in which case h2o's loop
+ * must run without waiting. */
+bool gateway_proceed(struct loop *loop);
+/* Returns true if the request's RPC may last until the client disconnects. */
+bool gateway_waits(const struct request *request);
+/* Cancels the RPC of a client that has disconnected. */
+void gateway_abandon(struct request *request);
+/* This takes the place of reply_to_problem on the etcd port. */
+struct reply gateway_reply_to_problem(const struct problem *problem, struct buffer *body);
+
 /* --- http_refuse.c --- */
 
 /* Rejects a request that has not reached the node, and counts it in that row of the metrics. */
@@ -307,6 +322,11 @@ void refuse_send_delayed(struct loop *loop, uint64_t now_ms);
 extern const struct protocol http_protocol;
 /* Submits a prepared call and watches for a disconnect until it ends. request->form must be set. */
 void request_submit(struct request *request, const struct route *route, struct call *call);
+/* Marks the request as in flight, and watches for a disconnect until request_release. */
+void request_watch(struct request *request);
+/* Call this before the first write of a stream. An `endless` stream is still watched for a disconnect. */
+void request_begin_stream(struct request *request, bool endless);
+void request_release(struct request *request);
 void on_hangups(h2o_socket_t *socket, const char *error);
 
 /* --- http_stream.c --- */
@@ -347,6 +367,8 @@ void flight_begin(struct connection *connection);
 bool flight_is_malformed(const struct connection *connection);
 /* Counts the body of the response as in flight. */
 void flight_add(struct connection *connection, size_t bytes);
+/* Like flight_add for a response whose size changes. It replaces the previous count. */
+void flight_set_unsent(struct connection *connection, size_t bytes);
 /* Returns true if the connection waits for a request of which nothing has arrived. */
 bool flight_is_idle(const struct connection *connection);
 /* Closes the connections whose timeout has passed. */
@@ -362,9 +384,12 @@ void flight_evict_idle(struct loop *loop, uint64_t address);
 void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, size_t size,
                h2o_generator_t *generator);
 void send_reply(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body);
-/* Sends an error response immediately, without counting it. */
+/* Call this with each response. A client that sends the head and the body of its requests in two segments
+ * otherwise waits 40 ms for the acknowledgement of the first. */
+void send_acknowledge_quickly(const struct connection *connection);
 /* Builds an error response in loop->scratch, in the form that this request needs. */
 struct reply request_reply_to_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem);
+/* Sends an error response immediately, without counting it. */
 void send_problem(struct loop *loop, h2o_req_t *req, const struct problem *problem);
 /* Replaces h2o's own error responses, such as the one for an oversized body, with problem documents. */
 void send_register_filter(h2o_pathconf_t *path);

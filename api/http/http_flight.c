@@ -45,6 +45,11 @@ void flight_add(struct connection *connection, size_t bytes)
     if (bytes > CAPACITY_SMALL_BYTES) set_bytes_in_flight(connection, connection->bytes + bytes);
 }
 
+void flight_set_unsent(struct connection *connection, size_t bytes)
+{
+    set_bytes_in_flight(connection, connection->socket->input->size + bytes);
+}
+
 /* Returns the total size of a request, as far as its head announces it. h2o has parsed the head and
  * converted the header names to lower case. */
 static size_t announced_size(const h2o_buffer_t *input)

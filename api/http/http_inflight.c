@@ -43,8 +43,7 @@ static void watch_hangup(struct request *request, int operation)
         epoll_ctl(request->connection->loop->hangup_epoll, operation, descriptor_of(request), &event) == 0;
 }
 
-/* The call or stream is no longer in flight, so its socket needs no watching. */
-static void release(struct request *request)
+void request_release(struct request *request)
 {
     stop_polling(request);
     if (request->watched)
@@ -57,7 +56,16 @@ static void release(struct request *request)
 static void abandon(struct request *request)
 {
     request->req->http1_is_persistent = 0;
-    call_abandon(&request->exchange);
+    if (request->gateway)
+        gateway_abandon(request);
+    else
+        call_abandon(&request->exchange);
+}
+
+static bool needs_hangups(const struct request *request)
+{
+    if (request->gateway) return gateway_waits(request);
+    return call_is_long_lived(&request->exchange) || call_may_grant(request->exchange.operation);
 }
 
 /* The client has disconnected, closed its sending side or sent its next request. */
@@ -73,8 +81,7 @@ static void on_readable(h2o_socket_t *socket, const char *error)
         return;
     }
     stop_polling(request);
-    if (call_is_long_lived(&request->exchange) || call_may_grant(request->exchange.operation))
-        watch_hangup(request, EPOLL_CTL_ADD);
+    if (needs_hangups(request)) watch_hangup(request, EPOLL_CTL_ADD);
 }
 
 /* A half-close looks like a disconnect. A client that waits therefore counts as gone, while any other client
@@ -86,7 +93,7 @@ static void handle_hangup(struct request *request, uint32_t events)
         watch_hangup(request, EPOLL_CTL_MOD);
     else if (exchange->call && exchange->operation == operation_backup && !(events & (EPOLLHUP | EPOLLERR)))
         file_probe_client(request);
-    else if (call_is_long_lived(exchange))
+    else if (request->gateway || call_is_long_lived(exchange))
         abandon(request);
     else
         call_shorten_deadline(exchange, loop_now_ms(request->connection->loop) + HALF_CLOSED_TIMEOUT_MS);
@@ -107,21 +114,32 @@ void on_hangups(h2o_socket_t *socket, const char *error)
 static void on_dispose(void *arg)
 {
     struct request *request = *(struct request **)arg;
-    release(request);
+    request_release(request);
     exchange_close(&request->exchange);
+}
+
+void request_watch(struct request *request)
+{
+    CHECK(!request->connection->in_flight);
+    request->connection->in_flight = true;
+    request->polled = true;
+    h2o_socket_read_start(request->connection->socket, on_readable);
+}
+
+void request_begin_stream(struct request *request, bool endless)
+{
+    request_release(request);
+    request->connection->in_flight = true;
+    if (endless) watch_hangup(request, EPOLL_CTL_ADD);
 }
 
 void request_submit(struct request *request, const struct route *route, struct call *call)
 {
-    struct connection *connection = request->connection;
-    CHECK(!connection->in_flight);
     *(struct request **)h2o_mem_alloc_shared(&request->req->pool, sizeof(struct request *), on_dispose) =
         request;
-    connection->in_flight = true;
     request->route = route;
-    request->polled = true;
+    request_watch(request);
     call_submit(&request->exchange, call, route->number);
-    h2o_socket_read_start(connection->socket, on_readable);
 }
 
 /* --- the callbacks --- */
@@ -154,7 +172,7 @@ static size_t encode_response(struct exchange *exchange, const struct call *call
 {
     struct request *request = request_of(exchange);
     struct loop *loop = request->connection->loop;
-    release(request);
+    request_release(request);
     if (call_allows_page(call) || call->file_size) return 0;
     loop->scratch.size = 0;
     if (request->mcp)
@@ -184,16 +202,13 @@ static void send_response(struct exchange *exchange, struct call *call)
 static void send_error(struct exchange *exchange, const struct problem *problem)
 {
     struct request *request = request_of(exchange);
-    release(request);
+    request_release(request);
     send_problem(request->connection->loop, request->req, problem);
 }
 
 static void begin_stream(struct exchange *exchange)
 {
-    struct request *request = request_of(exchange);
-    release(request);
-    request->connection->in_flight = true;
-    watch_hangup(request, EPOLL_CTL_ADD);
+    request_begin_stream(request_of(exchange), true);
 }
 
 const struct protocol http_protocol = {

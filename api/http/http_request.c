@@ -12,7 +12,8 @@ static void begin_request(struct connection *connection, h2o_req_t *req)
     exchange_open(&connection->request.exchange, &connection->client);
     flight_begin(connection);
     if (!req->entity.len) return;
-    metric_add(&connection->loop->metrics->body_bytes_in, req->entity.len);
+    /* An RPC counts its own messages. */
+    if (!connection->etcd) metric_add(&connection->loop->metrics->body_bytes_in, req->entity.len);
     /* If the last read returned only body bytes, the client sent the head in an earlier segment. */
     if (connection->socket->bytes_read <= req->entity.len) connection->splits_segments = true;
 }
@@ -50,7 +51,9 @@ void serve_page(struct loop *loop, h2o_req_t *req, const struct page *page, stru
         return;
     }
     loop->scratch.size = 0;
-    struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path,
+    struct slice query = slice_of_iovec(req->input.path);
+    slice_take_until(&query, '?');
+    struct page_request request = {&loop->api->pages, loop_view(loop), loop_now_ms(loop), path, query,
                                    if_none_match,     OUTCOME_OK};
     struct reply reply = page->write(&request, &loop->scratch);
     if (!page->vital && !capacity_has_bytes(loop->api->shared.capacity, loop->scratch.size)) {
@@ -222,7 +225,11 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
     struct slice path =
         slice_of(head.target.data, mark ? (size_t)(mark - head.target.data) : head.target.size);
     struct slice query = mark ? slice_skip(head.target, path.size + 1) : (struct slice){0};
-    const struct page *page = is_under_v1(head.target) ? NULL : page_find(&loop->api->pages, path);
+    const struct page *page = connection->etcd           ? page_find_etcd(path)
+                              : is_under_v1(head.target) ? NULL
+                                                         : page_find(&loop->api->pages, path);
+    const struct origin_check *hosts =
+        connection->etcd ? loop->api->etcd_origin_check : loop->api->origin_check;
     size_t none = metrics_row_of_none(loop->metrics);
     struct problem problem = {0};
     begin_request(connection, req);
@@ -234,11 +241,11 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         refuse(loop, req, none,
                &(struct problem){.outcome = OUTCOME_BAD_REQUEST,
                                  .detail = SLICE("this address requires TLS; use https:// in the URL")});
-    } else if (!origin_check_admits(loop->api->origin_check, &head, page && page->open, &problem)) {
+    } else if (!origin_check_admits(hosts, &head, page && page->open, &problem)) {
         /* After a malformed request it is unclear where the next one begins. */
         if (problem.outcome == OUTCOME_BAD_REQUEST) req->http1_is_persistent = 0;
         refuse(loop, req, none, &problem);
-    } else if (req->entity.len > BODY_MAX) {
+    } else if (req->entity.len > BODY_MAX && !connection->etcd) { /* The gateway limits each message. */
         refuse(loop, req, none,
                &(struct problem){.outcome = OUTCOME_BODY_TOO_LARGE,
                                  .detail = SLICE(BODY_TOO_LARGE_DETAIL),
@@ -253,6 +260,8 @@ int on_request(h2o_handler_t *handler, h2o_req_t *req)
         serve_page(loop, req, page, head.method, path, head.conditions.if_none_match);
     } else if (loop->draining) {
         refuse(loop, req, none, &(struct problem){.outcome = OUTCOME_SHUTTING_DOWN});
+    } else if (connection->etcd) {
+        serve_etcd_gateway(request, &head, path);
     } else if (slice_is(path, "/mcp")) {
         serve_mcp(request, &head, path);
     } else {

@@ -177,6 +177,7 @@ static const char *reason_of(int status)
         {404, "Not Found"},
         {405, "Method Not Allowed"},
         {406, "Not Acceptable"},
+        {408, "Request Timeout"},
         {409, "Conflict"},
         {410, "Gone"},
         {412, "Precondition Failed"},
@@ -186,6 +187,8 @@ static const char *reason_of(int status)
         {428, "Precondition Required"},
         {429, "Too Many Requests"},
         {431, "Request Header Fields Too Large"},
+        {500, "Internal Server Error"},
+        {501, "Not Implemented"},
         {503, "Service Unavailable"},
         {504, "Gateway Timeout"},
         {507, "Insufficient Storage"},
@@ -214,9 +217,7 @@ static void write_head(struct header_writer *writer, struct loop *loop, const st
 
 /* --- replies --- */
 
-/* A client that sends head and body in two segments otherwise waits 40 ms for the acknowledgement of the
- * first. */
-static void acknowledge_quickly(const struct connection *connection)
+void send_acknowledge_quickly(const struct connection *connection)
 {
     if (connection->splits_segments)
         setsockopt(h2o_socket_get_fd(connection->socket), IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
@@ -254,7 +255,7 @@ void send_reply(struct loop *loop, h2o_req_t *req, const struct reply *reply, st
         flight_send(connection, req, &kept, 1, H2O_SEND_STATE_FINAL);
         exchange_count_sent(&connection->request.exchange, body.size);
     }
-    acknowledge_quickly(connection);
+    send_acknowledge_quickly(connection);
 }
 
 void send_head(struct loop *loop, h2o_req_t *req, const struct reply *reply, size_t size,
@@ -273,6 +274,7 @@ struct reply request_reply_to_problem(struct loop *loop, h2o_req_t *req, const s
 {
     const struct request *request = &connection_of(req)->request;
     loop->scratch.size = 0;
+    if (connection_of(req)->etcd) return gateway_reply_to_problem(problem, &loop->scratch);
     if (request->mcp) return mcp_reply_to_problem(request, problem, &loop->scratch);
     if (wants_error_event(req, problem->outcome))
         return reply_with_error_event(loop, problem->outcome, problem->detail);
@@ -332,7 +334,8 @@ static void replace_refusal(h2o_req_t *req, h2o_ostream_t **slot)
         problem.detail = SLICE("the Content-Length header or the chunked encoding of the body is invalid");
     }
     loop->scratch.size = 0;
-    struct reply reply = reply_to_problem(&problem, &loop->scratch);
+    struct reply reply =
+        (connection->etcd ? gateway_reply_to_problem : reply_to_problem)(&problem, &loop->scratch);
     struct header_writer writer = {.req = req};
     write_head(&writer, loop, &reply, loop->scratch.size);
     struct replacement *replacement = (struct replacement *)h2o_add_ostream(req, sizeof *replacement, slot);

@@ -23,6 +23,7 @@ struct page_request {
     const struct node_view *view;
     uint64_t now_ms;
     struct slice path; /* without the query string */
+    struct slice query;
     struct slice if_none_match;
     enum outcome outcome; /* OUTCOME_OK, unless `write` changes it */
 };
@@ -41,5 +42,7 @@ struct page {
 
 /* Returns NULL if there is no page at this path. */
 const struct page *page_find(const struct pages *pages, struct slice path);
+/* Like page_find for the etcd port, whose pages have etcd's formats. */
+const struct page *page_find_etcd(struct slice path);
 
 #endif

@@ -1,0 +1,316 @@
+/* etcd's JSON gateway: carries one RPC (api/etcd/rpc.h) in each HTTP/1.1 request on the etcd port.
+ *
+ * A write can make h2o dispose of the request and start the next one. The RPC's callbacks therefore only queue
+ * their output, and gateway_proceed writes it. */
+#include "api/http/http.h"
+
+#include "api/etcd/gateway.h"
+
+/* A body can hold a million messages, and other clients must not wait for all of them. */
+enum { MESSAGES_PER_PASS = 1024 };
+
+/* It is stored in the pool of its request. */
+struct gateway_request {
+    struct request *request;
+    const struct rpc_method *method;
+    struct rpc *rpc;
+    LIST_ENTRY(gateway_request) link; /* in loop->gateway_requests while `scheduled` is set */
+    bool scheduled;
+    bool waits;
+
+    struct slice body; /* the messages that have not been delivered */
+    bool half_closed, malformed;
+
+    struct buffer queued;           /* responses that follow those in `writing` */
+    struct buffer writing;          /* h2o points into this buffer, so it must not grow. */
+    size_t written, unacknowledged; /* the bytes of `writing` that were sent, and those that h2o is sending */
+    bool started, ended;            /* The head, or the end of the body, has been passed to h2o. */
+    bool finished;
+    int error_status; /* the HTTP status if the RPC failed before its first response; otherwise 0 */
+};
+
+static bool is_stream(const struct gateway_request *gateway)
+{
+    return gateway->method->flags & RPC_SERVER_STREAM;
+}
+
+static void schedule(struct gateway_request *gateway)
+{
+    if (gateway->scheduled) return;
+    gateway->scheduled = true;
+    LIST_INSERT_HEAD(&gateway->request->connection->loop->gateway_requests, gateway, link);
+}
+
+static void unschedule(struct gateway_request *gateway)
+{
+    if (gateway->scheduled) LIST_REMOVE(gateway, link);
+    gateway->scheduled = false;
+}
+
+/* --- requests --- */
+
+static void deliver(struct gateway_request *gateway, struct slice json, struct arena *arena)
+{
+    const struct etcd_type *type = gateway->method->request;
+    struct etcd_decode_error error;
+    const void *message = etcd_decode_json(type, json, arena, &error);
+    gateway->malformed = !message;
+    if (message)
+        rpc_receive(gateway->rpc, message, etcd_protobuf_size(type, message));
+    else if (error.too_complex)
+        rpc_finish(gateway->rpc, ETCD_TOO_MANY_OPS);
+    else
+        rpc_finish(gateway->rpc, (struct rpc_status){RPC_INVALID_ARGUMENT, error.text});
+}
+
+/* Like etcd, this treats an empty body as an empty message, and ignores what follows the first message. */
+static void deliver_only_message(struct gateway_request *gateway)
+{
+    struct slice json = gateway_take_message(&gateway->body);
+    deliver(gateway, json.size ? json : SLICE("{}"), rpc_arena(gateway->rpc));
+    gateway->half_closed = true;
+    rpc_half_close(gateway->rpc);
+}
+
+static void deliver_sequence(struct gateway_request *gateway)
+{
+    struct arena arena = {0};
+    for (size_t count = 0; !gateway->half_closed && !gateway->finished && rpc_wants_request(gateway->rpc);
+         count++) {
+        if (count == MESSAGES_PER_PASS) {
+            schedule(gateway);
+            break;
+        }
+        struct slice json = gateway_take_message(&gateway->body);
+        gateway->half_closed = !json.size;
+        if (json.size)
+            deliver(gateway, json, &arena);
+        else
+            rpc_half_close(gateway->rpc);
+        arena_reset(&arena);
+    }
+    arena_free(&arena);
+}
+
+static void deliver_requests(struct gateway_request *gateway)
+{
+    if (gateway->method->flags & RPC_CLIENT_STREAM)
+        deliver_sequence(gateway);
+    else if (!gateway->half_closed && rpc_wants_request(gateway->rpc))
+        deliver_only_message(gateway);
+}
+
+/* --- the transport's callbacks --- */
+
+static size_t count_unsent(const void *context)
+{
+    const struct gateway_request *gateway = context;
+    return gateway->queued.size + gateway->writing.size - gateway->written;
+}
+
+static size_t on_send(void *context, const struct etcd_type *type, const void *message)
+{
+    struct gateway_request *gateway = context;
+    size_t before = gateway->queued.size;
+    gateway_write_response(type, message, is_stream(gateway), &gateway->queued);
+    flight_set_unsent(gateway->request->connection, count_unsent(gateway));
+    schedule(gateway);
+    return gateway->queued.size - before;
+}
+
+static void on_finish(void *context, struct rpc_status status)
+{
+    struct gateway_request *gateway = context;
+    gateway->finished = true;
+    schedule(gateway);
+    if (status.code == RPC_OK) return;
+    if (!is_stream(gateway)) gateway->queued.size = 0;
+    bool first = !gateway->started && !gateway->queued.size;
+    int http_status = gateway_write_error(status, is_stream(gateway), &gateway->queued);
+    if (first) gateway->error_status = http_status;
+}
+
+static void on_resume(void *context)
+{
+    deliver_requests(context);
+}
+
+static const struct rpc_transport transport = {on_send, on_finish, count_unsent, on_resume};
+
+/* --- responses --- */
+
+/* The RPC has already throttled its own errors, but a malformed message has not passed any quota. */
+static void write_error(struct gateway_request *gateway)
+{
+    struct request *request = gateway->request;
+    struct reply reply = {.status = gateway->error_status, .type = "application/json"};
+    reply.retry_s = reply.status == 429 || reply.status == 503;
+    (gateway->malformed ? send_refusal : send_reply)(request->connection->loop, request->req, &reply,
+                                                     buffer_slice(&gateway->queued));
+}
+
+static void write_output(struct gateway_request *gateway);
+
+static void on_written(h2o_generator_t *generator, h2o_req_t *req)
+{
+    struct gateway_request *gateway = CONTAINER_OF(generator, struct request, generator)->gateway;
+    (void)req;
+    gateway->written += gateway->unacknowledged;
+    gateway->unacknowledged = 0;
+    flight_set_unsent(gateway->request->connection, count_unsent(gateway));
+    rpc_written(gateway->rpc);
+    write_output(gateway);
+}
+
+static void write_head(struct gateway_request *gateway)
+{
+    struct request *request = gateway->request;
+    struct reply reply = {.status = 200, .type = "application/json", .live = is_stream(gateway)};
+    gateway->started = true;
+    request->generator = (h2o_generator_t){on_written, NULL};
+    if (is_stream(gateway)) request_begin_stream(request, gateway->waits);
+    send_head(request->connection->loop, request->req, &reply,
+              is_stream(gateway) ? SIZE_MAX : gateway->writing.size, &request->generator);
+    send_acknowledge_quickly(request->connection);
+}
+
+/* Each response of a stream is a separate write and so a separate HTTP chunk, because clients such as etcd3gw
+ * parse each chunk as one JSON value. The request may have been freed when this function returns. */
+static void write_output(struct gateway_request *gateway)
+{
+    struct request *request = gateway->request;
+    if (gateway->ended || gateway->unacknowledged || (!gateway->finished && !is_stream(gateway))) return;
+    if (gateway->error_status) {
+        gateway->ended = true;
+        request_release(request);
+        write_error(gateway);
+        return;
+    }
+    if (gateway->written == gateway->writing.size) {
+        buffer_free(&gateway->writing);
+        gateway->writing = gateway->queued;
+        gateway->queued = (struct buffer){0};
+        gateway->written = 0;
+    }
+    h2o_iovec_t part = {0};
+    if (gateway->writing.size) {
+        struct slice rest = slice_skip(buffer_slice(&gateway->writing), gateway->written);
+        const uint8_t *newline = is_stream(gateway) ? memchr(rest.data, '\n', rest.size) : NULL;
+        part = h2o_iovec_init(rest.data, newline ? (size_t)(newline + 1 - rest.data) : rest.size);
+    }
+    if (!part.len && !gateway->finished) return;
+    gateway->unacknowledged = part.len;
+    gateway->ended = gateway->finished && count_unsent(gateway) == part.len;
+    if (!gateway->started) write_head(gateway);
+    if (gateway->ended) request_release(request);
+    if (gateway->ended && request->connection->loop->draining) request->req->http1_is_persistent = 0;
+    flight_send(request->connection, request->req, &part, part.len ? 1 : 0,
+                gateway->ended ? H2O_SEND_STATE_FINAL : H2O_SEND_STATE_IN_PROGRESS);
+}
+
+bool gateway_proceed(struct loop *loop)
+{
+    struct gateway_request *first = LIST_FIRST(&loop->gateway_requests);
+    if (!first) return false;
+    /* Requests that are scheduled from here on wait for the next pass. */
+    LIST_HEAD(, gateway_request) due = {first};
+    first->link.le_prev = &due.lh_first;
+    LIST_INIT(&loop->gateway_requests);
+    for (struct gateway_request *gateway; (gateway = LIST_FIRST(&due));) {
+        unschedule(gateway);
+        deliver_requests(gateway);
+        write_output(gateway);
+    }
+    return true;
+}
+
+/* --- the life of a request --- */
+
+bool gateway_waits(const struct request *request)
+{
+    return request->gateway->waits;
+}
+
+void gateway_abandon(struct request *request)
+{
+    rpc_finish(request->gateway->rpc, RPC_STATUS(CANCELLED, "the client has closed its connection"));
+}
+
+static void on_dispose(void *arg)
+{
+    struct gateway_request *gateway = arg;
+    request_release(gateway->request);
+    rpc_close(gateway->rpc);
+    unschedule(gateway);
+    buffer_free(&gateway->queued);
+    buffer_free(&gateway->writing);
+    gateway->request->gateway = NULL;
+}
+
+static void open_rpc(struct request *request, const struct request_head *head,
+                     const struct rpc_method *method, bool waits)
+{
+    struct connection *connection = request->connection;
+    struct gateway_request *gateway = h2o_mem_alloc_shared(&request->req->pool, sizeof *gateway, on_dispose);
+    struct request_info info = request_info_of(request, head, slice_text(method->path));
+    *gateway = (struct gateway_request){
+        .request = request, .method = method, .waits = waits, .body = slice_of_iovec(request->req->entity)};
+    request->gateway = gateway;
+    gateway->rpc = rpc_open(connection->loop->rpcs, &(struct rpc_options){.method = method,
+                                                                          .transport = &transport,
+                                                                          .context = gateway,
+                                                                          .connection = &connection->client,
+                                                                          .token = info.authorization,
+                                                                          .certificate = info.certificate});
+    request_watch(request);
+    deliver_requests(gateway);
+}
+
+static void refuse_unimplemented(struct request *request, struct rpc_status status)
+{
+    struct loop *loop = request->connection->loop;
+    loop->scratch.size = 0;
+    struct reply reply = {.status = gateway_write_error(status, false, &loop->scratch),
+                          .type = "application/json"};
+    metrics_request(loop->metrics, metrics_row_of_none(loop->metrics), OUTCOME_ROUTE_NOT_FOUND, 0);
+    send_refusal(loop, request->req, &reply, buffer_slice(&loop->scratch));
+}
+
+void serve_etcd_gateway(struct request *request, const struct request_head *head, struct slice path)
+{
+    struct loop *loop = request->connection->loop;
+    size_t row = metrics_row_of_none(loop->metrics);
+    const struct gateway_route *route = gateway_route_find(path);
+    struct rpc_status status = {0};
+    const struct rpc_method *method = route ? rpc_method_find(slice_text(route->grpc_path), &status) : NULL;
+    if (!(method && method->flags & RPC_VITAL) && !connection_has_room(request->connection))
+        refuse_over_limit(loop, request->req, request->connection->over_limit);
+    else if (!route)
+        refuse(loop, request->req, row,
+               &(struct problem){.outcome = OUTCOME_ROUTE_NOT_FOUND,
+                                 .detail =
+                                     SLICE("the etcd v3 API has no such path; coordd's own API is served at "
+                                           "the address in --listen")});
+    else if (!slice_is(head->method, "POST"))
+        refuse(loop, request->req, row,
+               &(struct problem){.outcome = OUTCOME_METHOD_NOT_ALLOWED,
+                                 .detail = SLICE("this method is not allowed on this path; use POST"),
+                                 .allow = "POST"});
+    else if (head->conditions.repeated)
+        refuse(loop, request->req, row,
+               &(struct problem){.outcome = OUTCOME_BAD_REQUEST,
+                                 .detail =
+                                     SLICE("Authorization or a conditional header occurs more than once")});
+    else if (!method)
+        refuse_unimplemented(request, status);
+    else
+        open_rpc(request, head, method, route->waits);
+}
+
+struct reply gateway_reply_to_problem(const struct problem *problem, struct buffer *body)
+{
+    int status = gateway_write_problem(problem, body);
+    uint64_t retry_s = problem->retry_s ? problem->retry_s : status == 429 || status == 503;
+    return (struct reply){
+        .status = status, .type = "application/json", .allow = problem->allow, .retry_s = retry_s};
+}
