@@ -8,7 +8,13 @@
 #include "base/slice.h"
 #include "coord/event.h"
 
-enum stream_form { STREAM_SSE, STREAM_NDJSON, STREAM_FORMS };
+enum stream_form {
+    STREAM_SSE,
+    STREAM_NDJSON,
+    STREAM_ETCD,      /* only for the events of keys */
+    STREAM_ETCD_PREV, /* the same, with each key's previous version */
+    STREAM_FORMS
+};
 
 /* Each function appends one message to `out`. The stream_* functions below describe the parameters. */
 struct stream_encoder {
@@ -26,6 +32,12 @@ struct stream_encoder {
 
 extern const struct stream_encoder stream_encoders[STREAM_FORMS];
 
+/* api/etcd/watch_frame.c defines the encoders of etcd's forms. */
+void etcd_frame_event(const struct event *event, const char *type, bool more, struct buffer *out);
+void etcd_frame_event_with_prev(const struct event *event, const char *type, bool more, struct buffer *out);
+void etcd_frame_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
+                        struct buffer *out);
+
 /* Encodes one event. Its JSON looks like this:
  *
  *     {"revision":913,"more":false,"type":"acquired","path":"/locks/deploy","time":"2026-...Z","data":{...}}
@@ -39,7 +51,7 @@ static inline void stream_event(const struct event *event, const char *type, boo
 }
 
 /* Encodes a message about the stream itself. A "bookmark" reports that all events up to `revision` have been
- * sent; "reset", "end" and "lost" give their reason in `detail`. If `resumable` is true, the client may
+ * sent, and "progress" is a bookmark that answers NOTICE_PROGRESS. "reset", "end" and "lost" give their reason in `detail`. If `resumable` is true, the client may
  * resume from `revision`, and SSE uses it as the event ID. */
 static inline void stream_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
                                   enum stream_form form, struct buffer *out)

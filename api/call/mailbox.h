@@ -98,15 +98,16 @@ enum notice_kind {
     /* The reply to mailbox_ask_barrier. The API thread has submitted every request that it could have read
      * when it was asked. */
     NOTICE_BARRIER,
-    NOTICE_STOP,   /* A signal has requested a shutdown. */
-    NOTICE_CREDIT, /* The client of the stream `number` has been sent another `bytes`. */
-    NOTICE_ADMIN,  /* The admin tokens were loaded, and `admins` are the ones that this node now accepts. */
+    NOTICE_STOP,     /* A signal has requested a shutdown. */
+    NOTICE_CREDIT,   /* The client of the stream `number` has been sent another `bytes`. */
+    NOTICE_PROGRESS, /* The stream `number` wants a "progress" message as soon as it has caught up. */
+    NOTICE_ADMIN,    /* The admin tokens were loaded, and `admins` are the ones that this node now accepts. */
 };
 
 struct notice {
     struct notice *next;
     enum notice_kind kind;
-    uint64_t number; /* GONE, CREDIT: the number of the call; BARRIER: the number of the barrier */
+    uint64_t number; /* GONE, CREDIT, PROGRESS: the number of the call; BARRIER: that of the barrier */
     uint64_t bytes;  /* CREDIT */
     struct call *call;
     struct admin_ids admins; /* ADMIN */

@@ -14,6 +14,7 @@
 #include <stdatomic.h>
 
 struct api_loop;
+struct dispatcher;
 struct stream; /* the API thread's end of a stream (stream_queue.c) */
 struct stream_batch;
 
@@ -45,5 +46,9 @@ struct stream_batch {
 struct stream_batch *stream_batch_new(struct api_loop *home, struct chunk *chunk, bool last);
 void stream_batch_add(struct stream_batch *batch, struct stream *stream);
 void stream_batch_free(struct stream_batch *batch);
+
+/* Asks the node for a "progress" message on the accepted stream of the call `number`. The message is exempt from flow control, so
+ * do not ask again before it has arrived. Only the stream's API thread may call this. */
+void stream_ask_progress(struct dispatcher *dispatcher, uint64_t number);
 
 #endif

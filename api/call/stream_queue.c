@@ -109,6 +109,11 @@ void stream_written(struct exchange *exchange)
     flush(stream);
 }
 
+void stream_ask_progress(struct dispatcher *dispatcher, uint64_t number)
+{
+    notify_node(dispatcher, &(struct notice){.kind = NOTICE_PROGRESS, .number = number});
+}
+
 /* --- the life of a stream --- */
 
 struct stream *stream_new(struct dispatcher *dispatcher, uint64_t number, enum stream_form form)

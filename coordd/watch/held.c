@@ -44,7 +44,7 @@ struct held *held_new(struct call *call)
     uint64_t left_ms = record_number(call->shape, call->result, "max_hold_left_ms");
     held->max_hold_until_ms = left_ms ? call->ttls_from_ms + left_ms : UINT64_MAX;
     held->request.scope_count = 1;
-    *scope = (struct watch_scope){arena_copy(&held->arena, request->scopes[0].path), false};
+    *scope = (struct watch_scope){.path = arena_copy(&held->arena, request->scopes[0].path)};
     struct slice *ends = arena_alloc(&held->arena, request->ends.count * sizeof *ends);
     struct slice *types = arena_alloc(&held->arena, request->types.count * sizeof *types);
     memcpy(ends, request->ends.items, request->ends.count * sizeof *ends);

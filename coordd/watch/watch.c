@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/primitive/watch_keys.h"
 
 enum { SLOT_MS = WATCH_HEARTBEAT_MS / WATCH_SLOTS };
 
@@ -131,6 +132,23 @@ void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t
         send_bookmark(watches, watcher, revision);
 }
 
+static void send_progress(struct watches *watches, struct watcher *watcher)
+{
+    struct chunk *chunk = watch_control("progress", watches->view.applied, true, "", watcher->form);
+    watcher->wants_progress = false;
+    send_chunk(watches, watcher, chunk, false);
+    chunk_release(chunk);
+}
+
+void watcher_caught_up(struct watches *watches, struct watcher *watcher)
+{
+    watcher_enter(watches, watcher, WATCHER_LIVE);
+    if (watcher->wants_progress)
+        send_progress(watches, watcher);
+    else
+        watcher_bookmark(watches, watcher, watches->view.applied);
+}
+
 static bool is_alone(const struct watches *watches)
 {
     const struct watches_view *view = &watches->view;
@@ -168,6 +186,7 @@ struct watcher *watcher_new(struct watches *watches, struct call *call, const st
     watcher->home = call->home;
     watcher->number = call->number;
     watcher->form = call->form;
+    watcher->keys = request->keys;
     watcher->seen = call->since_given ? call->since : watches->view.applied;
     struct reader *reader = reader_of(watches, call->caller);
     reader->watchers++;
@@ -226,6 +245,23 @@ void watches_open_anew(struct watches *watches, struct call *call)
     add(watches, call, &request, true);
 }
 
+/* Opens a stream of watch.keys. Its response has the applied revision, and it starts without a bookmark. */
+static void open_keys(struct watches *watches, struct call *call, const struct watch_request *request)
+{
+    struct rows *rows = watches->view.rows;
+    const struct watch_scope *scope = &request->scopes[0];
+    uint64_t floor = events_floor(rows), applied = watches->view.applied;
+    if (call->since_given && !watch_keys_can_start(rows, scope->path, scope->prefix, call->since)) {
+        refuse(watches, call, OUTCOME_REVISION_GONE,
+               &(struct watch_refused){watch_keys_oldest(rows), applied}, (struct slice){0});
+        return;
+    }
+    struct watcher *watcher = watcher_new(watches, call, request);
+    pending_reply(watches->pending, call, &(struct answer){.outcome = OUTCOME_OK}, applied);
+    if (watcher->seen < floor) watcher->seen = floor;
+    if (watcher->seen < applied) watcher_enter(watches, watcher, WATCHER_WAITING);
+}
+
 /* Of one that is over, or was made for a single grant, no event will ever tell. */
 static bool is_untold_lease(struct watches *watches, struct call *call, const struct watch_scope *scope)
 {
@@ -258,6 +294,8 @@ void watches_open(struct watches *watches, struct call *call)
         refuse(watches, call, OUTCOME_SENSELESS, NULL, request.refusal);
     } else if (is_alone(watches)) {
         refuse(watches, call, OUTCOME_NO_LEADER, NULL, (struct slice){0});
+    } else if (request.keys) {
+        open_keys(watches, call, &request);
     } else if (is_untold_lease(watches, call, &request.scopes[0])) {
         return;
     } else if (call->since_given && call->since > applied) {
@@ -296,6 +334,14 @@ void watches_credit(struct watches *watches, uint64_t number, uint64_t bytes)
         watcher_enter(watches, watcher, watcher->initial ? WATCHER_INITIAL : WATCHER_WAITING);
 }
 
+void watches_progress(struct watches *watches, uint64_t number)
+{
+    struct watcher *watcher = map_get(&watches->watchers, number);
+    if (!watcher) return;
+    watcher->wants_progress = true;
+    if (watcher->state == WATCHER_LIVE) send_progress(watches, watcher);
+}
+
 /* --- along --- */
 
 void watches_applied(struct watches *watches, struct arena *arena, uint64_t index, struct event *events,
@@ -329,6 +375,7 @@ static void give_sign(struct watches *watches, struct watcher *watcher, struct c
     uint64_t known = watcher->state == WATCHER_LIVE ? watches->view.applied : watcher->seen;
     if (watcher->state == WATCHER_CATCHING_UP && watches->catchup_revision > known)
         known = watches->catchup_revision;
+    if (known > watches->view.applied) known = watches->view.applied; /* It starts in the future. */
     if (watcher->unsent >= WATCH_NARROW_WINDOW || hold_heartbeat(watches, watcher)) return;
     if (ping) send_chunk(watches, watcher, ping, false);
     if (watcher->initial) return;

@@ -74,6 +74,8 @@ void watches_expire(struct watches *watches, uint64_t time_ms);
 
 void watches_gone(struct watches *watches, uint64_t number);
 void watches_credit(struct watches *watches, uint64_t number, uint64_t bytes);
+/* Sends the stream a "progress" message with the applied revision, now or as soon as the stream is live. */
+void watches_progress(struct watches *watches, uint64_t number);
 
 /* Does a bounded amount of work: catching up from the history, sending initial states, running long polls
  * and sending heartbeats. */

@@ -2,6 +2,7 @@
  * for all who need it. A watcher joins when it has what lies before the convoy; at the end of the history all
  * who are left in it become live, in the same step, so nothing falls in between. */
 #include "base/check.h"
+#include "coord/primitive/watch_keys.h"
 #include "coordd/watch/watch_internal.h"
 
 enum { ROWS_PER_TURN = 256, BYTES_PER_TURN = 1024 * 1024 };
@@ -35,6 +36,15 @@ static void join(struct watches *watches)
     }
 }
 
+/* Returns true if the history has lost events that the watcher may need. */
+static bool has_gap(const struct watches *watches, const struct watcher *watcher, uint64_t floor)
+{
+    if (watcher->seen >= floor) return false;
+    if (!watcher->keys) return true;
+    uint64_t seen = watcher->seen > watches->catchup_revision ? watcher->seen : watches->catchup_revision;
+    return !watch_keys_can_resume(watches->view.rows, watcher->topic->path, watcher->topic->prefix, seen);
+}
+
 /* The history was trimmed past some of them. */
 static void drop_overtaken(struct watches *watches)
 {
@@ -43,7 +53,7 @@ static void drop_overtaken(struct watches *watches)
     if (watches->catchup_revision >= floor) return;
     for (struct link *link = head->next, *next; link != head; link = next) {
         next = link->next;
-        if (watcher_of(link)->seen < floor) watcher_reset(watches, watcher_of(link), floor);
+        if (has_gap(watches, watcher_of(link), floor)) watcher_reset(watches, watcher_of(link), floor);
     }
     watches->catchup_revision = floor;
 }
@@ -53,9 +63,7 @@ static void arrive(struct watches *watches)
     struct link *head = &watches->states[WATCHER_CATCHING_UP];
     for (struct link *link = head->next, *next; link != head; link = next) {
         next = link->next;
-        struct watcher *watcher = watcher_of(link);
-        watcher_enter(watches, watcher, WATCHER_LIVE);
-        watcher_bookmark(watches, watcher, watches->view.applied);
+        watcher_caught_up(watches, watcher_of(link));
     }
     watches->catchup_revision = watches->view.applied;
 }

@@ -115,7 +115,7 @@ struct initial *initial_new(const struct watch_scope *scope, uint64_t revision)
     struct initial *initial = memory_new(sizeof *initial + scope->path.size);
     uint8_t *path = (uint8_t *)(initial + 1);
     memcpy(path, scope->path.data, scope->path.size);
-    initial->scope = (struct watch_scope){slice_of(path, scope->path.size), scope->prefix};
+    initial->scope = (struct watch_scope){.path = slice_of(path, scope->path.size), .prefix = scope->prefix};
     initial->seen = revision;
     return initial;
 }

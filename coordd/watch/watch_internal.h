@@ -61,7 +61,27 @@ bool reader_sees(const struct reader *reader, struct slice path);
 
 /* --- the index of watched paths (watch_topic.c) --- */
 
-/* The watchers and long polls that have the same path or prefix, event types and reader. */
+/* A node of an interval tree (watch_ranges.c), for the paths in [from, to). */
+struct range {
+    struct range *left, *right;
+    struct slice from, to;
+    struct slice highest; /* the greatest `to` in this subtree */
+    uint64_t serial;      /* orders ranges with the same `from`, and determines the node's priority */
+};
+
+struct ranges {
+    struct range *root;
+    uint64_t serial;
+};
+
+/* Set `from` and `to` first. Their bytes must stay valid until the range is removed. */
+void ranges_add(struct ranges *ranges, struct range *range);
+void ranges_remove(struct ranges *ranges, struct range *range);
+/* Calls `found` for each range that contains `path`. Returns the number of nodes that it inspected. */
+size_t ranges_find(const struct ranges *ranges, struct slice path,
+                   void (*found)(void *context, struct range *range), void *context);
+
+/* The watchers and long polls that have the same scope, event types and reader. */
 struct topic {
     struct topic *next; /* the next topic with the same hash */
     struct link watchers, polls;
@@ -71,9 +91,11 @@ struct topic {
     size_t type_count;
     struct slice *types;
     struct slice path;
+    struct range range; /* If `to` is set, the topic is found by this range instead of its prefix. */
 };
 
 struct topics {
+    struct ranges ranges;
     struct map by_hash;                   /* chains of topics */
     uint32_t lengths[EVENT_PATH_MAX + 1]; /* the number of prefix topics for each length of prefix */
     uint16_t used[EVENT_PATH_MAX + 1];    /* the lengths that are in use, in ascending order */
@@ -93,7 +115,7 @@ bool topic_wants(const struct topic *topic, const struct event *event);
 /* --- watchers --- */
 
 enum watcher_state {
-    WATCHER_LIVE,        /* It has been sent everything that was applied. */
+    WATCHER_LIVE,        /* It has been sent everything that was applied after `seen`. */
     WATCHER_WAITING,     /* It waits to join the catch-up, starting after `seen`. */
     WATCHER_CATCHING_UP, /* It has everything up to the later of `seen` and `catchup_revision`. */
     WATCHER_BLOCKED,     /* It has too many unsent bytes, and has been sent everything up to `seen`. */
@@ -118,8 +140,10 @@ struct watcher {
     uint64_t sent_revision, matched_revision;
     size_t matched_last; /* the position of its last event within matched_revision */
     struct initial *initial;
-    struct held *held; /* the grant of a hold stream, or NULL */
-    bool over;         /* That grant has ended. */
+    struct held *held;   /* the grant of a hold stream, or NULL */
+    bool keys;           /* It follows the rules of watch.keys (coord/primitive/watch_keys.h). */
+    bool wants_progress; /* It gets a "progress" message when it becomes live. */
+    bool over;           /* That grant has ended. */
 };
 
 /* The progress of sending the initial state, object by object (watch_initial.c). */
@@ -194,6 +218,8 @@ void watcher_reset(struct watches *watches, struct watcher *watcher, uint64_t fl
 struct chunk *watch_control(const char *type, uint64_t revision, bool resumable, const char *detail,
                             enum stream_form form);
 bool watcher_has_room(const struct watcher *watcher);
+/* Makes a watcher live that has been sent everything that was applied, and tells its client. */
+void watcher_caught_up(struct watches *watches, struct watcher *watcher);
 /* Sends a bookmark for `revision`, unless the client already knows that revision or is not reading. */
 void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision);
 

@@ -80,7 +80,7 @@ static struct watcher *watcher_of(struct link *link)
 
 static bool concerns(const struct sending *sending, const struct watcher *watcher, uint64_t revision)
 {
-    return watcher->state == sending->whom && (sending->whom == WATCHER_LIVE || watcher->seen < revision);
+    return watcher->state == sending->whom && watcher->seen < revision;
 }
 
 static void mark_last(const struct sending *sending, size_t at)

@@ -1,13 +1,14 @@
 /* Who watches a path: found by a hash of the path, and of its beginnings of those lengths that anybody has
- * asked for. The cost does not depend on how many watch other things. */
+ * asked for. Ranges are in an interval tree. The cost does not depend on how many watch other things. */
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "coordd/watch/watch_internal.h"
 
-static uint64_t hash_of(struct slice path, bool prefix)
+static uint64_t hash_of(const struct watch_scope *scope)
 {
-    uint64_t hash = hash_byte(hash_bytes(HASH_BEGIN, path), prefix);
+    uint64_t hash = hash_byte(hash_bytes(HASH_BEGIN, scope->path), scope->prefix);
+    hash = hash_bytes(hash_bytes(hash, scope->from), scope->to);
     return hash ? hash : 1;
 }
 
@@ -31,23 +32,33 @@ static bool same_types(const struct topic *topic, struct list types)
     return true;
 }
 
+static bool same_scope(const struct topic *topic, const struct watch_scope *scope)
+{
+    return topic->prefix == scope->prefix && slice_equal(topic->path, scope->path) &&
+           slice_equal(topic->range.from, scope->from) && slice_equal(topic->range.to, scope->to);
+}
+
+static struct slice copy_to(uint8_t **at, struct slice bytes)
+{
+    struct slice copy = slice_of(*at, bytes.size);
+    if (bytes.size) memcpy(*at, bytes.data, bytes.size);
+    *at += bytes.size;
+    return copy;
+}
+
 static struct topic *topic_new(const struct watch_scope *scope, struct list types, struct reader *reader)
 {
-    size_t bytes = scope->path.size;
+    size_t bytes = scope->path.size + scope->from.size + scope->to.size;
     const struct slice *wanted = types.items;
     for (size_t i = 0; i < types.count; i++) bytes += wanted[i].size;
     struct topic *topic = memory_new(sizeof *topic + types.count * sizeof(struct slice) + bytes);
     topic->types = (struct slice *)(void *)(topic + 1);
     uint8_t *at = (uint8_t *)(topic->types + types.count);
-    topic->path = slice_of(at, scope->path.size);
-    if (scope->path.size) memcpy(at, scope->path.data, scope->path.size);
-    at += scope->path.size;
+    topic->path = copy_to(&at, scope->path);
+    topic->range.from = copy_to(&at, scope->from);
+    topic->range.to = copy_to(&at, scope->to);
     topic->type_count = types.count;
-    for (size_t i = 0; i < types.count; i++) {
-        topic->types[i] = slice_of(at, wanted[i].size);
-        if (wanted[i].size) memcpy(at, wanted[i].data, wanted[i].size);
-        at += wanted[i].size;
-    }
+    for (size_t i = 0; i < types.count; i++) topic->types[i] = copy_to(&at, wanted[i]);
     topic->prefix = scope->prefix;
     topic->reader = reader;
     link_open(&topic->watchers);
@@ -58,10 +69,9 @@ static struct topic *topic_new(const struct watch_scope *scope, struct list type
 struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope, struct list types,
                           struct reader *reader)
 {
-    uint64_t hash = hash_of(scope->path, scope->prefix);
+    uint64_t hash = hash_of(scope);
     struct topic *first = map_get(&topics->by_hash, hash), *topic = first;
-    while (topic && !(topic->prefix == scope->prefix && topic->reader == reader &&
-                      slice_equal(topic->path, scope->path) && same_types(topic, types)))
+    while (topic && !(topic->reader == reader && same_scope(topic, scope) && same_types(topic, types)))
         topic = topic->next;
     if (topic) return topic;
     topic = topic_new(scope, types, reader);
@@ -69,7 +79,10 @@ struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope
     topic->next = first;
     map_put(&topics->by_hash, hash, topic);
     topics->count++;
-    if (scope->prefix) count_length(topics, scope->path.size, 1);
+    if (scope->to.size)
+        ranges_add(&topics->ranges, &topic->range);
+    else if (scope->prefix)
+        count_length(topics, scope->path.size, 1);
     return topic;
 }
 
@@ -84,7 +97,10 @@ void topics_drop(struct topics *topics, struct topic *topic)
     else
         map_remove(&topics->by_hash, topic->hash);
     topics->count--;
-    if (topic->prefix) count_length(topics, topic->path.size, -1);
+    if (topic->range.to.size)
+        ranges_remove(&topics->ranges, &topic->range);
+    else if (topic->prefix)
+        count_length(topics, topic->path.size, -1);
     free(topic);
 }
 
@@ -101,21 +117,29 @@ struct found {
     size_t count, room;
 };
 
+static void add_found(struct found *found, struct topic *topic)
+{
+    if (found->count == found->room) {
+        size_t room = found->room ? 2 * found->room : 8;
+        struct topic **items = arena_alloc(found->arena, room * sizeof(struct topic *));
+        if (found->count) memcpy(items, found->items, found->count * sizeof(struct topic *));
+        found->items = items;
+        found->room = room;
+    }
+    found->items[found->count++] = topic;
+}
+
+static void collect_range(void *found, struct range *range)
+{
+    add_found(found, CONTAINER_OF(range, struct topic, range));
+}
+
 static void collect(struct found *found, uint64_t hash, struct slice path, bool prefix)
 {
     hash = hash_byte(hash, prefix);
-    for (struct topic *topic = map_get(&found->topics->by_hash, hash ? hash : 1); topic;
-         topic = topic->next) {
-        if (topic->prefix != prefix || !slice_equal(topic->path, path)) continue;
-        if (found->count == found->room) {
-            size_t room = found->room ? 2 * found->room : 8;
-            struct topic **items = arena_alloc(found->arena, room * sizeof(struct topic *));
-            if (found->count) memcpy(items, found->items, found->count * sizeof(struct topic *));
-            found->items = items;
-            found->room = room;
-        }
-        found->items[found->count++] = topic;
-    }
+    for (struct topic *topic = map_get(&found->topics->by_hash, hash ? hash : 1); topic; topic = topic->next)
+        if (topic->prefix == prefix && !topic->range.to.size && slice_equal(topic->path, path))
+            add_found(found, topic);
 }
 
 struct topic **topics_of(const struct topics *topics, struct slice path, struct arena *arena, size_t *count)
@@ -129,6 +153,7 @@ struct topic **topics_of(const struct topics *topics, struct slice path, struct 
     }
     while (hashed < path.size) hash = hash_byte(hash, path.data[hashed++]);
     collect(&found, hash, path, false);
+    ranges_find(&topics->ranges, path, collect_range, &found);
     *count = found.count;
     return found.items;
 }

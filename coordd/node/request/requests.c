@@ -337,6 +337,9 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
         case NOTICE_CREDIT:
             watches_credit(node->watches, notice->number, notice->bytes);
             break;
+        case NOTICE_PROGRESS:
+            watches_progress(node->watches, notice->number);
+            break;
         case NOTICE_UNDELIVERED:
             undo_undelivered(node, notice->call);
             call_free(notice->call);

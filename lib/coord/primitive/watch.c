@@ -7,13 +7,14 @@
 #include "coord/apply.h"
 #include "coord/event.h"
 #include "coord/old_detail.h"
+#include "coord/primitive/watch_keys.h"
 
 /* --- scopes --- */
 
 static void add(struct watch_request *request, struct slice path, bool prefix)
 {
     CHECK(request->scope_count < WATCH_SCOPES_MAX);
-    request->scopes[request->scope_count++] = (struct watch_scope){path, prefix};
+    request->scopes[request->scope_count++] = (struct watch_scope){.path = path, .prefix = prefix};
 }
 
 void watch_scope_add(struct watch_request *request, struct arena *arena, const char *parent,
@@ -176,7 +177,7 @@ static void watch(struct arena *arena, const void *arguments, struct watch_reque
 {
     const struct watch_args *args = arguments;
     struct slice path = args->path.size ? args->path : args->prefix;
-    struct watch_scope scope = {path.size ? path : SLICE("/"), !args->path.size};
+    struct watch_scope scope = {.path = path.size ? path : SLICE("/"), .prefix = !args->path.size};
     request->types = args->types;
     request->initial = args->initial;
     if (args->path.size && args->prefix.size)
@@ -406,6 +407,15 @@ static const struct operation operations[] = {
          "The response is a stream of Server-Sent Events, or NDJSON with `Accept: application/x-ndjson`. To "
          "resume on any node, pass the last complete revision as `since`.",
      .outcomes = "ok revision_gone lease_not_found lease_over senseless"},
+    {.code = WATCH_KEYS_CODE,
+     .name = "watch.keys",
+     .may = MAY_PARTS,
+     .kind = OPERATION_STREAM,
+     .args = &watch_keys_args_record,
+     .refusal = &watch_refused_record,
+     .watch = watch_keys,
+     .about = "Streams changes to a range of keys for the etcd API.",
+     .outcomes = "ok revision_gone"},
     {.code = 125,
      .name = "wait",
      .may = MAY_PARTS,

@@ -15,6 +15,8 @@ enum { WATCH_CODE = 8, WATCH_SCOPES_MAX = 16, WATCH_TYPES_MAX = 16 };
 struct watch_scope {
     struct slice path;
     bool prefix;
+    /* Streams only: if `to` is set, the prefix is narrowed to the paths in [from, to). */
+    struct slice from, to;
 };
 
 /* The subscription of a stream, which has one scope, or of a query that returns OUTCOME_UNCHANGED until an
@@ -26,6 +28,7 @@ struct watch_request {
     size_t scope_count;
     struct list types;    /* struct slice: the names of the wanted event types; empty selects all */
     bool initial;         /* Streams only: start with a "present" event for each existing object. */
+    bool keys;            /* Streams only: it follows the rules of watch.keys (watch_keys.h). */
     uint64_t revision;    /* Queries only: run again when this revision is applied, unless it is 0. */
     struct slice refusal; /* If set, the request fails with OUTCOME_SENSELESS and this message. */
     /* The remaining members are for a stream that holds an object for as long as it is open. The command

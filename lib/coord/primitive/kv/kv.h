@@ -144,6 +144,18 @@ static inline struct slice kv_scan_last(const struct kv_scan *scan)
 /* --- kv_event.c --- */
 enum kv_event { KV_PUT = 1, KV_DELETED, KV_GUARDED, KV_UNGUARDED };
 enum { KV_END_DELETED = 1, KV_END_LEASE /* plus (enum end_reason - 1) */ };
+/* The data of KV_PUT and KV_DELETED after kv_event_read. `prev` is NULL if the key did not exist. */
+struct kv_put_event {
+    struct slice key, value;
+    uint64_t create_revision, version, lease;
+    bool created;
+    const struct kv_prev *prev;
+};
+struct kv_deleted_event {
+    struct slice key;
+    uint64_t reason;
+    const struct kv_prev *prev;
+};
 extern const char *const kv_end_choices[];
 extern const struct event_kind kv_events[];
 enum { KV_EVENTS = 4 };

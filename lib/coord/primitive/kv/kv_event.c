@@ -32,38 +32,28 @@ static const struct field kept_fields[] = {
 };
 static const struct record kept_record = RECORD("kv_kept", kept, kept_fields);
 
-struct told_put {
-    struct slice key, value;
-    uint64_t create_revision, version, lease;
-    bool created;
-    const void *prev;
-};
 static const struct field put_fields[] = {
-    FIELD(1, BYTES, told_put, key, "key", .about = "The key that was written."),
-    FIELD(2, BYTES, told_put, value, "value", .about = "The new value."),
-    FIELD(3, UINT, told_put, create_revision, "create_revision", .about = "Revision that created the key."),
-    FIELD(4, UINT, told_put, version, "version",
+    FIELD(1, BYTES, kv_put_event, key, "key", .about = "The key that was written."),
+    FIELD(2, BYTES, kv_put_event, value, "value", .about = "The new value."),
+    FIELD(3, UINT, kv_put_event, create_revision, "create_revision",
+          .about = "Revision that created the key."),
+    FIELD(4, UINT, kv_put_event, version, "version",
           .about = "Number of puts from the creation of the key up to this version."),
-    FIELD(5, LEASE, told_put, lease, "lease", .about = "Lease that the key is attached to, or null."),
-    FIELD(6, BOOL, told_put, created, "created", .about = "True if the key did not exist before."),
-    FIELD(7, RECORD, told_put, prev, "prev", .record = &kv_prev_record,
+    FIELD(5, LEASE, kv_put_event, lease, "lease", .about = "Lease that the key is attached to, or null."),
+    FIELD(6, BOOL, kv_put_event, created, "created", .about = "True if the key did not exist before."),
+    FIELD(7, RECORD, kv_put_event, prev, "prev", .record = &kv_prev_record,
           .about = "The previous version of the key, or null if there was none."),
 };
-static const struct record put_record = RECORD("kv_put_event", told_put, put_fields);
+static const struct record put_record = RECORD("kv_put_event", kv_put_event, put_fields);
 
-struct told_deleted {
-    struct slice key;
-    uint64_t reason;
-    const void *prev;
-};
 static const struct field deleted_fields[] = {
-    FIELD(1, BYTES, told_deleted, key, "key", .about = "The key that was deleted."),
-    FIELD(2, CHOICE, told_deleted, reason, "reason", .choices = kv_end_choices,
+    FIELD(1, BYTES, kv_deleted_event, key, "key", .about = "The key that was deleted."),
+    FIELD(2, CHOICE, kv_deleted_event, reason, "reason", .choices = kv_end_choices,
           .about = "Either `deleted` for an explicit delete, or the reason why the key's lease ended."),
-    FIELD(3, RECORD, told_deleted, prev, "prev", .record = &kv_prev_record,
+    FIELD(3, RECORD, kv_deleted_event, prev, "prev", .record = &kv_prev_record,
           .about = "The previous version of the key, or null if there was none."),
 };
-static const struct record deleted_record = RECORD("kv_deleted_event", told_deleted, deleted_fields);
+static const struct record deleted_record = RECORD("kv_deleted_event", kv_deleted_event, deleted_fields);
 
 struct told_guard {
     struct slice lock, election;
@@ -164,14 +154,14 @@ const struct kv_prev *kv_prev(struct apply *apply, struct slice key, uint64_t re
 static const void *read_put(struct apply *apply, struct slice key, uint64_t revision, const struct kept *kept)
 {
     struct kv_version version;
-    struct told_put *told = arena_alloc(apply->arena, sizeof *told);
+    struct kv_put_event *told = arena_alloc(apply->arena, sizeof *told);
     CHECK(kv_version_of(apply, key, revision, &version));
-    *told = (struct told_put){.key = key,
-                              .value = version.value,
-                              .create_revision = version.create_revision,
-                              .version = version.version,
-                              .lease = version.lease,
-                              .created = version.version == 1};
+    *told = (struct kv_put_event){.key = key,
+                                  .value = version.value,
+                                  .create_revision = version.create_revision,
+                                  .version = version.version,
+                                  .lease = version.lease,
+                                  .created = version.version == 1};
     if (!told->created) told->prev = find_prev(apply, key, kept->before);
     return told;
 }
@@ -188,8 +178,8 @@ static const void *read_deleted(struct apply *apply, struct slice key, const str
 {
     const struct kept *kept = event->data;
     struct kv_version version;
-    struct told_deleted *told = arena_alloc(apply->arena, sizeof *told);
-    *told = (struct told_deleted){.key = key, .reason = kept->reason};
+    struct kv_deleted_event *told = arena_alloc(apply->arena, sizeof *told);
+    *told = (struct kv_deleted_event){.key = key, .reason = kept->reason};
     CHECK(kv_version_of(apply, key, event->revision, &version));
     bool of_entry = version.version && !is_put_later(event, key);
     told->prev = of_entry ? prev_of(apply, &version) : find_prev(apply, key, kept->before);

@@ -1,0 +1,88 @@
+#include "api/etcd/watch_frame.h"
+
+#include "base/check.h"
+#include "coord/primitive/kv/kv.h"
+
+enum { HEADER_SIZE = 2 + sizeof(uint64_t) }; /* kind, more, revision */
+
+static void add_header(enum watch_frame_kind kind, bool more, uint64_t revision, struct buffer *out)
+{
+    buffer_add_byte(out, (uint8_t)kind);
+    buffer_add_byte(out, more);
+    buffer_add(out, &revision, sizeof revision);
+}
+
+struct watch_frame watch_frame_of(const struct chunk *chunk)
+{
+    struct watch_frame frame = {.kind = chunk->bytes[0],
+                                .more = chunk->bytes[1],
+                                .body = slice_of(chunk->bytes + HEADER_SIZE, chunk->size - HEADER_SIZE)};
+    memcpy(&frame.revision, chunk->bytes + 2, sizeof frame.revision);
+    return frame;
+}
+
+const struct etcd_event *watch_frame_event(const struct watch_frame *frame, struct arena *arena)
+{
+    struct etcd_decode_error error;
+    const struct etcd_watch_response *response =
+        etcd_decode_protobuf(&etcd_watch_response_type, frame->body, arena, &error);
+    CHECK(response && response->events.count == 1);
+    return response->events.items;
+}
+
+static void add_event(const struct event *event, bool more, bool with_prev, struct buffer *out)
+{
+    struct etcd_key_value current = {.mod_revision = (int64_t)event->revision}, previous;
+    struct etcd_event message = {.kv = &current};
+    const struct kv_prev *prev;
+    CHECK(event->primitive == &kv_primitive && event->kind->code <= KV_DELETED);
+    if (event->kind->code == KV_PUT) {
+        const struct kv_put_event *put = event->data;
+        current.key = put->key;
+        current.value = put->value;
+        current.create_revision = (int64_t)put->create_revision;
+        current.version = (int64_t)put->version;
+        current.lease = (int64_t)put->lease;
+        prev = put->prev;
+    } else {
+        const struct kv_deleted_event *deleted = event->data;
+        message.type = ETCD_EVENT_DELETE;
+        current.key = deleted->key;
+        prev = deleted->prev;
+    }
+    if (with_prev && prev) {
+        previous = (struct etcd_key_value){.key = current.key,
+                                           .create_revision = (int64_t)prev->create_revision,
+                                           .mod_revision = (int64_t)prev->revision,
+                                           .version = (int64_t)prev->version,
+                                           .value = prev->value,
+                                           .lease = (int64_t)prev->lease};
+        message.prev_kv = &previous;
+    }
+    add_header(WATCH_FRAME_EVENT, more, event->revision, out);
+    etcd_append_element(ETCD_WATCH_EVENTS, &etcd_event_type, &message, out);
+}
+
+void etcd_frame_event(const struct event *event, const char *type, bool more, struct buffer *out)
+{
+    (void)type;
+    add_event(event, more, false, out);
+}
+
+void etcd_frame_event_with_prev(const struct event *event, const char *type, bool more, struct buffer *out)
+{
+    (void)type;
+    add_event(event, more, true, out);
+}
+
+void etcd_frame_control(const char *type, uint64_t revision, bool resumable, struct slice detail,
+                        struct buffer *out)
+{
+    enum watch_frame_kind kind = WATCH_FRAME_END;
+    (void)resumable;
+    if (strcmp(type, "bookmark") == 0) kind = WATCH_FRAME_BOOKMARK;
+    if (strcmp(type, "progress") == 0) kind = WATCH_FRAME_PROGRESS;
+    if (strcmp(type, "reset") == 0) kind = WATCH_FRAME_RESET;
+    add_header(kind, false, revision, out);
+    buffer_add_slice(out, detail);
+}

@@ -1,0 +1,29 @@
+/* The chunks of the stream forms STREAM_ETCD and STREAM_ETCD_PREV. The node thread encodes each event once,
+ * as an element of WatchResponse.events, and every watch on either transport builds its responses from the
+ * same bytes. A small header, which never leaves the process, tells the services what a chunk contains. */
+#ifndef COORDD_API_ETCD_WATCH_FRAME_H
+#define COORDD_API_ETCD_WATCH_FRAME_H
+
+#include "api/call/stream.h"
+#include "api/etcd/messages.h"
+
+enum watch_frame_kind {
+    WATCH_FRAME_EVENT,
+    WATCH_FRAME_BOOKMARK, /* All events up to the revision have been sent. */
+    WATCH_FRAME_PROGRESS, /* a bookmark that answers stream_ask_progress */
+    WATCH_FRAME_RESET,    /* The stream ends, because the history has been trimmed up to the revision. */
+    WATCH_FRAME_END,      /* The stream ends for a different reason. */
+};
+
+struct watch_frame {
+    enum watch_frame_kind kind;
+    uint64_t revision;
+    bool more;         /* Further events of this revision follow. */
+    struct slice body; /* the encoded event, or why the stream ends; it points into the chunk */
+};
+
+struct watch_frame watch_frame_of(const struct chunk *chunk);
+/* Decodes the event of a WATCH_FRAME_EVENT. Its slices point into the chunk. */
+const struct etcd_event *watch_frame_event(const struct watch_frame *frame, struct arena *arena);
+
+#endif
