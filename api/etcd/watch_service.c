@@ -1,3 +1,241 @@
-#include "api/etcd/rpc.h"
+/* The Watch service: its requests, and the creation and end of watches. Clients match a `created` response to
+ * their request by its order, so the watches of an RPC are created one at a time. */
+#include "api/etcd/watch.h"
 
-const struct rpc_method etcd_watch_methods[] = {{0}};
+#include "api/etcd/kv.h"
+#include "base/memory.h"
+#include "coord/primitive/watch_keys.h"
+
+/* IDs are not negative, and the keys of a map are not zero. */
+static uint64_t map_key(int64_t id)
+{
+    return (uint64_t)id + 1;
+}
+
+static struct watch *find(const struct watch_rpc *state, int64_t id)
+{
+    return id < 0 ? NULL : map_get(&state->by_id, map_key(id));
+}
+
+static struct etcd_header current_header(const struct watch_rpc *state)
+{
+    return rpc_header(state->rpc, dispatcher_view(rpc_dispatcher(state->rpc))->applied);
+}
+
+/* --- ending --- */
+
+static void remove_watch(struct watch_rpc *state, struct watch *watch)
+{
+    watch_progress_removed(state, watch);
+    watch_enqueue(watch, NULL);
+    TAILQ_REMOVE(&state->all, watch, of_all);
+    map_remove(&state->by_id, map_key(watch->id));
+    if (watch->call) rpc_cancel(watch->call);
+    watch_release_chunks(watch);
+    free(watch);
+}
+
+static void send_canceled(struct watch_rpc *state, int64_t id, uint64_t compact_revision, struct slice reason)
+{
+    rpc_send(state->rpc, &(struct etcd_watch_response){.header = current_header(state),
+                                                       .watch_id = id,
+                                                       .canceled = true,
+                                                       .compact_revision = (int64_t)compact_revision,
+                                                       .cancel_reason = reason});
+}
+
+void watch_end_compacted(struct watch_rpc *state, struct watch *watch, uint64_t first, struct slice reason)
+{
+    send_canceled(state, watch->id, first, reason);
+    remove_watch(state, watch);
+}
+
+/* As in etcd, an unknown ID gets no response. */
+static void cancel(struct watch_rpc *state, int64_t id)
+{
+    struct watch *watch = find(state, id);
+    if (!watch) return;
+    remove_watch(state, watch);
+    send_canceled(state, id, 0, (struct slice){0});
+}
+
+/* --- creating --- */
+
+static void refuse(struct watch_rpc *state, struct slice reason)
+{
+    rpc_send(state->rpc, &(struct etcd_watch_response){.header = current_header(state),
+                                                       .watch_id = WATCH_ID_NONE,
+                                                       .created = true,
+                                                       .canceled = true,
+                                                       .cancel_reason = reason});
+}
+
+/* If a retry would fail too, only this watch is refused. Otherwise the RPC ends with Unavailable, so that a
+ * client that was resuming its watches tries again. clientv3 recognizes the first two reasons by their text. */
+static void handle_failure(struct watch_rpc *state, const struct call *call)
+{
+    const struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
+    const struct outcome_facts *facts = problem_facts(call->outcome);
+    struct slice detail = call->detail.size ? call->detail : slice_text(facts->title);
+    bool full = call->outcome == OUTCOME_OVERLOADED && dispatcher->stream_count >= dispatcher->streams_max;
+    if (call->outcome == OUTCOME_FORBIDDEN)
+        refuse(state, SLICE("rpc error: code = PermissionDenied desc = etcdserver: permission denied"));
+    else if (call->outcome == OUTCOME_UNAUTHENTICATED)
+        refuse(state, SLICE("rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"));
+    else if (full || facts->status < 500)
+        refuse(state, detail);
+    else
+        rpc_fail(state->rpc, RPC_UNAVAILABLE, "the watch cannot be created now: %.*s", SLICE_ARGS(detail));
+}
+
+static void send_created(struct watch_rpc *state, struct watch *watch, uint64_t revision)
+{
+    if (!watch->id) {
+        while (find(state, state->next_id)) state->next_id++;
+        watch->id = state->next_id++;
+    }
+    rpc_send(state->rpc, &(struct etcd_watch_response){.header = rpc_header(state->rpc, revision),
+                                                       .watch_id = watch->id,
+                                                       .created = true});
+}
+
+static void add_watch(struct watch_rpc *state, struct watch *watch, uint64_t revision)
+{
+    if (!watch->replaying) watch->complete = revision;
+    watch->replaying = watch->complete < revision;
+    watch->sent_ms = dispatcher_now_ms(rpc_dispatcher(state->rpc));
+    map_put(&state->by_id, map_key(watch->id), watch);
+    TAILQ_INSERT_TAIL(&state->all, watch, of_all);
+    watch_progress_added(state, watch);
+}
+
+static void node_responded(struct rpc *rpc, const struct call *call, void *context)
+{
+    struct watch_rpc *state = rpc_state(rpc);
+    struct watch *watch = context;
+    state->creating = NULL;
+    rpc_pause(rpc, false);
+    if (call->outcome == OUTCOME_OK) {
+        send_created(state, watch, call->revision);
+        add_watch(state, watch, call->revision);
+        watch_deliver(state);
+        return;
+    }
+    if (call->outcome == OUTCOME_REVISION_GONE) {
+        const struct watch_refused *refused = call->result;
+        send_created(state, watch, refused->revision);
+        send_canceled(state, watch->id, refused->oldest + 1, (struct slice){0});
+    } else {
+        handle_failure(state, call);
+    }
+    free(watch);
+}
+
+static bool is_endless(struct slice range_end)
+{
+    return range_end.size == 1 && range_end.data[0] == 0;
+}
+
+/* Returns why the request is invalid, or NULL. Clients know the last two texts from etcd. */
+static const char *create_error(const struct watch_rpc *state,
+                                const struct etcd_watch_create_request *request, struct slice key)
+{
+    if (request->start_revision < 0) return "start_revision must not be negative";
+    if (request->watch_id < 0) return "watch_id must not be negative";
+    if (request->range_end.size && !is_endless(request->range_end) &&
+        slice_compare(key, request->range_end) >= 0)
+        return "mvcc: watcher range is empty";
+    if (request->watch_id && find(state, request->watch_id))
+        return "mvcc: duplicate watch ID provided on the WatchStream";
+    return NULL;
+}
+
+static void create(struct watch_rpc *state, const struct etcd_watch_create_request *request)
+{
+    static const struct rpc_stream_handler handler = {node_responded, watch_receive_chunks};
+    struct slice key = request->key.size ? request->key : slice_of("", 1); /* the lowest key */
+    const char *error = create_error(state, request, key);
+    if (error) {
+        refuse(state, slice_text(error));
+        return;
+    }
+    struct call *call = watch_call_new(state->rpc, key, request->range_end);
+    struct watch_keys_args *args = call->args;
+    for (size_t i = 0; i < request->filters.count; i++) {
+        args->no_puts |= request->filters.items[i] == ETCD_FILTER_NOPUT;
+        args->no_deletes |= request->filters.items[i] == ETCD_FILTER_NODELETE;
+    }
+    if (request->prev_kv) call->form = STREAM_ETCD_PREV;
+    call->since_given = request->start_revision > 0;
+    call->since = call->since_given ? (uint64_t)request->start_revision - 1 : 0;
+    struct watch *watch = memory_new(sizeof *watch);
+    *watch = (struct watch){.id = request->watch_id,
+                            .progress_notify = request->progress_notify,
+                            .fragment = request->fragment,
+                            .number = call->number,
+                            .complete = call->since,
+                            .replaying = call->since_given};
+    state->creating = watch;
+    rpc_pause(state->rpc, true);
+    watch->call = rpc_submit_stream(state->rpc, call, &handler, watch);
+}
+
+struct call *watch_call_new(struct rpc *rpc, struct slice key, struct slice range_end)
+{
+    struct call *call = rpc_call_new(rpc, operation_by_code(WATCH_KEYS_CODE));
+    struct etcd_keys keys = etcd_keys_of(&call->arena, key, range_end);
+    *(struct watch_keys_args *)call->args =
+        (struct watch_keys_args){.key = arena_copy(&call->arena, keys.key),
+                                 .prefix = arena_copy(&call->arena, keys.prefix),
+                                 .from = arena_copy(&call->arena, keys.from),
+                                 .to = arena_copy(&call->arena, keys.to)};
+    call->form = STREAM_ETCD;
+    return call;
+}
+
+/* --- the RPC --- */
+
+static void receive(struct rpc *rpc, const void *message)
+{
+    const struct etcd_watch_request *request = message;
+    struct watch_rpc *state = rpc_state(rpc);
+    if (!state->rpc) {
+        state->rpc = rpc;
+        TAILQ_INIT(&state->all);
+        TAILQ_INIT(&state->ready);
+        TAILQ_INIT(&state->held);
+    }
+    if (request->create) create(state, request->create);
+    if (request->cancel) cancel(state, request->cancel->watch_id);
+    if (request->progress) watch_progress_request(state);
+    watch_deliver(state);
+}
+
+static void drained(struct rpc *rpc)
+{
+    watch_deliver(rpc_state(rpc));
+}
+
+static void close_rpc(struct rpc *rpc)
+{
+    struct watch_rpc *state = rpc_state(rpc);
+    for (struct watch *watch = TAILQ_FIRST(&state->all), *next; watch; watch = next) {
+        next = TAILQ_NEXT(watch, of_all);
+        watch_release_chunks(watch);
+        free(watch);
+    }
+    free(state->creating);
+    map_free(&state->by_id);
+}
+
+const struct rpc_method etcd_watch_methods[] = {
+    {.path = "/etcdserverpb.Watch/Watch",
+     .request = &etcd_watch_request_type,
+     .response = &etcd_watch_response_type,
+     .flags = RPC_CLIENT_STREAM | RPC_SERVER_STREAM,
+     .state_size = sizeof(struct watch_rpc),
+     .receive = receive,
+     .drained = drained,
+     .close = close_rpc},
+    {0},
+};
