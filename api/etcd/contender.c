@@ -1,0 +1,218 @@
+#include "api/etcd/contender.h"
+
+#include "api/etcd/kv.h"
+#include "api/etcd/watch.h"
+#include "coord/primitive/lease/lease.h"
+#include "coord/primitive/txn.h"
+#include "coord/primitive/watch_keys.h"
+
+enum { DEFAULT_TTL_MS = 60 * 1000 };
+
+static struct slice joined(struct arena *arena, struct slice first, struct slice second)
+{
+    uint8_t *bytes = arena_alloc(arena, first.size + second.size);
+    if (first.size) memcpy(bytes, first.data, first.size);
+    memcpy(bytes + first.size, second.data, second.size);
+    return slice_of(bytes, first.size + second.size);
+}
+
+struct slice contenders_prefix(struct rpc *rpc, struct slice name)
+{
+    return joined(rpc_arena(rpc), name, SLICE("/"));
+}
+
+struct slice contenders_end(struct rpc *rpc, struct slice name)
+{
+    return joined(rpc_arena(rpc), name, SLICE("0"));
+}
+
+static struct slice predecessor_of(const struct contender *contender)
+{
+    return slice_of(contender->predecessor, contender->predecessor_size);
+}
+
+/* --- waiting --- */
+
+static void read_queue(struct rpc *rpc);
+
+/* `ended` is the place of a watch that has ended by itself, or NULL. */
+static void wake_up(struct rpc *rpc, struct rpc_call **ended)
+{
+    struct contender *contender = rpc_state(rpc);
+    for (size_t i = 0; i < 2; i++)
+        if (&contender->watches[i] != ended) rpc_cancel(contender->watches[i]);
+    read_queue(rpc);
+}
+
+static void watch_began(struct rpc *rpc, const struct call *call, void *place)
+{
+    if (call->outcome == OUTCOME_REVISION_GONE)
+        wake_up(rpc, place);
+    else if (call->outcome != OUTCOME_OK)
+        rpc_fail_call(rpc, call);
+}
+
+static void watch_received(struct rpc *rpc, struct chunk *const *chunks, size_t count, bool last,
+                           void *context)
+{
+    struct rpc_call **place = context;
+    bool deleted = false;
+    for (size_t i = 0; i < count; i++) deleted |= watch_frame_of(chunks[i]).kind == WATCH_FRAME_EVENT;
+    if (deleted || last)
+        wake_up(rpc, last ? place : NULL);
+    else
+        rpc_stream_written(*place);
+}
+
+static void watch_deletion(struct rpc *rpc, struct slice key, uint64_t since, struct rpc_call **place)
+{
+    static const struct rpc_stream_handler handler = {watch_began, watch_received};
+    struct call *call = watch_call_new(rpc, key, (struct slice){0});
+    struct watch_keys_args *args = call->args;
+    args->no_puts = true;
+    call->since_given = true;
+    call->since = since;
+    *place = rpc_submit_stream(rpc, call, &handler, place);
+}
+
+/* Each contender waits only for its predecessor, so a release wakes one of them. */
+static void queue_read(struct rpc *rpc, void *message, void *context)
+{
+    const struct etcd_range_response *response = message;
+    struct contender *contender = context;
+    const struct etcd_key_value *predecessor = NULL;
+    uint64_t revision = (uint64_t)response->header.revision;
+    bool present = false;
+    for (size_t i = 0; i < response->kvs.count; i++) {
+        const struct etcd_key_value *kv = &response->kvs.items[i];
+        if (slice_equal(kv->key, contender->key))
+            present = true;
+        else
+            predecessor = kv;
+    }
+    if (!present) {
+        rpc_finish(rpc, (struct rpc_status){RPC_UNKNOWN, slice_text(contender->lost)});
+    } else if (!predecessor) {
+        contender->has_won = true;
+        contender->won(rpc, contender, revision);
+    } else {
+        memcpy(contender->predecessor, predecessor->key.data, predecessor->key.size);
+        contender->predecessor_size = predecessor->key.size;
+        contender->predecessor_created = (uint64_t)predecessor->create_revision;
+        watch_deletion(rpc, contender->key, revision, &contender->watches[0]);
+        watch_deletion(rpc, predecessor_of(contender), revision, &contender->watches[1]);
+    }
+}
+
+/* Reads the contender's own key and the one before it. The range needs permission for the whole prefix, so no
+ * policy can hide the holder. */
+static void read_queue(struct rpc *rpc)
+{
+    struct contender *contender = rpc_state(rpc);
+    etcd_kv_range(rpc,
+                  &(struct etcd_range_request){.key = contender->prefix,
+                                               .range_end = contenders_end(rpc, contender->name),
+                                               .limit = 2,
+                                               .sort_order = ETCD_SORT_DESCEND,
+                                               .sort_target = ETCD_SORT_BY_CREATE,
+                                               .keys_only = true,
+                                               .max_create_revision = (int64_t)contender->create_revision},
+                  queue_read, contender);
+}
+
+/* --- joining --- */
+
+static void key_put(struct rpc *rpc, const struct call *call, void *context)
+{
+    struct contender *contender = context;
+    const struct kv_put_result *result = call->result;
+    if (call->outcome != OUTCOME_OK && call->outcome != OUTCOME_CREATED) {
+        rpc_fail_call(rpc, call);
+        return;
+    }
+    contender->create_revision = result->create_revision;
+    contender->put_revision = result->revision;
+    read_queue(rpc);
+}
+
+/* An existing key is put again. It keeps its place in the queue, and its new revision keeps the cleanup of an
+ * earlier request from deleting it. */
+static void put_key(struct rpc *rpc, struct contender *contender)
+{
+    struct arena *arena = rpc_arena(rpc);
+    struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_PUT));
+    struct kv_put_args *args = call->args;
+    contender->key =
+        joined(arena, contender->prefix, arena_printf(arena, "%llx", (unsigned long long)contender->lease));
+    args->key = arena_copy(&call->arena, contender->key);
+    args->value = arena_copy(&call->arena, contender->value);
+    args->lease = (uint64_t)contender->lease;
+    rpc_outlive(rpc_submit(rpc, call, key_put, contender));
+}
+
+static void lease_created(struct rpc *rpc, const struct call *call, void *context)
+{
+    struct contender *contender = context;
+    const struct lease_result *result = call->result;
+    if (call->outcome != OUTCOME_CREATED) {
+        rpc_fail_call(rpc, call);
+        return;
+    }
+    contender->lease = (int64_t)result->lease;
+    put_key(rpc, contender);
+}
+
+void contender_start(struct rpc *rpc)
+{
+    enum { NAME_MAX_BYTES = KV_KEY_MAX - 17 }; /* The key adds a slash and up to 16 digits. */
+    struct contender *contender = rpc_state(rpc);
+    contender->prefix = contenders_prefix(rpc, contender->name);
+    if (contender->name.size > NAME_MAX_BYTES) {
+        rpc_fail(rpc, RPC_INVALID_ARGUMENT, "coordd: the name is too long; it can have at most %d bytes",
+                 NAME_MAX_BYTES);
+    } else if (contender->lease < 0) {
+        rpc_finish(rpc, ETCD_LEASE_NOT_FOUND);
+    } else if (contender->lease) {
+        put_key(rpc, contender);
+    } else {
+        struct call *call = rpc_call_new(rpc, operation_lease_create);
+        struct lease_create_args *args = call->args;
+        args->ttl_ms = DEFAULT_TTL_MS;
+        rpc_submit(rpc, call, lease_created, contender);
+    }
+}
+
+/* --- giving up --- */
+
+static struct operation_item item_of(struct arena *arena, enum kv_operation which, const void *args)
+{
+    const struct operation *operation = kv_operation(which);
+    return (struct operation_item){operation, record_copy(operation->args, args, arena, NULL, NULL)};
+}
+
+/* If the key existed before this request, the client may hold the lock through an earlier one. Such a key is
+ * deleted only while it still has a predecessor. */
+void contender_close(struct rpc *rpc)
+{
+    const struct contender *contender = rpc_state(rpc);
+    bool created = contender->create_revision == contender->put_revision;
+    if (contender->has_won || !contender->put_revision || (!created && !contender->predecessor_created))
+        return;
+    struct call *call = rpc_call_new(rpc, operation_txn);
+    struct txn_args *txn = call->args;
+    struct operation_item *items = arena_alloc(&call->arena, 3 * sizeof *items);
+    items[0] = item_of(&call->arena, KV_OP_DELETE, &(struct kv_delete_args){.key = contender->key});
+    items[1] = item_of(&call->arena, KV_OP_COMPARE,
+                       &(struct kv_compare_args){.key = contender->key,
+                                                 .target = KV_TARGET_REVISION,
+                                                 .result = KV_EQUAL,
+                                                 .revision = contender->put_revision});
+    items[2] = item_of(&call->arena, KV_OP_COMPARE,
+                       &(struct kv_compare_args){.key = predecessor_of(contender),
+                                                 .target = KV_TARGET_CREATE,
+                                                 .result = KV_EQUAL,
+                                                 .create_revision = contender->predecessor_created});
+    txn->then = (struct list){items, 1};
+    txn->conditions = (struct list){items + 1, created ? 1 : 2};
+    rpc_submit_detached(rpc, call);
+}
