@@ -38,6 +38,7 @@ for file; do
     case $file in
     */liblmdb-dev/*) heading LMDB ;;
     */libjansson-dev/*) heading jansson ;;
+    */libnghttp2-dev/*) heading nghttp2 ;;
     *) heading "$(basename "$(dirname "$file")")" ;;
     esac
     cat "$file"

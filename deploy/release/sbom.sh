@@ -30,6 +30,7 @@ component() { # name, version, licence, purl
 h2o=$(sed -n 's/.* h2o_\(.*\)\.debian\.tar\.xz$/\1/p' "$here/../h2o/SHA256SUMS" | grep .)
 lmdb=$(package_version liblmdb-dev)
 jansson=$(package_version libjansson-dev)
+nghttp2=$(package_version libnghttp2-dev)
 checksum=$(sha256sum <"$binary")
 
 cat <<END
@@ -48,6 +49,7 @@ END
 component h2o "$h2o" MIT "$(purl h2o "$h2o" source)"
 component lmdb "$lmdb" OLDAP-2.8 "$(purl liblmdb-dev "$lmdb" "$architecture")&upstream=lmdb"
 component jansson "$jansson" MIT "$(purl libjansson-dev "$jansson" "$architecture")&upstream=jansson"
+component nghttp2 "$nghttp2" MIT "$(purl libnghttp2-dev "$nghttp2" "$architecture")&upstream=nghttp2"
 # The bundled parts have no versions of their own, so they are identified by their place in h2o's source package.
 while read -r name licence _; do
     component "$name" "$h2o" "$licence" "$(purl h2o "$h2o" source)#deps/$name"

@@ -18,7 +18,7 @@ CONSOLE = "api/console/"  # The files of the web console, which are built into t
 
 C_LIBRARY = {"assert.h", "inttypes.h", "limits.h", "stdalign.h", "stdarg.h", "stdbool.h", "stddef.h", "stdint.h",
              "stdio.h", "stdlib.h", "string.h"}
-NETWORK = re.compile(r"^(sys/socket|sys/un|sys/epoll|netinet/|arpa/|netdb|h2o|jansson|openssl/)")
+NETWORK = re.compile(r"^(sys/socket|sys/un|sys/epoll|netinet/|arpa/|netdb|h2o|jansson|nghttp2/|openssl/)")
 DATABASE = re.compile(r"^lmdb")
 
 # directory -> (own headers it may include, whether it may include a system header)
