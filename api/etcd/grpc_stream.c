@@ -7,6 +7,7 @@
 enum {
     PREFIX_SIZE = 5, /* A message begins with a flag for compression and its size in 4 bytes. */
     MESSAGE_TEXT_MAX = 1024,
+    STREAM_BYTES = 1024, /* the memory of a stream that only stays open because its client does not read */
     /* While the node is overloaded, a connection can still open this many streams, and twice as many for
      * renewals. */
     STREAMS_GUARANTEED = 64,
@@ -32,7 +33,8 @@ static uint64_t now_ms(const struct grpc_stream *stream)
 static void count_buffers(struct grpc_stream *stream)
 {
     struct grpc *grpc = stream->grpc;
-    size_t bytes = stream->input.capacity + stream->output.capacity;
+    size_t bytes =
+        stream->input.capacity + stream->output.capacity + (stream->output.size ? STREAM_BYTES : 0);
     size_t before = grpc->bytes > CAPACITY_SMALL_BYTES ? grpc->bytes : 0;
     grpc->bytes += bytes - stream->bytes;
     stream->bytes = bytes;

@@ -119,6 +119,15 @@ bool rpc_is_congested(const struct rpc *rpc)
     return rpc->congested;
 }
 
+/* Small responses normally need no capacity. One connection can have thousands of them unread, though. */
+static bool has_capacity(const struct rpc *rpc, size_t bytes)
+{
+    enum { MANY_RPCS = 1024, TINY_BYTES = 1024 };
+    if (rpc->host->rpc_count > MANY_RPCS && bytes > TINY_BYTES)
+        return bytes <= capacity_bytes_free(rpc_capacity(rpc));
+    return capacity_has_bytes(rpc_capacity(rpc), bytes);
+}
+
 void rpc_send(struct rpc *rpc, const void *response)
 {
     const struct rpc_method *method = rpc->method;
@@ -126,7 +135,7 @@ void rpc_send(struct rpc *rpc, const void *response)
     if (rpc->finished) return;
     /* The response takes the place of the memory that was reserved for building it. */
     size_t size = stream ? 0 : etcd_protobuf_size(method->response, response);
-    if (size > rpc->reserved && !capacity_has_bytes(rpc_capacity(rpc), size - rpc->reserved)) {
+    if (size > rpc->reserved && !has_capacity(rpc, size - rpc->reserved)) {
         fail_for_capacity(rpc);
         return;
     }
