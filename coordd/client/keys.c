@@ -1,12 +1,11 @@
 /* coordd get, put, delete and list: the commands of the key-value store. */
+#include "coord/primitive/kv/kv_records.h"
 #include "coordd/client/cli_args.h"
 #include "coordd/client/table.h"
 #include "coordd/commands.h"
 
 #include <jansson.h>
 #include <stdlib.h>
-
-enum { VALUE_MAX = 1 << 20 };
 
 /* Sends one request for the key in the first operand. Prints any error and returns the exit code. */
 static int send_key_request(struct cli_args *args, struct request *request, struct response *response)
@@ -86,7 +85,7 @@ int put_command(int argc, char **argv)
     const char *text = args.operands[1];
     if (text && (strcmp(text, "-") != 0 || args.first_literal <= 1)) {
         buffer_add_text(&value, text);
-    } else if (!cli_input(&args, "-", VALUE_MAX, &value)) {
+    } else if (!cli_input(&args, "-", KV_VALUE_MAX, &value)) {
         buffer_free(&value);
         return EXIT_USAGE;
     }

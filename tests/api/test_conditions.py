@@ -224,13 +224,12 @@ def test_a_value_in_the_query(client, key):
 
 
 def test_sizes_around_the_limit(client, key):
-    for size in (0, 1, MIB - 1, MIB):
+    limit = MIB * 3 // 2
+    for size in (0, 1, MIB + 1, limit - 1, limit):
         assert put(client, key, b"x" * size)[0] in (200, 201)
         assert int(client.request("HEAD", f"/v1/kv/{key}")[1]["Content-Length"]) == size
-    for size in (MIB + 1, MIB * 3 // 2):
-        assert problem(put(client, key, b"y" * size), 413, "body_too_large")["limit"] == MIB
-    assert problem(put(client, key, b"y" * (MIB * 3 // 2 + 1)), 413, "body_too_large")["limit"] >= MIB
-    assert len(client.request("GET", f"/v1/kv/{key}")[2]) == MIB
+    assert problem(put(client, key, b"y" * (limit + 1)), 413, "body_too_large")["limit"] == limit
+    assert len(client.request("GET", f"/v1/kv/{key}")[2]) == limit
 
 
 @pytest.mark.parametrize("tail, shown", [

@@ -86,8 +86,8 @@ def test_an_empty_value_is_a_value(client, node, key):
     assert get(client, key)["value"] == ""
 
 
-def test_a_mebibyte_and_no_more(client, node, key):
-    value = bytes(i * 31 % 251 for i in range(MIB))
+def test_the_largest_value(client, node, key):
+    value = bytes(i * 31 % 251 for i in range(MIB * 3 // 2))
     put(client, key, value, status=201)
     assert raw_request(node, "GET", f"/v1/kv/{key}").body == value
     status, _, answer = client.request("PUT", f"/v1/kv/{key}", value + b"x")

@@ -132,8 +132,8 @@ def test_transactions_are_done_once(client, name, retry):
         assert problem(answer, 409, "txn_refused")["position"] == 0 and not replayed(answer)
 
 
-def test_the_largest_answer_is_kept(client, name, retry):
-    client.request("PUT", f"/v1/kv/{name}", bytes(i % 251 for i in range(MIB)))
+def test_an_answer_with_the_largest_value_is_kept(client, name, retry):
+    client.request("PUT", f"/v1/kv/{name}", bytes(i % 251 for i in range(MIB * 3 // 2)))
     body = {"then": [{"op": "kv.get", "key": name}]}
     first = keyed(client, retry, "/v1/txn", body)
     assert first[0] == 200

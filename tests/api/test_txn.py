@@ -247,8 +247,8 @@ def test_once_an_entry(client, name, key):
     ({"else": [{"op": "election.campaign", "name": "a", "candidate": "x", "wait": 1}]}, "wait is not allowed"),
     ({"if": [{"op": "wait", "until": ["revision:1"], "wait": "5s"}]}, "wait is not allowed"),
     ({"then": [{"op": "txn", "then": [{"op": "txn", "then": [{"op": "txn", "then": [{"op": "txn"}]}]}]}]}, "4 deep"),
-    ({"then": [{"op": "txn", "if": [{"op": "kv.compare", "key": "a", "exists": True}] * 64, "else": [{"op": "lock.get", "name": "a"}] * 64}]},
-     "at most 128"),
+    ({"then": [{"op": "txn", "if": [{"op": "kv.compare", "key": "a", "exists": True}] * 64, "else": [{"op": "lock.get", "name": "a"}] * 64}] * 3},
+     "at most 384"),
     ({"if": [{"op": "kv.compare", "key": "a", "exists": False, "version": 3}]}, "if[0].exists contradicts version"),
 ])
 def test_422_senseless(client, body, why):
@@ -310,7 +310,7 @@ def test_answers_too_large_change_nothing(client, key):
     client.request("PUT", f"/v1/kv/{key}", b"x" * MIB)
     look = {"op": "kv.get", "key": key}
     assert len(txn(client, [look])["results"][0]["result"]["value"]) == MIB
-    answer = refused(client, {"then": [put(key + "2"), look, look]}, "senseless", 422)
+    answer = refused(client, {"then": [put(key + "2"), look, look, look, look]}, "senseless", 422)
     assert "read less" in answer["detail"]
     assert value_of(client, key + "2") is None
 

@@ -59,6 +59,7 @@ def keys(api):
     compare = {"op": "kv.compare", "key": "config/mode", "value": "active"}
     api.show("txn", **{"if": [compare], "then": [{"op": "kv.put", "key": "config/owner", "value": "team-a"}]})
     api.show("txn", as_operation="kv.compare", **{"if": [compare]})
+    api.show("txn", as_operation="kv.range", then=[{"op": "kv.range", "prefix": "config/", "order": "revision", "limit": 1}])
     api.show("kv.delete", key="config/owner")
     api.show("kv.delete_prefix", prefix="config/")
     api.show("guard.put", prefix="billing/", lock="billing")

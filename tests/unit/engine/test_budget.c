@@ -109,11 +109,11 @@ static void leases_on_which_much_hangs_count(void **state)
     assert_int_equal(DO("txn", txn_of("then", release, 3)), OUTCOME_OK);
 }
 
-/* But so much that the largest may be read by each operation. */
+/* But so much that 1 MiB may be read by each operation. */
 static void large_values_count_by_their_size(void **state)
 {
     struct coord_world *world = *state;
-    static uint8_t value[KV_VALUE_MAX];
+    static uint8_t value[KV_VALUE_FIRST_MAX];
     struct apply apply;
     struct kv_version made;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);

@@ -121,7 +121,7 @@ static void large_results_are_not_gathered_first(void **state)
         buffer_printf(&text, "{\"%s\":[%s", conditions ? "if" : "then", get);
         for (int i = 1; i < 100; i++) buffer_printf(&text, ",%s", get);
         buffer_add(&text, "]}", 3);
-        assert_true(bytes_of(world, (const char *)text.data) < 8 << 20);
+        assert_true(bytes_of(world, (const char *)text.data) < 12 << 20);
         assert_int_equal(world->outcome, conditions ? OUTCOME_OK : OUTCOME_SENSELESS);
     }
     buffer_free(&text);
@@ -146,6 +146,8 @@ static void what_is_senseless(void **state)
     for (int i = 0; i < 128; i++)
         buffer_printf(&text, "%s{\"op\":\"lock.get\",\"name\":\"a\"}", i ? "," : "");
     buffer_add(&text, "]}]}", 5);
+    assert_int_equal(DO("txn", (const char *)text.data), OUTCOME_OK);
+    level_begin(world->rows, 4);
     assert_int_equal(DO("txn", (const char *)text.data), OUTCOME_SENSELESS);
     SAYS("at most 128");
     buffer_free(&text);
@@ -337,6 +339,10 @@ static void results_larger_than_may_be(void **state)
     assert_int_equal(
         DO("txn", "{\"then\":[{\"op\":\"kv.put\",\"key\":\"a\"},{\"op\":\"kv.get\",\"key\":\"big\"}]}"),
         OUTCOME_OK);
+    assert_int_equal(
+        DO("txn", "{\"then\":[{\"op\":\"kv.get\",\"key\":\"big\"},{\"op\":\"kv.get\",\"key\":\"big\"}]}"),
+        OUTCOME_OK);
+    level_begin(world->rows, 4);
     uint64_t digest = rows_digest(world->rows);
     assert_int_equal(DO("txn",
                         "{\"then\":[{\"op\":\"kv.put\",\"key\":\"b\"},{\"op\":\"kv.get\",\"key\":\"big\"},"
@@ -346,11 +352,12 @@ static void results_larger_than_may_be(void **state)
     assert_true(rows_digest(world->rows) == digest);
 }
 
-/* 128 in all, conditions and both branches, nested ones too; and 4 deep. */
+/* Below level 5: 128 in all, conditions and both branches, nested ones too; and 4 deep. */
 static void at_the_limits(void **state)
 {
     struct coord_world *world = *state;
     struct buffer text = {0};
+    level_begin(world->rows, 4);
     buffer_add_text(&text, "{\"if\":[");
     for (int i = 0; i < 42; i++)
         buffer_printf(&text, "%s{\"op\":\"kv.compare\",\"key\":\"a\",\"exists\":false}", i ? "," : "");

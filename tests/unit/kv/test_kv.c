@@ -135,7 +135,7 @@ static size_t count_events(uint64_t index)
 
 /* --- sizes --- */
 
-static void a_value_has_a_mebibyte_at_most(void **unused)
+static void a_value_has_a_limit(void **unused)
 {
     (void)unused;
     size_t size = KV_VALUE_MAX;
@@ -457,13 +457,20 @@ static void a_fence_opens_its_guard_only(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(a_value_has_a_mebibyte_at_most),        TEST(a_key_has_480_bytes_at_most),
-        TEST(a_page_ends_behind_two_mebibytes),      TEST(paths_of_keys_can_be_printed),
-        TEST(a_lease_has_ten_thousand_keys_at_most), TEST(more_than_ten_thousand_go_by_a_limit),
-        TEST(old_versions_are_found_in_few_steps),   TEST(what_left_the_history_cannot_be_read),
-        TEST(a_deleted_key_leaves_with_its_event),   TEST(dense_revisions_count_changes_of_keys_only),
-        TEST(a_gone_dense_revision_is_not_found),    TEST(an_entry_puts_a_key_once),
-        TEST(a_lease_may_take_what_the_entry_put),   TEST(a_fence_opens_its_guard_only),
+        TEST(a_value_has_a_limit),
+        TEST(a_key_has_480_bytes_at_most),
+        TEST(a_page_ends_behind_two_mebibytes),
+        TEST(paths_of_keys_can_be_printed),
+        TEST(a_lease_has_ten_thousand_keys_at_most),
+        TEST(more_than_ten_thousand_go_by_a_limit),
+        TEST(old_versions_are_found_in_few_steps),
+        TEST(what_left_the_history_cannot_be_read),
+        TEST(a_deleted_key_leaves_with_its_event),
+        TEST(dense_revisions_count_changes_of_keys_only),
+        TEST(a_gone_dense_revision_is_not_found),
+        TEST(an_entry_puts_a_key_once),
+        TEST(a_lease_may_take_what_the_entry_put),
+        TEST(a_fence_opens_its_guard_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

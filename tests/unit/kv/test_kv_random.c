@@ -9,6 +9,7 @@ static uint64_t kept_bytes, looks_max;
 #include "coord/event.c"
 #define KV_LIST_LOOKS looks_max
 #define KV_COUNT_LOOKS looks_max
+#include "coord/primitive/kv/kv_range.c"
 #include "coord/primitive/kv/kv_view.c"
 
 #include "coord/coord.h"
@@ -64,7 +65,7 @@ static uint64_t some_revision(const struct change *live)
 struct put {
     unsigned key;
     uint64_t lease, if_match;
-    bool ttl, if_none_match, if_exists;
+    bool ttl, if_none_match, if_exists, ignore_value, ignore_lease;
 };
 
 static enum outcome put_outcome(const struct put *put, const struct change *live)
@@ -74,6 +75,7 @@ static enum outcome put_outcome(const struct put *put, const struct change *live
     if (put->lease && lease_outcome(put->lease) != OUTCOME_OK) return lease_outcome(put->lease);
     if (is_guarded(put->key)) return OUTCOME_GUARDED;
     if (changed_now(put->key) && !went_with_lease(put->key)) return OUTCOME_SENSELESS;
+    if (!live && (put->ignore_value || put->ignore_lease)) return OUTCOME_KEY_NOT_FOUND;
     if (put->if_match && (!live || live->index != put->if_match)) return OUTCOME_PRECONDITION_FAILED;
     if (put->if_none_match && live) return OUTCOME_PRECONDITION_FAILED;
     if (put->if_exists && !live) return OUTCOME_PRECONDITION_FAILED;
@@ -91,7 +93,13 @@ static enum outcome put_key(struct apply *apply)
     if (!draw(3)) put.lease = some_lease();
     if (!draw(6)) put.if_match = some_revision(live);
     set_bytes(&args, "key", key_number_(put.key));
-    set_bytes(&args, "value", value_of(change.random, change.size));
+    put.ignore_value = !draw(10);
+    put.ignore_lease = !put.ttl && !put.lease && !draw(6);
+    if (put.ignore_value)
+        set_true(&args, "ignore_value");
+    else
+        set_bytes(&args, "value", value_of(change.random, change.size));
+    if (put.ignore_lease) set_true(&args, "ignore_lease");
     if (put.ttl) set_number(&args, "ttl", 5000);
     if (put.lease) set_lease(&args, "lease", put.lease);
     if (put.if_match) set_number(&args, "if_match", put.if_match);
@@ -104,7 +112,11 @@ static enum outcome put_key(struct apply *apply)
     if (outcome >= OUTCOME_NOTHING) return outcome;
     uint64_t lease = record_number(answer->shape, answer->data, "lease");
     if (put.ttl) note_lease(lease, true);
-    change.lease = put.ttl ? lease : put.lease;
+    change.lease = put.ttl ? lease : put.ignore_lease ? live->lease : put.lease;
+    if (put.ignore_value) {
+        change.random = live->random;
+        change.size = live->size;
+    }
     change.create = live ? live->create : model.index;
     change.version = live ? live->version + 1 : 1;
     struct change *added = add(change);
@@ -173,12 +185,22 @@ static bool within(const struct range *range, unsigned number)
            (!range->to.size || slice_compare(key, range->to) < 0);
 }
 
+static void same_item(const struct kv_item *item, const struct change *change, bool value)
+{
+    assert_true(slice_equal(item->key, key_number_(change->key)));
+    assert_int_equal(item->revision, change->index);
+    same_version(&kv_item_record, item, change);
+    assert_true(slice_equal(item->value, value_of(change->random, value ? change->size : 0)));
+}
+
 static enum outcome delete_many(struct apply *apply)
 {
     struct args args = args_of("kv.delete_prefix");
     struct range range = draw_range(&args);
     uint64_t limit = draw(2) ? 0 : 1 + draw(4), count = 0;
+    bool prev = draw(2);
     if (limit) set_number(&args, "limit", limit);
+    if (prev) set_true(&args, "prev");
     const struct answer *answer = run(apply, &args);
     enum outcome outcome = OUTCOME_OK;
     unsigned found[KEYS];
@@ -201,8 +223,11 @@ static enum outcome delete_many(struct apply *apply)
     assert_int_equal(record_number(answer->shape, answer->data, "deleted"), count);
     assert_int_equal(record_number(answer->shape, answer->data, "revision"), model.index);
     assert_true(flag_at(answer->shape, answer->data, "more") == more);
+    struct list items = ((const struct kv_delete_prefix_result *)answer->data)->prev;
+    assert_int_equal(items.count, prev ? count : 0);
     for (uint64_t i = 0; i < count; i++) {
         uint64_t lease = there(found[i], UINT64_MAX)->lease;
+        if (prev) same_item((const struct kv_item *)items.items + i, there(found[i], UINT64_MAX), true);
         delete_key(found[i], KV_END_DELETED);
         left_lease(lease);
     }
@@ -511,6 +536,62 @@ static void look_at_range(uint64_t at)
     if (!at || readable(at) == OUTCOME_OK) assert_int_equal(counted(&args, at), count);
 }
 
+static bool sorts_after(const struct kv_range_args *args, const struct change *a, const struct change *b)
+{
+    const int orders[] = {[KV_ORDER_KEY] = order(a->key, b->key),
+                          [KV_ORDER_VERSION] = order(a->version, b->version),
+                          [KV_ORDER_CREATE] = order(a->create, b->create),
+                          [KV_ORDER_REVISION] = order(a->index, b->index),
+                          [KV_ORDER_VALUE] =
+                              slice_compare(value_of(a->random, a->size), value_of(b->random, b->size))};
+    return args->descending ? orders[args->order] < 0 : orders[args->order] > 0;
+}
+
+/* The result must describe exactly the keys up to its cursor. */
+static void look_at_sorted_range(uint64_t at)
+{
+    struct args args = args_of("kv.range");
+    struct range range = draw_range(&args);
+    struct kv_range_args *asked = args.setting.data;
+    const struct change *sorted[KEYS];
+    size_t count = 0, matched = 0;
+    set_text(&args, "order", slice_text(order_choices[draw(5)]));
+    if (at) set_number(&args, "at", at);
+    if (draw(2)) set_number(&args, "limit", 1 + draw(5));
+    if (draw(2)) set_true(&args, "descending");
+    if (!draw(3)) set_true(&args, "keys_only");
+    static const char *const bounds[] = {"min_revision", "max_revision", "min_create_revision",
+                                         "max_create_revision"};
+    for (size_t i = 0; i < 4; i++)
+        if (!draw(5)) set_number(&args, bounds[i], 1 + draw(model.index));
+    const struct answer *answer = run_query(&args);
+    assert_int_equal(answer->outcome, at ? readable(at) : OUTCOME_OK);
+    if (answer->outcome != OUTCOME_OK) return;
+    const struct kv_range_result *result = answer->data;
+    assert_true(!result->cursor.size || looks_max <= KEYS);
+    for (unsigned key = 0; key < KEYS; key++) {
+        const struct change *change = within(&range, key) ? there(key, at ? at : UINT64_MAX) : NULL;
+        int side = result->cursor.size ? slice_compare(key_number_(key), result->cursor) : 0;
+        if (!change || (kv_range_descends(asked) ? side < 0 : side > 0)) continue;
+        count++;
+        if (change->index < asked->min_revision ||
+            (asked->max_revision && change->index > asked->max_revision) ||
+            change->create < asked->min_create_revision ||
+            (asked->max_create_revision && change->create > asked->max_create_revision))
+            continue;
+        size_t place = matched++;
+        for (; place && sorts_after(asked, sorted[place - 1], change); place--)
+            sorted[place] = sorted[place - 1];
+        sorted[place] = change;
+    }
+    assert_int_equal(result->count, count);
+    assert_int_equal(result->matched, matched);
+    assert_int_equal(result->keys.count, asked->limit && asked->limit < matched ? asked->limit : matched);
+    assert_true(result->more == (result->keys.count < matched));
+    for (size_t i = 0; i < result->keys.count; i++)
+        same_item((const struct kv_item *)result->keys.items + i, sorted[i], !asked->keys_only);
+}
+
 static void look_at_leases(void)
 {
     struct apply apply = {.rows = rows, .arena = &arena};
@@ -550,6 +631,8 @@ static void look(void)
     look_at_range(0);
     look_at_range(1 + draw(model.index + 1));
     look_at_range(floor ? floor : 1);
+    look_at_sorted_range(0);
+    look_at_sorted_range(1 + draw(model.index + 1));
     arena_reset(&arena);
 }
 

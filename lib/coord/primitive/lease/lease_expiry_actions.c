@@ -112,9 +112,11 @@ void lease_on_expire(struct apply *apply, uint64_t lease, struct slice owner, st
 }
 
 /* Whether the action can share an entry with other expiries. An action that names a lease cannot, because
- * that lease may end in the same entry. */
+ * that lease may end in the same entry. Neither can one that rewrites a stored value, whose size is unknown. */
 static bool is_simple(const struct operation_item *item)
 {
+    const struct field *rewrites = record_field(item->operation->args, SLICE("ignore_value"));
+    if (rewrites && ((const char *)item->args)[rewrites->offset]) return false;
     return (item->operation->flags & OPERATION_BATCHABLE) &&
            !record_number(item->operation->args, item->args, "lease");
 }

@@ -1,0 +1,300 @@
+"""The KV service: what the differential test cannot compare, such as large ranges, limits, permissions and the native API."""
+
+import base64
+import random
+import threading
+
+import pytest
+
+from tests.etcd.client import prefix_range
+from tests.support.node import until
+
+MIB = 1 << 20
+VALUE_MAX = MIB * 3 // 2
+COMPACTED = "etcdserver: mvcc: required revision has been compacted"
+FUTURE = "etcdserver: mvcc: required revision is a future revision"
+DUPLICATE = "etcdserver: duplicate key given in txn request"
+DENIED = "etcdserver: permission denied"
+ADMIN = "an-admin-token-for-tests"
+
+
+def put(key, value=b"", **fields):
+    return {"request_put": {"key": key, "value": value, **fields}}
+
+
+def read(**fields):
+    return {"request_range": fields}
+
+
+def delete(**fields):
+    return {"request_delete_range": fields}
+
+
+def nested(**fields):
+    return {"request_txn": fields}
+
+
+def put_all(client, pairs):
+    for start in range(0, len(pairs), 128):
+        client.call("Txn", success=[put(key, value) for key, value in pairs[start:start + 128]])
+
+
+def keys_of(response):
+    return [kv.key for kv in response.kvs]
+
+
+def rpcs_of_range(node):
+    """Returns the number of kv.range calls that the node has served."""
+    lines = node.request("GET", "/metrics")[2].decode().splitlines()
+    return sum(int(line.split()[-1]) for line in lines if line.startswith("coordd_requests_total") and "kv.range" in line)
+
+
+# --- both APIs ---
+
+def test_a_key_is_the_same_in_both_apis(node, any_client, prefix):
+    path = "/v1/kv/" + prefix.decode().replace("/", "%2F")
+    revision = any_client.put(prefix + b"a", b"from etcd")
+    _, headers, value = node.request("GET", path + "a")
+    assert (value, headers["ETag"]) == (b"from etcd", f'"{revision}"')
+    written = node.request("PUT", f"{path}a?if_match={revision}&ttl=1h", b"native")[2]
+    kv = any_client.get(prefix + b"a")
+    assert (kv.value, kv.create_revision, kv.mod_revision, kv.version) == (b"native", revision, written["revision"], 2)
+    assert f"L{kv.lease:x}" == written["lease"]
+    assert any_client.call("DeleteRange", key=prefix + b"a").deleted == 1
+    assert node.request("GET", path + "a")[0] == 404
+
+
+def test_headers_have_the_revisions_that_recipes_need(client, prefix):
+    key = prefix + b"a"
+    made = client.call("Txn", compare=[{"key": key, "target": "CREATE", "create_revision": 0}], success=[put(key), read(key=key)])
+    inner = made.responses[1].response_range
+    assert made.succeeded and made.header.revision == inner.header.revision == inner.kvs[0].create_revision
+    later = client.put(key, b"2")
+    old = client.call("Range", key=key, revision=made.header.revision)
+    assert old.kvs[0].value == b"" and old.header.revision >= later
+    missing = client.call("Range", key=prefix + b"none").header.revision
+    assert later <= missing < client.put(prefix + b"none")
+
+
+# --- large ranges ---
+
+@pytest.fixture(scope="module")
+def many(node):
+    """More keys than the node inspects for one part of a range."""
+    dice = random.Random(1)
+    pairs = [(b"/many/%05d" % i, b"%03d" % dice.randrange(1000)) for i in range(23000)]
+    dice.shuffle(pairs)
+    with node.grpc() as client:
+        put_all(client, pairs)
+        kvs = client.call("Range", **prefix_range(b"/many/")).kvs
+    assert [(kv.key, kv.value) for kv in kvs] == sorted(pairs)
+    return kvs
+
+
+@pytest.mark.parametrize("target, field", [("KEY", "key"), ("MOD", "mod_revision"), ("VALUE", "value")])
+@pytest.mark.parametrize("order, limit", [("ASCEND", 7), ("DESCEND", 7), ("DESCEND", 22000)])
+def test_parts_are_merged_in_order(client, many, target, field, order, limit):
+    got = client.call("Range", **prefix_range(b"/many/"), sort_target=target, sort_order=order, limit=limit, keys_only=True)
+    wanted = sorted(many, key=lambda kv: getattr(kv, field), reverse=order == "DESCEND")[:limit]
+    assert keys_of(got) == [kv.key for kv in wanted]
+    assert (got.count, got.more, got.kvs[0].value) == (len(many), True, b"")
+
+
+def test_more_depends_on_the_filters_in_later_parts(client, many):
+    bounds = {"min_mod_revision": many[-1].mod_revision, "max_mod_revision": many[-1].mod_revision}
+    matching = [kv.key for kv in many if kv.mod_revision == many[-1].mod_revision]
+    for limit in 1, len(matching) - 1, len(matching):
+        got = client.call("Range", **prefix_range(b"/many/"), **bounds, limit=limit)
+        assert (keys_of(got), got.more, got.count) == (matching[:limit], limit < len(matching), len(many))
+
+
+def test_paging_counts_the_range_only_once(node, client, many):
+    first = client.call("Range", **prefix_range(b"/many/"), limit=100)
+    assert first.count == len(many)
+    request = {"range_end": b"/many0", "limit": 100, "revision": first.header.revision}
+    client.put(b"/many/99999")
+    try:
+        # Kubernetes continues in the middle of a page if it has a selector. Another client may start further back.
+        for start in 100, 130, 130, 21500, 22950, 50, 22900:
+            page = client.call("Range", key=many[start - 1].key + b"\0", **request)
+            assert keys_of(page) == [kv.key for kv in many[start:start + 100]]
+            assert (page.count, page.more) == (len(many) - start, start + 100 < len(many))
+    finally:
+        client.call("DeleteRange", key=b"/many/99999")
+
+
+def test_a_range_is_one_snapshot_while_keys_change(node, client, prefix):
+    for i in range(6):
+        client.put(prefix + b"m%d" % i, bytes(MIB))
+    ends, stop = (prefix + b"a", prefix + b"z"), threading.Event()
+
+    def write():
+        with node.grpc() as writer:
+            while not stop.is_set():
+                writer.call("Txn", success=[put(key) for key in ends])
+
+    client.call("Txn", success=[put(key) for key in ends])
+    thread = threading.Thread(target=write)
+    thread.start()
+    try:
+        for _ in range(10):
+            got = client.call("Range", **prefix_range(prefix))
+            assert (len(got.kvs), got.count, got.more) == (8, 8, False)
+            assert got.kvs[0].mod_revision == got.kvs[-1].mod_revision <= got.header.revision
+    finally:
+        stop.set()
+        thread.join()
+
+
+def test_too_large_a_deletion_or_result_changes_nothing(client, many, prefix):
+    assert "too_many_keys" in client.error("DeleteRange", **prefix_range(b"/many/")).message
+    assert client.call("Range", **prefix_range(b"/many/"), count_only=True).count == len(many)
+    for i in range(6):
+        client.put(prefix + b"%d" % i, bytes(VALUE_MAX))
+    assert "8 MiB" in client.error("DeleteRange", **prefix_range(prefix), prev_kv=True).message
+    assert "4 MiB" in client.error("Txn", success=[put(prefix + b"x"), read(**prefix_range(prefix))]).message
+    heavy = [put(prefix + b"x")] + [read(**prefix_range(b"/many/"), count_only=True)] * 10
+    assert "budget_exceeded" in client.error("Txn", success=heavy).message
+    assert client.call("DeleteRange", **prefix_range(prefix)).deleted == 6
+
+
+def test_rewriting_large_values_counts_against_the_budget(client, prefix):
+    keys = [prefix + b"%d" % i for i in range(7)]
+    for key in keys:
+        client.put(key, bytes(VALUE_MAX))
+    assert "budget_exceeded" in client.error("Txn", success=[put(key, ignore_value=True) for key in keys]).message
+    assert client.call("Txn", success=[put(key, ignore_value=True) for key in keys[:2]]).succeeded
+
+
+# --- sizes ---
+
+def test_long_keys_cannot_be_written_but_can_be_bounds(client, prefix):
+    longest = prefix.ljust(480, b"k")
+    client.put(longest)
+    error = client.error("Put", key=longest + b"k")
+    assert error.code == "INVALID_ARGUMENT" and "480 bytes" in error.message
+    assert client.get(longest + b"k") is None and client.get(longest + b"\0") is None
+    assert client.call("DeleteRange", key=longest + b"k").deleted == 0
+    assert keys_of(client.call("Range", key=prefix, range_end=longest + b"k" * 100)) == [longest]
+    assert keys_of(client.call("Range", key=longest + b"\0\0", range_end=prefix + b"z")) == []
+    assert client.call("Txn", compare=[{"key": longest + b"k", "target": "VERSION", "version": 0}]).succeeded
+
+
+def test_the_largest_value_in_a_cluster(cluster):
+    leader, (follower, behind) = cluster.leader(), cluster.followers()
+    first, second = (random.Random(seed).randbytes(VALUE_MAX) for seed in (1, 2))
+    cluster.stop(behind)
+    with cluster[follower].grpc() as client:
+        revision = client.put(b"big", first)
+        assert client.error("Put", key=b"big", value=first + b"x").message == "etcdserver: request is too large"
+        swap = client.call("Txn", compare=[{"key": b"big", "target": "MOD", "mod_revision": revision}],
+                           success=[put(b"big", second, prev_kv=True), read(key=b"big")])
+        assert swap.responses[0].response_put.prev_kv.value == first
+        assert swap.responses[1].response_range.kvs[0].value == second
+        assert client.call("Txn", compare=[{"key": b"big", "target": "VALUE", "value": second}]).succeeded
+    cluster.restart(behind)
+    with cluster[behind].grpc() as client:
+        assert client.get(b"big", revision=revision).value == first
+        assert client.get(b"big", serializable=True).value == second
+    deleted = cluster[leader].request("DELETE", "/v1/kv/big?prev=true")[2]
+    assert base64.b64decode(deleted["prev"]["value"]["base64"]) == second
+
+
+def test_only_serializable_reads_work_without_a_quorum(cluster):
+    name = cluster.followers()[0]
+    with cluster[name].grpc() as client:
+        client.put(b"a", b"1")
+        cluster.kill9(*(other for other in cluster.running() if other != name))
+        assert client.get(b"a", serializable=True).value == b"1"
+        assert client.error("Range", key=b"a").code == "UNAVAILABLE"
+
+
+# --- transactions ---
+
+def test_each_list_of_a_transaction_takes_128_items(client, prefix):
+    keys = [prefix + b"%d" % i for i in range(128)]
+    request = {"compare": [{"key": key} for key in keys], "success": [put(key) for key in keys],
+               "failure": [read(key=key) for key in keys]}
+    assert [client.call("Txn", **request).succeeded for _ in range(2)] == [True, False]
+    request["failure"][0] = nested(success=[put(prefix)])
+    assert client.error("Txn", **request).message == "etcdserver: too many operations in txn request"
+    deep = nested(success=[nested(success=[nested(success=[put(prefix)])])])
+    assert client.call("Txn", success=[deep]).succeeded
+    assert "4 deep" in client.error("Txn", success=[nested(success=[deep])]).message
+
+
+def test_duplicates_are_found_in_branches_that_do_not_run(client, prefix):
+    a = put(prefix + b"a")
+    for failure in [a, a], [delete(**prefix_range(prefix)), a], [a, nested(failure=[a])], [nested(success=[a, a])]:
+        assert client.error("Txn", failure=failure).message == DUPLICATE
+    everything = delete(**prefix_range(prefix))
+    assert client.call("Txn", success=[nested(success=[a], failure=[a])], failure=[everything, everything]).succeeded
+
+
+def test_a_failed_operation_rolls_the_transaction_back(client, prefix):
+    for failing, message in ((read(key=prefix, revision=1 << 60), FUTURE),
+                             (put(prefix, ignore_value=True), "etcdserver: key not found"),
+                             (put(prefix, lease=-5), "etcdserver: requested lease not found")):
+        assert client.error("Txn", success=[put(prefix + b"a"), nested(success=[failing])]).message == message
+    assert client.get(prefix + b"a") is None
+
+
+# --- compaction, levels, guards and permissions ---
+
+def test_compaction_survives_a_restart_and_spares_the_native_api(own_node):
+    node = own_node()
+    with node.grpc() as client:
+        old, new = client.put(b"a", b"1"), client.put(b"a", b"2")
+        assert client.error("Compact", revision=new + 1000).message == FUTURE
+        client.call("Compact", revision=new, physical=True)
+    node.stop()
+    node.start()
+    with node.grpc() as client:
+        assert client.error("Range", key=b"a", revision=old).message == COMPACTED
+        assert client.error("Txn", success=[read(key=b"a", revision=old)]).message == COMPACTED
+        assert client.error("Compact", revision=new).message == COMPACTED
+        assert client.get(b"a", revision=new).value == b"2"
+    assert node.request("GET", f"/v1/kv/a?at={old}")[2] == b"1"
+
+
+def test_below_level_5_the_error_names_the_level(own_node):
+    node = own_node("--max-level", "4")
+    with node.grpc() as client:
+        for method, request in (("Range", {"key": b"a"}), ("Compact", {"revision": 1}),
+                                ("Put", {"key": b"a", "value": bytes(MIB + 1)}), ("Put", {"key": b"a", "ignore_lease": True}),
+                                ("DeleteRange", {**prefix_range(b"a"), "prev_kv": True})):
+            error = client.error(method, **request)
+            assert error.code == "FAILED_PRECONDITION" and "level 5" in error.message
+
+
+def test_guards_apply(node, client, prefix):
+    client.put(prefix + b"a")
+    assert node.request("PUT", "/v1/guards/" + prefix.decode().replace("/", "%2F") + "?lock=owner")[0] == 201
+    for method, request in (("Put", {"key": prefix + b"a", "ignore_value": True}), ("DeleteRange", prefix_range(prefix)),
+                            ("Txn", {"success": [put(prefix + b"b")]})):
+        error = client.error(method, **request)
+        assert error.code == "FAILED_PRECONDITION" and "guarded" in error.message
+    assert [kv.version for kv in client.call("Range", **prefix_range(prefix)).kvs] == [1]
+
+
+def test_policies_apply_to_the_whole_range(own_node, tmp_path):
+    (tmp_path / "admin").write_text(ADMIN)
+    node, admin = own_node("--admin-token-file", str(tmp_path / "admin")), {"Authorization": f"Bearer {ADMIN}"}
+    rules = [{"path": "/kv/app/", "may": ["read", "use"]}, {"path": "/kv/blind/", "may": ["use", "manage"]}]
+    until(lambda: node.request("PUT", "/v1/auth/policies/app", {"rules": rules}, admin)[0] == 200, "the policy exists")
+    token = node.request("POST", "/v1/auth/tokens", {"name": "app", "policies": ["app"]}, admin)[2]["token"]
+    with node.grpc(token=token) as client:
+        client.put(b"app/a")
+        client.put(b"blind/a")
+        for keys in prefix_range(b"app/"), {"key": b"app/0", "range_end": b"app0"}, {"key": b"app/a", "range_end": b"app/b"}:
+            assert keys_of(client.call("Range", **keys)) == [b"app/a"]
+        for keys in {"key": b"app/a", "range_end": b"app1"}, {"key": b"app/", "range_end": b"\0"}, {"key": b"blind/a"}:
+            assert client.error("Range", **keys, count_only=True).message == DENIED
+            assert client.error("Txn", compare=[keys]).message == DENIED
+            assert client.error("Txn", failure=[read(**keys)]).message == DENIED
+        assert client.error("DeleteRange", **prefix_range(b"app/")).message == DENIED
+        assert client.error("DeleteRange", **prefix_range(b"blind/"), prev_kv=True).message == DENIED
+        assert client.error("Put", key=b"blind/a", prev_kv=True).message == DENIED
+        assert client.error("Compact", revision=1).message == DENIED
+        assert client.call("DeleteRange", **prefix_range(b"blind/")).deleted == 1
+        assert client.call("DeleteRange", key=b"app/a").deleted == 1
