@@ -60,7 +60,7 @@ static bool refuse(struct apply *apply, struct slice why)
     return false;
 }
 
-static bool refuse_second_change(struct apply *apply)
+bool kv_refuse_second_change(struct apply *apply)
 {
     return refuse(
         apply,
@@ -168,7 +168,7 @@ static void put(struct apply *apply, const void *arguments)
         kv_guarded(apply, args->key))
         return;
     if (changed_already(apply, old) && !is_put_anew(apply, args->key, old)) {
-        refuse_second_change(apply);
+        kv_refuse_second_change(apply);
         return;
     }
     if (!live && (args->ignore_value || args->ignore_lease)) {
@@ -232,7 +232,7 @@ static void delete_one(struct apply *apply, const void *arguments)
     if (args->prev && !may_return_prev(apply, args->key)) return;
     if (kv_guarded(apply, args->key)) return;
     if (changed_already(apply, live)) {
-        refuse_second_change(apply);
+        kv_refuse_second_change(apply);
         return;
     }
     if (!holds(apply, args->key, args->if_match, args->if_exists, live)) return;
@@ -241,132 +241,6 @@ static void delete_one(struct apply *apply, const void *arguments)
     if (args->prev && live) result->prev = kv_prev(apply, args->key, live->revision);
     if (live) erase(apply, args->key, live);
     apply_answer(apply, OUTCOME_OK, &delete_result_record, result);
-}
-
-/* --- delete many --- */
-
-static const struct field delete_prefix_fields[] = {
-    FIELD(1, BYTES, kv_delete_prefix_args, prefix, "prefix", .max = KV_KEY_MAX,
-          .about = "Delete the keys that start with this prefix."),
-    FIELD(2, BYTES, kv_delete_prefix_args, from, "from", .max = KV_KEY_MAX + 1,
-          .about = "Start of the key range (inclusive)."),
-    FIELD(3, BYTES, kv_delete_prefix_args, to, "to", .max = KV_KEY_MAX + 1,
-          .about = "End of the key range (exclusive)."),
-    FIELD(4, UINT, kv_delete_prefix_args, limit, "limit", .min = 1, .max = KV_DELETE_MAX,
-          .about = "Delete at most this many keys, in key order. Without it, the request fails if more than "
-                   "10,000 keys match."),
-    FIELD(5, BOOL, kv_delete_prefix_args, prev, "prev", .level = 5,
-          .about = "Return the deleted keys with their values, which may have 8 MiB in total. This also "
-                   "requires read permission."),
-};
-static const struct record delete_prefix_record =
-    RECORD("kv_delete_prefix", kv_delete_prefix_args, delete_prefix_fields);
-
-static const struct field delete_prefix_result_fields[] = {
-    FIELD(1, UINT, kv_delete_prefix_result, deleted, "deleted", .about = "Number of keys that were deleted."),
-    FIELD(2, BOOL, kv_delete_prefix_result, more, "more",
-          .about = "True if matching keys remain because of `limit`."),
-    FIELD(3, UINT, kv_delete_prefix_result, revision, "revision",
-          .about = "Revision at which the request was applied."),
-    FIELD(
-        4, LIST, kv_delete_prefix_result, prev, "prev", .flags = FIELD_ON_REQUEST, .record = &kv_item_record,
-        .level = 5,
-        .about =
-            "The deleted keys in byte order. Present only if the request set `prev` and keys were deleted."),
-};
-static const struct record delete_prefix_result_record =
-    RECORD("kv_delete_prefix_result", kv_delete_prefix_result, delete_prefix_result_fields);
-
-/* May each of the first `limit` keys be deleted? Which they are, and whether there are more. Answers when
- * not. */
-static bool survey(struct apply *apply, struct kv_scan *scan, uint64_t limit,
-                   struct kv_delete_prefix_result *result, const struct kv_found **found)
-{
-    bool guards = kv_any_guard(apply);
-    struct kv_version version;
-    struct slice key;
-    uint64_t looks = limit + 1;
-    while (kv_scan_next(apply, scan, &looks, &key, &version)) {
-        result->more = result->deleted == limit;
-        if (result->more) break;
-        if (guards && kv_guarded(apply, key)) return false;
-        if (changed_already(apply, &version)) return refuse_second_change(apply);
-        struct kv_found *one = arena_alloc(apply->arena, sizeof *one);
-        *one = (struct kv_found){.key = arena_copy(apply->arena, key), .version = version};
-        *found = one;
-        found = &one->next;
-        result->deleted++;
-    }
-    return true;
-}
-
-/* In the same entry; at level 1 without those that were deleted one by one. */
-static uint64_t deleted_before(const struct apply *apply)
-{
-    if (!rule_holds(apply, RULE_ALL_DELETES_COUNT)) return apply->kv.deleted_by_prefix;
-    uint64_t count = 0;
-    for (const struct event *event = apply->events; event; event = event->next)
-        count += event->primitive == &kv_primitive && event->kind->code == KV_DELETED;
-    return count;
-}
-
-/* Sets result->prev, or responds with an error if that would be too large. */
-static bool collect_prev(struct apply *apply, const struct kv_found *found,
-                         struct kv_delete_prefix_result *result)
-{
-    uint64_t bytes = 0;
-    for (const struct kv_found *one = found; one; one = one->next) bytes += one->key.size + one->version.size;
-    if (bytes > KV_PREV_BYTES_MAX) {
-        kv_refuse_limit(apply, KV_PREV_BYTES_MAX,
-                        SLICE("the previous keys and values exceed 8 MiB, so nothing was deleted; delete a "
-                              "smaller range, or do not request them"));
-        return false;
-    }
-    struct kv_item *item = arena_alloc(apply->arena, result->deleted * sizeof *item);
-    result->prev = (struct list){item, result->deleted};
-    for (; found; found = found->next, item++) {
-        *item = kv_item_of(found->key, &found->version);
-        item->value = kv_value(apply, item->key, item->revision);
-    }
-    budget_spend(apply, result->deleted * BUDGET_KEY_RETURNED);
-    return true;
-}
-
-static void delete_prefix(struct apply *apply, const void *arguments)
-{
-    const struct kv_delete_prefix_args *args = arguments;
-    struct kv_delete_prefix_result *result = arena_alloc(apply->arena, sizeof *result);
-    if (!args->prefix.size && !args->from.size && !args->to.size) {
-        refuse(apply, slice_text(DETAIL(apply, "no keys are selected; set prefix, from or to",
-                                        "say which keys: a prefix, or from and to")));
-        return;
-    }
-    if (args->prev && !access_allows_prefix(apply, MAY_READ, access_path(apply->arena, "/kv/", args->prefix)))
-        return;
-    struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
-    uint64_t before = deleted_before(apply), room = before < KV_DELETE_MAX ? KV_DELETE_MAX - before : 0;
-    bool limited = args->limit && args->limit <= room;
-    const struct kv_found *found = NULL;
-    if (!survey(apply, &scan, limited ? args->limit : room, result, &found)) return;
-    if (result->more && !limited) {
-        kv_refuse_limit(
-            apply, KV_DELETE_MAX,
-            before ? slice_text(DETAIL(apply,
-                                       "a transaction can delete at most 10,000 keys in total; set limit, or "
-                                       "split the transaction",
-                                       "a transaction deletes no more than one request may"))
-                   : slice_text(DETAIL(
-                         apply,
-                         "more than 10,000 keys match; set limit, and repeat the request while more is true",
-                         "give a limit, and repeat while there are more")));
-        return;
-    }
-    if (args->prev && !collect_prev(apply, found, result)) return;
-    budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
-    apply->kv.deleted_by_prefix += result->deleted;
-    kv_delete_all(apply, found, result->deleted);
-    result->revision = apply->index;
-    apply_answer(apply, OUTCOME_OK, &delete_prefix_result_record, result);
 }
 
 /* --- tables --- */
@@ -471,10 +345,10 @@ static const struct operation operations[] = {
      .method = "DELETE",
      .path = "/v1/kv",
      .kind = OPERATION_COMMAND,
-     .args = &delete_prefix_record,
-     .result = &delete_prefix_result_record,
+     .args = &kv_delete_prefix_record,
+     .result = &kv_delete_prefix_result_record,
      .refusal = &kv_refusal_record,
-     .apply = delete_prefix,
+     .apply = kv_delete_prefix,
      .about = "Atomically deletes all keys in a prefix or range.",
      .description = "At least one of `prefix`, `from` and `to` is required. One request deletes at most "
                     "10,000 keys; for more, set `limit` and repeat while `more` is true.",

@@ -192,6 +192,14 @@ bool kv_readable(struct apply *apply, uint64_t *at);
 void kv_get(struct apply *apply, const void *args);
 void kv_list(struct apply *apply, const void *args);
 
+/* --- kv.c --- */
+/* Responds that a transaction has already changed the key, and returns false. */
+bool kv_refuse_second_change(struct apply *apply);
+
+/* --- kv_delete_prefix.c --- */
+extern const struct record kv_delete_prefix_record, kv_delete_prefix_result_record;
+void kv_delete_prefix(struct apply *apply, const void *args);
+
 /* --- kv_range.c --- */
 extern const struct record kv_item_record, kv_range_args_record, kv_range_record, kv_compact_args_record;
 /* Returns an item without its value. The key is not copied. */
