@@ -43,10 +43,10 @@ def keys_of(response):
     return [kv.key for kv in response.kvs]
 
 
-def rpcs_of_range(node):
-    """Returns the number of kv.range calls that the node has served."""
+def successful_calls(node):
+    """Returns the number of successful calls without an HTTP route, such as the parts of ranges."""
     lines = node.request("GET", "/metrics")[2].decode().splitlines()
-    return sum(int(line.split()[-1]) for line in lines if line.startswith("coordd_requests_total") and "kv.range" in line)
+    return sum(int(line.split()[-1]) for line in lines if line.startswith('coordd_requests_total{operation="none",code="ok"'))
 
 
 # --- both APIs ---
@@ -80,9 +80,9 @@ def test_headers_have_the_revisions_that_recipes_need(client, prefix):
 
 @pytest.fixture(scope="module")
 def many(node):
-    """More keys than the node inspects for one part of a range."""
+    """A range that the node reads in three parts."""
     dice = random.Random(1)
-    pairs = [(b"/many/%05d" % i, b"%03d" % dice.randrange(1000)) for i in range(23000)]
+    pairs = [(b"/many/%05d" % i, b"%03d" % dice.randrange(1000)) for i in range(41000)]
     dice.shuffle(pairs)
     with node.grpc() as client:
         put_all(client, pairs)
@@ -115,10 +115,13 @@ def test_paging_counts_the_range_only_once(node, client, many):
     client.put(b"/many/99999")
     try:
         # Kubernetes continues in the middle of a page if it has a selector. Another client may start further back.
-        for start in 100, 130, 130, 21500, 22950, 50, 22900:
+        for start in 100, 130, 130, 21500, 40950, 50, 40900:
+            calls = successful_calls(node)
             page = client.call("Range", key=many[start - 1].key + b"\0", **request)
             assert keys_of(page) == [kv.key for kv in many[start:start + 100]]
             assert (page.count, page.more) == (len(many) - start, start + 100 < len(many))
+            if start in (100, 130):
+                assert successful_calls(node) - calls == 2  # the page, and the keys since the previous page
     finally:
         client.call("DeleteRange", key=b"/many/99999")
 
