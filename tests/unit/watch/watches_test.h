@@ -160,7 +160,10 @@ static const struct primitive thing_primitive = {.name = "thing",
                                                  .operation_count = 4,
                                                  .events = kinds,
                                                  .event_count = 2};
-const struct primitive *const primitives[] = {&thing_primitive, NULL};
+#ifndef OTHER_PRIMITIVE /* A test may define this before it includes the fixture. */
+#define OTHER_PRIMITIVE NULL
+#endif
+const struct primitive *const primitives[] = {&thing_primitive, OTHER_PRIMITIVE, NULL};
 
 /* --- the API thread's side --- */
 

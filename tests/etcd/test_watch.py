@@ -1,0 +1,273 @@
+"""The Watch service on one node. test_watch_cluster.py has the tests with failures."""
+
+import http.client
+import json
+import re
+
+import pytest
+
+from tests.etcd.client import prefix_range, to_json
+from tests.etcd.messages import METHODS
+from tests.support.node import until
+from tests.support.stream import Stream
+
+DELETE = 1
+LARGEST_VALUE = 1536 * 1024
+ADMIN = "an-admin-token-for-tests"
+
+
+def create(**fields):
+    return {"create_request": fields}
+
+
+def watch(client, **fields):
+    """Returns a stream with one watch that has been created."""
+    stream = client.stream("Watch", create(**fields))
+    response = stream.receive()
+    assert response.created and not response.canceled, response
+    return stream
+
+
+def events(stream, count):
+    received = []
+    while len(received) < count:
+        response = stream.receive()
+        assert response.events, response
+        received += response.events
+    assert len(received) == count
+    return received
+
+
+def until_progress(stream):
+    """Requests progress. Returns its revision and the keys that each watch received before it."""
+    keys = {}
+    stream.send(progress_request={})
+    while (response := stream.receive()).watch_id != -1:
+        keys.setdefault(response.watch_id, []).extend(event.kv.key for event in response.events)
+    return response.header.revision, keys
+
+
+def put_together(client, keys, value=b""):
+    return client.call("Txn", success=[{"request_put": {"key": key, "value": value}} for key in keys]).header.revision
+
+
+def metric(node, name):
+    page = node.request("GET", "/metrics")[2]
+    return int(re.search(rf"^coordd_{name} (\d+)$", page if isinstance(page, str) else page.decode(), re.M)[1])
+
+
+@pytest.mark.parametrize("from_history", [False, True])
+def test_events_have_the_key_and_its_previous_version(any_client, prefix, from_history):
+    key, lease = prefix + b"\xff\0", any_client.grant()
+    start = any_client.put(prefix) + 1
+
+    def change():
+        return (any_client.put(key, b"1"), any_client.put(key, b"2", lease=lease),
+                any_client.call("DeleteRange", key=key).header.revision, any_client.put(key, b"3"))
+
+    revisions = change() if from_history else None
+    with watch(any_client, key=key, prev_kv=True, start_revision=start if from_history else 0) as stream, \
+            watch(any_client, key=key, start_revision=start) as plain:
+        revisions = revisions or change()
+        created, updated, deleted, again = received = events(stream, 4)
+        assert tuple(event.kv.mod_revision for event in received) == revisions
+        assert [event.HasField("prev_kv") for event in received] == [False, True, True, False]
+        assert (updated.kv.key, updated.kv.value, updated.kv.version, updated.kv.lease) == (key, b"2", 2, lease)
+        assert updated.kv.create_revision == revisions[0]
+        assert updated.prev_kv == created.kv and deleted.prev_kv == updated.kv
+        assert (deleted.type, deleted.kv.key, deleted.kv.version, deleted.kv.create_revision) == (DELETE, key, 0, 0)
+        assert again.kv == any_client.get(key)
+        assert [(event.kv, event.HasField("prev_kv")) for event in events(plain, 4)] == [(event.kv, False) for event in received]
+
+
+def test_many_watches_share_a_stream(client, prefix):
+    a, b, c, d = (prefix + name for name in (b"a", b"b", b"c/1", b"d"))
+    cases = [({"key": b}, [b, b]), (prefix_range(prefix + b"c/"), [c]), ({"key": b, "range_end": d}, [b, c, b]),
+             ({"key": c, "range_end": b"\0"}, [c, d, b"\xff\xff"]), ({"range_end": b"\0"}, [a, b, c, d, b"\xff\xff", b]),
+             ({"key": b, "filters": ["NOPUT"]}, [b]), ({"key": b, "filters": ["NODELETE"]}, [b]),
+             ({"key": b, "filters": ["NOPUT", "NODELETE"]}, []), ({"key": b + b"x" * 1000}, []),
+             ({"key": b + b"x" * 1000, "range_end": d + b"x" * 1000}, [c, d])]
+    with client.stream("Watch", *(create(**fields) for fields, _ in cases)) as stream:
+        assert [stream.receive().watch_id for _ in cases] == list(range(len(cases)))
+        for key in (a, b, c, d, b"\xff\xff"):
+            client.put(key)
+        last = client.call("DeleteRange", key=b).header.revision
+        revision, keys = until_progress(stream)
+        assert revision >= last
+        assert keys == {watch_id: expected for watch_id, (_, expected) in enumerate(cases) if expected}
+
+
+def test_watch_ids_and_refusals(any_client, prefix):
+    requests = [create(key=prefix, watch_id=1), create(key=prefix), create(key=prefix), create(key=prefix, watch_id=1),
+                create(key=b"b", range_end=b"a"), create(key=prefix, start_revision=-1), create(key=prefix, watch_id=-1), {},
+                {"cancel_request": {"watch_id": 77}}, {"cancel_request": {"watch_id": 0}}, {"cancel_request": {"watch_id": 2}}]
+    with any_client.stream("Watch", *requests) as stream:
+        assert [stream.receive().watch_id for _ in range(3)] == [1, 0, 2]
+        for reason in ("duplicate watch ID", "watcher range is empty", "start_revision", "watch_id"):
+            response = stream.receive()
+            assert (response.created, response.canceled, response.watch_id) == (True, True, -1)
+            assert reason in response.cancel_reason
+        for watch_id in (0, 2):
+            response = stream.receive()
+            assert (response.canceled, response.watch_id) == (True, watch_id)
+        for _ in range(2):
+            revision = any_client.put(prefix)
+            response = stream.receive()
+            assert (response.watch_id, response.header.revision) == (1, revision)
+
+
+def test_a_watch_outlives_the_end_of_the_requests_but_not_its_client(own_node):
+    node = own_node()
+    with node.grpc() as client, watch(client, key=b"a") as stream, watch(node.gateway(), key=b"a"):
+        stream.finish()
+        for _ in range(3):
+            assert client.put(b"a") == stream.receive().header.revision
+        until(lambda: metric(node, "watches") == 2, "both watches are counted")
+    until(lambda: metric(node, "watches") == 0, "the node has forgotten the watches")
+
+
+def test_a_future_start_revision_skips_earlier_events_and_progress(client, prefix):
+    start = client.put(prefix) + 20
+    with watch(client, key=prefix, start_revision=start) as stream:
+        stream.send(progress_request={})
+        stream.send(**create(key=prefix + b"other"))  # Its response shows that the node has seen the progress request.
+        assert stream.receive().created
+        while (revision := client.put(prefix)) < start:
+            pass
+        assert [event.kv.mod_revision for event in stream.receive().events] == [revision]
+        assert until_progress(stream)[0] >= revision
+
+
+def test_history_is_batched_and_no_revision_is_split(client, prefix):
+    keys = [prefix + b"%03d" % number for number in range(100)]
+    revisions = [put_together(client, keys, b"v" * 300) for _ in range(20)]
+    with watch(client, **prefix_range(prefix), start_revision=revisions[0]) as stream:
+        responses = []
+        while not responses or responses[-1].header.revision < revisions[-1]:
+            responses.append(stream.receive())
+        assert 1 < len(responses) <= 5
+        assert all(len(response.events) % len(keys) == 0 for response in responses)
+        assert [(event.kv.mod_revision, event.kv.key) for response in responses for event in response.events] == \
+            [(revision, key) for revision in revisions for key in keys]
+        put_together(client, keys)
+        assert len(stream.receive().events) == len(keys)
+
+
+def test_the_largest_values_arrive_with_prev_kv_and_in_fragments(client, prefix):
+    keys, values = [prefix + b"a", prefix + b"b"], [b"1" * LARGEST_VALUE, b"2" * LARGEST_VALUE]
+    revisions = [client.put(key, value) for value in values for key in keys]
+    deleted = client.call("DeleteRange", **prefix_range(prefix)).header.revision
+    with watch(client, **prefix_range(prefix), prev_kv=True, start_revision=revisions[2]) as stream:
+        assert [(event.kv.value, event.prev_kv.value) == (values[1], values[0]) for event in events(stream, 2)] == [True, True]
+        response = stream.receive()
+        assert not response.fragment and [event.prev_kv.value == values[1] for event in response.events] == [True, True]
+    with watch(client, **prefix_range(prefix), prev_kv=True, start_revision=deleted, fragment=True) as stream:
+        fragments = stream.receive(), stream.receive()
+        assert [(part.fragment, [event.kv.key for event in part.events]) for part in fragments] == \
+            [(True, keys[:1]), (False, keys[1:])]
+
+
+def test_an_expired_lease_deletes_its_keys_in_one_response_and_an_idle_watch_gets_progress(client, prefix):
+    lease, keys = client.grant(2), [prefix + b"a", prefix + b"b"]
+    client.call("Txn", success=[{"request_put": {"key": key, "lease": lease}} for key in keys])
+    with watch(client, **prefix_range(prefix), prev_kv=True) as stream, watch(client, key=prefix, progress_notify=True) as idle:
+        response = stream.receive()
+        assert [(event.type, event.kv.key, event.prev_kv.lease) for event in response.events] == \
+            [(DELETE, key, lease) for key in keys]
+        notification = idle.receive()
+        assert (notification.watch_id, len(notification.events)) == (0, 0)
+        assert notification.header.revision >= response.header.revision
+        assert until_progress(stream)[1] == {}  # This watch did not ask for notifications.
+
+
+def test_progress_reaches_the_latest_read(any_client, prefix):
+    start = any_client.put(prefix)
+    any_client.put(prefix + b"other")
+    read = any_client.call("Range", key=prefix).header.revision
+    with any_client.stream("Watch", create(key=prefix, start_revision=start), {"progress_request": {}}) as stream:
+        assert stream.receive().created and stream.receive().events
+        response = stream.receive()
+        assert response.watch_id == -1 and response.header.revision >= read
+    with any_client.stream("Watch", {"progress_request": {}}) as stream:
+        assert stream.receive().watch_id == -1
+
+
+def test_both_apis_see_the_same_revisions(node, client, prefix):
+    key = prefix[1:] + b"key"
+    with watch(client, key=key) as stream, Stream(node.port, f"/v1/watch?path=/kv/{key.decode()}", "ndjson") as native:
+        native.head()
+        revisions = [int(node.request("PUT", f"/v1/kv/{key.decode()}", "native")[1]["Coord-Revision"]), client.put(key, b"etcd")]
+        assert [(event.kv.mod_revision, event.kv.value) for event in events(stream, 2)] == \
+            list(zip(revisions, (b"native", b"etcd")))
+        assert [(event["revision"], event["data"]["value"]) for event in native.events(2)] == \
+            list(zip(revisions, ("native", "etcd")))
+
+
+def test_compaction_stops_only_watches_that_start_below_it(own_node):
+    with own_node().grpc() as client, watch(client, key=b"idle") as live:
+        old, mark = client.put(b"a"), client.put(b"a")
+        client.call("Compact", revision=mark)
+        with watch(client, key=b"a", start_revision=old) as stream:
+            response = stream.receive()
+            assert (response.canceled, response.watch_id, response.compact_revision) == (True, 0, mark)
+            stream.send(**create(key=b"a", start_revision=mark))
+            assert stream.receive().created and events(stream, 1)[0].kv.mod_revision == mark
+        assert client.put(b"idle") == live.receive().header.revision
+
+
+def test_a_watcher_that_stops_reading_is_paused_and_then_told_of_its_gap(own_node):
+    node = own_node()
+    connection = http.client.HTTPConnection("127.0.0.1", node.etcd_port, timeout=60)
+    connection.request("POST", "/v3/watch", to_json(METHODS["Watch"], create(key=b"a")))
+    with connection.getresponse() as response, node.grpc() as client, watch(client, key=b"idle") as idle:
+        results = (json.loads(line)["result"] for line in response)
+        assert next(results)["created"]
+        revisions = [client.put(b"a", b"v" * LARGEST_VALUE) for _ in range(56)]
+        assert metric(node, "watches_behind") == 1
+        received = []
+        while "events" in (result := next(results)):
+            received += [int(event["kv"]["mod_revision"]) for event in result["events"]]
+        assert 0 < len(received) < 10 and received == revisions[:len(received)]
+        assert result["canceled"] and int(result["compact_revision"]) > revisions[len(received)]
+
+        with watch(client, key=b"a", start_revision=revisions[0]) as late:
+            first = late.receive().compact_revision
+        with watch(client, key=b"a", start_revision=first, filters=["NOPUT"]) as stream:
+            assert until_progress(stream)[0] >= revisions[-1]
+        assert client.put(b"idle") == idle.receive().header.revision
+
+
+def test_the_limit_on_streams_refuses_only_the_new_watch(own_node):
+    node = own_node("--streams-max", "2")
+    with node.grpc() as client, client.stream("Watch", *[create(key=b"a")] * 3) as stream:
+        assert [stream.receive().canceled for _ in range(2)] == [False, False]
+        assert "--streams-max" in stream.receive().cancel_reason
+        client.put(b"a")
+        assert until_progress(stream)[1] == {0: [b"a"], 1: [b"a"]}
+
+
+def test_a_shutdown_ends_streams_with_an_error_after_which_clients_resume(own_node):
+    node = own_node()
+    with node.grpc() as client, watch(client, key=b"a") as stream, watch(node.gateway(), key=b"a") as json_stream:
+        assert node.stop() == 0
+        for error in (stream.error(), json_stream.error()):
+            assert error.code == "UNAVAILABLE" and error.message != "etcdserver: no leader"
+
+
+def test_policies_apply(own_node, tmp_path):
+    (tmp_path / "admin").write_text(ADMIN)
+    (tmp_path / "admin").chmod(0o600)
+    node, as_admin = own_node("--admin-token-file", str(tmp_path / "admin")), {"Authorization": f"Bearer {ADMIN}"}
+    node.request("PUT", "/v1/auth/policies/app", {"rules": [{"path": "/kv/app/public/*", "may": ["read"]}]}, as_admin)
+    token = node.request("POST", "/v1/auth/tokens", {"name": "app", "policies": ["app"]}, as_admin)[2]["token"]
+    with node.grpc(token=ADMIN) as admin, node.grpc(token=token) as client, watch(client, **prefix_range(b"app/")) as stream:
+        for fields in ({"key": b"app/secret"}, prefix_range(b"other/")):
+            stream.send(**create(**fields))
+            assert stream.receive().cancel_reason.endswith("etcdserver: permission denied")
+        put_together(admin, [b"app/public/a", b"app/secret"])
+        assert [event.kv.key for event in stream.receive().events] == [b"app/public/a"]
+
+        node.request("DELETE", "/v1/auth/tokens/app", headers=as_admin)
+        assert stream.error().code == "UNAVAILABLE"
+        with client.stream("Watch", create(key=b"app/public/a")) as resumed:
+            assert resumed.receive().cancel_reason.endswith("etcdserver: invalid auth token")

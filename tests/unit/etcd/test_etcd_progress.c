@@ -1,0 +1,260 @@
+// links: api support
+/* Delivery and progress on one Watch RPC, under seeded interleavings. The test plays the node, the RPC layer
+ * and a client that checks every response. */
+#include "api/etcd/watch.h"
+#include "coord/primitive/kv/kv.h"
+#include "tests/unit/cmocka_all.h"
+
+#include <stdlib.h>
+
+enum { WATCHES = 5, REVISIONS = 600, FRAMES = 4096, SEEDS = 150 };
+
+static struct fake {
+    struct watch watch;
+    bool open;
+    uint8_t events[REVISIONS + 1]; /* the number of its events at each revision */
+    uint64_t fed;                  /* The node has queued its events up to this revision. */
+    bool asked, in_flight;
+    struct chunk *frames[FRAMES];
+    size_t first, end;
+    uint64_t position; /* The client would resume after this revision. */
+} fakes[WATCHES];
+
+static struct watch_rpc service;
+static struct node_view view;
+static bool congested;
+static uint64_t requested; /* The client waits for progress up to this revision; 0: it does not wait. */
+static size_t held_rounds;
+static unsigned seed;
+
+static unsigned below(unsigned limit)
+{
+    return (unsigned)rand_r(&seed) % limit;
+}
+
+/* --- the client --- */
+
+static void expect_no_events(struct fake *fake, uint64_t through)
+{
+    assert_true(fake->position <= through);
+    while (fake->position < through) assert_int_equal(fake->events[++fake->position], 0);
+}
+
+static void check_events(struct fake *fake, const struct etcd_watch_response *sent)
+{
+    struct arena arena = {0};
+    struct etcd_decode_error error;
+    const struct etcd_watch_response *response =
+        etcd_decode_protobuf(&etcd_watch_response_type, sent->events.encoded, &arena, &error);
+    for (size_t at = 0; at < response->events.count;) {
+        int64_t revision = response->events.items[at].kv->mod_revision;
+        size_t count = 0;
+        for (; at < response->events.count && response->events.items[at].kv->mod_revision == revision; at++)
+            count++;
+        expect_no_events(fake, (uint64_t)revision - 1);
+        assert_int_equal(count, fake->events[++fake->position]);
+    }
+    assert_int_equal(sent->header.revision, fake->position);
+    arena_free(&arena);
+}
+
+void rpc_send(struct rpc *rpc, const void *message)
+{
+    const struct etcd_watch_response *response = message;
+    (void)rpc;
+    if (response->watch_id != WATCH_ID_NONE) {
+        check_events(&fakes[response->watch_id], response);
+        return;
+    }
+    for (struct fake *fake = fakes; fake < fakes + WATCHES; fake++)
+        if (fake->open) expect_no_events(fake, (uint64_t)response->header.revision);
+    if ((uint64_t)response->header.revision >= requested) requested = 0;
+    held_rounds += !TAILQ_EMPTY(&service.held);
+}
+
+/* --- the RPC layer --- */
+
+void *rpc_state(struct rpc *rpc)
+{
+    (void)rpc;
+    return &service;
+}
+
+struct dispatcher *rpc_dispatcher(struct rpc *rpc)
+{
+    (void)rpc;
+    return NULL;
+}
+
+uint64_t dispatcher_now_ns(struct dispatcher *dispatcher)
+{
+    (void)dispatcher;
+    return 0;
+}
+
+const struct node_view *dispatcher_view(struct dispatcher *dispatcher)
+{
+    (void)dispatcher;
+    return &view;
+}
+
+struct etcd_header rpc_header(struct rpc *rpc, uint64_t revision)
+{
+    (void)rpc;
+    return (struct etcd_header){.revision = (int64_t)revision};
+}
+
+bool rpc_is_congested(const struct rpc *rpc)
+{
+    (void)rpc;
+    return congested;
+}
+
+void rpc_fail(struct rpc *rpc, enum rpc_code code, const char *format, ...)
+{
+    (void)rpc, (void)code;
+    fail_msg("%s", format);
+}
+
+void watch_end_compacted(struct watch_rpc *state, struct watch *watch, uint64_t first, struct slice reason)
+{
+    (void)state, (void)watch, (void)first, (void)reason;
+    fail();
+}
+
+void rpc_stream_written(struct rpc_call *call)
+{
+    assert_false(congested);
+    ((struct fake *)(void *)call)->in_flight = false;
+}
+
+void stream_ask_progress(struct dispatcher *dispatcher, uint64_t number)
+{
+    (void)dispatcher;
+    assert_false(fakes[number].asked);
+    fakes[number].asked = true;
+}
+
+/* --- the node --- */
+
+static void queue(struct fake *fake, struct buffer *bytes)
+{
+    assert_true(fake->end < FRAMES);
+    fake->frames[fake->end++] = chunk_new(buffer_slice(bytes));
+    buffer_free(bytes);
+}
+
+static void feed(struct fake *fake)
+{
+    static const struct kv_put_event put;
+    struct buffer bytes = {0};
+    for (unsigned steps = below(20); steps && fake->fed < view.applied; steps--) {
+        struct event event = {
+            .revision = ++fake->fed, .primitive = &kv_primitive, .kind = kv_events, .data = &put};
+        for (unsigned left = fake->events[fake->fed]; left; left--) {
+            etcd_frame_event(&event, "put", left > 1, &bytes);
+            queue(fake, &bytes);
+        }
+    }
+    bool answers = fake->asked && fake->fed == view.applied;
+    if (!answers && below(10)) return;
+    etcd_frame_control(answers ? "progress" : "bookmark", fake->fed, true, (struct slice){0}, &bytes);
+    queue(fake, &bytes);
+    fake->asked &= !answers;
+}
+
+static void pass_on(struct fake *fake)
+{
+    size_t count = 1 + below(STREAM_CHUNKS_PER_WRITE);
+    if (count > fake->end - fake->first) count = fake->end - fake->first;
+    if (fake->in_flight || !count) return;
+    fake->in_flight = true;
+    watch_receive_chunks(NULL, fake->frames + fake->first, count, false, &fake->watch);
+    while (count--) chunk_release(fake->frames[fake->first++]);
+    if (fake->first == fake->end) fake->first = fake->end = 0;
+}
+
+/* --- the test --- */
+
+static void open_watch(struct fake *fake)
+{
+    uint64_t since = below(2) ? view.applied : below((unsigned)view.applied);
+    unsigned rarity = 1 + below(6);
+    *fake = (struct fake){.open = true, .fed = since, .position = since};
+    fake->watch = (struct watch){.id = fake - fakes,
+                                 .number = (uint64_t)(fake - fakes),
+                                 .call = (void *)fake,
+                                 .complete = since,
+                                 .replaying = since < view.applied};
+    for (size_t i = 1; i <= REVISIONS; i++) fake->events[i] = below(rarity) ? 0 : (uint8_t)(1 + below(3));
+    TAILQ_INSERT_TAIL(&service.all, &fake->watch, of_all);
+    watch_progress_added(&service, &fake->watch);
+}
+
+static void close_watch(struct fake *fake)
+{
+    watch_progress_removed(&service, &fake->watch);
+    watch_enqueue(&fake->watch, NULL);
+    TAILQ_REMOVE(&service.all, &fake->watch, of_all);
+    watch_release_chunks(&fake->watch);
+    while (fake->first < fake->end) chunk_release(fake->frames[fake->first++]);
+    fake->open = false;
+}
+
+/* While `disturbed` is false, the client only reads, but the keys keep changing. */
+static void step(bool disturbed)
+{
+    struct fake *fake = &fakes[below(WATCHES)];
+    unsigned choice = below(100);
+    if (choice < 10) {
+        view.applied += view.applied < REVISIONS;
+    } else if (choice < 90) {
+        if (fake->open) (choice < 40 ? feed : pass_on)(fake);
+    } else if (!disturbed) {
+        congested = false;
+    } else if (choice < 96) {
+        congested = below(4) == 0;
+    } else if (choice < 98) {
+        (fake->open ? close_watch : open_watch)(fake);
+    } else {
+        requested = view.applied;
+        watch_progress_request(&service);
+    }
+    watch_deliver(&service);
+}
+
+static void run(void)
+{
+    service = (struct watch_rpc){0};
+    TAILQ_INIT(&service.all);
+    TAILQ_INIT(&service.ready);
+    TAILQ_INIT(&service.held);
+    view.applied = 1;
+    for (int i = 0; i < 1500; i++) step(true);
+    requested = view.applied;
+    watch_progress_request(&service);
+    while (requested) {
+        assert_true(view.applied < REVISIONS);
+        step(false);
+    }
+    for (struct fake *fake = fakes; fake < fakes + WATCHES; fake++)
+        if (fake->open) close_watch(fake);
+    assert_int_equal(chunk_bytes_alive(), 0);
+}
+
+static void progress_causes_no_gap_and_no_repeat_and_is_answered_under_load(void **state)
+{
+    (void)state;
+    for (unsigned first = 1; first <= SEEDS; first++) {
+        seed = first;
+        run();
+    }
+    assert_true(held_rounds > SEEDS / 2);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(progress_causes_no_gap_and_no_repeat_and_is_answered_under_load)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
