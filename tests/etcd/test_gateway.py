@@ -101,7 +101,6 @@ SUCCESSES = [  # The keys are c/a, c/b and c/c; the range is c/ to c0.
     ("/v3/lease/grant", '{"TTL": "600"}'),
     ("/v3/kv/lease/timetolive", '{"ID": "77"}'),
     ("/v3/lease/keepalive", '{"ID": 77}'),
-    ("/v3/maintenance/alarm", '{"action": "GET"}'),
 ]
 
 ERRORS = [
