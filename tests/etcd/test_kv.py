@@ -45,7 +45,7 @@ def keys_of(response):
 
 def successful_calls(node):
     """Returns the number of successful calls without an HTTP route, such as the parts of ranges."""
-    lines = node.request("GET", "/metrics")[2].decode().splitlines()
+    lines = node.request("GET", "/metrics")[2].splitlines()
     return sum(int(line.split()[-1]) for line in lines if line.startswith('coordd_requests_total{operation="none",code="ok"'))
 
 
@@ -55,7 +55,7 @@ def test_a_key_is_the_same_in_both_apis(node, any_client, prefix):
     path = "/v1/kv/" + prefix.decode().replace("/", "%2F")
     revision = any_client.put(prefix + b"a", b"from etcd")
     _, headers, value = node.request("GET", path + "a")
-    assert (value, headers["ETag"]) == (b"from etcd", f'"{revision}"')
+    assert (value, headers["ETag"]) == ("from etcd", f'"{revision}"')
     written = node.request("PUT", f"{path}a?if_match={revision}&ttl=1h", b"native")[2]
     kv = any_client.get(prefix + b"a")
     assert (kv.value, kv.create_revision, kv.mod_revision, kv.version) == (b"native", revision, written["revision"], 2)
@@ -257,7 +257,7 @@ def test_compaction_survives_a_restart_and_spares_the_native_api(own_node):
         assert client.error("Txn", success=[read(key=b"a", revision=old)]).message == COMPACTED
         assert client.error("Compact", revision=new).message == COMPACTED
         assert client.get(b"a", revision=new).value == b"2"
-    assert node.request("GET", f"/v1/kv/a?at={old}")[2] == b"1"
+    assert node.request("GET", f"/v1/kv/a?at={old}")[2] == "1"
 
 
 def test_below_level_5_the_error_names_the_level(own_node):
