@@ -8,10 +8,7 @@
 #include <stdlib.h>
 
 enum {
-    TTL_MIN_S = 2, /* etcd raises a shorter TTL to this one too. */
-    /* A stream with this many renewals in flight is not read until some complete. The expiry barrier does
-     * not wait for its further requests, but that is better than failing all leases of the stream. */
-    RENEWALS_MAX = 4096,
+    TTL_MIN_S = 2,     /* etcd raises a shorter TTL to this one too. */
     NO_SUCH_LEASE = 1, /* A valid ID that no lease has, because no log entry has the index 0. */
 };
 
@@ -94,6 +91,14 @@ struct keep_alive {
     bool half_closed;
 };
 
+/* A stream with this many renewals in flight is not read until some complete. The expiry barrier does not
+ * wait for its further requests, but exceeding the thread's limit on calls would fail all of its leases. */
+static bool is_full(struct rpc *rpc)
+{
+    const struct keep_alive *stream = rpc_state(rpc);
+    return stream->count >= rpc_dispatcher(rpc)->calls_max / 2;
+}
+
 static void drop_first(struct keep_alive *stream)
 {
     struct queued_renewal *first = stream->first;
@@ -109,7 +114,7 @@ static void send_complete_renewals(struct rpc *rpc)
         rpc_send(rpc, &stream->first->response);
         drop_first(stream);
     }
-    if (stream->count < RENEWALS_MAX) rpc_pause(rpc, false);
+    if (!is_full(rpc)) rpc_pause(rpc, false);
     if (stream->half_closed && !stream->first) rpc_finish(rpc, RPC_SUCCESS);
 }
 
@@ -142,7 +147,8 @@ static void keep_alive(struct rpc *rpc, const void *message)
     renewal->response.id = request->id;
     *(stream->first ? &stream->last->next : &stream->first) = renewal;
     stream->last = renewal;
-    if (++stream->count == RENEWALS_MAX) rpc_pause(rpc, true);
+    stream->count++;
+    if (is_full(rpc)) rpc_pause(rpc, true);
     rpc_submit(rpc, lease_call(rpc, operation_lease_renew, request->id), renewed, renewal);
 }
 

@@ -119,12 +119,17 @@ def test_a_ttl_below_one_second_is_not_reported_as_expired(node, client):
     assert error.code == "FAILED_PRECONDITION" and "less than one second" in error.message
 
 
-def test_one_stream_renews_many_leases_in_order(shared_cluster):
-    """The stream has more requests than the node keeps in flight for it."""
-    follower = shared_cluster[shared_cluster.followers()[0]]
-    with follower.grpc() as client:
-        ttls = {client.grant(ttl): ttl for ttl in range(600, 620)} | {12345: 0}
-        expected = list(ttls.items()) * 250
+def test_one_stream_renews_more_leases_than_a_thread_has_calls(own_node):
+    """Each of 64 threads may have 1,024 calls in flight, and the gateway delivers all requests of a body together."""
+    client = own_node("--api-threads", "64").gateway()
+    expected = [*((client.grant(ttl), ttl) for ttl in range(600, 609)), (12345, 0)] * 150
+    with client.stream("LeaseKeepAlive", *({"ID": lease} for lease, _ in expected)) as stream:
+        assert [(response.ID, response.TTL) for response in iter(stream.receive, None)] == expected
+
+
+def test_a_follower_responds_in_the_order_of_the_requests(shared_cluster):
+    with shared_cluster[shared_cluster.followers()[0]].grpc() as client:
+        expected = [*((client.grant(ttl), ttl) for ttl in range(600, 609)), (12345, 0)] * 30
         with client.stream("LeaseKeepAlive", *({"ID": lease} for lease, _ in expected)) as stream:
             stream.finish()
             assert [(response.ID, response.TTL) for response in iter(stream.receive, None)] == expected
