@@ -54,7 +54,7 @@ class RealEtcd(Endpoint):
             self.process = subprocess.Popen(
                 ["etcd", "--data-dir", str(directory / "data"), "--unsafe-no-fsync", "--listen-client-urls", self.etcd_url,
                  "--advertise-client-urls", self.etcd_url, "--listen-peer-urls", peer_url, "--initial-advertise-peer-urls",
-                 peer_url, "--initial-cluster", f"default={peer_url}", *flags],
+                 peer_url, "--initial-cluster", f"default={peer_url}", "--logger", "zap", "--log-level", "error", *flags],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=environment_without_etcd_settings())
         launched.append(self)
         try:

@@ -41,6 +41,11 @@ def inverse(mapping):
     return {value: key for key, value in mapping.items()}
 
 
+def assert_same(ours, theirs, request):
+    if ours != theirs:
+        raise AssertionError(f"the responses differ\nrequest: {request}\ncoordd:  {ours}\netcd:    {theirs}")
+
+
 def normalize(method, response):
     """Removes what depends on time or has no defined order."""
     if method == "LeaseTimeToLive" and "grantedTTL" in response:
@@ -142,13 +147,13 @@ class Comparison:
                 self.leases[theirs["ID"]] = ours["ID"]
                 self.requests.leases.append(theirs["ID"])
             assert our_revision >= self.revisions[their_revision]
-        assert normalize(method, self.to_theirs(ours)) == normalize(method, theirs)
+        assert_same(normalize(method, self.to_theirs(ours)), normalize(method, theirs), request)
         self.seen["error" if "error" in theirs else method] += 1
         return their_revision
 
     def compare_notices(self):
         theirs = self.their_watches.next_notice()
-        assert self.to_theirs(self.our_watches.next_notice()) == theirs
+        assert_same(self.to_theirs(self.our_watches.next_notice()), theirs, self.history[-1])
         return theirs
 
     def open_watch(self, request):
@@ -173,7 +178,7 @@ class Comparison:
             if request.get("filters") == ["NOPUT"]:
                 last = self.call("DeleteRange", {"key": request["key"]})
             theirs = self.their_watches.events_through(watch_id, last)
-            assert self.to_theirs(self.our_watches.events_through(watch_id, self.revisions[last])) == theirs, request
+            assert_same(self.to_theirs(self.our_watches.events_through(watch_id, self.revisions[last])), theirs, request)
             self.seen["event"] += len(theirs)
             for watches in (self.their_watches, self.our_watches):
                 watches.stream.send(cancel_request={"watch_id": watch_id})
