@@ -409,6 +409,7 @@ static const struct operation operations[] = {
      .outcomes = "ok revision_gone lease_not_found lease_over senseless"},
     {.code = WATCH_KEYS_CODE,
      .name = "watch.keys",
+     .level = 5,
      .may = MAY_PARTS,
      .kind = OPERATION_STREAM,
      .args = &watch_keys_args_record,
