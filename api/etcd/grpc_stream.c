@@ -223,7 +223,7 @@ static struct slice deliver_messages(struct grpc_stream *stream, struct slice by
     return bytes;
 }
 
-/* Makes room for `total` bytes of input, if the node has the capacity. */
+/* Reserves `total` bytes of input, if the node has the capacity. */
 static bool reserve_input(struct grpc_stream *stream, size_t total)
 {
     if (total <= stream->input.capacity) return true;

@@ -1,0 +1,234 @@
+"""What gRPC clients have in common with those of the native API: TLS, credentials, quotas, limits, the expiry barrier, and
+honest errors when the quorum is lost."""
+
+import fcntl
+import shutil
+import signal
+import socket
+import ssl
+import termios
+import time
+
+import pytest
+
+from tests.etcd import http2 as h2
+from tests.etcd.http2 import Connection, data_frames, frame, message, number
+from tests.etcd.servers import EtcdCluster, metric
+from tests.support.authority import Authority, client_context
+from tests.support.node import until
+
+OK = ("OK", "")
+TOO_MANY = ("RESOURCE_EXHAUSTED", "etcdserver: too many requests")
+NO_LEADER = ("UNAVAILABLE", "etcdserver: no leader")
+ADMIN = "an-admin-token-for-tests"
+NAMES = "DNS:localhost,IP:127.0.0.1"
+MIB = 1024 * 1024
+
+
+@pytest.fixture(scope="module")
+def authority(tmp_path_factory):
+    return Authority(tmp_path_factory.mktemp("tls"), "ours")
+
+
+@pytest.fixture
+def tls_flags(authority):
+    certificate, key = authority.certificate("node", names=NAMES)
+    return "--listen", "http://127.0.0.1:0", "--tls-cert", str(certificate), "--tls-key", str(key)
+
+
+@pytest.fixture
+def admin_flags(tmp_path):
+    (tmp_path / "admin").write_text(ADMIN)
+    (tmp_path / "admin").chmod(0o600)
+    return "--admin-token-file", str(tmp_path / "admin")
+
+
+def negotiate(port, authority, protocols):
+    context = client_context(authority.ca)
+    context.set_alpn_protocols(protocols)
+    with context.wrap_socket(socket.create_connection(("127.0.0.1", port), 60), server_hostname="localhost") as connection:
+        return connection.selected_alpn_protocol(), connection.getpeercert()["serialNumber"]
+
+
+def test_tls_selects_the_protocol_and_reloads_its_certificate(own_node, authority, tls_flags):
+    node = own_node(*tls_flags)
+    assert negotiate(node.etcd_port, authority, ["h2", "http/1.1"])[0] == "http/1.1"
+    protocol, serial = negotiate(node.etcd_port, authority, ["h2"])
+    assert protocol == "h2"
+    with node.grpc() as plaintext:
+        assert plaintext.error("Range", key=b"a").code == "UNAVAILABLE"
+    with node.grpc(ca=authority.ca) as client, Connection(node.etcd_port, tls=client_context(authority.ca)) as raw:
+        client.put(b"a", bytes(MIB))
+        streams = [raw.start("Range", message("Range", key=b"a")) for _ in range(20)]
+        until(lambda: metric(node, "http_bytes_in_flight") > 5 * MIB, "the socket is full")
+        for new, old in zip(authority.certificate("node", names=NAMES, file="newer"), tls_flags[3::2]):
+            shutil.copy(new, old)
+        node.signal(signal.SIGHUP)
+        until(lambda: negotiate(node.etcd_port, authority, ["h2"])[1] != serial, "the new certificate is used", pause_s=0.05)
+        assert [raw.status(stream) for stream in streams] == [OK] * 20
+        assert client.get(b"a").value == bytes(MIB)
+
+
+def test_the_native_port_does_not_offer_http2(own_node, authority, tls_flags):
+    node = own_node(*tls_flags[2:])
+    with pytest.raises(ssl.SSLError, match="alert"):
+        negotiate(node.port, authority, ["h2"])
+
+
+def test_certificates_and_tokens_identify_the_client(own_node, authority, tls_flags, admin_flags):
+    node = own_node(*tls_flags, *admin_flags, "--tls-client-ca", str(authority.ca))
+    policy = {"rules": [{"path": "/kv/app/*", "may": ["read", "use"]}]}
+    assert node.request("PUT", "/v1/auth/policies/cert:alice", policy, {"Authorization": f"Bearer {ADMIN}"})[0] < 300
+    with node.grpc(ca=authority.ca, identity=authority.certificate("alice")) as alice:
+        alice.put(b"app/a")
+        assert alice.error("Put", key=b"other").code == "PERMISSION_DENIED"
+    with Connection(node.etcd_port, tls=client_context(authority.ca)) as raw:
+        for headers, code in (({}, "INVALID_ARGUMENT"), ({"token": "wrong"}, "UNAUTHENTICATED"), ({"token": ADMIN}, "OK"),
+                              ({"authorization": ADMIN}, "OK"), ({"authorization": f"Bearer {ADMIN}"}, "OK"),
+                              ({"token": "wrong", "authorization": ADMIN}, "UNAUTHENTICATED"), ({}, "INVALID_ARGUMENT")):
+            assert raw.call("Put", headers, key=b"other")[0] == code, headers
+
+
+def test_guessing_tokens_is_slowed_down(own_node, admin_flags):
+    node = own_node(*admin_flags)
+    with Connection(node.etcd_port) as raw:
+        streams = [raw.start("Range", message("Range", key=b"a"), headers={"token": f"guess-{i}"}) for i in range(600)]
+        assert raw.call("Range", {"token": ADMIN}, key=b"a") == OK
+        assert {raw.status(stream)[0] for stream in streams} == {"UNAUTHENTICATED"}
+    assert metric(node, 'http_refused_total{limit="refusals_per_address"}') > 0
+
+
+def test_quotas_apply_to_everything_but_renewals(own_node):
+    node = own_node("--client-requests-per-second", "5", "--client-waiting-max", "1")
+    with node.grpc() as client:
+        lease = client.grant()
+        with client.stream("Watch", {"create_request": {"key": b"a"}}) as watch:
+            assert not watch.receive().canceled
+            with client.stream("Watch", {"create_request": {"key": b"b"}}) as second:
+                response = second.receive()
+                assert response.canceled and "too many requests" in response.cancel_reason
+    with Connection(node.etcd_port) as raw:
+        streams = [raw.start("Put", message("Put", key=b"a")) for _ in range(200)]
+        assert TOO_MANY in [raw.status(stream) for stream in streams]
+        renewals = raw.start("LeaseKeepAlive", message("LeaseKeepAlive", ID=lease) * 200)
+        assert raw.status(renewals) == OK and len(raw.receive(renewals, "LeaseKeepAlive")) == 200
+
+
+def test_a_connection_above_the_limit_can_only_renew(own_node):
+    node = own_node("--connections-max", "1")
+    with Connection(node.etcd_port) as first:
+        lease = first.receive(first.start("LeaseGrant", message("LeaseGrant", TTL=600)), "LeaseGrant")[0].ID
+        first.start("LeaseKeepAlive")  # This keeps the connection from being evicted as idle.
+        with Connection(node.etcd_port) as second:
+            assert second.call("LeaseKeepAlive", ID=lease) == OK
+            code, text = second.call("Range", key=b"a")
+            assert code == "UNAVAILABLE" and "too many connections" in text
+            assert second.end() == h2.NO_ERROR
+
+
+def test_an_idle_connection_is_closed_but_one_with_a_stream_stays(own_node):
+    node = own_node("--idle-timeout", "1s")
+    with Connection(node.etcd_port) as busy:
+        busy.start("LeaseKeepAlive")
+        with Connection(node.etcd_port) as idle:
+            assert idle.end() == h2.NO_ERROR
+        assert busy.call("Range", key=b"a") == OK
+
+
+def fill_capacity(node, raw):
+    """Announces large requests until the node has no capacity for another. Returns their streams."""
+    count = int(metric(node, "http_bytes_in_flight_max")) // MIB + 1
+    streams = [raw.start("Put", b"\0" + number(MIB), end=False) for _ in range(count)]
+    assert raw.status(streams[-1])[0] == "UNAVAILABLE"
+    return streams
+
+
+def test_large_messages_are_bounded_while_small_ones_continue(own_node):
+    node = own_node()
+    with node.grpc() as client, Connection(node.etcd_port) as raw:
+        client.put(b"large", bytes(3 * MIB // 2))
+        fill_capacity(node, raw)
+        assert metric(node, "http_bytes_in_flight") <= metric(node, "http_bytes_in_flight_max")
+        assert "overloaded" in client.error("Range", key=b"large").message
+        # This write is applied, but its response does not fit.
+        assert client.error("Put", key=b"large", prev_kv=True).args == ("UNAVAILABLE", "etcdserver: request timed out")
+        assert client.get(b"large").version == 2
+    until(lambda: metric(node, "http_bytes_in_flight") == 0, "the capacity is released")
+
+
+def test_large_events_wait_for_capacity(own_node):
+    node = own_node()
+    with node.grpc() as client:
+        revision = client.put(b"large", bytes(3 * MIB // 2))
+        with Connection(node.etcd_port) as watcher:
+            with Connection(node.etcd_port) as raw:
+                fill_capacity(node, raw)
+                request = message("Watch", create_request={"key": b"large", "start_revision": revision})
+                watch = watcher.start("Watch", request, end=False)
+                until(lambda: metric(node, "http_response_body_bytes_total") > MIB, "the event has reached the API thread")
+                assert watcher.call("Range", key=b"a") == OK and len(watcher.responses[watch].body) < 1000
+            assert watcher.receive(watch, "Watch", 2)[1].events[0].kv.mod_revision == revision
+
+
+@pytest.mark.campaign
+def test_stalled_peers_are_dropped(own_node):
+    node = own_node()
+    with node.grpc() as client:
+        client.put(b"large", bytes(MIB))
+    with (Connection(node.etcd_port, greeting=False) as silent, Connection(node.etcd_port) as headers,
+          Connection(node.etcd_port) as partial, Connection(node.etcd_port, window=0) as reader):
+        headers.send(frame(h2.HEADERS, 0, 1, b"\x83"))
+        unfinished = [partial.start("Put"), partial.start("LeaseKeepAlive", b"\0\0", end=False)]
+        count = int(metric(node, "http_bytes_in_flight_max")) // MIB * 2 // 3
+        unread = [reader.start("Range", message("Range", key=b"large")) for _ in range(count)]
+        assert [partial.status(stream)[0] for stream in unfinished] == ["DEADLINE_EXCEEDED"] * 2
+        assert silent.end() is None and headers.end() == h2.ENHANCE_YOUR_CALM
+        reader.read_until(lambda: any(reader.responses[stream].reset == h2.INTERNAL_ERROR for stream in unread))
+
+
+@pytest.mark.parametrize("secure", [False, True])
+def test_a_renewal_behind_other_frames_is_in_time(own_node, authority, tls_flags, secure):
+    """The node is frozen beyond the TTL. The renewal is in its socket buffer, behind more than a few passes would read."""
+    node = own_node(*(tls_flags if secure else ()))
+    ignored = frame(0xf0, 0, 0, bytes(h2.FRAME_MAX))
+
+    def survives():
+        """Returns False if the machine was so slow, or the buffer so small, that the attempt shows nothing."""
+        with Connection(node.etcd_port, tls=client_context(authority.ca) if secure else None) as raw:
+            raw.send(ignored * 2000)  # The kernel enlarges the receive buffer of a busy connection.
+            stream = raw.start("LeaseKeepAlive")
+            raw.ping()
+            created = time.monotonic()
+            lease = int(node.request("POST", "/v1/leases?ttl=1s")[2]["lease"][1:], 16)
+            node.signal(signal.SIGSTOP)
+            in_time = time.monotonic() - created < 0.9
+            raw.send(ignored * 30 + data_frames(stream, message("LeaseKeepAlive", ID=lease)))
+            time.sleep(1.4)  # This is the freeze itself.
+            in_time &= fcntl.ioctl(raw.socket, termios.TIOCOUTQ, bytes(4)) == bytes(4)
+            node.signal(signal.SIGCONT)
+            assert raw.receive(stream, "LeaseKeepAlive")[0].TTL == 1 or not in_time
+            return in_time
+
+    until(survives, "an attempt shows that the lease survives")
+
+
+def test_without_a_quorum_no_error_claims_more_than_is_known(tmp_path):
+    with EtcdCluster(tmp_path, 3) as cluster:
+        leader = cluster[cluster.wait_leader()]
+        with Connection(leader.etcd_port) as raw:
+            strict, lenient = raw.start("LeaseKeepAlive", headers={"hasleader": "true"}), raw.start("LeaseKeepAlive")
+            assert raw.call("Put", key=b"a") == OK
+            others = [cluster[name] for name in cluster.followers()]
+            for member in others:
+                member.signal(signal.SIGSTOP)
+            write = raw.start("Put", message("Put", key=b"b"))
+            assert raw.status(strict) == NO_LEADER
+            assert raw.call("Range", {"hasleader": "true"}, key=b"a", serializable=True) == NO_LEADER
+            assert raw.call("Range", key=b"a", serializable=True) == OK and not raw.responses[lenient].status
+            status = raw.status(write)
+            for member in others:
+                member.signal(signal.SIGCONT)
+            if status == NO_LEADER:  # On a slow machine the leader steps down before the write arrives.
+                assert leader.request("GET", "/v1/kv/b")[0] == 404
+            else:
+                assert status == ("UNAVAILABLE", "etcdserver: request timed out")
