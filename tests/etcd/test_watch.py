@@ -246,6 +246,12 @@ def test_the_limit_on_streams_refuses_only_the_new_watch(own_node):
         assert until_progress(stream)[1] == {0: [b"a"], 1: [b"a"]}
 
 
+def test_a_quota_ends_the_stream_with_an_error_after_which_clients_resume(own_node):
+    node = own_node("--client-requests-per-second", "5")
+    with node.grpc() as client, client.stream("Watch", create(key=b"a"), *[{"progress_request": {}}] * 1000) as stream:
+        assert stream.error().args == ("UNAVAILABLE", "etcdserver: too many requests")
+
+
 def test_a_shutdown_ends_streams_with_an_error_after_which_clients_resume(own_node):
     node = own_node()
     with node.grpc() as client, watch(client, key=b"a") as stream, watch(node.gateway(), key=b"a") as json_stream:

@@ -13,7 +13,7 @@ from tests.support.node import until
 
 KEYS = [b"w/%d" % number for number in range(8)]
 RANGES = {1: (b"w/", b"w0"), 2: (b"w/2", b"w/5"), 3: (b"w/7", b"w/8"), 4: (b"w/idle", b"w/idlf")}  # by watch ID
-FIRST_SEED, LAST_SEED = map(int, os.environ.get("SEEDS", "1 1").split())
+FIRST_SEED, LAST_SEED = map(int, os.environ.get("SEEDS", "1 10").split())
 
 
 class Background:
@@ -111,15 +111,16 @@ def read_history(client, start, last):
     return history
 
 
-@pytest.mark.parametrize("seed", range(FIRST_SEED, LAST_SEED + 1))
-def test_progress_and_events_stay_in_order_while_leaders_are_killed(cluster, seed):
+@pytest.mark.parametrize("seed, kills", [(FIRST_SEED, 1), *(pytest.param(seed, 4, marks=pytest.mark.campaign)
+                                                            for seed in range(FIRST_SEED, LAST_SEED + 1))])
+def test_progress_and_events_stay_in_order_while_leaders_are_killed(cluster, seed, kills):
     choices = random.Random(seed)
     clients = [node.grpc() for node in cluster.nodes.values()]
     start = clients[0].put(b"start") + 1
     with Watcher(clients, start) as one, Watcher(clients[1:] + clients[:1], start) as two, \
             Watcher(clients[2:] + clients[:2], start) as three:
         with Writer(clients, seed) as writer, Writer(clients, -seed) as other:
-            for _ in range(2):
+            for _ in range(kills):
                 writer.write_more(choices.randrange(20, 80))
                 leader = cluster.wait_leader()
                 cluster.kill9(leader)
@@ -134,11 +135,12 @@ def test_progress_and_events_stay_in_order_while_leaders_are_killed(cluster, see
     for watcher in (one, two, three):
         watcher.check(history)
         assert watcher.reports > 3
-    assert one.streams + two.streams + three.streams >= 5
+    assert one.streams + two.streams + three.streams >= 3 + kills
     for client in clients:
         client.close()
 
 
+@pytest.mark.campaign
 def test_a_watch_continues_across_a_snapshot(tmp_path):
     with EtcdCluster(tmp_path, 3, *STEADY, "--log-keep-mb", "0") as cluster:
         away = cluster.followers()[0]
