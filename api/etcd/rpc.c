@@ -170,8 +170,9 @@ static bool should_delay(struct rpc *rpc, struct rpc_status status)
     bool unauthenticated = status.code == RPC_UNAUTHENTICATED ||
                            slice_equal(status.message, ETCD_AUTH_FAILED.message) ||
                            slice_equal(status.message, ETCD_USER_EMPTY.message);
-    if (!unauthenticated && status.code != RPC_PERMISSION_DENIED && status.code != RPC_RESOURCE_EXHAUSTED)
-        return false;
+    bool limited =
+        status.code == RPC_RESOURCE_EXHAUSTED || slice_equal(status.message, ETCD_TOO_MANY_REQUESTS.message);
+    if (!unauthenticated && !limited && status.code != RPC_PERMISSION_DENIED) return false;
     return client_connection_count_error(rpc->admission.connection, unauthenticated) &&
            !dispatcher->draining && rpc->reserved <= CAPACITY_SMALL_BYTES;
 }
@@ -278,7 +279,11 @@ static bool admit(struct rpc *rpc, size_t size)
         exchange_admit(&rpc->admission, caller, size, &problem);
     }
     if (!problem.outcome) return true;
-    rpc_fail_call(rpc, &(struct call){.outcome = problem.outcome, .detail = problem.detail});
+    /* After any code but Unavailable, clientv3 would close all watches of the stream instead of resuming them. */
+    if (problem.outcome == OUTCOME_TOO_MANY_REQUESTS && (rpc->method->flags & RPC_CLIENT_STREAM))
+        rpc_finish(rpc, (struct rpc_status){RPC_UNAVAILABLE, ETCD_TOO_MANY_REQUESTS.message});
+    else
+        rpc_fail_call(rpc, &(struct call){.outcome = problem.outcome, .detail = problem.detail});
     return false;
 }
 
