@@ -47,7 +47,7 @@ struct watch_rpc {
     struct rpc *rpc;
     struct map by_id;
     struct watch_list all;
-    struct watch_list ready; /* They wait for the RPC to drain. */
+    struct watch_list ready; /* They wait for the RPC to drain, or for capacity. */
     struct watch_list held;  /* Their next chunk is above `target`. */
     struct watch *creating;  /* The node has not responded yet, and further requests wait. */
     int64_t next_id;

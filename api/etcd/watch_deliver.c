@@ -10,6 +10,8 @@ enum {
     REVISION_BYTES_MAX = 128 * 1024 * 1024, /* the events of one revision for one watch */
     /* The node sends a bookmark every 5 s. It is passed on if the watch has been idle for most of that time. */
     NOTIFY_IDLE_MS = 4000,
+    CAPACITY_NEEDED_MAX = 4 * 1024 * 1024,
+    CAPACITY_RETRY_MS = 10,
 };
 
 void watch_enqueue(struct watch *watch, struct watch_list *queue)
@@ -165,12 +167,23 @@ static void process_delivery(struct watch_rpc *state, struct watch *watch)
         end_rpc(state, SLICE("the node is shutting down"));
 }
 
+/* The events of a large revision are shared until the last one arrives, and then each watch makes a copy. */
+static bool has_capacity(const struct watch_rpc *state, const struct watch *watch)
+{
+    size_t bytes = watch->partial_bytes < CAPACITY_NEEDED_MAX ? watch->partial_bytes : CAPACITY_NEEDED_MAX;
+    return bytes < BATCH_BYTES || capacity_has_bytes(rpc_dispatcher(state->rpc)->shared->capacity, bytes);
+}
+
 void watch_deliver(struct watch_rpc *state)
 {
     for (;;) {
         watch_progress_step(state);
         struct watch *watch = TAILQ_FIRST(&state->ready);
         if (!watch || rpc_is_congested(state->rpc)) return;
+        if (!has_capacity(state, watch)) {
+            rpc_set_timer(state->rpc, CAPACITY_RETRY_MS);
+            return;
+        }
         watch_enqueue(watch, NULL);
         process_delivery(state, watch);
     }

@@ -211,7 +211,7 @@ static void receive(struct rpc *rpc, const void *message)
     watch_deliver(state);
 }
 
-static void drained(struct rpc *rpc)
+static void resume(struct rpc *rpc)
 {
     watch_deliver(rpc_state(rpc));
 }
@@ -235,7 +235,8 @@ const struct rpc_method etcd_watch_methods[] = {
      .flags = RPC_CLIENT_STREAM | RPC_SERVER_STREAM,
      .state_size = sizeof(struct watch_rpc),
      .receive = receive,
-     .drained = drained,
+     .drained = resume,
+     .timer = resume,
      .close = close_rpc},
     {0},
 };

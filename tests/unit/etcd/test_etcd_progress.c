@@ -22,7 +22,8 @@ static struct fake {
 
 static struct watch_rpc service;
 static struct node_view view;
-static bool congested;
+static struct dispatcher the_dispatcher;
+static bool congested, timer_is_set;
 static uint64_t requested; /* The client waits for progress up to this revision; 0: it does not wait. */
 static size_t held_rounds;
 static unsigned seed;
@@ -83,7 +84,13 @@ void *rpc_state(struct rpc *rpc)
 struct dispatcher *rpc_dispatcher(struct rpc *rpc)
 {
     (void)rpc;
-    return NULL;
+    return &the_dispatcher;
+}
+
+void rpc_set_timer(struct rpc *rpc, uint64_t delay_ms)
+{
+    (void)rpc, (void)delay_ms;
+    timer_is_set = true;
 }
 
 uint64_t dispatcher_now_ns(struct dispatcher *dispatcher)
@@ -223,13 +230,18 @@ static void step(bool disturbed)
     watch_deliver(&service);
 }
 
-static void run(void)
+static void open_rpc(void)
 {
     service = (struct watch_rpc){0};
     TAILQ_INIT(&service.all);
     TAILQ_INIT(&service.ready);
     TAILQ_INIT(&service.held);
     view.applied = 1;
+}
+
+static void run(void)
+{
+    open_rpc();
     for (int i = 0; i < 1500; i++) step(true);
     requested = view.applied;
     watch_progress_request(&service);
@@ -252,9 +264,44 @@ static void progress_causes_no_gap_and_no_repeat_and_is_answered_under_load(void
     assert_true(held_rounds > SEEDS / 2);
 }
 
+/* The revision arrives in small deliveries, none of which has to wait in the RPC layer. */
+static void a_large_revision_is_not_copied_while_the_node_has_no_capacity(void **state)
+{
+    static const uint8_t value[10000];
+    static const struct kv_put_event put = {.value = {value, sizeof value}};
+    struct dispatcher_shared shared = {
+        .capacity = capacity_new(&(struct capacity_limits){.connections = 1, .bytes = 1 << 24})};
+    struct event event = {.revision = 2, .primitive = &kv_primitive, .kind = kv_events, .data = &put};
+    struct buffer bytes = {0};
+    struct fake *fake = fakes;
+    (void)state;
+    the_dispatcher.shared = &shared;
+    open_rpc();
+    open_watch(fake);
+    fake->position = 1;
+    fake->watch.replaying = false;
+    fake->events[2] = 200;
+    capacity_add_bytes(shared.capacity, 1 << 24);
+    for (unsigned left = 200; left; left--) {
+        etcd_frame_event(&event, "put", left > 1, &bytes);
+        queue(fake, &bytes);
+        pass_on(fake);
+    }
+    assert_int_equal(fake->position, 1);
+    assert_true(timer_is_set);
+    capacity_remove_bytes(shared.capacity, 1 << 24);
+    watch_deliver(&service);
+    while (fake->end) pass_on(fake);
+    assert_int_equal(fake->position, 2);
+    close_watch(fake);
+    capacity_free(shared.capacity);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(progress_causes_no_gap_and_no_repeat_and_is_answered_under_load)};
+        cmocka_unit_test(progress_causes_no_gap_and_no_repeat_and_is_answered_under_load),
+        cmocka_unit_test(a_large_revision_is_not_copied_while_the_node_has_no_capacity),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
