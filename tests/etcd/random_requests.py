@@ -17,7 +17,7 @@ class RandomRequests:
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.revisions, self.leases = [], []
-        self.may_fail = False
+        self.may_fail = self.has_nested_put = False
 
     def chance(self, probability):
         return self.random.random() < probability
@@ -88,7 +88,17 @@ class RandomRequests:
         if self.risk(0.005):
             return {}
         kind = self.random.choice(["range", "range", "put", "put", "delete_range"] + ["txn"] * (depth < 3))
-        return {f"request_{kind}": self.txn(depth + 1) if kind == "txn" else getattr(self, kind)()}
+        # etcd overlooks two deletions of a key that the transaction also puts, whereas coordd rejects them as duplicates:
+        # one in a nested transaction after a nested put, and one whose range has no end.
+        if kind == "delete_range" and depth > 1 and self.has_nested_put:
+            kind = "range"
+        self.has_nested_put |= kind == "put" and depth > 1
+        request = self.txn(depth + 1) if kind == "txn" else getattr(self, kind)()
+        if kind == "delete_range" and request.get("range_end") == b"\0":
+            request["range_end"] = KEYS[-1] + b"\0"
+        if request.get("revision") == -1:
+            del request["revision"]  # In a transaction, etcd reports a negative revision as compacted.
+        return {f"request_{kind}": request}
 
     def txn(self, depth=1):
         if depth == 1 and self.risk(0.01):
@@ -112,7 +122,7 @@ class RandomRequests:
 
     def next(self):
         """Returns a method and its request."""
-        self.may_fail = True
+        self.may_fail, self.has_nested_put = True, False
         weights, methods, builders = zip(
             (25, "Range", self.range),
             (25, "Put", self.put),

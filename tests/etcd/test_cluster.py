@@ -2,7 +2,9 @@
 
 import pytest
 
+from tests.etcd.servers import EtcdCluster
 from tests.process.test_disk import fill, make_room, small_disk  # noqa: F401
+from tests.support.cluster import STEADY
 from tests.support.node import until
 
 NOSPACE = 1
@@ -53,7 +55,15 @@ def test_every_node_reports_the_same_members_and_leader(shared_cluster):
     assert {each["name"]: [each["etcd_url"]] for each in shared_cluster.wait_view()["members"]} == own_urls(shared_cluster)
 
 
-def test_the_member_list_follows_changes_and_needs_no_leader(cluster):
+@pytest.fixture
+def upgrading_cluster(tmp_path):
+    """Below level 5, the leader's view has no etcd URLs when it reaches a follower."""
+    with EtcdCluster(tmp_path, 3, *STEADY, "--max-level", "4") as running:
+        yield running
+
+
+def test_the_member_list_follows_changes_and_needs_no_leader(upgrading_cluster):
+    cluster = upgrading_cluster
     leader, survivor, moved = cluster.roles()
     cluster.stop(moved)
     cluster[moved].flags += ["--etcd-advertise", "http://localhost:1"]
@@ -61,6 +71,7 @@ def test_the_member_list_follows_changes_and_needs_no_leader(cluster):
     cluster.join("observer", leader, "--observer")
     expected = own_urls(cluster) | {moved: ["http://localhost:1"]}
     wait_for_urls(cluster[survivor], expected)
+    assert client_urls(cluster[survivor], linearizable=True) == expected
 
     cluster.kill9(leader, moved)
     with cluster[survivor].grpc() as client:

@@ -232,12 +232,12 @@ def seeds(default):
     return range(first, last + 1)
 
 
-@pytest.mark.parametrize("seed", seeds("1 3"))
+@pytest.mark.parametrize("seed", seeds("1 2"))
 def test_coordd_responds_like_etcd(compare, seed):
     compare(seed)
 
 
 @pytest.mark.campaign
-@pytest.mark.parametrize("seed", seeds("4 300"))
+@pytest.mark.parametrize("seed", seeds("3 300"))
 def test_coordd_responds_like_etcd_for_many_seeds(compare, seed):
     compare(seed)
