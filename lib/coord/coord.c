@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/event.h"
+#include "coord/offer.h"
 #include "coord/old_detail.h"
 #include "coord/store/key.h"
 #include "coord/primitive/journal.h"
@@ -20,9 +21,31 @@ bool command_fits(const struct operation *operation, const void *args, const str
     return fits;
 }
 
+enum { CODE_PRESENT = 0 }; /* No operation has this code. */
+
+static void encode_present(struct list present, struct buffer *out)
+{
+    const uint64_t *sessions = present.items;
+    buffer_add_varint(out, CODE_PRESENT);
+    buffer_add_varint(out, present.count);
+    for (size_t i = 0; i < present.count; i++) buffer_add_varint(out, sessions[i]);
+}
+
+static bool decode_present(struct slice *payload, struct arena *arena, struct list *present)
+{
+    uint64_t count;
+    if (!take_varint(payload, &count) || !count || count > payload->size) return false;
+    uint64_t *sessions = arena_alloc(arena, count * sizeof *sessions);
+    for (size_t i = 0; i < count; i++)
+        if (!take_varint(payload, &sessions[i])) return false;
+    *present = (struct list){sessions, count};
+    return true;
+}
+
 void command_encode_at(const struct command *command, uint64_t level, struct buffer *out)
 {
     buffer_add_varint(out, command->time_ms);
+    if (command->present.count) encode_present(command->present, out);
     buffer_add_varint(out, command->operation->code);
     buffer_add_varint(out, command->origin);
     buffer_add_varint(out, command->request);
@@ -38,9 +61,11 @@ bool command_decode(struct slice payload, struct arena *arena, struct command *c
 {
     uint64_t code;
     *command = (struct command){0};
-    if (!take_varint(&payload, &command->time_ms) || !take_varint(&payload, &code) ||
-        !take_varint(&payload, &command->origin) || !take_varint(&payload, &command->request))
+    if (!take_varint(&payload, &command->time_ms) || !take_varint(&payload, &code)) return false;
+    if (code == CODE_PRESENT &&
+        (!decode_present(&payload, arena, &command->present) || !take_varint(&payload, &code)))
         return false;
+    if (!take_varint(&payload, &command->origin) || !take_varint(&payload, &command->request)) return false;
     command->operation = operation_by_code(code);
     if (!command->operation || command->operation->kind != OPERATION_COMMAND) return false;
     void *args = arena_alloc(arena, command->operation->args->size);
@@ -64,6 +89,7 @@ void coord_apply(struct apply *apply, const struct command *command)
     else
         command->operation->apply(apply, command->args);
     CHECK(apply->settled);
+    if (command->present.count) offer_accept_present(apply, command->present);
     retry_answered(apply);
     events_keep(apply);
 }

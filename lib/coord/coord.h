@@ -8,6 +8,8 @@
 /* The encoding of a command in a log entry:
  *
  *   varint time_ms   the entry time, which the leader sets and which never decreases
+ *   varint 0, varint count, count varints
+ *                    the sessions in `present`; this part is omitted if there are none
  *   varint code      the code of the operation
  *   varint origin    the session lease of the node that responds to the client; 0 if no client waits
  *   varint request   that node's number for the request. The node's internal commands have numbers from
@@ -19,6 +21,9 @@ struct command {
     const struct operation *operation;
     uint64_t origin, request;
     const void *args;
+    /* uint64_t: the sessions whose nodes confirmed that their waiting clients are connected, just before the
+     * entry was appended. The entry's offers to them need no wait.take (offer.h). It is empty below level 5. */
+    struct list present;
 };
 
 /* The limit on the encoded arguments of a client's command. They can be several times as large as the

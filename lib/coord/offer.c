@@ -38,7 +38,7 @@ static struct slice tag_of(const struct key *key)
 
 /* A short dedicated lease soon expires by itself, and detecting a dead node takes 10 s anyway. Such a
  * grant is not worth an extra entry for every handoff. */
-static bool lasts_long(uint64_t ttl_ms)
+bool offer_is_needed(uint64_t ttl_ms)
 {
     return !ttl_ms || ttl_ms > LEASE_TTL_DEFAULT_MS;
 }
@@ -46,7 +46,7 @@ static bool lasts_long(uint64_t ttl_ms)
 void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t ttl_ms,
                  const struct operation *operation, enum outcome outcome, const void *result)
 {
-    bool immediate = index == apply->index || !origin || !lasts_long(ttl_ms);
+    bool immediate = index == apply->index || !origin || !offer_is_needed(ttl_ms);
     if (immediate || !rule_holds(apply, RULE_GRANTS_OFFERED)) {
         apply_answer_to(apply, index, outcome, operation->result, result);
         return;
@@ -68,16 +68,22 @@ bool offer_is_open(struct apply *apply, uint64_t index)
     return rows_get(apply->rows, key_slice(&key), &value);
 }
 
-/* Deletes the offer and returns it. Its list of results is empty if there is no such offer. */
-static struct offer remove_offer(struct apply *apply, uint64_t index)
+static void delete_offer(struct apply *apply, uint64_t index, uint64_t session)
 {
     struct key key = offer_key(index), wait = key_of(KEY_WAIT);
-    struct offer offer;
-    if (!row_get(apply, key_slice(&key), &offer_record, &offer)) return (struct offer){0};
     key_number(&wait, index);
     rows_delete(apply->rows, key_slice(&key));
     rows_delete(apply->rows, key_slice(&wait));
-    lease_detach(apply, offer.session, wait_primitive.code, tag_of(&key));
+    lease_detach(apply, session, wait_primitive.code, tag_of(&key));
+}
+
+/* Deletes the offer and returns it. Its list of results is empty if there is no such offer. */
+static struct offer remove_offer(struct apply *apply, uint64_t index)
+{
+    struct key key = offer_key(index);
+    struct offer offer;
+    if (!row_get(apply, key_slice(&key), &offer_record, &offer)) return (struct offer){0};
+    delete_offer(apply, index, offer.session);
     return offer;
 }
 
@@ -253,6 +259,40 @@ const struct operation_result *offer_take(struct apply *apply, uint64_t index)
     }
     apply_answer_to(apply, index, answer->outcome, answer->shape, answer->data);
     return answer;
+}
+
+static bool contains(struct list sessions, uint64_t session)
+{
+    const uint64_t *items = sessions.items;
+    for (size_t i = 0; i < sessions.count; i++)
+        if (items[i] == session) return true;
+    return false;
+}
+
+/* The rest of the entry may have ended the grant or the waiter's rights. The checks get a context of their
+ * own, because the caller and the budget of the entry are not those of the waiter. */
+static bool is_still_valid(const struct apply *apply, uint64_t index, const struct offer *offer)
+{
+    struct apply check;
+    apply_begin(&check, apply->rows, apply->arena, apply->index, apply->term, apply->time_ms);
+    return !access_rights_refusal(&check, index, offer->rights) &&
+           !grant_has_ended(&check, offer->answer.items, false);
+}
+
+void offer_accept_present(struct apply *apply, struct list sessions)
+{
+    if (!rule_holds(apply, RULE_OFFERS_CONFIRMED_EARLY)) return;
+    for (struct answer *answer = apply->answers; answer; answer = answer->next) {
+        if (!answer->offered) continue;
+        struct key key = offer_key(answer->to_index);
+        struct offer offer;
+        if (!row_get(apply, key_slice(&key), &offer_record, &offer) || !contains(sessions, offer.session) ||
+            !is_still_valid(apply, answer->to_index, &offer))
+            continue;
+        delete_offer(apply, answer->to_index, offer.session);
+        answer->offered = false;
+        answer->detail = (struct slice){0};
+    }
 }
 
 void offer_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason)

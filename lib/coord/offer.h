@@ -6,8 +6,13 @@
  * disconnects (wait.cancel) or the node's session ends, the operation's `undo` command rolls the grant
  * back, as if the object had been released.
  *
- * An offer costs an extra entry, so it is made only if a dead client would otherwise hold the object for a
- * long time (see offer_grant). All other grants get their response immediately.
+ * A wait.take costs a second commit. It is therefore unnecessary if the entry that makes the offer already
+ * carries the node's confirmation (offer_accept_present). An offer is also made only if a dead client would
+ * otherwise hold the object for a long time (offer_is_needed). All other grants get their response
+ * immediately.
+ *
+ * A client never learns of an offer before the log has accepted it. A rollback would otherwise take the object
+ * from a client that believes that it holds it.
  *
  * Row: KEY_OFFER, index of the request's entry -> offer. The offer is attached to the node's session. The
  * request still counts as waiting, and its wait belongs to wait_primitive. */
@@ -28,6 +33,8 @@
  * The caller still ends the request's original wait with wait_forget, before or after this call. */
 void offer_grant(struct apply *apply, uint64_t index, uint64_t origin, uint64_t ttl_ms,
                  const struct operation *operation, enum outcome outcome, const void *result);
+/* Returns true if a grant after a wait is provisional. `ttl_ms` is as for offer_grant. */
+bool offer_is_needed(uint64_t ttl_ms);
 /* Returns true if the request of entry `index` has an offer that its node has not accepted yet. */
 bool offer_is_open(struct apply *apply, uint64_t index);
 /* Call this when a new request of the same lease asks for the offered object and receives the grant. The
@@ -59,6 +66,9 @@ bool grant_has_ended(struct apply *apply, const struct operation_result *granted
  * the caller has lost its rights, the request fails instead, and what is left of the grant is rolled back.
  * Returns the response, or NULL if there is no such offer. */
 const struct operation_result *offer_take(struct apply *apply, uint64_t index);
+/* Call this at the end of an entry. It accepts the entry's offers to the given sessions (uint64_t), so that
+ * they become responses. An offer that offer_take would reject stays open. */
+void offer_accept_present(struct apply *apply, struct list sessions);
 /* Rolls back the offer without responding to its request. Returns false if there is no such offer. */
 bool offer_roll_back(struct apply *apply, uint64_t index);
 

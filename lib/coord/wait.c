@@ -5,7 +5,7 @@
  * control is on, KEY_WAIT, entry index, 'b' -> primitive code, who asked, and the rights that the request
  * needs (access_later.h). It ends by that answer, or by wait.cancel, which the node that has the client
  * proposes when the deadline passed or the client went away. The answer may be an offer first (offer.h),
- * which the node takes by wait.take.
+ * which the node takes by wait.take, unless the entry itself names the node's session as present.
  *
  * Deferred work is done in an entry of its own: row KEY_DEFERRED, entry index, number -> primitive code,
  * what. While there is some, the leader proposes entries with the command `pulse`; each does the oldest

@@ -47,7 +47,7 @@ static void expand(struct slice *text, unsigned depth, struct buffer *out)
 static void apply_entry(struct rows *rows, uint64_t index, const struct operation *operation,
                         const void *args)
 {
-    struct command command = {TIME_MS, operation, 0, 0, args};
+    struct command command = {TIME_MS, operation, 0, 0, args, {0}};
     struct buffer payload = {0};
     struct arena arena = {0};
     struct apply apply;

@@ -110,7 +110,7 @@ static struct apply run_command(struct script *script, const struct operation *o
     struct apply apply;
     script->index++;
     if (script->index < COMMANDS_MAX) script->commands[script->index] = operation;
-    command_encode_at(&(struct command){script->time_ms, operation, script->origin, script->index, args},
+    command_encode_at(&(struct command){script->time_ms, operation, script->origin, script->index, args, {0}},
                       level_of(script->rows), &bytes);
     struct slice payload = arena_copy(&script->arena, buffer_slice(&bytes));
     buffer_free(&bytes);

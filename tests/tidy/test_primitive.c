@@ -77,7 +77,7 @@ static const char *run(struct fixture *fixture, const struct operation *operatio
     if (operation->kind == OPERATION_QUERY) {
         coord_query(&apply, operation, args);
     } else {
-        struct command command = {1000 * fixture->index, operation, 0, 0, args}, decoded;
+        struct command command = {1000 * fixture->index, operation, 0, 0, args, {0}}, decoded;
         command_encode(&command, &payload);
         assert_true(command_decode(buffer_slice(&payload), &fixture->arena, &decoded));
         coord_apply(&apply, &decoded);

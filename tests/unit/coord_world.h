@@ -19,6 +19,7 @@ struct coord_world {
     uint64_t index, time_ms;
     uint64_t origin;             /* the session that commands come from; 0: none */
     uint64_t request;            /* the number that their node has for them; 0: they are the node's own */
+    struct list present;         /* the sessions that commands name as present */
     const struct caller *caller; /* who asks; NULL: the node itself */
     struct slice secret;         /* the digest of what the node would make for a request */
     bool is_large;               /* the invariants are not checked after each command */
@@ -29,6 +30,7 @@ struct coord_world {
     size_t others;        /* answers to earlier requests */
     uint64_t other_index; /* the last of them */
     enum outcome other_outcome;
+    bool other_offered;
     void (*on_other)(const struct answer *answer); /* If set, it is called for each of them. */
 };
 
@@ -111,6 +113,7 @@ static inline void note_all(struct coord_world *world, const struct answer *answ
         world->others++;
         world->other_index = answer->to_index;
         world->other_outcome = answer->outcome;
+        world->other_offered = answer->offered;
     }
     buffer_add_byte(&world->answer, 0);
     arena_reset(&world->arena);
@@ -132,7 +135,7 @@ static inline enum outcome coord_world_guarded(struct coord_world *world, const 
                                    .by = world->caller};
     bool guard = key || fence_lock || world->caller;
     struct command command = {world->time_ms, guard ? operation_guarded : operation, world->origin,
-                              world->request, guard ? (const void *)&guarded : args};
+                              world->request, guard ? (const void *)&guarded : args, world->present};
     struct buffer bytes = {0};
     command_encode_at(&command, level_of(world->rows), &bytes);
     CHECK(command_decode(arena_copy(&world->arena, buffer_slice(&bytes)), &world->arena, &command));

@@ -13,7 +13,7 @@ static struct figures *figures;
 /* Applies the operation as the next entry, without checking every invariant. */
 static inline void apply_one(const struct operation *operation, const void *args)
 {
-    struct command command = {world->time_ms, operation, 0, 0, args};
+    struct command command = {world->time_ms, operation, 0, 0, args, {0}};
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);

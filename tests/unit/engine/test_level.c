@@ -148,7 +148,7 @@ static uint64_t raise(struct rows *rows, uint64_t index, uint64_t to)
     struct apply apply;
     struct level_raise_args args = {to};
     apply_begin(&apply, rows, &arena, index, 1, index);
-    coord_apply(&apply, &(struct command){index, operation_cluster_raise, 0, 0, &args});
+    coord_apply(&apply, &(struct command){index, operation_cluster_raise, 0, 0, &args, {0}});
     arena_free(&arena);
     return level_of(rows);
 }

@@ -128,6 +128,87 @@ static void it_is_settled_once(void **state)
     assert_held(world, true);
 }
 
+/* --- sessions that are present --- */
+
+/* Entry 9 holds the lock "a", and the request of entry 10 waits for it. */
+static void contend(struct coord_world *world)
+{
+    DO("lease.session", "{\"node\":1,\"nonce\":1,\"ttl\":\"10s\"}");
+    world->origin = world->index << LEASE_ENTRY_BITS;
+    DO("lock.acquire", "{\"name\":\"a\",\"ttl\":\"1h\"}");
+    DO("lock.acquire", "{\"name\":\"a\",\"ttl\":\"1h\",\"wait\":\"1m\"}");
+}
+
+static void a_grant_to_a_present_session_is_final(void **state)
+{
+    struct coord_world *world = *state;
+    contend(world);
+    world->present = (struct list){(uint64_t[]){1, world->origin}, 2};
+    DO("lock.release", "{\"name\":\"a\",\"token\":9}");
+    assert_int_equal(world->other_outcome, OUTCOME_CREATED);
+    assert_false(world->other_offered);
+    DO("wait.cancel", "{\"index\":10,\"reason\":\"client_gone\"}");
+    DO("lease.session", "{\"node\":1,\"nonce\":2,\"ttl\":\"10s\"}");
+    assert_held(world, true);
+}
+
+static void a_grant_to_another_session_stays_provisional(void **state)
+{
+    struct coord_world *world = *state;
+    contend(world);
+    world->present = (struct list){(uint64_t[]){world->origin + 1}, 1};
+    DO("lock.release", "{\"name\":\"a\",\"token\":9}");
+    assert_true(world->other_offered);
+    DO("lease.session", "{\"node\":1,\"nonce\":2,\"ttl\":\"10s\"}");
+    assert_held(world, false);
+}
+
+static void a_grant_that_ends_in_its_own_entry_is_not_accepted(void **state)
+{
+    struct coord_world *world = *state;
+    contend(world);
+    world->present = (struct list){&world->origin, 1};
+    DO("txn", "{\"then\":[{\"op\":\"lock.release\",\"name\":\"a\",\"token\":9},"
+              "{\"op\":\"lock.break\",\"name\":\"a\"}]}");
+    assert_int_equal(world->outcome, OUTCOME_OK);
+    assert_true(world->other_offered);
+    DO("wait.take", "{\"index\":10}");
+    assert_int_equal(world->other_outcome, OUTCOME_LEASE_OVER);
+}
+
+static void a_retry_replays_a_grant_to_a_present_session(void **state)
+{
+    struct coord_world *world = *state;
+    const char *acquire = "{\"name\":\"b\",\"ttl\":\"1h\",\"wait\":\"1m\"}";
+    contend(world);
+    DO("lock.acquire", acquire);
+    coord_world_guarded(world, "key", NULL, 0, "lock.acquire", acquire);
+    world->present = (struct list){&world->origin, 1};
+    DO("lock.release", "{\"name\":\"b\",\"token\":11}");
+    assert_int_equal(coord_world_guarded(world, "key", NULL, 0, "lock.acquire", acquire), OUTCOME_CREATED);
+    assert_true(world->replayed);
+    SAYS("\"token\":13");
+}
+
+/* The bytes are time, 0, count, sessions, code, origin and request. The operation "pulse" has no arguments. */
+static void present_sessions_have_a_stable_encoding(void **state)
+{
+    struct coord_world *world = *state;
+    static const uint8_t plain[] = {1, 20, 2, 3}, present[] = {1, 0, 2, 7, 8, 20, 2, 3};
+    static const uint8_t none[] = {1, 0, 0, 20, 2, 3}, too_many[] = {1, 0, 100, 7, 8, 20, 2, 3};
+    struct command command;
+    assert_true(command_decode(slice_of(plain, sizeof plain), &world->arena, &command));
+    assert_int_equal(command.present.count, 0);
+    assert_true(command_decode(slice_of(present, sizeof present), &world->arena, &command));
+    assert_int_equal(command.present.count, 2);
+    command_encode(&command, &world->answer);
+    assert_true(slice_equal(buffer_slice(&world->answer), slice_of(present, sizeof present)));
+    for (size_t size = 0; size < sizeof present; size++)
+        assert_false(command_decode(slice_of(present, size), &world->arena, &command));
+    assert_false(command_decode(slice_of(none, sizeof none), &world->arena, &command));
+    assert_false(command_decode(slice_of(too_many, sizeof too_many), &world->arena, &command));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -139,6 +220,11 @@ int main(void)
         COORD_TEST(it_is_taken_back_when_its_node_is_gone),
         COORD_TEST(what_is_over_by_then_is_no_grant),
         COORD_TEST(it_is_settled_once),
+        COORD_TEST(a_grant_to_a_present_session_is_final),
+        COORD_TEST(a_grant_to_another_session_stays_provisional),
+        COORD_TEST(a_grant_that_ends_in_its_own_entry_is_not_accepted),
+        COORD_TEST(a_retry_replays_a_grant_to_a_present_session),
+        COORD_TEST(present_sessions_have_a_stable_encoding),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -307,7 +307,7 @@ static uint64_t level(void)
 static void apply_command(const struct operation *operation, const void *args, uint64_t origin)
 {
     struct buffer payload = {0};
-    struct command command = {world->time_ms, operation, origin, origin ? 7 : 0, args};
+    struct command command = {world->time_ms, operation, origin, origin ? 7 : 0, args, {0}};
     struct apply applies[2];
     command_encode_at(&command, level(), &payload);
     world->index++;

@@ -27,7 +27,7 @@ static void *apply_entry(void *context)
     struct entry *entry = context;
     struct coord_world *world = entry->world;
     apply_begin(&entry->apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
-    coord_apply(&entry->apply, &(struct command){world->time_ms, entry->operation, 0, 0, entry->args});
+    coord_apply(&entry->apply, &(struct command){world->time_ms, entry->operation, 0, 0, entry->args, {0}});
     return NULL;
 }
 

@@ -13,7 +13,7 @@ static inline void group_world_propose(struct coord_world *world, const struct o
                                        const void *args)
 {
     struct apply apply;
-    struct command command = {world->time_ms, operation, 0, 0, args};
+    struct command command = {world->time_ms, operation, 0, 0, args, {0}};
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
     note_all(world, apply.answers);
@@ -26,7 +26,7 @@ static inline enum outcome group_world_quickly(struct coord_world *world, const 
 {
     void *args;
     const struct operation *operation = read_command(world, name, json, &args);
-    struct command command = {world->time_ms, operation, 0, 0, args};
+    struct command command = {world->time_ms, operation, 0, 0, args, {0}};
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);

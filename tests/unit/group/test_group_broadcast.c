@@ -18,7 +18,7 @@ static size_t do_telling(struct coord_world *world, enum group_event kind, const
     struct apply apply;
     void *args;
     const struct operation *operation = read_command(world, name, json, &args);
-    struct command command = {world->time_ms, operation, 0, 0, args};
+    struct command command = {world->time_ms, operation, 0, 0, args, {0}};
     size_t count = 0;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);

@@ -29,7 +29,7 @@ static void apply_one(struct coord_world *world, const struct operation *operati
                       struct told *told)
 {
     struct apply apply;
-    struct command command = {world->time_ms, operation, 0, 0, args};
+    struct command command = {world->time_ms, operation, 0, 0, args, {0}};
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
     note_leaders(&apply, told);

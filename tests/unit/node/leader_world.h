@@ -59,7 +59,7 @@ uint64_t node_propose(struct node *node, const struct operation *operation, cons
     uint64_t index = net_propose(world.net, node->identity.node, 1);
     assert_in_range(index, 1, NET_LOG_MAX - 1);
     node->payload.size = 0;
-    command_encode(&(struct command){node->now_ms, operation, origin, request, args}, &node->payload);
+    command_encode(&(struct command){node->now_ms, operation, origin, request, args, {0}}, &node->payload);
     world.commands[index] = arena_copy(&world.arena, buffer_slice(&node->payload));
     return index;
 }

@@ -93,7 +93,7 @@ uint64_t node_propose(struct node *node, const struct operation *operation, cons
 {
     assert_int_equal(node->identity.node, LEADER);
     node->payload.size = 0;
-    command_encode(&(struct command){1000, operation, origin, request, args}, &node->payload);
+    command_encode(&(struct command){1000, operation, origin, request, args, {0}}, &node->payload);
     assert_true(last + 1 < LOG_MAX);
     entries[++last] = arena_copy(&kept, buffer_slice(&node->payload));
     return last;

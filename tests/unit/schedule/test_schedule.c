@@ -367,7 +367,7 @@ static void malformed_entries_are_refused(void **state)
     for (int i = 0; i < 2; i++) {
         struct apply apply;
         apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
-        coord_apply(&apply, &(struct command){world->time_ms, operation, 0, 0, &config});
+        coord_apply(&apply, &(struct command){world->time_ms, operation, 0, 0, &config, {0}});
         assert_int_equal(apply.answers->outcome, OUTCOME_SENSELESS);
         config.cron = SLICE("@daily");
         config.time_zone = SLICE("Mars/Olympus nonsense");
@@ -387,7 +387,7 @@ static void there_are_not_too_many(void **state)
         snprintf(name, sizeof name, "n%d", i);
         config.schedule = slice_text(name);
         apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
-        coord_apply(&apply, &(struct command){world->time_ms, operation, 0, 0, &config});
+        coord_apply(&apply, &(struct command){world->time_ms, operation, 0, 0, &config, {0}});
         assert_int_equal(apply.answers->outcome,
                          i < SCHEDULES_MAX ? OUTCOME_CREATED : OUTCOME_TOO_MANY_SCHEDULES);
         arena_reset(&world->arena);

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "coord/access.h"
+#include "coord/offer.h"
 #include "coord/primitive/watch.h"
 
 void election_refuse(struct election *election, enum outcome outcome, uint64_t position)
@@ -102,6 +103,17 @@ static const struct field resign_args_fields[] = {
 };
 static const struct record resign_args_record =
     RECORD("election_resign_args", resign_args, resign_args_fields);
+
+static uint64_t resign_successor(struct apply *apply, const void *arguments)
+{
+    const struct resign_args *args = arguments;
+    struct election election;
+    struct candidacy first;
+    struct slice place = {0};
+    election_load(&election, apply, args->name);
+    if (!election_next(&election, &place, &first)) return 0;
+    return offer_is_needed(first.lease ? 0 : first.ttl_ms) ? first.origin : 0;
+}
 
 /* False: others were told of the term, or it has been taken back already. */
 static bool take_back(struct election *election, uint64_t request)
@@ -369,6 +381,7 @@ static const struct operation operations[] = {
      .result = &resign_record,
      .refusal = &election_held_record,
      .apply = resign,
+     .successor = resign_successor,
      .about = "Ends the caller's leadership term, so that the next candidate is elected.",
      .description = "Repeating the request succeeds while the term is in the election's history.",
      .outcomes = "ok not_leader"},

@@ -89,6 +89,12 @@ static void release(struct apply *apply, const void *arguments)
     lock_save(&lock);
 }
 
+static uint64_t release_successor(struct apply *apply, const void *arguments)
+{
+    const struct release_args *args = arguments;
+    return lock_successor(apply, args->name);
+}
+
 /* While a lease ends, what is attached to it goes one by one. */
 static bool lock_is_current(struct apply *apply, struct slice name, uint64_t token)
 {
@@ -205,6 +211,7 @@ static const struct operation operations[] = {
      .result = &release_record,
      .refusal = &lock_held_record,
      .apply = release,
+     .successor = release_successor,
      .about = "Releases a lock, which then goes to the next waiter.",
      .description = "A reentrant hold ends after as many releases as acquisitions. Repeating the final "
                     "release succeeds while the hold is in the lock's history.",

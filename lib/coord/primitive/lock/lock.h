@@ -255,6 +255,8 @@ void lock_end_holder(struct lock *lock, const struct holder_row *holder, enum en
 /* Returns how long the lock stays unavailable after the hold ends for this reason. */
 uint64_t lock_delay_ms(const struct lock *lock, const struct holder_row *holder, enum end_reason reason);
 void lock_advance(struct lock *lock);
+/* Predicts the session that gets an offer if one hold of the lock is released. Returns 0 for none. */
+uint64_t lock_successor(struct apply *apply, struct slice name);
 void lock_lease_ended(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
 void lock_wait_ended(struct apply *apply, uint64_t index, struct slice tag, enum end_reason reason);
 void lock_deferred(struct apply *apply, struct slice tag);

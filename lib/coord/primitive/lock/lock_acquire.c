@@ -446,9 +446,10 @@ bool lock_acquire_queues(struct apply *apply, const void *arguments)
     struct lock_request request = {
         .mode = args->mode, .permits = args->permits ? args->permits : 1, .limit = args->limit};
     struct lock lock;
-    if (args->lease || args->on_conflict == OBJECT_TAKEOVER) return false;
+    struct holder_row holder;
+    if (args->on_conflict == OBJECT_TAKEOVER) return false;
     lock_load(&lock, apply, args->name);
-    return !lock_fits(&lock, &request, NULL);
+    return !lock_fits(&lock, &request, NULL) && !(args->lease && lock_held_by(&lock, args->lease, &holder));
 }
 
 /* --- hold: the connection is the lease --- */

@@ -66,16 +66,32 @@ void lock_detach_holder(struct lock *lock, const struct holder_row *holder)
                      object_tag(lock->apply, lock->name, LOCK_TAG_MAX_HOLD, token));
 }
 
+/* Returns the `ttl_ms` argument of offer_grant for this request. */
+static uint64_t unclaimed_ms(const struct lock *lock, const struct lock_request *request)
+{
+    bool outlasts_ttl = request->attributes.delay_ms && rule_holds(lock->apply, RULE_OFFER_IF_DELAYED);
+    if (request->on_session) return LEASE_TTL_DEFAULT_MS;
+    return request->lease || outlasts_ttl ? 0 : request->ttl_ms;
+}
+
+uint64_t lock_successor(struct apply *apply, struct slice name)
+{
+    struct lock lock;
+    struct lock_request first;
+    struct slice place = {0};
+    lock_load(&lock, apply, name);
+    bool other_readers = lock.row.mode == LOCK_SHARED && lock.row.holders > 1;
+    if (!lock.row.waiters || other_readers || !lock_next_waiter(&lock, &place, &first)) return 0;
+    return offer_is_needed(unclaimed_ms(&lock, &first)) ? first.origin : 0;
+}
+
 /* One for several locks is answered by whoever grants them. */
 static void answer_grant(struct lock *lock, const struct lock_request *request,
                          const struct holder_row *holder, uint64_t waited_ms)
 {
-    bool outlasts_ttl = request->attributes.delay_ms && rule_holds(lock->apply, RULE_OFFER_IF_DELAYED);
-    uint64_t ttl_ms = request->lease || outlasts_ttl ? 0 : request->ttl_ms;
-    if (request->on_session) ttl_ms = LEASE_TTL_DEFAULT_MS;
     if (request->answer_index && !request->many)
-        offer_grant(lock->apply, request->answer_index, request->origin, ttl_ms, operation_lock_acquire,
-                    OUTCOME_CREATED, lock_granted(lock, holder, waited_ms));
+        offer_grant(lock->apply, request->answer_index, request->origin, unclaimed_ms(lock, request),
+                    operation_lock_acquire, OUTCOME_CREATED, lock_granted(lock, holder, waited_ms));
 }
 
 void lock_grant(struct lock *lock, const struct lock_request *request)
