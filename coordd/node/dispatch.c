@@ -16,6 +16,8 @@
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/leadership.h"
 #include "coordd/node/leader/lease_handoff.h"
+#include "coordd/node/request/batching.h"
+#include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/time/wall_clocks.h"
@@ -47,7 +49,13 @@ static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kin
 {
     switch (kind) {
     case WIRE_PROPOSE:
-        proposals_receive(node, from, data);
+        batching_receive(node, from, data);
+        break;
+    case WIRE_PRESENCE_REQUEST:
+        presence_receive_request(node, from, data);
+        break;
+    case WIRE_PRESENCE:
+        presence_receive(node, from, data);
         break;
     case WIRE_EXPECT:
         proposals_expected(node, data);

@@ -232,6 +232,12 @@ static const struct field contacts_fields[] = {
 };
 static const struct record contacts_record = RECORD("wire_contacts", wire_contacts, contacts_fields);
 
+static const struct field presence_fields[] = {
+    FIELD(1, LEASE, wire_presence, session, "session"),
+    FIELD(2, UINT, wire_presence, requested_ms, "requested_ms"),
+};
+static const struct record presence_record = RECORD("wire_presence", wire_presence, presence_fields);
+
 const struct record *wire_record(enum wire_kind kind)
 {
     static const struct record *const records[] = {
@@ -262,6 +268,8 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_RELAYED_INCARNATION] = &relayed_incarnation_record,
         [WIRE_JOIN_OBSERVER] = &join_record,
         [WIRE_ETCD_URL] = &etcd_url_record,
+        [WIRE_PRESENCE_REQUEST] = &presence_record,
+        [WIRE_PRESENCE] = &presence_record,
     };
     // NOLINTNEXTLINE(bugprone-sizeof-expression): the elements of the array are pointers
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;

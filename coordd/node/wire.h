@@ -44,7 +44,9 @@ enum wire_kind {
     WIRE_RELAYED_INCARNATION, /* A third node forwards a request for a WIRE_INCARNATION, or the response. */
     /* Like WIRE_JOIN, for an observer. Older versions ignore it, so they never add that node as a voter. */
     WIRE_JOIN_OBSERVER,
-    WIRE_ETCD_URL /* The URL at which the sender serves the etcd API. */
+    WIRE_ETCD_URL,         /* The URL at which the sender serves the etcd API. */
+    WIRE_PRESENCE_REQUEST, /* The leader asks a follower to confirm its presence (request/presence.h). */
+    WIRE_PRESENCE          /* A follower confirms that its waiting clients are connected. */
 };
 
 struct wire_proposal {
@@ -70,6 +72,11 @@ struct wire_refuse {
 
 struct wire_session {
     uint64_t nonce;
+};
+
+struct wire_presence {
+    uint64_t session;      /* The follower's session; 0 in a request, and if the follower cannot confirm. */
+    uint64_t requested_ms; /* The leader's time of the request; 0 if there was no request. */
 };
 
 struct wire_read_index {

@@ -3,9 +3,11 @@
 #define COORDD_NODE_REQUEST_MODULE_H
 
 #include "coordd/node/request/authorize.h"
+#include "coordd/node/request/batching.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/postponed.h"
+#include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/request/requests.h"
@@ -14,6 +16,8 @@
 struct request_module {
     struct session session;
     struct proposals proposals;
+    struct batching batching;
+    struct presence presence;
     struct read_index read_index;
     struct stale_reads stale_reads;
     struct postponed postponed;

@@ -11,12 +11,14 @@ struct wait {
     struct call *call; /* The call in whose arena this struct is allocated. */
     uint64_t origin;
     struct timer deadline; /* In the heap while the call waits, until its cancellation is proposed. */
-    bool gone, cancelling;
+    bool awaits_grant, gone, cancelling;
     bool node_stops; /* The client was still connected when the node began to shut down. */
 };
 
 struct pending {
     struct map by_number, by_index; /* The values are struct wait. */
+    size_t waiter_count;            /* The calls in by_number that may wait for a grant. */
+    size_t gone_count;              /* The calls in by_number that are `gone`. */
     struct heap deadlines;
     struct buffer offered; /* uint64_t: the entry indexes of the calls that have an offer to accept. */
     struct call *answered, **answered_end, *granted;
@@ -245,6 +247,8 @@ void pending_refuse(struct pending *pending, struct call *call, enum outcome out
 static void finish(struct pending *pending, struct wait *wait, const struct answer *answer, uint64_t revision,
                    const struct lease_change *changes)
 {
+    pending->waiter_count -= wait->awaits_grant;
+    pending->gone_count -= wait->gone;
     map_remove(&pending->by_number, wait->call->number);
     if (wait->call->index) map_remove(&pending->by_index, wait->call->index);
     heap_remove(&pending->deadlines, &wait->deadline);
@@ -267,6 +271,8 @@ void pending_add(struct pending *pending, struct call *call)
     struct wait *wait = arena_alloc(&call->arena, sizeof *wait);
     wait->call = call;
     call->index = 0;
+    wait->awaits_grant = call->wait_ms && call->operation->undo;
+    pending->waiter_count += wait->awaits_grant;
     map_put(&pending->by_number, call->number, wait);
 }
 
@@ -323,6 +329,7 @@ void pending_applied(struct pending *pending, uint64_t index)
  * an offer just as it timed out has none. */
 static void end_wait(struct pending *pending, struct wait *wait)
 {
+    pending->gone_count += !wait->gone;
     wait->gone = true;
     if (wait->call->index && !wait->cancelling) heap_set(&pending->deadlines, &wait->deadline, 0);
 }
@@ -331,6 +338,11 @@ void pending_gone(struct pending *pending, uint64_t number)
 {
     struct wait *wait = map_get(&pending->by_number, number);
     if (wait) end_wait(pending, wait);
+}
+
+bool pending_waiters_are_connected(const struct pending *pending)
+{
+    return pending->waiter_count && !pending->gone_count;
 }
 
 bool pending_next_cancel(struct pending *pending, uint64_t now_ms, struct wait_cancel_args *cancel)

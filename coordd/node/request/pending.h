@@ -8,7 +8,8 @@
  * - Its outcome can no longer be determined.
  *
  * If a later entry makes a provisional grant to the call (an offer, see coord/offer.h), the node accepts
- * it with a wait.take entry, provided that the client is still connected.
+ * it with a wait.take entry, provided that the client is still connected. That is unnecessary if the entry
+ * named this node's session (presence.h).
  *
  * Responses report the remaining TTLs of leases (FIELD_REMAINING), which only the leader knows. Other
  * nodes set such a response aside as unresolved until the leader has reported them.
@@ -54,6 +55,8 @@ void pending_applied(struct pending *pending, uint64_t index);
 void pending_cancelled(struct pending *pending, const struct wait_cancel_args *cancel);
 
 void pending_gone(struct pending *pending, uint64_t number);
+/* Returns true if there are calls that may wait for a grant, and no call's client has disconnected. */
+bool pending_waiters_are_connected(const struct pending *pending);
 
 /* Returns the next wait that needs a wait.cancel command and marks it as being cancelled, or returns
  * false. */

@@ -24,14 +24,16 @@
 #include "coord/primitive/txn.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/space.h"
+#include "coordd/node/request/batching.h"
 #include "coordd/node/request/pending.h"
+#include "coordd/node/request/presence.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 
 #include <stdlib.h>
 
-enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64, BATCH_DELAY_MS = 2 };
+enum { FRAME_BYTES = 512 * 1024, FRAME_PROPOSALS = 1024, PROPOSAL_OVERHEAD = 64 };
 
 /* A follower has at most this much, and one more command, in flight to the leader. The rest stays queued.
  * Without the limit, a backlog would overflow the link's send queue and be encoded again for every resend. */
@@ -171,38 +173,6 @@ static const char *space_error(struct node *node, const struct operation *operat
     return space_refusal(node, operation == operation_guarded ? guarded_operation(args) : operation);
 }
 
-static bool would_wait(struct node *node, const struct call *call)
-{
-    if (!call || !call->operation->queues || call->wait_ms < BATCH_DELAY_MS) return false;
-    struct apply apply;
-    apply_begin(&apply, node->rows, &node->arena, node->apply.index, node->apply.term, 0);
-    bool queues = call->operation->queues(&apply, call->args);
-    arena_reset(&node->arena);
-    return queues;
-}
-
-static bool all_would_wait(struct node *node)
-{
-    enum { DELAYED_MAX = 8 }; /* More commands than this justify a flush. */
-    const struct proposal *head = &node->request.proposals.queued;
-    int count = 0;
-    for (const struct proposal *at = head->next; at != head; at = at->next)
-        if (++count > DELAYED_MAX || !would_wait(node, at->call)) return false;
-    return count > 0;
-}
-
-/* Whether the leader delays the queued commands to batch them with the next one. A command that only joins
- * a wait queue is not urgent, but a flush for it alone would delay all other commands. On a contended
- * lock, for example, the next release arrives right after the previous holder's new acquire. */
-static bool delays_for_batch(struct node *node)
-{
-    uint64_t until_ms = node->request.proposals.batch_until_ms;
-    if (!until_ms) until_ms = node->now_ms + BATCH_DELAY_MS;
-    bool delay = node->leader.term && node->now_ms < until_ms && all_would_wait(node);
-    node->request.proposals.batch_until_ms = delay ? until_ms : 0;
-    return delay;
-}
-
 /* The commands that are proposed between two writes must fit into one frame of the log. The rest stay
  * queued. */
 static bool batch_is_full(const struct node *node)
@@ -325,7 +295,9 @@ static void send_to_leader(struct node *node)
         proposals->session = node->request.session.id;
         proposals->next = 1;
     }
-    if (stream_takes_next(proposals)) proposals->activity_ms = node->now_ms;
+    if (!stream_takes_next(proposals)) return;
+    proposals->activity_ms = node->now_ms;
+    presence_announce(node);
     for (struct proposal *at = extend_stream(node); at != &proposals->sent;) at = send_frame(node, at, true);
 }
 
@@ -341,7 +313,7 @@ static void fail_old_sessions(struct node *node)
 
 void proposals_send(struct node *node)
 {
-    if (delays_for_batch(node)) return;
+    if (batching_postpones(node)) return;
     if (!node_open_term(node)) return;
     if (!node->request.session.id) {
         if (session_is_late(node)) proposals_refuse(node, OUTCOME_STARTING, NO_SESSION_DETAIL, false);
@@ -361,13 +333,13 @@ bool proposals_idle(const struct node *node)
     bool has_next = node->leader.term ? node->request.proposals.queued.next != &node->request.proposals.queued
                                       : stream_takes_next(&node->request.proposals);
     return !has_next || !node->request.session.id || !node_open_term(node) || raft_transferring(node->raft) ||
-           node->request.proposals.batch_until_ms || batch_is_full(node);
+           batching_until_ms(node) || batch_is_full(node);
 }
 
 uint64_t proposals_next_ms(const struct node *node)
 {
     const struct proposals *proposals = &node->request.proposals;
-    if (proposals->batch_until_ms) return proposals->batch_until_ms;
+    if (batching_until_ms(node)) return batching_until_ms(node);
     bool probes = !node->leader.term && node_open_term(node) && stream_has_unapplied(proposals);
     return probes ? proposals->activity_ms + 2 * node->settings.heartbeat_ms : UINT64_MAX;
 }
@@ -425,6 +397,7 @@ void proposals_free(struct node *node)
         // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): drop unlinks a proposal before it frees it
         while (heads[i]->next && heads[i]->next != heads[i]) drop(node, heads[i]->next);
     map_free(&node->request.proposals.by_number);
+    batching_free(node);
 }
 
 /* --- the leader's side --- */

@@ -47,7 +47,6 @@ struct proposals {
     uint64_t term, session, next; /* This node's stream, and the next position in it. */
     size_t stream_bytes;  /* The size of the proposals that were sent to a leader and are still in `sent`. */
     uint64_t activity_ms; /* When the stream last made progress, was sent or was probed. */
-    uint64_t batch_until_ms; /* The queued commands wait for others until this time; 0 if they do not wait. */
     uint64_t proposed_bytes; /* The total that this node has appended to the log for its own clients. */
     struct follower_stream streams[RAFT_MEMBERS_MAX];
     size_t stream_count;

@@ -18,10 +18,12 @@
 #include "coordd/node/disk/space.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/request/authorize.h"
+#include "coordd/node/request/batching.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/postponed.h"
+#include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/request/session.h"
@@ -357,5 +359,7 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
         free(notice);
     }
     release_stream_grants(node);
+    presence_begin_turn(node, gone != NULL);
+    batching_begin_turn(node);
     return gone;
 }
