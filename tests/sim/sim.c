@@ -1,11 +1,12 @@
 /* The simulator's main loop and command line:
  *
- *   sim [-v | -c | --digest] [SEED [COUNT [FAILURES [JOBS]]]]
+ *   sim [-v | -c | --digest] [--handoffs] [SEED [COUNT [FAILURES [JOBS]]]]
  *
  * It runs COUNT seeds from SEED on, each in its own process, until FAILURES of them have failed, and prints
  * the command that replays each failure. The exit status is 1 if a seed failed, or if 1,000 or more seeds
  * never reached one of the marks. -v prints the trace. -c lists the operations and options with which no
- * client succeeded, and fails if an operation is among them. --digest prints only the digest of each run. */
+ * client succeeded, and fails if an operation is among them. --digest prints only the digest of each run.
+ * --handoffs replaces the random clients and faults with the script in clients/handoffs.c. */
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/digest.h"
@@ -314,16 +315,20 @@ static uint64_t nodes_next_ms(void)
 
 /* --- a life --- */
 
-static void step(void)
+void sim_step(void)
 {
     uint64_t next_ms = nodes_next_ms();
-    uint64_t others[] = {network_next_ms(), clients_next_ms(), world.calm ? UINT64_MAX : world.fault_at_ms};
+    uint64_t others[] = {network_next_ms(), world.scripted ? connections_next_ms() : clients_next_ms(),
+                         world.calm ? UINT64_MAX : world.fault_at_ms};
     for (size_t i = 0; i < 3; i++)
         if (others[i] < next_ms) next_ms = others[i];
     if (next_ms == UINT64_MAX) sim_fail("nothing happens any more");
     if (next_ms > world.now_ms) world.now_ms = next_ms;
     network_step();
-    clients_step();
+    if (world.scripted)
+        connections_step();
+    else
+        clients_step();
     nodes_step();
     believers_step();
     if (!world.calm && world.now_ms >= world.fault_at_ms) faults_one();
@@ -331,7 +336,7 @@ static void step(void)
 
 static void run_until(uint64_t until_ms)
 {
-    while (world.now_ms < until_ms) step();
+    while (world.now_ms < until_ms) sim_step();
 }
 
 static bool settled(void)
@@ -361,7 +366,7 @@ static uint64_t all_turns_end_ms(void)
 static void sweep(void)
 {
     world.sweeping = true;
-    for (uint64_t limit_ms = world.now_ms + SWEEP_MS; judge_queue_count(); step()) {
+    for (uint64_t limit_ms = world.now_ms + SWEEP_MS; judge_queue_count(); sim_step()) {
         struct left_task left;
         mark(MARK_TASK_SWEPT);
         if (world.now_ms < limit_ms || !judge_queue_left(&left)) continue;
@@ -375,9 +380,9 @@ static void sweep(void)
  * every ten seconds. */
 static void await_silent(void)
 {
-    for (uint64_t limit_ms = world.now_ms + GUARD_MS; judge_group_up(); step())
+    for (uint64_t limit_ms = world.now_ms + GUARD_MS; judge_group_up(); sim_step())
         if (world.now_ms >= limit_ms) sim_fail("%zu silent members are not failed", judge_group_up());
-    for (uint64_t limit_ms = world.now_ms + CALM_MS; world.now_ms < limit_ms && !settled();) step();
+    for (uint64_t limit_ms = world.now_ms + CALM_MS; world.now_ms < limit_ms && !settled();) sim_step();
 }
 
 /* Faults have ended: whoever asks is answered again, all come to the same state, and nothing that nobody
@@ -388,13 +393,13 @@ static void live_on(void)
     size_t before = clients_succeeded();
     world.answers_from_ms = all_turns_end_ms() + RECOVERY_MS;
     run_until(world.answers_from_ms + 8000);
-    for (uint64_t limit_ms = world.now_ms + 20000; clients_succeeded() == before; step())
+    for (uint64_t limit_ms = world.now_ms + 20000; clients_succeeded() == before; sim_step())
         if (world.now_ms >= limit_ms) sim_fail("no request succeeds in the calm");
     sweep();
     clients_stop();
     uint64_t limit_ms = world.now_ms + CALM_MS;
     while (world.now_ms < limit_ms && (judge_leases() || !clients_idle() || !settled() || !readers_arrived()))
-        step();
+        sim_step();
     if (!clients_idle()) sim_fail("a client got no answer");
     if (judge_leases()) sim_fail("%zu leases are left that nobody renews", judge_leases());
     await_silent();
@@ -403,17 +408,8 @@ static void live_on(void)
     judge_end();
 }
 
-static void live(uint64_t seed)
+static void open_nodes(void)
 {
-    static const size_t sizes[] = {3, 3, 2, 5, 5, 1, 4, 7};
-    world.seed = seed;
-    world.random = seed * 0x9e3779b97f4a7c15u + 0x2545f4914f6cdd1du;
-    for (int i = 0; i < 8; i++) draw(2);
-    faults_draw();
-    world.founders = sizes[draw(8)];
-    world.node_count = world.founders + (world.faults.changes && world.founders < 7);
-    world.client_count = 3 + draw(CLIENTS_MAX - 2);
-    world.rise_ms = faults_rise_ms();
     for (unsigned n = 1; n <= world.node_count; n++) {
         struct sim_node *sim = &nodes[n];
         sim->number = n;
@@ -427,6 +423,28 @@ static void live(uint64_t seed)
         network_forget(sim);
         mailbox_crash(sim);
     }
+}
+
+static void run_script(void)
+{
+    world.faults = (struct faults){.in_order = true, .log_keep_bytes = RAFTLOG_SEGMENT_BYTES_MIN};
+    world.calm = true;
+    world.founders = world.node_count = 3;
+    world.rise_ms = UINT64_MAX;
+    open_nodes();
+    judge_open();
+    handoffs_run();
+}
+
+static void live(void)
+{
+    static const size_t sizes[] = {3, 3, 2, 5, 5, 1, 4, 7};
+    faults_draw();
+    world.founders = sizes[draw(8)];
+    world.node_count = world.founders + (world.faults.changes && world.founders < 7);
+    world.client_count = 3 + draw(CLIENTS_MAX - 2);
+    world.rise_ms = faults_rise_ms();
+    open_nodes();
     world.counts[FAULT_WILD_CLOCKS] += world.faults.wild_clocks;
     world.fault_at_ms = 3000 + draw(3000);
     judge_open();
@@ -475,7 +493,13 @@ static bool run_seed(uint64_t seed, struct totals *totals)
     fflush(stdout);
     pid_t child = fork();
     if (child == 0) {
-        live(seed);
+        world.seed = seed;
+        world.random = seed * 0x9e3779b97f4a7c15u + 0x2545f4914f6cdd1du;
+        for (int i = 0; i < 8; i++) draw(2);
+        if (world.scripted)
+            run_script();
+        else
+            live();
         add_up(totals);
         if (world.digests) digest_print();
         fflush(stdout);
@@ -483,7 +507,9 @@ static bool run_seed(uint64_t seed, struct totals *totals)
     }
     int status = 1;
     waitpid(child, &status, 0);
-    if (status != 0) fprintf(stderr, "again: sim -v %llu\n", (unsigned long long)seed);
+    if (status != 0)
+        fprintf(stderr, "again: sim -v %s%llu\n", world.scripted ? "--handoffs " : "",
+                (unsigned long long)seed);
     return status == 0;
 }
 
@@ -522,6 +548,9 @@ int main(int argc, char **argv)
         argc--;
         argv++;
     }
+    world.scripted = argc > 1 && strcmp(argv[1], "--handoffs") == 0;
+    argc -= world.scripted;
+    argv += world.scripted;
     uint64_t from = number(argc, argv, 1, 1), count = number(argc, argv, 2, 1),
              most = number(argc, argv, 3, 1);
     uint64_t jobs = number(argc, argv, 4, 1);

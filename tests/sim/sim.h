@@ -59,6 +59,7 @@ struct world {
     uint64_t fault_at_ms;
     uint64_t acked; /* newest revision that a client was told */
     bool verbose, digests;
+    bool scripted;       /* Only the clients of handoffs.c exist, and nothing fails unless they arrange it. */
     uint64_t counts[32]; /* faults injected, by kind */
 };
 extern struct world world;
@@ -217,6 +218,11 @@ extern const char *const fault_names[FAULT_KINDS];
     X(BREAKER_OPENED)                                                                                        \
     X(LIMIT_WAITED)                                                                                          \
     X(DONE_ON_EXPIRE)                                                                                        \
+    X(OFFER_CONFIRMED_BY_LEADER)                                                                             \
+    X(OFFER_CONFIRMED_UNASKED)                                                                               \
+    X(OFFER_CONFIRMED_ON_REQUEST)                                                                            \
+    X(OFFER_TAKEN_LATER)                                                                                     \
+    X(NODE_DIED_AFTER_HANDOFF)                                                                               \
     X(HANDED_ON)                                                                                             \
     X(FLUSHED_BESIDE)
 
@@ -313,6 +319,7 @@ uint64_t node_clock_ms(const struct sim_node *sim); /* its CLOCK_BOOTTIME */
 bool sim_is_member(const struct sim_node *sim); /* as the leader has it */
 const struct raft_config *sim_config(void);     /* the same; NULL: nobody leads */
 void sim_died(struct sim_node *sim, enum death how);
+void sim_step(void); /* Advances the time to the next event, and runs everything that is due then. */
 void sim_wipe(struct sim_node *sim); /* its machine has an empty disk */
 
 /* --- faults.c --- */
@@ -399,6 +406,9 @@ size_t judge_group_up(void); /* members that are neither failed nor left */
 /* hasty.c: leaders change faster than leases end. */
 void hasty_draw(struct faults *faults);
 void hasty_step(void); /* between turns */
+
+/* handoffs.c: runs the script of `sim --handoffs`. */
+void handoffs_run(void);
 
 /* --- judge_access.c --- */
 

@@ -36,6 +36,7 @@ struct sim_node *connection_node(void);              /* one that is up; NULL: th
 void connection_open(struct connection *connection); /* once; it lies where it is from then on */
 /* At a node that is up; false: there is none, and the call is freed. */
 bool connection_ask(struct connection *connection, struct call *call);
+void connection_ask_at(struct connection *connection, struct sim_node *at, struct call *call);
 void connection_part(struct connection *connection, enum parting how);
 /* The same request once more. */
 struct call *call_again(const struct call *call);

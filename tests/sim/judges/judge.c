@@ -11,6 +11,7 @@
 #include "coord/primitive/issuer/issuer.h"
 #include "coord/primitive/watch.h"
 #include "tests/sim/judges/believers.h"
+#include "tests/sim/judges/judge_presence.h"
 #include "tests/sim/judges/ledger.h"
 #include "tests/sim/world/schemes.h"
 #include "tests/support/rows_memory.h"
@@ -234,6 +235,7 @@ static void apply_entry(const struct raft_entry *entry, struct seen_entry *seen)
         note_answers(&apply);
         check_expiry(&apply, &command);
         ledger_entry(&apply, &command);
+        judge_presence_entry(&apply, &command);
         members_entry(&apply);
         judge_group_entry(&apply, &command);
         judge_queue_entry(&apply, &command);
@@ -350,6 +352,7 @@ void judge_node(struct sim_node *sim)
         heartbeats_check(node->heartbeats);
     }
     witness_turn(sim);
+    judge_presence_turn(sim);
     check_leader(sim, &status);
     judge_time_turn(sim);
     judge_elections(sim);

@@ -19,7 +19,7 @@ struct asked { /* a request that was sent */
     bool unseen; /* it went, but its node cannot know: only with the node's session is it known to be gone */
     bool told, reentrant;
     bool keeps_place; /* its client went at level 1: the place in the queue stays until its turn */
-    bool taken;       /* by its node, of what it was offered */
+    bool taken;       /* Its node accepted the grant, with wait.take or in advance. */
     const struct node *returned_to; /* the process that knows that the answer reached nobody */
     uint64_t retry_key;             /* its hash; 0: it has none */
     char fence[LEDGER_NAME];

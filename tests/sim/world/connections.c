@@ -88,10 +88,15 @@ struct sim_node *connection_node(void)
 bool connection_ask(struct connection *connection, struct call *call)
 {
     struct sim_node *at = connection_node();
-    if (!at) {
+    if (at)
+        connection_ask_at(connection, at, call);
+    else
         call_free(call);
-        return false;
-    }
+    return at != NULL;
+}
+
+void connection_ask_at(struct connection *connection, struct sim_node *at, struct call *call)
+{
     callers_name(call);
     call->arrived_ms = node_clock_ms(at);
     call->request = connection;
@@ -108,7 +113,6 @@ bool connection_ask(struct connection *connection, struct call *call)
               (unsigned long long)call->number);
     believers_ask(connection->who, call);
     mailbox_submit((struct mailbox *)at, call);
-    return true;
 }
 
 /* --- parting --- */
@@ -213,6 +217,8 @@ static void note_success(const struct connection *connection, const struct call 
     if (kind == OPERATION_RENEWAL && connection->follower) mark(MARK_RENEWED_ON_FOLLOWER);
     if (kind == OPERATION_QUERY && call->stale) mark(MARK_READ_STALE);
     if (kind == OPERATION_QUERY && !call->stale && connection->follower) mark(MARK_READ_ON_FOLLOWER);
+    bool named = record_number(call->operation->args, call->args, "lease") != 0;
+    if (call->operation->undo && named && call->index != call->revision) schemes_granted(connection->at);
     if (!call->operation->undo || !call->wait_ms || world.now_ms < connection->sent_ms + 100) return;
     mark(MARK_GRANT_AFTER_WAIT);
     if (connection->at->seen_term > connection->term_before) mark(MARK_WAIT_SURVIVED_FAILOVER);

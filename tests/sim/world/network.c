@@ -1,6 +1,7 @@
 /* peers.h over a simulated network: packets are lost, doubled, delayed and overtake each other; links are cut
  * in one direction or both. Two nodes are linked while one of them dials the other where it is. */
 #include "tests/sim/digest.h"
+#include "tests/sim/judges/judge_presence.h"
 #include "tests/sim/world/schemes.h"
 
 #include "base/check.h"
@@ -18,6 +19,7 @@ struct packet {
     struct timer at;
     struct packet *next; /* The next packet on the same link, if packets arrive in order. */
     uint64_t due_ms;
+    uint64_t turn_ms; /* When the sender's turn began. */
     unsigned from, to;
     enum greeting greeting;
     uint64_t cluster, id, process, to_id; /* to_id 0: whoever is there */
@@ -146,7 +148,8 @@ static void post_once(const struct sim_node *from, unsigned to, uint64_t to_id, 
                       struct slice body)
 {
     struct packet *packet = memory_new(sizeof *packet + body.size);
-    *packet = (struct packet){.from = from->number,
+    *packet = (struct packet){.turn_ms = world.now_ms,
+                              .from = from->number,
                               .to = to,
                               .greeting = greeting,
                               .cluster = from->identity.cluster,
@@ -292,6 +295,7 @@ static void deliver(const struct packet *packet)
                                  .address = nodes[packet->from].advertise,
                                  .level = packet->level,
                                  .body = arena_copy(&to->inbox, slice_of(packet->bytes, packet->size))};
+    judge_presence_frame(to, frame->body, packet->turn_ms);
     *to->frames_end = frame;
     to->frames_end = (struct peer_frame **)(uintptr_t)&frame->next;
     if (to->run_at_ms > world.now_ms) to->run_at_ms = world.now_ms;

@@ -5,7 +5,8 @@
  *     LATE      a node is cut off just when its session opens, nearly as long as the session lasts
  *     HANG      a disk hangs from just before the session is to be renewed nearly until the watchdog acts
  *     DEATH     a node dies with requests that wait
- *     OFFER     a node dies just when the others know that what its client waited for is granted
+ *     OFFER     a node dies just when the others know that what its client waited for is granted or, with an
+ *               odd seed, just after it has sent that grant to its client
  *     REFUSAL   the leader's disk is full, and who is refused does not hear of it; also just before the calm
  *     STALE     a follower gets the leader's answers only when it has lost the leader and found it again
  *     BRIEF     as LATE; then the node is there for a moment, in which its session is not renewed
@@ -41,6 +42,7 @@ static unsigned island; /* number of the node that is cut off; 0: none */
 static uint64_t island_until_ms, next_ms;
 static unsigned victim; /* of the later schemes; 0: none */
 static uint64_t victim_until_ms;
+static struct sim_node *granter; /* It has just delivered a grant that its client waited for. */
 
 /* So that the others have the same leader all the while that one of them hears nothing, or not in time. */
 static void be_gentle(struct faults *faults)
@@ -145,10 +147,17 @@ static void fill_disk(void)
     sim_trace("-- the disk of %s is full", sim->name);
 }
 
-static void kill_unaware(void)
+void schemes_granted(struct sim_node *sim)
 {
-    struct sim_node *sim = unaware();
-    if (!sim) return;
+    if (scheme == OFFER && world.seed % 2 && world.now_ms >= next_ms) granter = sim;
+}
+
+static void kill_at_grant(void)
+{
+    struct sim_node *sim = world.seed % 2 ? granter : unaware();
+    granter = NULL;
+    if (!sim || !sim->node) return;
+    if (world.seed % 2) mark(MARK_NODE_DIED_AFTER_HANDOFF);
     world.counts[FAULT_CRASH]++;
     next_ms = world.now_ms + AGAIN_MS;
     world.fault_at_ms = world.now_ms + JUDGED_MS;
@@ -172,7 +181,7 @@ void schemes_step(void)
 {
     upgrade();
     if (world.calm) return;
-    if (scheme == OFFER && world.now_ms >= next_ms) kill_unaware();
+    if (scheme == OFFER && world.now_ms >= next_ms) kill_at_grant();
     if (scheme == REFUSAL && world.now_ms >= next_ms) fill_disk();
 }
 

@@ -9,6 +9,8 @@ void schemes_step(void);                  /* between turns: a node may die */
 void schemes_turn(struct sim_node *sim);  /* at the end of its turn: it may die, or hang */
 void schemes_session(
     const struct sim_node *sim); /* an entry that opens its session was applied by somebody */
+void schemes_granted(
+    struct sim_node *sim); /* Its client has received a grant on a named lease after a wait. */
 
 bool schemes_lose(unsigned from, unsigned to, struct slice frame); /* by the nodes' numbers */
 uint64_t schemes_delay_ms(unsigned to, uint8_t kind);

@@ -1,0 +1,272 @@
+/* The script of `sim --handoffs`: three nodes without random faults, one client that frees an object, and one
+ * that waits for it. It counts the commits in series of each handoff, for every placement of the two clients,
+ * and then lets clients and nodes vanish at the worst moments. The usual checkers run as well. */
+#include "tests/sim/clients/clients.h"
+
+#include "base/check.h"
+#include "coord/level.h"
+#include "tests/sim/world/schemes.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { NODES = 3, QUIET_MS = 300, LIMIT_MS = 30000, SESSION_OVER_MS = SESSION_TTL_MS + 5000 };
+
+typedef unsigned long long number;
+
+struct actor {
+    struct connection connection;
+    enum outcome outcome; /* The remaining fields describe the last response. */
+    uint64_t revision, token, lease;
+};
+static struct actor holder, waiter, other;
+
+static const struct kind {
+    const char *take, *take_args, *give;
+    bool named_lease;
+    bool predicted; /* The giving operation has a `successor` hook. */
+} kinds[] = {
+    {"lock.acquire", "ttl=60s", "lock.release", false, true},
+    {"lock.acquire", "", "lock.release", true, true},
+    {"election.campaign", "candidate=c", "election.resign", true, true},
+    {"once.begin", "", "once.fail", true, false},
+    {"queue.claim", "", "queue.enqueue", true, false},
+};
+
+/* --- requests --- */
+
+static void told(struct connection *connection, const struct call *call)
+{
+    struct actor *actor = connection->owner;
+    actor->outcome = call->outcome;
+    actor->revision = call->revision;
+    actor->token = call->shape ? record_number(call->shape, call->result, "token") : 0;
+    actor->lease = call->shape ? record_number(call->shape, call->result, "lease") : 0;
+}
+
+static void lost(struct connection *connection)
+{
+    ((struct actor *)connection->owner)->outcome = OUTCOME_OUTCOME_UNKNOWN;
+}
+
+static void open_actor(struct actor *actor)
+{
+    actor->connection = (struct connection){.who = new_name(), .told = told, .lost = lost, .owner = actor};
+    connection_open(&actor->connection);
+}
+
+__attribute__((format(printf, 2, 3))) static struct call *call_of(const char *operation, const char *format,
+                                                                  ...)
+{
+    char line[200];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    struct call *call = make_call(operation, line);
+    if (call->operation->flags & OPERATION_WAITS)
+        call->wait_ms = operation_wait_ms(call->operation, call->args);
+    return call;
+}
+
+static void run_for(uint64_t duration_ms)
+{
+    for (uint64_t until_ms = world.now_ms + duration_ms; world.now_ms < until_ms;) sim_step();
+}
+
+static void await_success(const struct actor *actor)
+{
+    while (actor->connection.call) sim_step();
+    if (!outcome_is_good(actor->outcome)) sim_fail("a request failed with outcome %d", (int)actor->outcome);
+}
+
+static void ask(struct actor *actor, struct sim_node *at, struct call *call)
+{
+    connection_ask_at(&actor->connection, at, call);
+    await_success(actor);
+}
+
+/* --- the cluster --- */
+
+static uint64_t level_now(void)
+{
+    return level_of(judge_rows());
+}
+
+static struct sim_node *leader(void)
+{
+    for (size_t n = 1; n <= NODES; n++)
+        if (nodes[n].node && nodes[n].node->leader.term) return &nodes[n];
+    return NULL;
+}
+
+/* Place 0 is the leader, and the other places are the followers. */
+static struct sim_node *node_at(size_t place)
+{
+    return &nodes[1 + (leader()->number - 1 + place) % NODES];
+}
+
+static bool is_ready(void)
+{
+    bool ready = leader() && level_now() == schemes_level(&nodes[1]);
+    for (size_t n = 1; n <= NODES; n++) ready &= nodes[n].node && nodes[n].node->request.session.id;
+    return ready;
+}
+
+static void await_cluster(void)
+{
+    for (uint64_t limit_ms = world.now_ms + LIMIT_MS; !is_ready(); sim_step())
+        if (world.now_ms >= limit_ms) sim_fail("the cluster does not become ready");
+    run_for(QUIET_MS);
+}
+
+/* --- one handoff --- */
+
+static unsigned object; /* Each handoff has an object of its own, which is named after this number. */
+
+static bool is_queue(const struct kind *kind)
+{
+    return strcmp(kind->take, "queue.claim") == 0;
+}
+
+static struct call *take_call(const struct kind *kind)
+{
+    char lease[32] = "";
+    if (kind->named_lease) {
+        ask(&other, leader(), call_of("lease.create", "ttl=1h"));
+        snprintf(lease, sizeof lease, " lease=L%llx", (number)other.lease);
+    }
+    return call_of(kind->take, "%s=o%u wait=1m%s%s%s", is_queue(kind) ? "queue" : "name", object, lease,
+                   kind->take_args[0] ? " " : "", kind->take_args);
+}
+
+static struct call *give_call(const struct kind *kind)
+{
+    if (is_queue(kind)) return call_of(kind->give, "queue=o%u payload=1", object);
+    return call_of(kind->give, "name=o%u token=%llu", object, (number)holder.token);
+}
+
+/* Lets `holder` take a new object, and lets `waiter` wait for it at the given node. */
+static void contend(const struct kind *kind, struct sim_node *waiter_at, struct slice idempotency_key)
+{
+    object++;
+    if (!is_queue(kind)) ask(&holder, leader(), take_call(kind));
+    struct call *call = take_call(kind);
+    if (idempotency_key.size) call_guard(call, idempotency_key, (struct slice){0}, 0);
+    connection_ask_at(&waiter.connection, waiter_at, call);
+    run_for(QUIET_MS);
+    CHECK(waiter.connection.call);
+}
+
+/* A wait.take is proposed only after the freeing entry is applied. So a response with a later revision than
+ * that entry has waited for a second commit. */
+static int commits_of_handoff(const struct kind *kind, size_t giver_place, size_t waiter_place)
+{
+    contend(kind, node_at(waiter_place), (struct slice){0});
+    ask(&holder, node_at(giver_place), give_call(kind));
+    await_success(&waiter);
+    return waiter.revision == holder.revision ? 1 : 2;
+}
+
+static void count_commits(void)
+{
+    struct apply at_level = {.level = level_now()};
+    for (const struct kind *kind = kinds; kind < kinds + sizeof kinds / sizeof *kinds; kind++)
+        for (size_t places = 0; places < (size_t)NODES * NODES; places++) {
+            size_t giver = places / NODES, taker = places % NODES;
+            bool confirmed = kind->predicted || taker == 0 || taker == giver;
+            int expected = confirmed && rule_holds(&at_level, RULE_OFFERS_CONFIRMED_EARLY) ? 1 : 2;
+            int commits = commits_of_handoff(kind, giver, taker);
+            if (commits != expected)
+                sim_fail("%s at place %zu to a waiter at place %zu took %d commits instead of %d", kind->give,
+                         giver, taker, commits, expected);
+        }
+}
+
+/* --- clients and nodes that vanish --- */
+
+static const struct kind *const named_lock = &kinds[1];
+
+static void expect_held(bool held, const char *situation)
+{
+    char line[32];
+    snprintf(line, sizeof line, "name=o%u", object);
+    const struct answer *answer = judge_ask("lock.get", line);
+    if ((view_list(answer->shape, answer->data, "holders").count > 0) != held)
+        sim_fail("the lock is %s after %s", held ? "free" : "held", situation);
+}
+
+/* The node stays down until its session has expired. */
+static void crash(struct sim_node *sim)
+{
+    sim_died(sim, DEATH_CRASH);
+    sim->up_at_ms = world.now_ms + SESSION_OVER_MS;
+}
+
+static void await_restart(void)
+{
+    run_for(SESSION_OVER_MS);
+    await_cluster();
+}
+
+/* With an idempotency key, a final grant would be kept for a retry, so only the log can free the lock. */
+static void waiter_leaves_with_the_release(size_t giver_place, size_t waiter_place)
+{
+    char key[16];
+    snprintf(key, sizeof key, "k%u", object);
+    contend(named_lock, node_at(waiter_place), slice_text(key));
+    connection_part(&waiter.connection, PARTING_CLOSED);
+    ask(&holder, node_at(giver_place), give_call(named_lock));
+    run_for(QUIET_MS);
+    expect_held(false, "its waiter disconnected");
+}
+
+static void node_dies_before_the_release(void)
+{
+    contend(named_lock, node_at(1), (struct slice){0});
+    crash(node_at(1));
+    ask(&holder, leader(), give_call(named_lock));
+    await_restart();
+    expect_held(false, "its waiter's node died");
+}
+
+static void node_dies_after_the_response(size_t waiter_place)
+{
+    commits_of_handoff(named_lock, 0, waiter_place);
+    crash(node_at(waiter_place));
+    await_restart();
+    expect_held(true, "its holder's node died");
+}
+
+/* The release waits for the follower only briefly, and the handoff falls back to wait.take. The next one
+ * finds the follower responsive again, so that the one after it can wait for its confirmation. */
+static void follower_is_slow(void)
+{
+    contend(named_lock, node_at(1), (struct slice){0});
+    node_at(1)->paused_until_ms = world.now_ms + QUIET_MS;
+    ask(&holder, leader(), give_call(named_lock));
+    if (world.now_ms >= node_at(1)->paused_until_ms) sim_fail("a release waited for a frozen follower");
+    await_success(&waiter);
+    CHECK(waiter.revision > holder.revision);
+    CHECK(commits_of_handoff(named_lock, 0, 1) == 2);
+    CHECK(commits_of_handoff(named_lock, 0, 1) == 1);
+}
+
+void handoffs_run(void)
+{
+    open_actor(&holder);
+    open_actor(&waiter);
+    open_actor(&other);
+    await_cluster();
+    if (rule_holds(&(struct apply){.level = level_now()}, RULE_GRANTS_OFFERED)) count_commits();
+    world.rise_ms = 0;
+    schemes_step(); /* This upgrades the nodes. */
+    await_cluster();
+    count_commits();
+    for (size_t places = 0; places < (size_t)NODES * NODES; places++)
+        waiter_leaves_with_the_release(places / NODES, places % NODES);
+    follower_is_slow();
+    node_dies_before_the_release();
+    node_dies_after_the_response(0);
+    node_dies_after_the_response(1);
+}
