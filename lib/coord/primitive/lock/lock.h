@@ -175,6 +175,11 @@ struct list lock_history(const struct lock *lock); /* struct lock_past, newest f
 const struct lock_past *lock_past_of(const struct lock *lock, uint64_t token);
 /* Finds a hold by its current token or by a token that an upgrade replaced. */
 bool lock_holder(struct lock *lock, uint64_t token, struct holder_row *holder);
+/* Like lock_holder, for renewals: it neither loads the lock nor decodes the rest of the holder. */
+struct hold_leases {
+    uint64_t lease, max_hold_timer;
+};
+bool lock_hold_leases(struct apply *apply, struct slice name, uint64_t token, struct hold_leases *leases);
 bool lock_next_holder(struct lock *lock, uint64_t after_token, struct holder_row *holder);
 /* Reads the row of exactly this token, even if an upgrade has replaced the token. */
 bool lock_holder_row(struct lock *lock, uint64_t token, struct holder_row *row);

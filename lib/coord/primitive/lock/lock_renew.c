@@ -46,20 +46,21 @@ const struct record lock_renewed_record = RECORD("lock_renew", renew_result, ren
 void lock_renews(struct apply *apply, const void *arguments)
 {
     const struct lock_token_args *args = arguments;
-    struct lock lock;
-    struct holder_row holder;
-    lock_load(&lock, apply, args->name);
+    struct hold_leases hold;
     struct lease_row lease;
-    bool held = lock_holder(&lock, args->token, &holder);
-    if (held && lease_get(apply, holder.lease, &lease) && lease.kind == LEASE_SESSION)
+    struct lock lock;
+    if (!lock_hold_leases(apply, args->name, args->token, &hold)) {
+        lock_load(&lock, apply, args->name);
+        apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts_of_token(&lock, args->token));
+    } else if (lease_get(apply, hold.lease, &lease) && lease.kind == LEASE_SESSION) {
+        lock_load(&lock, apply, args->name);
         apply_answer_detail(
             apply, OUTCOME_SENSELESS, &lock_held_record, lock_facts(&lock, 0),
             SLICE(
                 "token belongs to a hold stream, which needs no renewal; keep its connection open instead"));
-    else if (held && lease_is_own(apply, holder.lease))
-        apply_renews(apply, holder.lease);
-    else if (!held)
-        apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts_of_token(&lock, args->token));
+    } else if (lease_is_own(apply, hold.lease)) {
+        apply_renews(apply, hold.lease);
+    }
 }
 
 void lock_renewed(struct apply *apply, const void *arguments, const struct renewal *renewals, size_t count)
@@ -67,14 +68,15 @@ void lock_renewed(struct apply *apply, const void *arguments, const struct renew
     const struct lock_token_args *args = arguments;
     struct lock lock;
     struct lease_row lease;
-    struct holder_row holder;
+    struct hold_leases hold;
     CHECK(count == 1);
     lock_load(&lock, apply, args->name);
     if (!renewals[0].renewed || !lease_get(apply, renewals[0].lease, &lease)) {
         apply_answer(apply, OUTCOME_LEASE_OVER, &lock_held_record, lock_facts(&lock, 0));
         return;
     }
-    if (!lock_holder(&lock, args->token, &holder)) { /* The lease lives on, but it has just lost the lock. */
+    if (!lock_hold_leases(apply, args->name, args->token, &hold)) {
+        /* The lease lives on, but it has just lost the lock. */
         apply_answer(apply, OUTCOME_STALE_TOKEN, &lock_held_record, lock_facts_of_token(&lock, args->token));
         return;
     }
@@ -86,7 +88,7 @@ void lock_renewed(struct apply *apply, const void *arguments, const struct renew
                                     .token = args->token,
                                     .lease = lease.id,
                                     .expires_in_ms = lease.ttl_ms,
-                                    .max_hold_timer = holder.max_hold_timer,
+                                    .max_hold_timer = hold.max_hold_timer,
                                     .waiters = lock.row.waiters,
                                     .waiter_priority = first.priority,
                                     .yield = lock_yield_of(&lock)};

@@ -196,6 +196,20 @@ bool lock_holder(struct lock *lock, uint64_t token, struct holder_row *holder)
     return true;
 }
 
+bool lock_hold_leases(struct apply *apply, struct slice name, uint64_t token, struct hold_leases *leases)
+{
+    enum { LEASE, NOW, MAX_HOLD_TIMER, WANTED };
+    static const uint8_t fields[WANTED] = {2, 13, 19}; /* Their numbers in holder_fields. */
+    uint64_t numbers[WANTED];
+    struct key key = holder_key(name, token);
+    struct slice value;
+    if (!rows_get(apply->rows, key_slice(&key), &value)) return false;
+    CHECK(record_numbers(value, fields, numbers, WANTED));
+    if (numbers[NOW]) return lock_hold_leases(apply, name, numbers[NOW], leases);
+    *leases = (struct hold_leases){numbers[LEASE], numbers[MAX_HOLD_TIMER]};
+    return true;
+}
+
 bool lock_next_holder(struct lock *lock, uint64_t after_token, struct holder_row *holder)
 {
     struct key from = holder_key(lock->name, after_token + 1);
