@@ -78,7 +78,8 @@ static void set_arguments(struct setting *setting, struct slice text)
 static struct apply apply_args(struct life *life, const struct operation *operation, const void *args)
 {
     struct buffer bytes = {0};
-    command_encode(&(struct command){++life->time_ms, operation, life->origin, ++life->index, args}, &bytes);
+    command_encode(&(struct command){++life->time_ms, operation, life->origin, ++life->index, args, {0}},
+                   &bytes);
     struct work work = {.life = life, .entry = arena_copy(&life->arena, buffer_slice(&bytes))};
     buffer_free(&bytes);
     counted(&work);

@@ -118,7 +118,7 @@ static void the_end_of_a_lease_with_many_suspects_is_no_long_entry(void **state)
         item.generation = world->index;
         for (int i = 0; i < 2 && round; i++) DO("queue.patch", "{'queue':'%s','max_losses':2}", queues[i]);
         apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
-        coord_apply(&apply, &(struct command){world->time_ms, operation_lease_expire, 0, 0, &args});
+        coord_apply(&apply, &(struct command){world->time_ms, operation_lease_expire, 0, 0, &args, {0}});
         for (int i = 0; i < 2; i++) assert_int_equal(queue_of(world, queues[i]).row.counts[TASK_CLAIMED], 0);
         assert_in_range(arena_size(&world->arena), 1, 4 * 1024 * 1024);
         arena_reset(&world->arena);
@@ -157,7 +157,7 @@ static void a_claim_that_waits_in_vain_costs_others_little(void **state)
         read_command(world, "queue.enqueue", json_of("{" Q ",'delay':'1h'}"), &args);
     size_t before = arena_size(&world->arena);
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
-    coord_apply(&apply, &(struct command){world->time_ms, operation, 0, 0, args});
+    coord_apply(&apply, &(struct command){world->time_ms, operation, 0, 0, args, {0}});
     assert_int_equal(arena_size(&world->arena), before);
     assert_int_equal(queue_of(world, "q").row.waiters, 1);
     arena_reset(&world->arena);

@@ -114,7 +114,8 @@ static void note_waits(const struct apply *apply)
 static void apply_payload(const struct operation *operation, const void *args)
 {
     struct coord_world *world = life.world;
-    struct command command = {world->time_ms, operation, draw(2) ? life.sessions[draw(NODES)] : 0, 1, args};
+    struct command command = {world->time_ms, operation, draw(2) ? life.sessions[draw(NODES)] : 0, 1,
+                              args,           {0}};
     struct buffer bytes = {0};
     struct apply apply;
     command_encode(&command, &bytes);

@@ -136,7 +136,7 @@ static void do_unchecked(struct coord_world *world, const char *name, const char
 {
     void *args;
     const struct operation *operation = read_command(world, name, json, &args);
-    struct command command = {world->time_ms, operation, world->origin, 0, args};
+    struct command command = {world->time_ms, operation, world->origin, 0, args, {0}};
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, ++world->index, 1, world->time_ms);
     coord_apply(&apply, &command);
