@@ -58,11 +58,6 @@ static void close_batch(struct node *node)
     presence_stop_waiting(node);
 }
 
-void batching_begin_turn(struct node *node)
-{
-    node->request.batching.closed = false;
-}
-
 /* --- the frames of followers --- */
 
 /* Returns true if the frame fits into the batch, and either the batch waits already or one of the frame's
@@ -131,6 +126,7 @@ bool batching_postpones(struct node *node)
     if (!batching->since_ms) batching->since_ms = node->now_ms;
     if (may_postpone(node) && should_wait(node) && node->now_ms < batching_until_ms(node)) return true;
     close_batch(node);
+    batching->closed = false; /* The next frame belongs to the next turn. */
     return false;
 }
 

@@ -35,7 +35,6 @@ struct batching {
 
 struct node;
 
-void batching_begin_turn(struct node *node);
 /* Passes a follower's frame to proposals_receive, either now or in a later call of this module. */
 void batching_receive(struct node *node, uint64_t from, const struct wire_propose *propose);
 /* Call this once in each turn, after the frames and calls. Returns true if the node's own commands must

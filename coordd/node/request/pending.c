@@ -11,13 +11,13 @@ struct wait {
     struct call *call; /* The call in whose arena this struct is allocated. */
     uint64_t origin;
     struct timer deadline; /* In the heap while the call waits, until its cancellation is proposed. */
-    bool awaits_grant, gone, cancelling;
+    bool may_wait, gone, cancelling;
     bool node_stops; /* The client was still connected when the node began to shut down. */
 };
 
 struct pending {
     struct map by_number, by_index; /* The values are struct wait. */
-    size_t waiter_count;            /* The calls in by_number that may wait for a grant. */
+    size_t waiter_count;            /* The calls in by_number that may wait. */
     size_t gone_count;              /* The calls in by_number that are `gone`. */
     struct heap deadlines;
     struct buffer offered; /* uint64_t: the entry indexes of the calls that have an offer to accept. */
@@ -247,7 +247,7 @@ void pending_refuse(struct pending *pending, struct call *call, enum outcome out
 static void finish(struct pending *pending, struct wait *wait, const struct answer *answer, uint64_t revision,
                    const struct lease_change *changes)
 {
-    pending->waiter_count -= wait->awaits_grant;
+    pending->waiter_count -= wait->may_wait;
     pending->gone_count -= wait->gone;
     map_remove(&pending->by_number, wait->call->number);
     if (wait->call->index) map_remove(&pending->by_index, wait->call->index);
@@ -271,8 +271,8 @@ void pending_add(struct pending *pending, struct call *call)
     struct wait *wait = arena_alloc(&call->arena, sizeof *wait);
     wait->call = call;
     call->index = 0;
-    wait->awaits_grant = call->wait_ms && call->operation->undo;
-    pending->waiter_count += wait->awaits_grant;
+    wait->may_wait = call->wait_ms != 0;
+    pending->waiter_count += wait->may_wait;
     map_put(&pending->by_number, call->number, wait);
 }
 

@@ -55,7 +55,7 @@ void pending_applied(struct pending *pending, uint64_t index);
 void pending_cancelled(struct pending *pending, const struct wait_cancel_args *cancel);
 
 void pending_gone(struct pending *pending, uint64_t number);
-/* Returns true if there are calls that may wait for a grant, and no call's client has disconnected. */
+/* Returns true if there are calls that may wait, and no call's client has disconnected. */
 bool pending_waiters_are_connected(const struct pending *pending);
 
 /* Returns the next wait that needs a wait.cancel command and marks it as being cancelled, or returns

@@ -18,7 +18,6 @@
 #include "coordd/node/disk/space.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/request/authorize.h"
-#include "coordd/node/request/batching.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/pending.h"
@@ -360,6 +359,5 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
     }
     release_stream_grants(node);
     presence_begin_turn(node, gone != NULL);
-    batching_begin_turn(node);
     return gone;
 }

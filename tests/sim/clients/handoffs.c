@@ -258,7 +258,7 @@ void handoffs_run(void)
     open_actor(&waiter);
     open_actor(&other);
     await_cluster();
-    if (rule_holds(&(struct apply){.level = level_now()}, RULE_GRANTS_OFFERED)) count_commits();
+    if (level_now() == LEVEL_NEWEST - 1) count_commits();
     world.rise_ms = 0;
     schemes_step(); /* This upgrades the nodes. */
     await_cluster();

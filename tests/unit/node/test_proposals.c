@@ -387,6 +387,52 @@ static void who_joins_a_queue_goes_with_what_comes_next(void **state)
     end_calls(leader);
 }
 
+/* Delivers the follower's commands as dispatch.c does, and runs the leader's turn. */
+static void forward(struct world *world)
+{
+    turn(&world->follower);
+    for (size_t i = 0; i < frame_count; i++) {
+        struct wire_propose propose;
+        if (frames[i].kind != WIRE_PROPOSE) continue;
+        assert_true(record_decode(wire_record(WIRE_PROPOSE), &propose, frames[i].body, &world->leader.turn));
+        batching_receive(&world->leader, FOLLOWER, &propose);
+    }
+    frame_count = 0;
+    turn(&world->leader);
+    arena_reset(&world->leader.turn);
+}
+
+static void a_followers_waiters_are_postponed_briefly_and_in_order(void **state)
+{
+    struct world *world = *state;
+    struct node *follower = &world->follower;
+    go_on(world, 1000, 0);
+    acquire(follower, "a", "10s");
+    forward(world);
+    assert_int_equal(count_of("lock.acquire"), 1); /* The lock is free. */
+    apply_all(&world->leader);
+    acquire(follower, "a", "10s");
+    forward(world);
+    assert_int_equal(count_of("lock.acquire"), 1);
+    give_back(follower);
+    forward(world);
+    assert_int_equal(count_of("lock.acquire"), 2);
+    assert_int_equal(count_of("wait.cancel"), 1);
+    acquire(follower, "a", "10s");
+    forward(world);
+    assert_int_equal(proposals_next_ms(&world->leader), world->leader.now_ms + 2);
+    pass(world, 2);
+    forward(world);
+    assert_int_equal(count_of("lock.acquire"), 3);
+    for (size_t i = 0; i <= POSTPONED_COMMANDS_MAX; i++) {
+        assert_int_equal(count_of("lock.acquire"), 3);
+        acquire(follower, "a", "10s");
+        forward(world);
+    }
+    assert_int_equal(count_of("lock.acquire"), 4 + POSTPONED_COMMANDS_MAX);
+    end_calls(follower);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -407,6 +453,7 @@ int main(void)
         TEST(at_level_1_only_what_was_asked_in_this_office_is_known),
         TEST(a_session_counts_from_the_first_asking),
         TEST(who_joins_a_queue_goes_with_what_comes_next),
+        TEST(a_followers_waiters_are_postponed_briefly_and_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
