@@ -169,7 +169,7 @@ static void promised(const struct record *shape, const void *data, uint64_t from
     if (lease && left_ms) judge_promise(lease, from_ms + left_ms - left_ms / 50 - (left_ms > 2 ? 2 : 0));
     for (size_t i = 0; i < shape->field_count; i++) {
         const struct field *field = &shape->fields[i];
-        if (field->type != FIELD_LIST) continue;
+        if (field->type != FIELD_LIST || (field->flags & FIELD_HIDDEN)) continue;
         struct list items = view_list(shape, data, field->name);
         for (size_t k = 0; k < items.count; k++)
             promised(field->record, (const char *)items.items + k * field->record->size, from_ms);
