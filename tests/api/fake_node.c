@@ -5,11 +5,16 @@
  * call is kept. Lines on standard input: "answer" grants all that is kept, "barrier N" asks for one, "ready
  * 0" and "ready 1" set what /readyz sees, "turn" tells that the node is alive, "stop" ends, "stop N" within N
  * ms. Lines on standard output: "port N", "call NAME", "gone NAME", "undelivered NAME", "barrier N after C
- * calls", "done". */
+ * calls", "done".
+ *
+ * The arguments are the threads, the connection limit, the byte limit, an etcd address, and the files of a
+ * certificate and its key for that address. Renewals through the etcd API are counted and fail. */
 #include "api/api.h"
 #include "base/memory.h"
+#include "coord/primitive/lease/lease.h"
 #include "tests/unit/api/api_tables.h"
 
+#include <openssl/ssl.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -75,6 +80,12 @@ static void take_calls(struct call *list)
     for (struct call *call = list, *next; call; call = next) {
         next = call->next;
         calls++;
+        if (call->operation == operation_lease_renew) {
+            call->outcome = OUTCOME_NO_LEADER;
+            call->next = NULL;
+            mailbox_deliver(call);
+            continue;
+        }
         if (slice_starts_with(name_of(call), SLICE("now"))) {
             grant(call);
             continue;
@@ -140,20 +151,43 @@ static void *turn(void *arg)
     return NULL;
 }
 
+static int choose_http2(SSL *tls, const unsigned char **chosen, unsigned char *size,
+                        const unsigned char *offered, unsigned offered_size, void *context)
+{
+    (void)tls, (void)offered, (void)offered_size, (void)context;
+    *chosen = (const unsigned char *)"h2";
+    *size = 2;
+    return SSL_TLSEXT_ERR_OK;
+}
+
+static SSL_CTX *tls_context(const char *certificate, const char *key)
+{
+    SSL_CTX *context = SSL_CTX_new(TLS_server_method());
+    if (SSL_CTX_use_certificate_chain_file(context, certificate) != 1 ||
+        SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1)
+        exit(1);
+    SSL_CTX_set_alpn_select_cb(context, choose_http2, NULL);
+    return context;
+}
+
 int main(int argc, char **argv)
 {
     char error[256], line[256];
     static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
     setvbuf(stdout, NULL, _IOLBF, 0);
     mailbox = mailbox_new();
+    SSL_CTX *tls = argc > 6 ? tls_context(argv[5], argv[6]) : NULL;
     struct api *api =
-        api_start(&(struct api_settings){.listen = "127.0.0.1:0",
+        api_start(&(struct api_settings){.listen = "http://127.0.0.1:0",
+                                         .etcd_listen = argc > 4 ? argv[4] : NULL,
+                                         .tls = {.context = tls},
                                          .threads = argc > 1 ? (unsigned)atoi(argv[1]) : 1,
                                          .node = "f1",
                                          .connections_max = argc > 2 ? (unsigned)atoi(argv[2]) : 4096,
                                          .bytes_max = argc > 3 ? (size_t)atoll(argv[3]) : 0,
                                          .mailbox = mailbox},
                   error, sizeof error);
+    SSL_CTX_free(tls);
     if (!api) {
         fprintf(stderr, "%s\n", error);
         return 1;

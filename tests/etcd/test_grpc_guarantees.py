@@ -2,10 +2,12 @@
 honest errors when the quorum is lost."""
 
 import fcntl
+import os
 import shutil
 import signal
 import socket
 import ssl
+import subprocess
 import termios
 import time
 
@@ -15,6 +17,7 @@ from tests.etcd import http2 as h2
 from tests.etcd.http2 import Connection, data_frames, frame, message, number
 from tests.etcd.servers import EtcdCluster, metric
 from tests.support.authority import Authority, client_context
+from tests.support.cluster import free_ports
 from tests.support.node import until
 
 OK = ("OK", "")
@@ -106,7 +109,7 @@ def test_quotas_apply_to_everything_but_renewals(own_node):
             assert not watch.receive().canceled
             with client.stream("Watch", {"create_request": {"key": b"b"}}) as second:
                 response = second.receive()
-                assert response.canceled and "too many requests" in response.cancel_reason
+                assert response.canceled and "too many waiting" in response.cancel_reason
     with Connection(node.etcd_port) as raw:
         streams = [raw.start("Put", message("Put", key=b"a")) for _ in range(200)]
         assert TOO_MANY in [raw.status(stream) for stream in streams]
@@ -179,37 +182,57 @@ def test_stalled_peers_are_dropped(own_node):
           Connection(node.etcd_port) as partial, Connection(node.etcd_port, window=0) as reader):
         headers.send(frame(h2.HEADERS, 0, 1, b"\x83"))
         unfinished = [partial.start("Put"), partial.start("LeaseKeepAlive", b"\0\0", end=False)]
-        count = int(metric(node, "http_bytes_in_flight_max")) // MIB * 2 // 3
-        unread = [reader.start("Range", message("Range", key=b"large")) for _ in range(count)]
+        unread = reader.start("Range", message("Range", key=b"large"))
         assert [partial.status(stream)[0] for stream in unfinished] == ["DEADLINE_EXCEEDED"] * 2
         assert silent.end() is None and headers.end() == h2.ENHANCE_YOUR_CALM
-        reader.read_until(lambda: any(reader.responses[stream].reset == h2.INTERNAL_ERROR for stream in unread))
+        reader.ping()
+        assert reader.responses[unread].reset is None, "the node has enough memory"
+        with Connection(node.etcd_port) as raw:
+            fill_capacity(node, raw)
+            assert reader.read_until(lambda: reader.responses[unread].reset) == h2.INTERNAL_ERROR
+
+
+def has_all_arrived(connection):
+    """Returns True if the peer's kernel acknowledges everything that was sent, which it may delay by 40 ms."""
+    end = time.monotonic() + 0.2
+    while fcntl.ioctl(connection, termios.TIOCOUTQ, bytes(4)) != bytes(4):
+        if time.monotonic() > end:
+            return False
+        time.sleep(0.002)
+    return True
 
 
 @pytest.mark.parametrize("secure", [False, True])
-def test_a_renewal_behind_other_frames_is_in_time(own_node, authority, tls_flags, secure):
-    """The node is frozen beyond the TTL. The renewal is in its socket buffer, behind more than a few passes would read."""
-    node = own_node(*(tls_flags if secure else ()))
-    ignored = frame(0xf0, 0, 0, bytes(h2.FRAME_MAX))
+def test_an_expiry_barrier_waits_for_a_renewal_behind_other_frames(authority, tls_flags, secure):
+    """While the server is frozen, more arrives than a few passes would read. A barrier is requested as it continues."""
+    port, = free_ports(1)
+    command = [os.environ["TEST_FAKE_NODE"], "1", "100", "0", f"127.0.0.1:{port}", *(tls_flags[3::2] if secure else ())]
+    ignored = frame(0xf0, 0, 0) * 60000
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1) as fake:
+        assert fake.stdout.readline().startswith("port ")
+        with Connection(port, tls=client_context(authority.ca) if secure else None) as raw:
+            attempts = []
 
-    def survives():
-        """Returns False if the machine was so slow, or the buffer so small, that the attempt shows nothing."""
-        with Connection(node.etcd_port, tls=client_context(authority.ca) if secure else None) as raw:
-            raw.send(ignored * 2000)  # The kernel enlarges the receive buffer of a busy connection.
-            stream = raw.start("LeaseKeepAlive")
-            raw.ping()
-            created = time.monotonic()
-            lease = int(node.request("POST", "/v1/leases?ttl=1s")[2]["lease"][1:], 16)
-            node.signal(signal.SIGSTOP)
-            in_time = time.monotonic() - created < 0.9
-            raw.send(ignored * 30 + data_frames(stream, message("LeaseKeepAlive", ID=lease)))
-            time.sleep(1.4)  # This is the freeze itself.
-            in_time &= fcntl.ioctl(raw.socket, termios.TIOCOUTQ, bytes(4)) == bytes(4)
-            node.signal(signal.SIGCONT)
-            assert raw.receive(stream, "LeaseKeepAlive")[0].TTL == 1 or not in_time
-            return in_time
+            def barrier_is_checked():
+                """Returns False if the renewal did not fit into the server's socket buffer."""
+                raw.send(frame(0xf0, 0, 0, bytes(h2.FRAME_MAX)) * 1000)  # The kernel enlarges the buffer of a busy socket.
+                stream = raw.start("LeaseKeepAlive")
+                raw.ping()
+                fake.send_signal(signal.SIGSTOP)
+                try:
+                    os.waitpid(fake.pid, os.WUNTRACED)
+                    raw.send(ignored + data_frames(stream, message("LeaseKeepAlive", ID=1)))
+                    attempts.append(has_all_arrived(raw.socket))
+                    fake.stdin.write("barrier 1\n")
+                finally:
+                    fake.send_signal(signal.SIGCONT)
+                line = fake.stdout.readline()
+                assert line == f"barrier 1 after {len(attempts)} calls\n" or not attempts[-1]
+                assert raw.status(stream) == NO_LEADER
+                return attempts.count(True) == 5
 
-    until(survives, "an attempt shows that the lease survives")
+            until(barrier_is_checked, "five barriers were checked")
+        assert fake.communicate("stop\n")[0] == "done\n" and fake.returncode == 0
 
 
 def test_without_a_quorum_no_error_claims_more_than_is_known(tmp_path):
