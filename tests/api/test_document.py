@@ -87,7 +87,8 @@ class Maker:
 
     def value(self, schema, name=None):
         schema = resolve(self.document, schema)
-        if name in self.known and self.random.random() < 0.7:
+        fits = schema.get("type") != "integer" or not isinstance(self.known.get(name), str)  # A nested counter has a `value` too.
+        if name in self.known and self.random.random() < 0.7 and fits:
             return self.known[name]
         if "const" in schema:
             return schema["const"]
