@@ -263,7 +263,7 @@ static void set_delete(struct arena *arena, const struct etcd_delete_range_reque
         *(struct kv_delete_args *)args = (struct kv_delete_args){.key = keys.key, .prev = request->prev_kv};
     else
         *(struct kv_delete_prefix_args *)args = (struct kv_delete_prefix_args){
-            .prefix = keys.prefix, .from = keys.from, .to = keys.to, .prev = request->prev_kv};
+            .prefix = keys.prefix, .from = keys.from, .to = keys.to, .prev = request->prev_kv, .bulk = true};
 }
 
 const struct operation *etcd_operation_of(const struct etcd_request_op *request)

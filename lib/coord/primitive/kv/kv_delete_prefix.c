@@ -18,6 +18,7 @@ static const struct field delete_prefix_fields[] = {
     FIELD(5, BOOL, kv_delete_prefix_args, prev, "prev", .level = 5,
           .about = "Return the deleted keys with their values, which may have 8 MiB in total. This also "
                    "requires read permission."),
+    FIELD(6, BOOL, kv_delete_prefix_args, bulk, "bulk", .flags = FIELD_HIDDEN, .level = 5),
 };
 const struct record kv_delete_prefix_record =
     RECORD("kv_delete_prefix", kv_delete_prefix_args, delete_prefix_fields);
@@ -105,9 +106,17 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
         return;
     struct kv_scan scan = kv_scan(apply->arena, args->prefix, args->from, args->to, KV_NEWEST);
     uint64_t before = deleted_before(apply), room = before < KV_DELETE_MAX ? KV_DELETE_MAX - before : 0;
+    bool bulk = args->bulk && !apply->in_txn;
+    if (bulk) room = KV_BULK_DELETE_MAX;
     bool limited = args->limit && args->limit <= room;
     const struct kv_found *found = NULL;
     if (!survey(apply, &scan, limited ? args->limit : room, result, &found)) return;
+    if (result->more && bulk) {
+        kv_refuse_limit(
+            apply, KV_BULK_DELETE_MAX,
+            SLICE("the range has more than 64,000 keys, so nothing was deleted; delete smaller ranges"));
+        return;
+    }
     if (result->more && !limited) {
         kv_refuse_limit(
             apply, KV_DELETE_MAX,

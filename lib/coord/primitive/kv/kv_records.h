@@ -10,6 +10,8 @@ enum {
     KV_VALUE_MAX = 1536 * 1024,
     KV_VALUE_FIRST_MAX = 1024 * 1024, /* below level 5 */
     KV_DELETE_MAX = 10000,
+    KV_BULK_DELETE_MAX =
+        64000, /* This occupies each node for about a third of the default election timeout. */
     KV_PREV_BYTES_MAX = 8 * 1024 * 1024 /* the keys and values that the deletion of a range returns */
 };
 
@@ -65,6 +67,7 @@ struct kv_delete_prefix_args {
     struct slice prefix, from, to;
     uint64_t limit;
     bool prev;
+    bool bulk; /* The client cannot set a limit and repeat, so KV_BULK_DELETE_MAX applies. */
 };
 struct kv_delete_prefix_result {
     uint64_t deleted, revision;
