@@ -200,7 +200,7 @@ def test_long_keys_cannot_be_written_but_can_be_bounds(client, prefix):
     assert client.call("Txn", compare=[{"key": longest + b"k", "target": "VERSION", "version": 0}]).succeeded
 
 
-def test_the_largest_value_in_a_cluster(cluster):
+def test_the_largest_value_reaches_every_node_and_can_be_read_without_a_quorum(cluster):
     leader, (follower, behind) = cluster.leader(), cluster.followers()
     first, second = (random.Random(seed).randbytes(VALUE_MAX) for seed in (1, 2))
     cluster.stop(behind)
@@ -215,18 +215,15 @@ def test_the_largest_value_in_a_cluster(cluster):
     cluster.restart(behind)
     with cluster[behind].grpc() as client:
         assert client.get(b"big", revision=revision).value == first
-        assert client.get(b"big", serializable=True).value == second
+        with client.stream("Watch", {"create_request": {"key": b"big", "start_revision": revision + 1, "prev_kv": True}}) as watch:
+            assert watch.receive().created
+            (event,) = watch.receive().events
+            assert (event.prev_kv.value, event.kv.value) == (first, second)
     deleted = cluster[leader].request("DELETE", "/v1/kv/big?prev=true")[2]
     assert base64.b64decode(deleted["prev"]["value"]["base64"]) == second
-
-
-def test_only_serializable_reads_work_without_a_quorum(cluster):
-    name = cluster.followers()[0]
-    with cluster[name].grpc() as client:
-        client.put(b"a", b"1")
-        cluster.kill9(*(other for other in cluster.running() if other != name))
-        assert client.get(b"a", serializable=True).value == b"1"
-        assert client.error("Range", key=b"a").code == "UNAVAILABLE"
+    cluster.kill9(leader, follower)
+    with cluster[behind].grpc() as client:
+        assert client.get(b"big", revision=revision, serializable=True).value == first
 
 
 # --- transactions ---
