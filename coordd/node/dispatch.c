@@ -45,7 +45,8 @@ static void dispatch_call(struct node *node, uint64_t from, const struct wire_ca
         cluster_admin_receive(node, from, wire);
 }
 
-static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kind, const void *data)
+/* Handles the frames that carry the requests of clients between a follower and the leader. */
+static void dispatch_request(struct node *node, uint64_t from, unsigned kind, const void *data)
 {
     switch (kind) {
     case WIRE_PROPOSE:
@@ -77,6 +78,26 @@ static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kin
         break;
     case WIRE_ANSWER:
         if (!read_index_receive_response(node, data)) cluster_admin_receive_response(node, data);
+        break;
+    default:
+        break;
+    }
+}
+
+static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kind, const void *data)
+{
+    switch (kind) {
+    case WIRE_PROPOSE:
+    case WIRE_PRESENCE_REQUEST:
+    case WIRE_PRESENCE:
+    case WIRE_EXPECT:
+    case WIRE_REFUSE:
+    case WIRE_SESSION:
+    case WIRE_READ_INDEX:
+    case WIRE_READ_INDEX_REPLY:
+    case WIRE_CALL:
+    case WIRE_ANSWER:
+        dispatch_request(node, from, kind, data);
         break;
     case WIRE_CHUNK:
         snapshot_receiver_chunk(node, from, data);
