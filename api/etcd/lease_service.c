@@ -3,6 +3,7 @@
 #include "api/etcd/rpc.h"
 
 #include "base/memory.h"
+#include "coord/primitive/kv/kv.h"
 #include "coord/primitive/lease/lease.h"
 
 #include <stdlib.h>
@@ -173,16 +174,16 @@ static void send_time_to_live(struct rpc *rpc, const struct call *call, void *co
     struct etcd_lease_time_to_live_response *response = rpc_state(rpc);
     if (call->outcome == OUTCOME_OK) {
         const struct lease_view *lease = call->result;
-        const struct lease_key *attached = lease->keys.items;
-        struct slice *keys = arena_alloc(rpc_arena(rpc), lease->keys.count * sizeof *keys);
+        const struct lease_tag *attached = lease->tags.items;
+        struct slice *keys = arena_alloc(rpc_arena(rpc), lease->tags.count * sizeof *keys);
         size_t bytes = 0;
-        for (size_t i = 0; i < lease->keys.count; i++) {
-            keys[i] = attached[i].key;
+        for (size_t i = 0; i < lease->tags.count; i++) {
+            keys[i] = attached[i].tag;
             bytes += keys[i].size;
         }
         if (!rpc_reserve(rpc, bytes)) return;
         response->keys.items = keys;
-        response->keys.count = lease->keys.count;
+        response->keys.count = lease->tags.count;
         response->ttl = seconds(lease->expires_in_ms);
         response->granted_ttl = seconds(lease->ttl_ms);
     } else if (is_missing(call)) {
@@ -201,7 +202,7 @@ static void time_to_live(struct rpc *rpc, const void *message)
     struct etcd_lease_time_to_live_response *response = rpc_state(rpc);
     struct call *call = lease_call(rpc, operation_lease_get, request->id);
     response->id = request->id;
-    ((struct lease_id_args *)call->args)->all_keys = request->keys;
+    ((struct lease_id_args *)call->args)->tags_of = request->keys ? KV_CODE : 0;
     rpc_submit(rpc, call, send_time_to_live, NULL);
 }
 

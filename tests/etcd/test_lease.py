@@ -75,7 +75,7 @@ def test_time_to_live_lists_all_keys(node, client, prefix):
         client.call("Txn", success=[{"request_put": {"key": key, "lease": lease}} for key in keys[at:at + 100]])
     assert client.call("LeaseTimeToLive", ID=lease, keys=True).keys == keys
     assert not client.call("LeaseTimeToLive", ID=lease).keys
-    assert node.request("GET", native_path(lease) + "?all_keys=true")[0] == 400
+    assert node.request("GET", native_path(lease) + "?tags_of=6")[0] == 400
 
 
 def test_the_list_of_leases_joins_all_pages(own_node):

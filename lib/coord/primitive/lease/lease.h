@@ -143,14 +143,14 @@ struct lease_create_args {
     struct slice owner, meta;
     struct list on_expire; /* struct operation_item */
 };
-struct lease_key {
-    struct slice key;
+struct lease_tag {
+    struct slice tag;
 };
 struct lease_view { /* The result of lease.get. */
     uint64_t lease, ttl_ms, expires_in_ms, created_ms, kind;
     struct slice owner, meta, by;
     struct list holds, on_expire;
-    struct list keys; /* struct lease_key; empty unless `all_keys` was set */
+    struct list tags; /* struct lease_tag; empty unless `tags_of` was set */
 };
 enum { LEASE_PAGE_MAX = 1000 };
 struct lease_list_args {
@@ -164,7 +164,9 @@ struct lease_list_result {
 bool lease_emits_events(const void *view); /* Whether the lease in a result of lease.get emits events. */
 struct lease_id_args {
     uint64_t id;
-    bool all_keys; /* Only for lease.get, and only the etcd API sets it. */
+    /* For lease.get: the code of a primitive whose attachments are all returned in `tags`, or 0. Only the
+     * etcd API sets it. */
+    uint64_t tags_of;
 };
 extern const struct record lease_id_record;
 /* Loads a lease that a client named. If clients cannot use it, responds with an error and returns false. */

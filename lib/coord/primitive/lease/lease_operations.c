@@ -6,7 +6,6 @@
 #include "coord/budget.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
-#include "coord/primitive/kv/kv.h"
 #include "coord/primitive/txn.h"
 
 enum { HOLDS_MAX = 100 /* looked at in one answer */, SCANNED_MAX = 10000 };
@@ -72,7 +71,7 @@ static void create(struct apply *apply, const void *arguments)
 
 static const struct field id_fields[] = {
     FIELD(1, LEASE, lease_id_args, id, "id", .flags = FIELD_REQUIRED, .about = "ID of the lease."),
-    FIELD(2, BOOL, lease_id_args, all_keys, "all_keys", .flags = FIELD_HIDDEN, .level = 5),
+    FIELD(2, UINT, lease_id_args, tags_of, "tags_of", .flags = FIELD_HIDDEN, .level = 5),
 };
 const struct record lease_id_record = {"lease_id", sizeof(struct lease_id_args), id_fields, 1};
 static const struct record get_record = RECORD("lease_id", lease_id_args, id_fields);
@@ -124,8 +123,8 @@ static const struct field hold_item_fields[] = {
 };
 static const struct record hold_item_record = RECORD("lease_hold", hold_item, hold_item_fields);
 
-static const struct field key_fields[] = {FIELD(1, BYTES, lease_key, key, "key")};
-static const struct record key_record = RECORD("lease_key", lease_key, key_fields);
+static const struct field tag_fields[] = {FIELD(1, BYTES, lease_tag, tag, "tag")};
+static const struct record tag_record = RECORD("lease_tag", lease_tag, tag_fields);
 
 static const struct field lease_view_fields[] = {
     FIELD(1, LEASE, lease_view, lease, "lease", .about = "ID of the lease."),
@@ -145,7 +144,7 @@ static const struct field lease_view_fields[] = {
           .about = "The identity that owns the lease; null if access control was off when it was created."),
     FIELD(10, LIST, lease_view, on_expire, "on_expire", .record = &lease_action_record, .level = 5,
           .about = "The commands that may run when the lease expires, without their arguments."),
-    FIELD(11, LIST, lease_view, keys, "keys", .record = &key_record, .flags = FIELD_HIDDEN, .level = 5),
+    FIELD(11, LIST, lease_view, tags, "tags", .record = &tag_record, .flags = FIELD_HIDDEN, .level = 5),
 };
 static const struct record lease_view_record = RECORD("lease_view", lease_view, lease_view_fields);
 
@@ -179,20 +178,28 @@ bool lease_emits_events(const void *view)
     return ((const struct lease_view *)view)->kind == LEASE_NAMED;
 }
 
-static void add_key(struct apply *apply, uint8_t primitive, struct slice tag, void *keys)
+struct tag_search {
+    uint64_t primitive;
+    struct buffer found; /* struct lease_tag */
+};
+
+static void add_tag(struct apply *apply, uint8_t primitive, struct slice tag, void *context)
 {
+    struct tag_search *search = context;
     budget_spend(apply, BUDGET_ATTACHMENT);
-    if (primitive == KV_CODE) buffer_add(keys, &(struct lease_key){tag}, sizeof(struct lease_key));
+    if (primitive == search->primitive)
+        buffer_add(&search->found, &(struct lease_tag){tag}, sizeof(struct lease_tag));
 }
 
-static struct list keys_of(struct apply *apply, uint64_t lease)
+static struct list tags_of(struct apply *apply, uint64_t lease, uint64_t primitive)
 {
-    struct buffer found = {0};
-    lease_each_attachment(apply, lease, SIZE_MAX, add_key, &found);
-    struct list keys = {arena_alloc(apply->arena, found.size), found.size / sizeof(struct lease_key)};
-    if (found.size) memcpy(keys.items, found.data, found.size);
-    buffer_free(&found);
-    return keys;
+    struct tag_search search = {.primitive = primitive};
+    lease_each_attachment(apply, lease, SIZE_MAX, add_tag, &search);
+    size_t size = search.found.size;
+    struct list tags = {arena_alloc(apply->arena, size), size / sizeof(struct lease_tag)};
+    if (size) memcpy(tags.items, search.found.data, size);
+    buffer_free(&search.found);
+    return tags;
 }
 
 static void get(struct apply *apply, const void *arguments)
@@ -203,7 +210,7 @@ static void get(struct apply *apply, const void *arguments)
     struct lease_view *result = arena_alloc(apply->arena, sizeof *result);
     size_t bytes = 0;
     view(apply, &row, result, &bytes);
-    if (args->all_keys) result->keys = keys_of(apply, row.id);
+    if (args->tags_of) result->tags = tags_of(apply, row.id, args->tags_of);
     budget_spend(apply, BUDGET_OPERATION + bytes / BUDGET_ON_EXPIRE_BYTES);
     apply_answer(apply, OUTCOME_OK, &lease_view_record, result);
 }
