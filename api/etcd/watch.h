@@ -4,7 +4,7 @@
  *
  * Invariants:
  * 1. The client has been sent exactly those events of a watch whose revision is at most `complete`.
- * 2. Clients resume from the last revision that they were told. A progress report therefore has a revision
+ * 2. Clients resume from the last revision that they received. A progress report therefore has a revision
  *    that equals the `complete` of every watch that it applies to: a higher one would cause a gap, and a lower
  *    one a repeat.
  * 3. The node gets credit for a watch's chunks only while the RPC is not congested. */
@@ -54,7 +54,7 @@ struct watch_rpc {
 
     bool in_round;        /* A progress request is being answered. */
     bool another_round;   /* A further one has arrived since. */
-    bool starts_too_late; /* A watch starts after the node's revision, so the round has no answer. */
+    bool starts_too_late; /* A watch starts after the node's revision, so the round sends no report. */
     uint64_t target;      /* the revision to report; 0 until it is chosen */
     size_t awaited;
 };

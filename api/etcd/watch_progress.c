@@ -1,10 +1,10 @@
-/* Answers progress requests. The answer applies to all watches of the RPC, so they must all stand at one
+/* Answers progress requests. The report applies to all watches of the RPC, so they must all stand at one
  * revision when it is sent. A round gets them there in two steps:
  *
  * 1. Each watch asks the node for a progress frame, which arrives when the watch has caught up. The highest
  *    revision among the watches then becomes the target.
  * 2. The watches below the target ask again, and deliver their events up to it. Anything above the target is
- *    held back until the answer has been sent, so a round ends even while all watched keys keep changing.
+ *    held back until the report has been sent, so a round ends even while all watched keys keep changing.
  *
  * The second step is needed only if an entry was applied between the frames of the first. */
 #include "api/etcd/watch.h"

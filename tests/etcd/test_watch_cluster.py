@@ -63,7 +63,7 @@ class Writer(Background):
 
 class Watcher(Background):
     """Keeps all watches on one stream, and requests progress constantly. Like clientv3, it resumes each watch after the last
-    revision that it was told. A progress report that comes too early therefore causes a gap, and one that comes late a repeat."""
+    revision that it received. A progress report that comes too early therefore causes a gap, and a late one a repeat."""
 
     def __init__(self, clients, start):
         self.clients, self.streams, self.reports = clients, 0, 0
