@@ -22,12 +22,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { MAP_BYTES = 1 << 30, KEYS = 1500, HISTORY = 900, NAMES = 64, WAITERS = 16, TIMES = 200 };
+enum { MAP_BYTES = 1 << 30, KEYS = 1500, HISTORY = 900, NAMES = 64, WAITERS = 16, TIMES = 200, BATCH = 100 };
 
 struct life {
     struct state *state;
     struct arena arena; /* until the next entry */
     uint64_t index, time_ms, origin;
+    uint64_t completed;     /* Tasks are completed in the order of their IDs. */
+    uint64_t tokens[TIMES]; /* The fencing tokens of the claimed tasks. */
 };
 
 struct work {
@@ -154,10 +156,75 @@ static void renewal(struct life *life, uint64_t i)
 
 static void task(struct life *life, uint64_t i)
 {
+    (void)i;
     run(life, "queue.enqueue queue=mail payload=to-somebody");
     struct apply apply = run(life, "queue.claim queue=mail worker=w");
-    run(life, "queue.complete queue=mail id=%llu token=%llu", (unsigned long long)i + 1,
+    run(life, "queue.complete queue=mail id=%llu token=%llu", (unsigned long long)++life->completed,
         (unsigned long long)number_of(&apply, "token"));
+}
+
+static void enqueue(struct life *life, uint64_t i)
+{
+    run(life, "queue.enqueue queue=bulk payload=%098u", (unsigned)i);
+}
+
+static void claim(struct life *life, uint64_t i)
+{
+    struct apply apply = run(life, "queue.claim queue=bulk worker=w");
+    life->tokens[i] = number_of(&apply, "token");
+}
+
+static void complete(struct life *life, uint64_t i)
+{
+    struct apply apply = run(life, "queue.complete queue=bulk id=%llu token=%llu",
+                             (unsigned long long)++life->completed, (unsigned long long)life->tokens[i]);
+    CHECK(apply.answers->outcome == OUTCOME_OK);
+}
+
+/* Runs an operation whose argument `list` has BATCH items. `item` returns the arguments of one item. */
+static void run_batch(struct life *life, const char *name, const char *list, uint64_t first,
+                      struct slice (*item)(struct life *life, uint64_t i))
+{
+    arena_reset(&life->arena);
+    const struct operation *operation = operation_by_name(slice_text(name));
+    const struct field *field = record_field(operation->args, slice_text(list));
+    void *args = arena_alloc(&life->arena, operation->args->size);
+    struct setting setting = {.record = operation->args, .data = args, .arena = &life->arena};
+    for (uint64_t i = first; i < first + BATCH; i++) {
+        void *data = setting_record(&setting, field);
+        set_arguments(&(struct setting){.record = field->record, .data = data, .arena = &life->arena},
+                      item(life, i));
+    }
+    set_arguments(&setting, SLICE("queue=bulk"));
+    CHECK(apply_args(life, operation, args).events);
+}
+
+static struct slice new_task(struct life *life, uint64_t i)
+{
+    return arena_printf(&life->arena, "payload=%098u", (unsigned)i);
+}
+
+static struct slice done_task(struct life *life, uint64_t i)
+{
+    return arena_printf(&life->arena, "id=%llu token=%llu", (unsigned long long)++life->completed,
+                        (unsigned long long)life->tokens[i / BATCH]);
+}
+
+static void enqueue_batch(struct life *life, uint64_t i)
+{
+    if (i % BATCH == 0) run_batch(life, "queue.enqueue_many", "tasks", i, new_task);
+}
+
+static void claim_batch(struct life *life, uint64_t i)
+{
+    if (i % BATCH) return;
+    struct apply apply = run(life, "queue.claim queue=bulk worker=w max=%u", BATCH);
+    life->tokens[i / BATCH] = number_of(&apply, "token");
+}
+
+static void complete_batch(struct life *life, uint64_t i)
+{
+    if (i % BATCH == 0) run_batch(life, "queue.next", "done", i, done_task);
 }
 
 static void key(struct life *life, uint64_t i)
@@ -184,6 +251,12 @@ static void fill(struct life *life)
     level_begin(state_rows(life->state), LEVEL_NEWEST);
     struct apply apply = apply_args(life, operation_lease_session, &session);
     life->origin = number_of(&apply, "lease");
+    run(life, "queue.put queue=bulk retain_max=%u", TIMES);
+    for (uint64_t i = 0; i < TIMES; i++) { /* From now on, each completion deletes an older task. */
+        enqueue(life, i);
+        claim(life, i);
+        complete(life, i);
+    }
     for (uint64_t i = 0; i < KEYS; i++) key(life, i);
     for (uint64_t i = 0; i < HISTORY; i++) lock(life, i);
     counted(&(struct work){.life = life});
@@ -194,8 +267,18 @@ int main(int argc, char **argv)
     static const struct {
         const char *name;
         void (*once)(struct life *life, uint64_t i);
-    } kinds[] = {{"lock", lock}, {"hand-over", hand_over}, {"renewal", renewal}, {"task", task},
-                 {"key", key},   {"delete", delete_keys}};
+    } kinds[] = {{"lock", lock},
+                 {"hand-over", hand_over},
+                 {"renewal", renewal},
+                 {"task", task},
+                 {"key", key},
+                 {"delete", delete_keys},
+                 {"enqueue", enqueue},
+                 {"claim", claim},
+                 {"complete", complete},
+                 {"enqueue-100", enqueue_batch},
+                 {"claim-100", claim_batch},
+                 {"complete-100", complete_batch}};
     struct life life = {0};
     char error[500];
     if (argc != 2) return 2;
