@@ -188,17 +188,31 @@ struct queue_window {
     uint64_t enqueued, claimed, done, failed, lost, wait_ms, wait_max_ms, run_ms, run_max_ms;
 };
 
+/* The statistics of one worker in one queue. */
+struct worker_row {
+    uint64_t claimed, attempts, done, failed, lost, released, run_ms, last_ms;
+    struct recent_outcomes lately;
+};
+
+/* The worker whose row a loaded queue updated last, so that a batch of its tasks shares the row. */
+struct recent_worker {
+    struct slice name; /* Empty if there is none. */
+    struct worker_row row;
+    bool unsaved;
+};
+
 /* A queue that the current entry has loaded into memory. A queue must never be loaded twice at once. */
 struct queue {
     struct apply *apply;
     struct slice name;
     struct queue_row row;
-    struct queue_config config; /* The row's settings, or the defaults. */
-    struct queue_minute minute; /* The current minute's statistics. Use queue_now. */
-    bool exists;                /* Clients can see the queue. */
-    bool kept;                  /* The queue has a row. A deleted queue keeps an empty row for a while. */
-    bool changed;               /* The row must be saved. */
-    bool renewing;              /* queue_renew.c is applying new limits right now. */
+    struct queue_config config;  /* The row's settings, or the defaults. */
+    struct queue_minute minute;  /* The current minute's statistics. Use queue_now. */
+    struct recent_worker worker; /* Use queue_worker_get and queue_worker_put. */
+    bool exists;                 /* Clients can see the queue. */
+    bool kept;                   /* The queue has a row. A deleted queue keeps an empty row for a while. */
+    bool changed;                /* The row must be saved. */
+    bool renewing;               /* queue_renew.c is applying new limits right now. */
 };
 
 /* --- queue_row.c --- */
@@ -215,6 +229,15 @@ struct queue_minute *queue_now(struct queue *queue);
 uint64_t queue_minutes_forget(struct queue *queue);
 void queue_check_kept(struct rows *rows, uint64_t count);
 bool queue_minute_get(struct apply *apply, struct slice queue, uint64_t minute, struct queue_minute *figures);
+
+/* --- queue_worker.c --- */
+void worker_load(struct apply *apply, struct slice queue, struct slice worker, struct worker_row *row);
+void worker_save(struct apply *apply, struct slice queue, struct slice worker, const struct worker_row *row);
+/* Code that changes a loaded queue uses these instead. They may postpone a write until queue_save, which
+ * calls queue_worker_flush. */
+void queue_worker_get(struct queue *queue, struct slice worker, struct worker_row *row);
+void queue_worker_put(struct queue *queue, struct slice worker, const struct worker_row *row);
+void queue_worker_flush(struct queue *queue);
 
 /* --- a task --- */
 
@@ -279,6 +302,9 @@ void task_body(struct apply *apply, uint64_t id, struct task_body *body);
 /* Returns the result in the arena, or an empty slice if there is none. */
 struct slice task_result(struct apply *apply, uint64_t id);
 uint64_t task_new_id(struct apply *apply);
+/* A batch numbers its tasks itself, and so reads and writes the counter only once. */
+uint64_t task_last_id(struct apply *apply);
+void task_set_last_id(struct apply *apply, uint64_t id);
 /* In a new cluster, skips the IDs that the old one could have issued in the `gap` entries that were lost. */
 void task_skip_ids(struct apply *apply, uint64_t gap);
 void task_delete(struct apply *apply, uint64_t id);      /* Deletes the task's own rows. */
@@ -300,7 +326,7 @@ bool queue_next_id(struct apply *apply, struct key *from, size_t head, uint64_t 
  *
  * Before a task enters TASK_SCHEDULED, the caller sets not_before_ms. Before TASK_CLAIMED, it sets token,
  * lease, worker, claimed_ms and attempts. Other changes need no preparation. A task that leaves
- * TASK_CLAIMED is detached from its lease. task_begin assigns the ID. */
+ * TASK_CLAIMED is detached from its lease. task_begin needs a task that has its ID. */
 void task_begin(struct queue *queue, struct task *task, const struct task_body *body, enum task_state state);
 /* Moves an existing task to another state. */
 void task_enter(struct queue *queue, struct task *task, enum task_state state);
@@ -411,6 +437,7 @@ uint64_t rate_taken(uint64_t rate, const struct queue_config *config, uint64_t r
 
 /* A task as a request, a schedule or a dead letter specifies it. Zero selects the default. */
 struct task_spec {
+    uint64_t id; /* The ID that a batch has chosen, or 0 for task_new_id. */
     struct slice payload, key, group, origin;
     uint64_t priority; /* The priority plus 1, or 0 for the default. */
     /* deadline_ms is a duration from now. */
@@ -462,12 +489,6 @@ struct claim_ask {
     uint64_t max, wait_ms, ttl_ms, lease;
 };
 extern const struct record claim_ask_record; /* The nested argument of queue.next. */
-struct worker_row {
-    uint64_t claimed, attempts, done, failed, lost, released, run_ms, last_ms;
-    struct recent_outcomes lately;
-};
-void worker_load(struct apply *apply, struct slice queue, struct slice worker, struct worker_row *row);
-void worker_save(struct apply *apply, struct slice queue, struct slice worker, const struct worker_row *row);
 
 /* Responds to the current request with tasks, or lets it wait. `finished` lists what queue.next has
  * finished, and is NULL for a plain claim. */

@@ -160,7 +160,7 @@ static const struct field next_result_fields[] = {
 const struct record queue_next_result_record = RECORD("queue_next_result", claimed, next_result_fields);
 
 void queue_waiter_answer(struct queue *queue, const struct queue_waiter *waiter, uint64_t lease,
-                         const struct claimed_task *tasks, size_t count)
+                         struct claimed_task *tasks, size_t count)
 {
     struct apply *apply = queue->apply;
     struct claimed *claimed = arena_alloc(apply->arena, sizeof *claimed);
@@ -168,12 +168,8 @@ void queue_waiter_answer(struct queue *queue, const struct queue_waiter *waiter,
                                 .queue = arena_copy(apply->arena, queue->name),
                                 .token = count ? tasks[0].token : 0,
                                 .lease = lease,
-                                .expires = lease};
-    if (count) {
-        struct claimed_task *copies = arena_alloc(apply->arena, count * sizeof *copies);
-        memcpy(copies, tasks, count * sizeof *copies);
-        claimed->tasks = (struct list){copies, count};
-    }
+                                .expires = lease,
+                                .tasks = {tasks, count}};
     const struct operation *operation = waiter->next ? operation_queue_next : operation_queue_claim;
     if (count)
         offer_grant(apply, waiter->answer_index, waiter->origin, 0, operation, OUTCOME_OK, claimed);

@@ -50,9 +50,10 @@ struct queue_waiter {
     uint64_t suspect;
 };
 
-/* Responds to the claim with `count` tasks. If there are any, the grant may be provisional (offer.h). */
+/* Responds to the claim with `count` tasks, which must be in the arena. If there are any, the grant may be
+ * provisional (offer.h). */
 void queue_waiter_answer(struct queue *queue, const struct queue_waiter *waiter, uint64_t lease,
-                         const struct claimed_task *tasks, size_t count);
+                         struct claimed_task *tasks, size_t count);
 
 /* queue_waiters.c */
 static inline struct waiter waiter_of(const struct queue_waiter *waiter)

@@ -66,7 +66,7 @@ static struct worker *worker_of(struct sharing *sharing, struct slice name)
     struct worker *worker = &sharing->workers[sharing->worker_count++];
     worker->name = name;
     worker->changed = false;
-    worker_load(sharing->queue->apply, sharing->queue->name, name, &worker->row);
+    queue_worker_get(sharing->queue, name, &worker->row);
     return worker;
 }
 
@@ -351,7 +351,8 @@ static uint64_t lease_of(struct queue *queue, struct share *share)
 static void add_task(struct apply *apply, struct share *share, const struct claimed_task *shown)
 {
     if (share->count == share->room) {
-        share->room = share->room ? share->room * 2 : 1;
+        share->room = share->room ? share->room * 4 : 1;
+        if (share->room > share->waiter.max) share->room = share->waiter.max;
         struct claimed_task *tasks = arena_alloc(apply->arena, share->room * sizeof *tasks);
         if (share->count) memcpy(tasks, share->tasks, share->count * sizeof *tasks);
         share->tasks = tasks;
@@ -444,7 +445,7 @@ static void answer(struct sharing *sharing)
     }
     for (size_t i = 0; i < sharing->worker_count; i++) {
         const struct worker *worker = &sharing->workers[i];
-        if (worker->changed) worker_save(queue->apply, queue->name, worker->name, &worker->row);
+        if (worker->changed) queue_worker_put(queue, worker->name, &worker->row);
     }
 }
 

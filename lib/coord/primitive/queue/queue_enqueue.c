@@ -211,7 +211,7 @@ static bool may_need(const struct apply *apply, const struct task *task)
 static bool read_parents(struct apply *apply, struct list after, struct list *parents, struct slice *detail)
 {
     const struct slice *texts = after.items;
-    uint64_t *ids = arena_alloc(apply->arena, after.count * sizeof *ids);
+    uint64_t *ids = after.count ? arena_alloc(apply->arena, after.count * sizeof *ids) : NULL;
     *parents = (struct list){ids, 0};
     for (size_t i = 0; i < after.count; i++) {
         uint64_t id = task_id_of(texts[i]);
@@ -270,7 +270,7 @@ static void make(struct queue *queue, const struct task_spec *spec, struct list 
 {
     struct apply *apply = queue->apply;
     uint64_t dedup = dedup_of(queue, spec);
-    struct task task = {.id = task_new_id(apply),
+    struct task task = {.id = spec->id ? spec->id : task_new_id(apply),
                         .key = spec->key,
                         .group = spec->group,
                         .owns_key = dedup != DEDUP_OFF,
@@ -473,16 +473,18 @@ static bool add_all(struct queue *queue, const struct enqueue_many_args *args, s
                     enum outcome *outcome, struct slice *detail, size_t *which)
 {
     const struct enqueue_args *items = args->tasks.items;
-    bool any = false;
+    uint64_t last_id = task_last_id(queue->apply), created = 0;
     for (size_t i = 0; i < args->tasks.count; i++) {
         struct task_spec spec = spec_of(&items[i]);
-        name_earlier(queue->apply, &spec, made, i);
+        spec.id = last_id + created + 1;
+        if (spec.after.count) name_earlier(queue->apply, &spec, made, i);
         *which = i;
         *outcome = queue_add(queue, &spec, &made[i], detail);
         if (!is_made(*outcome)) return false;
-        any = any || *outcome == OUTCOME_CREATED;
+        created += *outcome == OUTCOME_CREATED;
     }
-    *outcome = any ? OUTCOME_CREATED : OUTCOME_OK;
+    task_set_last_id(queue->apply, last_id + created);
+    *outcome = created ? OUTCOME_CREATED : OUTCOME_OK;
     return true;
 }
 

@@ -23,8 +23,8 @@ bool claim_of(struct queue *queue, struct slice id, uint64_t token, struct task 
 
 static void remember(struct queue *queue, struct task *task, enum attempt_end end)
 {
-    struct attempt *history = arena_alloc(queue->apply->arena, QUEUE_ATTEMPTS_KEPT * sizeof *history);
     size_t kept = task->history.count < QUEUE_ATTEMPTS_KEPT ? task->history.count : QUEUE_ATTEMPTS_KEPT - 1;
+    struct attempt *history = arena_alloc(queue->apply->arena, (kept + 1) * sizeof *history);
     if (kept) memcpy(history + 1, task->history.items, kept * sizeof *history);
     history[0] = (struct attempt){.attempt = task->attempts,
                                   .token = task->token,
@@ -46,7 +46,7 @@ static void count_for_worker(struct queue *queue, const struct task *task, enum 
 {
     struct worker_row worker;
     if (!task->worker.size) return;
-    worker_load(queue->apply, queue->name, task->worker, &worker);
+    queue_worker_get(queue, task->worker, &worker);
     CHECK(worker.claimed);
     worker.claimed--;
     worker.done += end == ATTEMPT_DONE;
@@ -56,7 +56,7 @@ static void count_for_worker(struct queue *queue, const struct task *task, enum 
     worker.run_ms += queue->apply->time_ms - task->claimed_ms;
     if (is_finish(queue, end)) worker.lately = (struct recent_outcomes){.finished_ms = queue->apply->time_ms};
     worker.last_ms = queue->apply->time_ms;
-    worker_save(queue->apply, queue->name, task->worker, &worker);
+    queue_worker_put(queue, task->worker, &worker);
 }
 
 /* Of a claimed task; what becomes of it is for the caller to say. */
@@ -205,9 +205,9 @@ static void note_loss(struct queue *queue, const struct task *task, uint64_t los
     struct worker_row worker;
     if (!rule_holds(queue->apply, RULE_LOSSES_PROVED)) return;
     add_loss(&queue->row.lately, lost);
-    worker_load(queue->apply, queue->name, task->worker, &worker);
+    queue_worker_get(queue, task->worker, &worker);
     add_loss(&worker.lately, lost);
-    worker_save(queue->apply, queue->name, task->worker, &worker);
+    queue_worker_put(queue, task->worker, &worker);
 }
 
 /* The loss of a suspect proves something when it is the first since its worker has finished others, and since
@@ -219,7 +219,7 @@ static bool is_to_blame(struct queue *queue, const struct task *task, uint64_t l
 {
     const struct recent_outcomes *all = &queue->row.lately, *own = all;
     struct worker_row worker;
-    worker_load(queue->apply, queue->name, task->worker, &worker);
+    queue_worker_get(queue, task->worker, &worker);
     if (worker.attempts > 1) own = &worker.lately;
     bool is_first = all->lost == lost && own->lost == lost, alone = lost == task->id;
     if (is_first && alone && all->finished_ms <= task->lost_ms) return true;

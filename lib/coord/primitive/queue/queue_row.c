@@ -233,6 +233,7 @@ void queue_load(struct queue *queue, struct apply *apply, struct slice name)
 void queue_save(struct queue *queue)
 {
     struct apply *apply = queue->apply;
+    queue_worker_flush(queue);
     if (!queue->changed) return;
     struct key key = key_with(KEY_QUEUE, queue->name), minute = queue_key_of(KEY_QUEUE_MINUTE, queue->name);
     if (!queue->exists) {
@@ -306,20 +307,30 @@ uint64_t queue_minutes_forget(struct queue *queue)
 
 /* --- tasks --- */
 
-uint64_t task_new_id(struct apply *apply)
+uint64_t task_last_id(struct apply *apply)
 {
     struct key key = key_of(KEY_TASK_ID);
-    uint64_t id = rows_number(apply->rows, key_slice(&key)) + 1;
+    return rows_number(apply->rows, key_slice(&key));
+}
+
+void task_set_last_id(struct apply *apply, uint64_t id)
+{
+    struct key key = key_of(KEY_TASK_ID);
     rows_set_number(apply->rows, key_slice(&key), id);
+}
+
+uint64_t task_new_id(struct apply *apply)
+{
+    uint64_t id = task_last_id(apply) + 1;
+    task_set_last_id(apply, id);
     return id;
 }
 
 void task_skip_ids(struct apply *apply, uint64_t gap)
 {
     enum { TASKS_PER_ENTRY = 16 }; /* An upper bound on the average. */
-    struct key key = key_of(KEY_TASK_ID);
-    uint64_t last = rows_number(apply->rows, key_slice(&key)), next = apply->index * TASKS_PER_ENTRY;
-    rows_set_number(apply->rows, key_slice(&key), next > last ? next : last + gap * TASKS_PER_ENTRY);
+    uint64_t last = task_last_id(apply), next = apply->index * TASKS_PER_ENTRY;
+    task_set_last_id(apply, next > last ? next : last + gap * TASKS_PER_ENTRY);
 }
 
 bool task_get(struct apply *apply, uint64_t id, struct task *task)

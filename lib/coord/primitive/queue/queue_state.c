@@ -181,7 +181,6 @@ static void settle(struct queue *queue, struct task *task)
 
 void task_begin(struct queue *queue, struct task *task, const struct task_body *body, enum task_state state)
 {
-    task->id = task->id ? task->id : task_new_id(queue->apply);
     task->queue = queue->name;
     task->enqueued_ms = task->since_ms = queue->apply->time_ms;
     task_put_body(queue->apply, task->id, body);

@@ -53,12 +53,13 @@ void task_set_timer(struct queue *queue, struct task *task)
 {
     struct apply *apply = queue->apply;
     bool by_wall_time = task->state == TASK_SCHEDULED && task->by_wall_time;
-    struct slice what = queue_work_tag(apply, WORK_TASK, task_tag(apply, task->id));
-    timer_move(apply, &task->timer_ms, next_timer_ms(task), QUEUE_CODE, what);
-    if (!by_wall_time && !task->day_timer_ms) return;
-    what = queue_work_tag(apply, WORK_WALL_TIME, task_tag(apply, task->id));
-    timer_move_wall_time(apply, &task->day_timer_ms, by_wall_time ? task->not_before_ms : 0, QUEUE_CODE,
-                         what);
+    uint64_t at_ms = next_timer_ms(task);
+    if (at_ms != task->timer_ms)
+        timer_move(apply, &task->timer_ms, at_ms, QUEUE_CODE,
+                   queue_work_tag(apply, WORK_TASK, task_tag(apply, task->id)));
+    if (by_wall_time || task->day_timer_ms)
+        timer_move_wall_time(apply, &task->day_timer_ms, by_wall_time ? task->not_before_ms : 0, QUEUE_CODE,
+                             queue_work_tag(apply, WORK_WALL_TIME, task_tag(apply, task->id)));
 }
 
 bool task_is_to_come(const struct apply *apply, const struct task *task)

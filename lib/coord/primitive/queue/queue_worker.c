@@ -3,7 +3,8 @@
 
 static struct key worker_name(struct slice queue, struct slice worker)
 {
-    struct key name = {.size = 0};
+    struct key name;
+    name.size = 0;
     key_name(&name, queue);
     key_bytes(&name, worker);
     return name;
@@ -48,12 +49,34 @@ void worker_load(struct apply *apply, struct slice queue, struct slice worker, s
 void worker_save(struct apply *apply, struct slice queue, struct slice worker, const struct worker_row *row)
 {
     struct key name = worker_name(queue, worker), key = worker_key(&name);
-    struct slice before;
     if (!worker.size) return;
-    bool existed = rows_get(apply->rows, key_slice(&key), &before);
-    row_put(apply, key_slice(&key), &row_record, row);
-    if (!existed)
+    if (row_put(apply, key_slice(&key), &row_record, row))
         object_keep(apply, &queue_workers_kept, key_slice(&name));
     else if (!row->claimed)
         object_forget_surplus(apply, &queue_workers_kept);
+}
+
+void queue_worker_get(struct queue *queue, struct slice worker, struct worker_row *row)
+{
+    if (slice_equal(worker, queue->worker.name))
+        *row = queue->worker.row;
+    else
+        worker_load(queue->apply, queue->name, worker, row);
+}
+
+/* A write is postponed only if the worker holds tasks both in its stored row and in the new one. Such a
+ * worker is never evicted, so the eviction of idle workers does not depend on when the row is written. */
+void queue_worker_put(struct queue *queue, struct slice worker, const struct worker_row *row)
+{
+    if (!worker.size) return;
+    bool same = slice_equal(worker, queue->worker.name), postpone = same && row->claimed;
+    if (!same) queue_worker_flush(queue);
+    if (!postpone) worker_save(queue->apply, queue->name, worker, row);
+    queue->worker = row->claimed ? (struct recent_worker){worker, *row, postpone} : (struct recent_worker){0};
+}
+
+void queue_worker_flush(struct queue *queue)
+{
+    if (queue->worker.unsaved) worker_save(queue->apply, queue->name, queue->worker.name, &queue->worker.row);
+    queue->worker = (struct recent_worker){0};
 }
