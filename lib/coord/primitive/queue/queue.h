@@ -7,7 +7,7 @@
  *     KEY_QUEUE_MINUTE  queue 0 minute          -> queue_minute; the last 16 minutes are kept
  *     KEY_TASK_ID       (no key)                -> the highest task ID of all queues
  *     KEY_TASK          id                      -> task: the fields that change
- *     KEY_TASK_BODY     id                      -> task_body: the fields that normally do not
+ *     KEY_TASK_BODY     id                      -> task_body: the fields that normally do not; see `is_plain`
  *     KEY_TASK_RESULT   id                      -> the JSON result as given, if there is one
  *     KEY_TASK_STATE    queue 0 state order id  -> empty; order is the index of an entry
  *     KEY_READY         queue 0 rank id         -> empty; the tasks to dispatch, in dispatch order
@@ -56,6 +56,7 @@ enum {
     QUEUE_KEY_MAX = 128, /* The most bytes in a key or a group name. */
     QUEUE_AFTER_MAX = 1000,
     QUEUE_PAYLOAD_MAX = 1024 * 1024,
+    QUEUE_PLAIN_PAYLOAD_MAX = 256, /* The largest payload in a task's row, which every change rewrites. */
     QUEUE_RESULT_MAX = 64 * 1024,
     QUEUE_GRACE_MS = 30 * 1000, /* The default time a worker gets to stop a cancelled task. */
     QUEUE_PROGRESS_MAX = 4096,
@@ -284,6 +285,9 @@ struct task {
     /* The IDs that link a dead task and its dead-letter copy (queue_redrive.h), or 0. */
     uint64_t copy, original;
     bool copy_completed;
+    /* From level 5, a task whose body is only a small payload has no KEY_TASK_BODY row. Use task_body. */
+    bool is_plain;
+    struct slice plain_payload;
 };
 enum task_stage { STAGE_NONE, STAGE_GROUP, STAGE_KEY, STAGE_READY };
 
@@ -298,7 +302,7 @@ extern const struct record task_body_record;
 /* --- queue_row.c --- */
 bool task_get(struct apply *apply, uint64_t id, struct task *task);
 void task_put(struct apply *apply, const struct task *task);
-void task_body(struct apply *apply, uint64_t id, struct task_body *body);
+void task_body(struct apply *apply, const struct task *task, struct task_body *body);
 /* Returns the result in the arena, or an empty slice if there is none. */
 struct slice task_result(struct apply *apply, uint64_t id);
 uint64_t task_new_id(struct apply *apply);
@@ -307,8 +311,8 @@ uint64_t task_last_id(struct apply *apply);
 void task_set_last_id(struct apply *apply, uint64_t id);
 /* In a new cluster, skips the IDs that the old one could have issued in the `gap` entries that were lost. */
 void task_skip_ids(struct apply *apply, uint64_t gap);
-void task_delete(struct apply *apply, uint64_t id);      /* Deletes the task's own rows. */
-struct slice task_tag(struct apply *apply, uint64_t id); /* Returns 8 bytes in the arena. */
+void task_delete(struct apply *apply, const struct task *task); /* Deletes the task's own rows. */
+struct slice task_tag(struct apply *apply, uint64_t id);        /* Returns 8 bytes in the arena. */
 struct slice task_id_text(struct apply *apply, uint64_t id);
 uint64_t task_id_of(struct slice text); /* Returns 0 if the string is not a task ID. */
 struct slice task_path(struct apply *apply, const struct task *task);
@@ -334,8 +338,8 @@ void task_enter(struct queue *queue, struct task *task, enum task_state state);
 void task_return(struct queue *queue, struct task *task);
 /* Updates the row and the timer of a task that has changed within its state. */
 void task_store(struct queue *queue, struct task *task);
-/* Overwrites the body. */
-void task_put_body(struct apply *apply, uint64_t id, const struct task_body *body);
+/* Overwrites the body. The caller stores the task. */
+void task_put_body(struct apply *apply, struct task *task, const struct task_body *body);
 /* Does nothing if the result is empty. */
 void task_put_result(struct apply *apply, uint64_t id, struct slice result);
 /* Releases the task's deduplication key, if it owns one. */

@@ -19,7 +19,7 @@ struct queue_tally {
 struct checking {
     struct apply apply;
     struct map edges, lanes, queues, workers; /* by id; by hash */
-    uint64_t tasks, highest, ready, waiting, owners, claimed, timers, results;
+    uint64_t tasks, highest, ready, waiting, owners, claimed, timers, bodies, results;
     uint64_t lanes_used;
 };
 
@@ -154,7 +154,9 @@ static void check_rows(struct checking *checking, const struct task *task)
 {
     struct key state = task_state_key(task), body = numbered(KEY_TASK_BODY, task->id),
                result = numbered(KEY_TASK_RESULT, task->id);
-    CHECK(is_there(checking, &state) && is_there(checking, &body));
+    CHECK(is_there(checking, &state) && is_there(checking, &body) != task->is_plain);
+    CHECK(task->plain_payload.size <= (task->is_plain ? QUEUE_PLAIN_PAYLOAD_MAX : 0));
+    checking->bodies += !task->is_plain;
     bool has_result = is_there(checking, &result);
     CHECK(!has_result || task->state == TASK_DONE);
     checking->results += has_result;
@@ -274,7 +276,7 @@ static void check_strays(struct checking *checking)
     struct slice rest, value;
     uint64_t timers = 0, attached = 0;
     CHECK(checking->highest <= rows_number(checking->apply.rows, key_slice(&last)));
-    CHECK(count_rows(checking, KEY_TASK_BODY) == checking->tasks);
+    CHECK(count_rows(checking, KEY_TASK_BODY) == checking->bodies);
     CHECK(count_rows(checking, KEY_TASK_STATE) == checking->tasks);
     CHECK(count_rows(checking, KEY_TASK_RESULT) == checking->results);
     CHECK(count_rows(checking, KEY_READY) == checking->ready);

@@ -44,7 +44,7 @@ bool dead_letter_is_target(struct queue *queue)
     /* Copies from before level 5 did not set the flag. */
     CHECK(task_scan_begin(&scan, queue->apply, queue->name, TASK_READY, (struct slice){0}));
     if (!task_scan_next(&scan, &oldest)) return false;
-    task_body(queue->apply, oldest.id, &body);
+    task_body(queue->apply, &oldest, &body);
     if (body.is_letter) queue->row.has_copies = queue->changed = true;
     return body.is_letter;
 }
@@ -63,7 +63,7 @@ struct slice dead_letter_source(struct redrive *redrive, const struct task *task
 {
     struct slice source = {0};
     struct task_body body;
-    task_body(redrive->queue->apply, task->id, &body);
+    task_body(redrive->queue->apply, task, &body);
     *redrive->looked += body.payload.size / BUDGET_BYTES;
     if (body.is_letter) parse_origin(body.origin, &source);
     return source;
@@ -136,7 +136,7 @@ bool dead_letter_redrive_copy(struct redrive *redrive, struct task *copy)
     struct task original;
     struct slice name;
     if (copy->state == TASK_CLAIMED) return false;
-    task_body(apply, copy->id, &body);
+    task_body(apply, copy, &body);
     uint64_t id = parse_origin(body.origin, &name);
     struct queue *source = other_queue(redrive, name);
     if (!task_get(apply, id, &original)) {

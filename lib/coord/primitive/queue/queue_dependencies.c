@@ -51,7 +51,7 @@ void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_
 bool after_known(struct apply *apply, const struct task *child, struct list *parents)
 {
     struct task_body body;
-    task_body(apply, child->id, &body);
+    task_body(apply, child, &body);
     const uint64_t *ids = body.after.items;
     uint64_t *known = arena_alloc(apply->arena, body.after.count * sizeof *known);
     *parents = (struct list){known, 0};
@@ -171,7 +171,7 @@ static void let_go(struct apply *apply, struct task *child, uint64_t parent)
 static bool let_some_go(struct apply *apply, struct task *child, uint64_t from, uint64_t max)
 {
     struct task_body body;
-    task_body(apply, child->id, &body);
+    task_body(apply, child, &body);
     const uint64_t *parents = body.after.items;
     uint64_t end = from + max < body.after.count ? from + max : body.after.count;
     for (uint64_t i = from; i < end; i++) let_go(apply, child, parents[i]);

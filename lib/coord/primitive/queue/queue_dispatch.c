@@ -214,7 +214,7 @@ static void show(struct apply *apply, struct offer *offer)
 {
     const struct task *task = &offer->task;
     struct task_body body;
-    task_body(apply, task->id, &body);
+    task_body(apply, task, &body);
     offer->bytes = body.payload.size + body.origin.size + task->progress.size + task->key.size +
                    task->group.size + TASK_BYTES;
     offer->shown = (struct claimed_task){.id = task_id_text(apply, task->id),

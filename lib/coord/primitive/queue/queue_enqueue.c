@@ -152,10 +152,10 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct ta
     struct apply *apply = queue->apply;
     uint64_t priority = task->priority;
     struct task_body body;
-    task_body(apply, task->id, &body);
+    task_body(apply, task, &body);
     body.payload = spec->payload;
     body.origin = spec->origin;
-    task_put_body(apply, task->id, &body);
+    task_put_body(apply, task, &body);
     set_limits(queue, spec, task);
     if (rule_holds(apply, RULE_REPLACED_DEDUP)) task->dedup = dedup_of(queue, spec);
     if (task->state == TASK_READY || task->expires_ms)

@@ -99,7 +99,7 @@ static bool wants_dead_letter(struct queue *queue, const struct task *task, stru
     struct slice name = queue->config.dead_letter;
     if (!name.size || !may_use_dead_letter(queue)) return false;
     CHECK(!slice_equal(name, queue->name)); /* it would be in hand twice */
-    task_body(queue->apply, task->id, body);
+    task_body(queue->apply, task, body);
     return !body->is_letter;
 }
 

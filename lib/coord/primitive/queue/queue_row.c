@@ -136,6 +136,8 @@ static const struct field task_fields[] = {
     FIELD(49, UINT, task, copy, "copy", .level = 5),
     FIELD(50, UINT, task, original, "original", .level = 5),
     FIELD(51, BOOL, task, copy_completed, "copy_completed", .level = 5),
+    FIELD(52, BOOL, task, is_plain, "is_plain", .level = 5),
+    FIELD(53, JSON, task, plain_payload, "plain_payload", .level = 5),
 };
 static const struct record task_record = RECORD("task_row", task, task_fields);
 
@@ -345,16 +347,24 @@ void task_put(struct apply *apply, const struct task *task)
     row_put(apply, key_slice(&key), &task_record, task);
 }
 
-void task_body(struct apply *apply, uint64_t id, struct task_body *body)
+void task_body(struct apply *apply, const struct task *task, struct task_body *body)
 {
-    struct key key = numbered(KEY_TASK_BODY, id);
-    CHECK(row_get(apply, key_slice(&key), &task_body_record, body));
+    struct key key = numbered(KEY_TASK_BODY, task->id);
+    if (task->is_plain)
+        *body = (struct task_body){.payload = task->plain_payload};
+    else
+        CHECK(row_get(apply, key_slice(&key), &task_body_record, body));
 }
 
-void task_put_body(struct apply *apply, uint64_t id, const struct task_body *body)
+/* A task that has a row for its body keeps that row. */
+void task_put_body(struct apply *apply, struct task *task, const struct task_body *body)
 {
-    struct key key = numbered(KEY_TASK_BODY, id);
-    row_put(apply, key_slice(&key), &task_body_record, body);
+    struct key key = numbered(KEY_TASK_BODY, task->id);
+    if (body->payload.size > QUEUE_PLAIN_PAYLOAD_MAX || body->after.count || body->origin.size ||
+        body->is_letter)
+        task->is_plain = false;
+    task->plain_payload = task->is_plain ? body->payload : slice_of(NULL, 0);
+    if (!task->is_plain) row_put(apply, key_slice(&key), &task_body_record, body);
 }
 
 struct slice task_result(struct apply *apply, uint64_t id)
@@ -371,14 +381,17 @@ void task_put_result(struct apply *apply, uint64_t id, struct slice result)
     if (result.size) rows_put(apply->rows, key_slice(&key), result);
 }
 
-void task_delete(struct apply *apply, uint64_t id)
+static bool delete_numbered(struct apply *apply, enum key_kind kind, uint64_t id)
 {
-    static const enum key_kind kinds[] = {KEY_TASK, KEY_TASK_BODY, KEY_TASK_RESULT};
-    for (size_t i = 0; i < 3; i++) {
-        struct key key = numbered(kinds[i], id);
-        bool there = rows_delete(apply->rows, key_slice(&key));
-        CHECK(there || kinds[i] == KEY_TASK_RESULT);
-    }
+    struct key key = numbered(kind, id);
+    return rows_delete(apply->rows, key_slice(&key));
+}
+
+void task_delete(struct apply *apply, const struct task *task)
+{
+    CHECK(delete_numbered(apply, KEY_TASK, task->id));
+    CHECK(task->is_plain || delete_numbered(apply, KEY_TASK_BODY, task->id));
+    delete_numbered(apply, KEY_TASK_RESULT, task->id);
 }
 
 struct slice task_tag(struct apply *apply, uint64_t id)

@@ -183,7 +183,8 @@ void task_begin(struct queue *queue, struct task *task, const struct task_body *
 {
     task->queue = queue->name;
     task->enqueued_ms = task->since_ms = queue->apply->time_ms;
-    task_put_body(queue->apply, task->id, body);
+    task->is_plain = rule_holds(queue->apply, RULE_PAYLOAD_IN_TASK_ROW); /* If the body allows it. */
+    task_put_body(queue->apply, task, body);
     queue->row.enqueued++;
     queue_now(queue)->enqueued++;
     arrive(queue, task, state, false);
@@ -225,7 +226,7 @@ void task_forget(struct queue *queue, struct task *task)
     CHECK(rows_delete(queue->apply->rows, key_slice(&key)));
     queue->row.counts[task->state]--;
     queue->changed = true;
-    task_delete(queue->apply, task->id);
+    task_delete(queue->apply, task);
     task_emit(queue, task, QUEUE_TASK_FORGOTTEN);
 }
 

@@ -190,7 +190,7 @@ static void add_rest(struct apply *apply, struct task_view *view)
     struct task_body body;
     struct queue queue;
     queue_load(&queue, apply, task->queue);
-    task_body(apply, task->id, &body);
+    task_body(apply, task, &body);
     view->payload = body.payload;
     view->origin = body.origin;
     view->after = texts_of(apply, body.after);
@@ -289,7 +289,7 @@ static size_t add_item(struct apply *apply, const struct list_args *args, struct
     struct task_body body;
     add_facts(apply, item);
     if (args->payload) {
-        task_body(apply, item->task.id, &body);
+        task_body(apply, &item->task, &body);
         item->payload = body.payload;
     }
     return ITEM_BYTES + item->payload.size + item->task.error.size;

@@ -16,9 +16,11 @@ static struct slice origin_of(const struct schedule *schedule)
 /* Where a live task had the key, its id was remembered; it may be one that a client made. */
 static bool is_its_own(struct schedule *schedule, uint64_t id)
 {
+    struct task task;
     struct task_body body;
     if (!rule_holds(schedule->apply, RULE_SCHEDULE_OWN_TASKS)) return true;
-    task_body(schedule->apply, id, &body);
+    CHECK(task_get(schedule->apply, id, &task));
+    task_body(schedule->apply, &task, &body);
     return slice_equal(body.origin, origin_of(schedule));
 }
 
