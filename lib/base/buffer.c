@@ -46,11 +46,12 @@ void buffer_free(struct buffer *buffer)
 
 void buffer_add_decimal(struct buffer *buffer, uint64_t value)
 {
-    char digits[20];
-    size_t at = sizeof digits;
-    do digits[--at] = (char)('0' + value % 10);
+    size_t size = 1;
+    for (uint64_t power = 10; size < 20 && value >= power; power *= 10) size++;
+    uint8_t *at = buffer_reserve(buffer, size) + size;
+    buffer->size += size;
+    do *--at = (uint8_t)('0' + value % 10);
     while (value /= 10);
-    buffer_add(buffer, digits + at, sizeof digits - at);
 }
 
 /* Little-endian machines only, as the build checks (coord/store/rows.c). */
@@ -69,8 +70,28 @@ void buffer_add_u64be(struct buffer *buffer, uint64_t value)
     buffer_add_u64le(buffer, __builtin_bswap64(value));
 }
 
+/* Decodes a varint of up to 8 bytes without a loop. On false, the general loop must decide. */
+static bool take_varint_word(struct slice *from, uint64_t *value)
+{
+    uint64_t word;
+    if (from->size < sizeof word) return false;
+    memcpy(&word, from->data, sizeof word);
+    uint64_t last_bytes = ~word & 0x8080808080808080u;
+    if (!last_bytes) return false;
+    size_t size = (size_t)__builtin_ctzll(last_bytes) / 8 + 1;
+    if (!from->data[size - 1]) return false;
+    word &= last_bytes ^ (last_bytes - 1);
+    /* Each step joins neighboring groups of 7, 14 and then 28 bits. */
+    word = (word & 0x007f007f007f007fu) | (word & 0x7f007f007f007f00u) >> 1;
+    word = (word & 0x00003fff00003fffu) | (word & 0x3fff00003fff0000u) >> 2;
+    *value = (word & 0x000000000fffffffu) | (word & 0x0fffffff00000000u) >> 4;
+    *from = slice_skip(*from, size);
+    return true;
+}
+
 bool take_long_varint(struct slice *from, uint64_t *value)
 {
+    if (take_varint_word(from, value)) return true;
     const uint8_t *at = from->data, *end = at + (from->size < 10 ? from->size : 10);
     uint64_t result = 0;
     for (unsigned shift = 0; at < end; shift += 7) {

@@ -92,16 +92,22 @@ void json_int(struct json *json, int64_t value)
     buffer_add_decimal(json->out, value < 0 ? -(uint64_t)value : (uint64_t)value);
 }
 
-void json_bool(struct json *json, bool value)
+/* Inlined, this copies a literal without a call. */
+static inline void add_literal(struct json *json, struct slice literal)
 {
     element(json);
-    buffer_add_text(json->out, value ? "true" : "false");
+    memcpy(buffer_reserve(json->out, literal.size), literal.data, literal.size);
+    json->out->size += literal.size;
+}
+
+void json_bool(struct json *json, bool value)
+{
+    add_literal(json, value ? SLICE("true") : SLICE("false"));
 }
 
 void json_write_null(struct json *json)
 {
-    element(json);
-    buffer_add_text(json->out, "null");
+    add_literal(json, SLICE("null"));
 }
 
 void json_raw(struct json *json, struct slice text)

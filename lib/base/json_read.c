@@ -131,9 +131,24 @@ static bool check_escape(struct reader *reader)
     return true;
 }
 
+/* Skips ASCII text 8 bytes at a time, up to the first word with a quote, a backslash or a control character. */
+static const uint8_t *skip_plain_words(const uint8_t *at, const uint8_t *end)
+{
+    const uint64_t ones = UINT64_MAX / 255;
+    for (uint64_t word; end - at >= 8; at += 8) {
+        memcpy(&word, at, 8);
+        /* Among bytes below 0x80, only a subtraction that wraps around sets a top bit. */
+        uint64_t special =
+            (word - ones * 0x20) | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
+        if ((word | special) & ones * 0x80) break;
+    }
+    return at;
+}
+
 static bool check_string(struct reader *reader)
 {
-    const uint8_t *begin = ++reader->at;
+    const uint8_t *begin = reader->at + 1;
+    reader->at = skip_plain_words(begin, reader->end);
     uint8_t bits = 0; /* the OR of all bytes; below 0x80 if the string is ASCII */
     while (reader->at < reader->end && *reader->at != '"') {
         bits |= *reader->at;
@@ -177,7 +192,7 @@ static bool check_unique_names(struct reader *reader, size_t before)
     struct name *names = (struct name *)(void *)(reader->names.data + before);
     size_t count = (reader->names.size - before) / sizeof *names;
     if (!may_repeat(names, count)) count = 0;
-    qsort(names, count, sizeof *names, compare_names);
+    if (count) qsort(names, count, sizeof *names, compare_names);
     for (size_t i = 1; i < count; i++) {
         if (!slice_equal(names[i - 1].text, names[i].text)) continue;
         reader->at = names[i].at;
@@ -280,35 +295,34 @@ struct slice json_inside(struct slice value)
     return json_trim(slice_of(value.data + 1, value.size - 2));
 }
 
-/* Returns the position just after the string that starts at `at`. */
-static const uint8_t *string_end(const uint8_t *at)
-{
-    for (at++; *at != '"'; at++) at += *at == '\\';
-    return at + 1;
-}
-
-/* Returns the position just after the object or array that starts at `at`. */
-static const uint8_t *container_end(const uint8_t *at)
-{
-    size_t depth = 0;
-    do {
-        uint8_t byte = *at | 0x20; /* This maps [ to { and ] to }. */
-        depth += (size_t)(byte == '{') - (byte == '}');
-        at = *at == '"' ? string_end(at) : at + 1;
-    } while (depth);
-    return at;
-}
-
+/* Returns the size of the string at the start of the text, with its quotes. */
 static size_t string_size(struct slice text)
 {
-    return (size_t)(string_end(text.data) - text.data);
+    const uint8_t *end = text.data + text.size, *quote = text.data, *before;
+    do {
+        quote = memchr(quote + 1, '"', (size_t)(end - quote - 1));
+        for (before = quote; before[-1] == '\\';) before--;
+    } while ((quote - before) % 2); /* An odd number of backslashes escapes the quote. */
+    return (size_t)(quote + 1 - text.data);
+}
+
+/* Returns the size of the object or array at the start of the text. */
+static size_t container_size(struct slice text)
+{
+    size_t depth = 0, size = 0;
+    do {
+        uint8_t byte = text.data[size] | 0x20; /* This maps [ to { and ] to }. */
+        depth += (size_t)(byte == '{') - (byte == '}');
+        size += text.data[size] == '"' ? string_size(slice_skip(text, size)) : 1;
+    } while (depth);
+    return size;
 }
 
 static size_t value_size(struct slice text)
 {
     size_t size = 0;
     if (text.data[0] == '"') return string_size(text);
-    if (text.data[0] == '{' || text.data[0] == '[') return (size_t)(container_end(text.data) - text.data);
+    if (text.data[0] == '{' || text.data[0] == '[') return container_size(text);
     while (size < text.size && text.data[size] != ',' && !is_space(text.data[size])) size++;
     return size;
 }

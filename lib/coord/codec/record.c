@@ -25,19 +25,24 @@ static void encode_sized(struct buffer *out, struct slice bytes)
     buffer_add_slice(out, bytes);
 }
 
-/* Its size is known only once it is written: it is written behind, then moved by the size's own length. */
+/* The size is known only once the record is written. One byte is left for it, which is usually enough. */
 void record_encode_sized(const struct record *record, const void *data, uint64_t level, struct buffer *out)
 {
     size_t start = out->size;
+    buffer_add_byte(out, 0);
     record_encode_at(record, data, level, out);
-    size_t size = out->size - start;
+    size_t size = out->size - start - 1;
+    if (size < 128) {
+        out->data[start] = (uint8_t)size;
+        return;
+    }
     uint8_t room[10];
     struct buffer head = BUFFER_ON(room);
     buffer_add_varint(&head, size);
-    buffer_reserve(out, head.size);
-    memmove(out->data + start + head.size, out->data + start, size);
+    buffer_reserve(out, head.size - 1);
+    memmove(out->data + start + head.size, out->data + start + 1, size);
     memcpy(out->data + start, room, head.size);
-    out->size += head.size;
+    out->size += head.size - 1;
 }
 
 static void encode_operation(const struct operation_item *item, uint64_t level, struct buffer *out)
@@ -120,25 +125,34 @@ static void encode_bytes(const struct field *field, struct slice bytes, uint64_t
     buffer_free(&shortest);
 }
 
+/* This is not inlined, so that the loop over all fields keeps its variables in registers. */
+__attribute__((noinline)) static void encode_sized_field(const struct field *field, const void *data,
+                                                         uint64_t level, struct buffer *out)
+{
+    if (field->type == FIELD_RECORD) {
+        tag(field, true, out);
+        record_encode_sized(field->record, pointer_at(field, data), level, out);
+    } else if (field->type >= FIELD_TEXTS) {
+        encode_list_field(field, list_at(field, data), level, out);
+    } else {
+        encode_bytes(field, slice_at(field, data), level, out);
+    }
+}
+
 void record_encode_at(const struct record *record, const void *data, uint64_t level, struct buffer *out)
 {
-    for (size_t i = 0; i < record->field_count; i++) {
-        const struct field *field = &record->fields[i];
+    const struct field *field = record->fields;
+    for (size_t left = record->field_count; left; left--, field++) {
         uint64_t number = what_is_in(field, data);
         if (!number || field->level > level) continue;
-        if (field->type <= FIELD_BOOL) {
-            if (level == RECORD_CANONICAL && field->level >= 3 && number == field->initial) continue;
-            if (field->flags & FIELD_FRACTION) number = fraction_at_level(number, level);
-            tag(field, false, out);
-            buffer_add_varint(out, number);
-        } else if (field->type == FIELD_RECORD) {
-            tag(field, true, out);
-            record_encode_sized(field->record, pointer_at(field, data), level, out);
-        } else if (field->type >= FIELD_TEXTS) {
-            encode_list_field(field, list_at(field, data), level, out);
-        } else {
-            encode_bytes(field, slice_at(field, data), level, out);
+        if (field->type > FIELD_BOOL) {
+            encode_sized_field(field, data, level, out);
+            continue;
         }
+        if (level == RECORD_CANONICAL && field->level >= 3 && number == field->initial) continue;
+        if (field->flags & FIELD_FRACTION) number = fraction_at_level(number, level);
+        tag(field, false, out);
+        buffer_add_varint(out, number);
     }
 }
 
@@ -359,7 +373,7 @@ static void copy_field(const struct field *field, void *place, const struct copy
     } else if (field->type > FIELD_BOOL) {
         struct slice text;
         memcpy(&text, place, sizeof text);
-        text = arena_copy(copying->arena, text);
+        text = text.size ? arena_copy(copying->arena, text) : SLICE("");
         memcpy(place, &text, sizeof text);
     }
 }

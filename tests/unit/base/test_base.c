@@ -5,9 +5,12 @@
 #include "base/crc32c.h"
 #include "base/heap.h"
 #include "base/json.h"
+#include "base/json_read.h"
 #include "base/map.h"
 #include "base/memory.h"
 #include "tests/unit/cmocka_all.h"
+
+#include <stdio.h>
 
 static void slices_order_like_keys(void **state)
 {
@@ -59,6 +62,61 @@ static void varints_are_exact_and_shortest(void **state)
     assert_false(take_varint(&wide, &value));
     assert_int_equal(cut.size, 1); /* nothing taken */
     buffer_free(&buffer);
+}
+
+/* A varint that is followed by more bytes takes a different path. */
+static void varints_of_every_size_are_read_before_other_bytes(void **state)
+{
+    (void)state;
+    uint8_t room[32];
+    uint64_t value;
+    for (unsigned shift = 0; shift < 64; shift++) {
+        struct buffer buffer = BUFFER_ON(room);
+        buffer_add_varint(&buffer, 0xfedcba9876543217u >> shift);
+        size_t size = buffer.size;
+        buffer_add_u64le(&buffer, UINT64_MAX - 0x8000);
+        struct slice rest = buffer_slice(&buffer), padded = rest;
+        assert_true(take_varint(&rest, &value) && value == 0xfedcba9876543217u >> shift && rest.size == 8);
+        room[size - 1] |= 0x80;
+        room[size] = 0;
+        assert_false(take_varint(&padded, &value));
+    }
+}
+
+static void decimals_have_the_right_length(void **state)
+{
+    (void)state;
+    char expected[24];
+    uint8_t room[24];
+    uint64_t power = 1;
+    for (int digits = 1; digits <= 20; digits++, power *= 10)
+        for (uint64_t value = power - 1; value <= power; value++) {
+            struct buffer buffer = BUFFER_ON(room);
+            buffer_add_decimal(&buffer, value);
+            snprintf(expected, sizeof expected, "%llu", (unsigned long long)value);
+            assert_true(slice_is(buffer_slice(&buffer), expected));
+        }
+}
+
+/* Strings are scanned 8 bytes at a time, so each special sequence is tried at each offset. */
+static void json_strings_are_checked_at_every_offset(void **state)
+{
+    static const struct {
+        const char *part;
+        bool valid;
+    } cases[] = {{" ", true},   {"\\\"", true}, {"\\\\", true},  {"\\\\\\\"", true}, {"\xc3\xa4", true},
+                 {"\"", false}, {"\\x", false}, {"\x1f", false}, {"\xff", false}};
+    (void)state;
+    char text[64];
+    struct json_fault fault;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        for (int offset = 0; offset <= 20; offset++) {
+            snprintf(text, sizeof text, "[[\"%.*d%s%.*d\"],1]", offset, 0, cases[i].part, 20 - offset, 0);
+            assert_int_equal(json_check(slice_text(text), NULL, &fault), cases[i].valid);
+            if (!cases[i].valid) continue;
+            struct slice inside = json_inside(slice_text(text)), first;
+            assert_true(json_next(&inside, NULL, &first) && slice_is(inside, "1"));
+        }
 }
 
 static void a_buffer_outgrows_what_it_was_lent(void **state)
@@ -215,6 +273,9 @@ int main(void)
         cmocka_unit_test(slices_order_like_keys),
         cmocka_unit_test(arena_blocks_are_zeroed_aligned_and_stay),
         cmocka_unit_test(varints_are_exact_and_shortest),
+        cmocka_unit_test(varints_of_every_size_are_read_before_other_bytes),
+        cmocka_unit_test(decimals_have_the_right_length),
+        cmocka_unit_test(json_strings_are_checked_at_every_offset),
         cmocka_unit_test(a_buffer_outgrows_what_it_was_lent),
         cmocka_unit_test(fixed_numbers_come_back),
         cmocka_unit_test(crc32c_knows_the_test_vectors),
