@@ -2,6 +2,7 @@
  * is looked up in the rows. */
 #include "api/metrics/figures.h"
 #include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_event.h"
 
 enum { SHOWN = 100 };
 
@@ -32,12 +33,12 @@ static void count(struct figures_kept *kept, const struct event *event)
     if (event->kind->code >= QUEUE_SET) return;
     struct queue_counts *queue = busiest_use(kept->names, queue_of(event->path));
     if (!queue) return;
-    uint64_t end = record_number(event->shape, event->data, "outcome");
+    const struct task_event *task = event->data;
+    uint64_t end = task->outcome;
     queue->name.weight++;
-    if (event->kind->code == QUEUE_TASK_CLAIMED)
-        figure_add_time(&queue->waits, record_number(event->shape, event->data, "wait_ms"));
+    if (event->kind->code == QUEUE_TASK_CLAIMED) figure_add_time(&queue->waits, task->wait_ms);
     if (!end || end > ATTEMPT_DEADLINE) return;
-    figure_add_time(&queue->runs, record_number(event->shape, event->data, "run_ms"));
+    figure_add_time(&queue->runs, task->run_ms);
     queue->ended[end - 1]++;
 }
 

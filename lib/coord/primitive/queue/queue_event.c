@@ -1,13 +1,10 @@
 /* What watches see of queues and tasks. Codes of kinds are for ever. A task tells one event a change, so its
  * record is kept short: id and queue stand in the path, the state in the kind. */
+#include "coord/primitive/queue/queue_event.h"
+
 #include "base/check.h"
 #include "coord/primitive/queue/queue.h"
 
-struct task_event {
-    struct slice id, queue, worker, group, key, reason, error, progress;
-    uint64_t state, outcome, dead_reason, attempts, token, wait_ms, run_ms, failures, losses, releases;
-    uint64_t not_before;
-};
 enum { IN_PATH = 2 /* fields that the rows do not hold */ };
 static const struct field task_fields[] = {
     FIELD(1, TEXT, task_event, id, "id", .about = "ID of the task."),
