@@ -248,11 +248,10 @@ static bool decode_list(const struct field *field, struct slice from, const stru
     return true;
 }
 
-static bool decode_sized(const struct field *field, void *place, struct slice *from,
-                         const struct decoding *in)
+/* This is not inlined, so that the loop over all fields keeps its variables in registers. */
+__attribute__((noinline)) static bool decode_sized(const struct field *field, void *place, struct slice bytes,
+                                                   const struct decoding *in)
 {
-    struct slice bytes;
-    if (!take_sized(from, &bytes)) return false;
     if (field->type == FIELD_RECORD) {
         void *nested = arena_alloc(in->arena, field->record->size);
         memcpy(place, &nested, sizeof nested);
@@ -269,16 +268,29 @@ static bool decode_sized(const struct field *field, void *place, struct slice *f
     return true;
 }
 
-static bool decode_number(const struct field *field, void *place, struct slice *from)
+static bool decode_number(const struct field *field, void *place, uint64_t number)
 {
-    uint64_t number;
-    if (!take_varint(from, &number) || number == 0) return false;
     if (field->type == FIELD_BOOL) {
-        if (number != 1) return false;
         memcpy(place, &(bool){true}, sizeof(bool));
-    } else {
-        memcpy(place, &number, sizeof number);
+        return number == 1;
     }
+    memcpy(place, &number, sizeof number);
+    return number != 0;
+}
+
+/* Like take_varint, but the caller's variables can stay in registers, because no call gets their address. */
+static inline bool next_varint(struct slice *from, uint64_t *value)
+{
+    if (from->size && from->data[0] < 128) {
+        *value = from->data[0];
+        *from = slice_skip(*from, 1);
+        return true;
+    }
+    struct slice rest = *from;
+    uint64_t number;
+    if (!take_long_varint(&rest, &number)) return false;
+    *value = number;
+    *from = rest;
     return true;
 }
 
@@ -288,18 +300,21 @@ static bool decode_record(const struct record *record, void *data, struct slice 
     struct decoding inner = {in->arena, in->depth + 1};
     if (inner.depth > DEPTH_MAX) return false;
     memset(data, 0, record->size);
-    size_t next = 0;
-    while (from.size) {
-        uint64_t key;
-        if (!take_varint(&from, &key)) return false;
-        while (next < record->field_count && record->fields[next].number < key >> 1) next++;
-        if (next == record->field_count || record->fields[next].number != key >> 1) return false;
-        const struct field *field = &record->fields[next++];
+    if (!record->field_count) return !from.size;
+    const struct field *field = record->fields, *end = field + record->field_count;
+    for (; from.size; field++) {
+        uint64_t key, number; /* The number is a value or a size. */
+        if (!next_varint(&from, &key) || !next_varint(&from, &number)) return false;
+        while (field < end && field->number != key >> 1) field++;
+        if (field == end) return false;
         void *place = (char *)data + field->offset;
-        bool sized = field->type > FIELD_BOOL;
-        if (sized != (key & 1)) return false;
-        if (sized ? !decode_sized(field, place, &from, &inner) : !decode_number(field, place, &from))
-            return false;
+        if (field->type <= FIELD_BOOL) {
+            if ((key & 1) || !decode_number(field, place, number)) return false;
+            continue;
+        }
+        if (!(key & 1) || number > from.size) return false;
+        if (!decode_sized(field, place, slice_of(from.data, (size_t)number), &inner)) return false;
+        from = slice_skip(from, (size_t)number);
     }
     return true;
 }
