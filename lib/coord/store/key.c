@@ -26,7 +26,8 @@ struct key key_with(enum key_kind kind, struct slice rest)
 
 void key_byte(struct key *key, uint8_t byte)
 {
-    key_bytes(key, slice_of(&byte, 1));
+    CHECK(key->size < KEY_SIZE_MAX);
+    key->bytes[key->size++] = byte;
 }
 
 void key_number(struct key *key, uint64_t number)

@@ -317,8 +317,9 @@ struct slice task_id_text(struct apply *apply, uint64_t id);
 uint64_t task_id_of(struct slice text); /* Returns 0 if the string is not a task ID. */
 struct slice task_path(struct apply *apply, const struct task *task);
 struct key queue_key_of(enum key_kind kind, struct slice queue); /* Returns the prefix (kind queue 0). */
-struct key task_state_key(const struct task *task);
-struct key task_ready_key(const struct task *task);
+/* These build a key in *key and return its bytes, which avoids copying the large struct. */
+struct slice task_state_key(struct key *key, const struct task *task);
+struct slice task_ready_key(struct key *key, const struct task *task);
 /* Iterates like rows_next, and returns in *id the number at the end of each key. */
 bool queue_next_id(struct apply *apply, struct key *from, size_t head, uint64_t *id);
 

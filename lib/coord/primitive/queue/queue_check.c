@@ -152,8 +152,8 @@ static void check_timer(struct checking *checking, uint64_t timer_ms, enum queue
 
 static void check_rows(struct checking *checking, const struct task *task)
 {
-    struct key state = task_state_key(task), body = numbered(KEY_TASK_BODY, task->id),
-               result = numbered(KEY_TASK_RESULT, task->id);
+    struct key state, body = numbered(KEY_TASK_BODY, task->id), result = numbered(KEY_TASK_RESULT, task->id);
+    task_state_key(&state, task);
     CHECK(is_there(checking, &state) && is_there(checking, &body) != task->is_plain);
     CHECK(task->plain_payload.size <= (task->is_plain ? QUEUE_PLAIN_PAYLOAD_MAX : 0));
     checking->bodies += !task->is_plain;
@@ -194,7 +194,8 @@ static void check_place(struct checking *checking, const struct task *task)
 {
     CHECK((task->state == TASK_READY) == (task->stage != STAGE_NONE));
     if (task->stage == STAGE_READY) {
-        struct key ready = task_ready_key(task);
+        struct key ready;
+        task_ready_key(&ready, task);
         CHECK(is_there(checking, &ready));
         checking->ready++;
         struct queue queue;

@@ -314,8 +314,8 @@ static void leave_unclaimed(struct queue *queue, enum lane_kind kind, struct sli
 void lane_leave(struct queue *queue, struct task *task)
 {
     if (task->stage == STAGE_READY) {
-        struct key key = task_ready_key(task);
-        CHECK(rows_delete(queue->apply->rows, key_slice(&key)));
+        struct key key;
+        CHECK(rows_delete(queue->apply->rows, task_ready_key(&key, task)));
     } else {
         bool group = task->stage == STAGE_GROUP;
         struct lane_hand lane = take(queue, group ? LANE_GROUP : LANE_KEY, group ? task->group : task->key);

@@ -158,28 +158,33 @@ struct key queue_key_of(enum key_kind kind, struct slice queue)
     return key;
 }
 
-static struct key numbered(enum key_kind kind, uint64_t number)
+static struct slice numbered(struct key *key, enum key_kind kind, uint64_t number)
 {
-    struct key key = key_of(kind);
-    key_number(&key, number);
-    return key;
+    key->size = 0;
+    key_byte(key, (uint8_t)kind);
+    key_number(key, number);
+    return key_slice(key);
 }
 
-struct key task_state_key(const struct task *task)
+struct slice task_state_key(struct key *key, const struct task *task)
 {
-    struct key key = queue_key_of(KEY_TASK_STATE, task->queue);
-    key_byte(&key, (uint8_t)task->state);
-    key_number(&key, task->order);
-    key_number(&key, task->id);
-    return key;
+    key->size = 0;
+    key_byte(key, KEY_TASK_STATE);
+    key_name(key, task->queue);
+    key_byte(key, (uint8_t)task->state);
+    key_number(key, task->order);
+    key_number(key, task->id);
+    return key_slice(key);
 }
 
-struct key task_ready_key(const struct task *task)
+struct slice task_ready_key(struct key *key, const struct task *task)
 {
-    struct key key = queue_key_of(KEY_READY, task->queue);
-    key_number(&key, task->rank);
-    key_number(&key, task->id);
-    return key;
+    key->size = 0;
+    key_byte(key, KEY_READY);
+    key_name(key, task->queue);
+    key_number(key, task->rank);
+    key_number(key, task->id);
+    return key_slice(key);
 }
 
 bool queue_next_id(struct apply *apply, struct key *from, size_t head, uint64_t *id)
@@ -337,54 +342,55 @@ void task_skip_ids(struct apply *apply, uint64_t gap)
 
 bool task_get(struct apply *apply, uint64_t id, struct task *task)
 {
-    struct key key = numbered(KEY_TASK, id);
-    return id && row_get(apply, key_slice(&key), &task_record, task);
+    struct key key;
+    return id && row_get(apply, numbered(&key, KEY_TASK, id), &task_record, task);
 }
 
 void task_put(struct apply *apply, const struct task *task)
 {
-    struct key key = numbered(KEY_TASK, task->id);
-    row_put(apply, key_slice(&key), &task_record, task);
+    struct key key;
+    row_put(apply, numbered(&key, KEY_TASK, task->id), &task_record, task);
 }
 
 void task_body(struct apply *apply, const struct task *task, struct task_body *body)
 {
-    struct key key = numbered(KEY_TASK_BODY, task->id);
+    struct key key;
     if (task->is_plain)
         *body = (struct task_body){.payload = task->plain_payload};
     else
-        CHECK(row_get(apply, key_slice(&key), &task_body_record, body));
+        CHECK(row_get(apply, numbered(&key, KEY_TASK_BODY, task->id), &task_body_record, body));
 }
 
 /* A task that has a row for its body keeps that row. */
 void task_put_body(struct apply *apply, struct task *task, const struct task_body *body)
 {
-    struct key key = numbered(KEY_TASK_BODY, task->id);
+    struct key key;
     if (body->payload.size > QUEUE_PLAIN_PAYLOAD_MAX || body->after.count || body->origin.size ||
         body->is_letter)
         task->is_plain = false;
     task->plain_payload = task->is_plain ? body->payload : slice_of(NULL, 0);
-    if (!task->is_plain) row_put(apply, key_slice(&key), &task_body_record, body);
+    if (!task->is_plain) row_put(apply, numbered(&key, KEY_TASK_BODY, task->id), &task_body_record, body);
 }
 
 struct slice task_result(struct apply *apply, uint64_t id)
 {
-    struct key key = numbered(KEY_TASK_RESULT, id);
+    struct key key;
     struct slice value;
-    return rows_get(apply->rows, key_slice(&key), &value) ? arena_copy(apply->arena, value)
-                                                          : slice_of(NULL, 0);
+    return rows_get(apply->rows, numbered(&key, KEY_TASK_RESULT, id), &value)
+               ? arena_copy(apply->arena, value)
+               : slice_of(NULL, 0);
 }
 
 void task_put_result(struct apply *apply, uint64_t id, struct slice result)
 {
-    struct key key = numbered(KEY_TASK_RESULT, id);
-    if (result.size) rows_put(apply->rows, key_slice(&key), result);
+    struct key key;
+    if (result.size) rows_put(apply->rows, numbered(&key, KEY_TASK_RESULT, id), result);
 }
 
 static bool delete_numbered(struct apply *apply, enum key_kind kind, uint64_t id)
 {
-    struct key key = numbered(kind, id);
-    return rows_delete(apply->rows, key_slice(&key));
+    struct key key;
+    return rows_delete(apply->rows, numbered(&key, kind, id));
 }
 
 void task_delete(struct apply *apply, const struct task *task)

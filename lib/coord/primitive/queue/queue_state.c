@@ -16,8 +16,8 @@ void task_put_ready(struct queue *queue, const struct task *task)
 {
     struct queue_row *row = &queue->row;
     struct ready_place place = {task->rank, task->id};
-    struct key key = task_ready_key(task);
-    rows_put(queue->apply->rows, key_slice(&key), slice_of(NULL, 0));
+    struct key key;
+    rows_put(queue->apply->rows, task_ready_key(&key, task), slice_of(NULL, 0));
     if (!ready_before(place, row->passed) || task_is_suspect(queue, task)) return;
     if (!row->last.rank || ready_before(place, row->first)) row->first = place;
     if (ready_before(row->last, place)) row->last = place;
@@ -26,8 +26,8 @@ void task_put_ready(struct queue *queue, const struct task *task)
 
 void task_rank_again(struct queue *queue, struct task *task)
 {
-    struct key key = task_ready_key(task);
-    bool listed = task->stage == STAGE_READY && rows_delete(queue->apply->rows, key_slice(&key));
+    struct key key;
+    bool listed = task->stage == STAGE_READY && rows_delete(queue->apply->rows, task_ready_key(&key, task));
     task->rank = task_rank(queue, task, task->since_ms);
     if (listed) task_put_ready(queue, task);
     task_put(queue->apply, task);
@@ -90,8 +90,8 @@ bool queue_blocks_group(const struct queue *queue)
 
 static void depart(struct queue *queue, struct task *task)
 {
-    struct key key = task_state_key(task);
-    CHECK(rows_delete(queue->apply->rows, key_slice(&key)) && queue->row.counts[task->state]);
+    struct key key;
+    CHECK(rows_delete(queue->apply->rows, task_state_key(&key, task)) && queue->row.counts[task->state]);
     queue->row.counts[task->state]--;
     if (task->state == TASK_READY) lane_leave(queue, task);
     if (task->state != TASK_CLAIMED) return;
@@ -151,8 +151,8 @@ static void arrive(struct queue *queue, struct task *task, enum task_state state
     task->state = state;
     task->order = apply->index;
     task->since_ms = back ? task->claimed_ms - task->attempt_waited_ms : apply->time_ms;
-    struct key key = task_state_key(task);
-    rows_put(apply->rows, key_slice(&key), slice_of(NULL, 0));
+    struct key key;
+    rows_put(apply->rows, task_state_key(&key, task), slice_of(NULL, 0));
     queue->row.counts[state]++;
     queue->changed = true;
     if (state == TASK_READY) {
@@ -222,8 +222,8 @@ void task_store(struct queue *queue, struct task *task)
 void task_forget(struct queue *queue, struct task *task)
 {
     CHECK(task_is_terminal(task->state) && !task_is_needed(task));
-    struct key key = task_state_key(task);
-    CHECK(rows_delete(queue->apply->rows, key_slice(&key)));
+    struct key key;
+    CHECK(rows_delete(queue->apply->rows, task_state_key(&key, task)));
     queue->row.counts[task->state]--;
     queue->changed = true;
     task_delete(queue->apply, task);
@@ -238,12 +238,11 @@ void task_forget_or_keep(struct queue *queue, uint64_t id)
         task_forget(queue, &task);
         return;
     }
-    struct key key = task_state_key(&task);
-    CHECK(rows_delete(queue->apply->rows, key_slice(&key)));
+    struct key key;
+    CHECK(rows_delete(queue->apply->rows, task_state_key(&key, &task)));
     task.order = queue->apply->index;
     task.since_ms = queue->apply->time_ms;
-    key = task_state_key(&task);
-    rows_put(queue->apply->rows, key_slice(&key), slice_of(NULL, 0));
+    rows_put(queue->apply->rows, task_state_key(&key, &task), slice_of(NULL, 0));
     task_put(queue->apply, &task);
     /* Level 1 held some behind tasks that cannot be redriven. */
     bool in_vain = task.state == TASK_CANCELLED || task.state == TASK_EXPIRED;
