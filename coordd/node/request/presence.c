@@ -72,8 +72,8 @@ void presence_receive(struct node *node, uint64_t from, const struct wire_presen
     struct presence *presence = &node->request.presence;
     uint64_t session = confirmation->session;
     if (!node->leader.term) return;
-    if (confirmation->requested_ms)
-        set_slow(presence, from, node->now_ms > confirmation->requested_ms + PRESENCE_WAIT_MS);
+    bool in_time = from == presence->awaited || node->now_ms <= confirmation->requested_ms + PRESENCE_WAIT_MS;
+    if (confirmation->requested_ms) set_slow(presence, from, !in_time);
     if (from == presence->awaited) presence->awaited = 0;
     if (!session || is_confirmed(presence, session) || presence->session_count == RAFT_MEMBERS_MAX) return;
     if (session == lease_session_of(node->rows, from))
