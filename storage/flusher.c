@@ -12,9 +12,11 @@
 struct flusher {
     pthread_t thread;
     bool has_thread;
-    /* `requested` starts a flush, or stops the thread if `file` is negative. `ended` signals the result. */
+    /* `requested` starts a flush, or stops the thread if `flush` is NULL. `ended` signals the result. */
     sem_t requested, ended;
     atomic_bool done;
+    int (*flush)(void *subject);
+    void *subject;
     int file, error;
     uint64_t took_us;
     void (*callback)(void *context);
@@ -39,11 +41,11 @@ static void *run(void *argument)
     struct flusher *flusher = argument;
     for (;;) {
         wait_for(&flusher->requested);
-        if (flusher->file < 0) return NULL;
+        if (!flusher->flush) return NULL;
         void (*callback)(void *) = flusher->callback;
         void *context = flusher->context;
         uint64_t began_us = now_us();
-        flusher->error = disk_sync(flusher->file);
+        flusher->error = flusher->flush(flusher->subject);
         flusher->took_us = now_us() - began_us;
         atomic_store(&flusher->done, true);
         CHECK(sem_post(&flusher->ended) == 0);
@@ -62,7 +64,7 @@ void flusher_free(struct flusher *flusher)
 {
     if (!flusher) return;
     if (flusher->has_thread) {
-        flusher->file = -1;
+        flusher->flush = NULL;
         CHECK(sem_post(&flusher->requested) == 0 && pthread_join(flusher->thread, NULL) == 0);
     }
     sem_destroy(&flusher->requested);
@@ -70,16 +72,29 @@ void flusher_free(struct flusher *flusher)
     free(flusher);
 }
 
-bool flusher_begin(struct flusher *flusher, int file, void (*ended)(void *context), void *context)
+bool flusher_begin_with(struct flusher *flusher, int (*flush)(void *subject), void *subject,
+                        void (*ended)(void *context), void *context)
 {
     if (!flusher->has_thread) flusher->has_thread = pthread_create(&flusher->thread, NULL, run, flusher) == 0;
     if (!flusher->has_thread) return false;
-    flusher->file = file;
+    flusher->flush = flush;
+    flusher->subject = subject;
     flusher->callback = ended;
     flusher->context = context;
     atomic_store(&flusher->done, false);
     CHECK(sem_post(&flusher->requested) == 0);
     return true;
+}
+
+static int flush_file(void *file)
+{
+    return disk_sync(*(const int *)file);
+}
+
+bool flusher_begin(struct flusher *flusher, int file, void (*ended)(void *context), void *context)
+{
+    flusher->file = file;
+    return flusher_begin_with(flusher, flush_file, &flusher->file, ended, context);
 }
 
 bool flusher_is_done(const struct flusher *flusher)

@@ -1,4 +1,4 @@
-/* The state in LMDB: the environment, the mark and the commits.
+/* The state in LMDB: the environment and the mark. The commits are in state_commit.c.
  *
  * Data base "rows":  see state_rows.c.
  * Data base "about": "mark" -> format, cluster, node, applied, term, time_ms, digest (8 bytes each,
@@ -23,6 +23,7 @@
 #include "coord/level.h"
 #include "storage/ballast.h"
 #include "storage/disk.h"
+#include "storage/flusher.h"
 #include "storage/state_map.h"
 #include "storage/state_pages.h"
 #include "storage/remedy.h"
@@ -39,20 +40,6 @@ enum {
     MARK_SIZE = MARK_NUMBERS * 8 + 4,
     PATH_SIZE = 1024,
     READERS_MAX = 512,
-    HELD_BYTES = 250 * 1024,    /* of rows in memory; storing them takes less than a millisecond */
-    HELD_MANY = 2 * HELD_BYTES, /* when an entry leaves more, some are stored after it and after others, */
-    STORED_ROWS = 1024,         /* so many each time: others come between */
-    HELD_MAX = 8 * 1024 * 1024, /* an entry that changes more than that stores it itself */
-};
-
-struct state {
-    struct stored stored;
-    struct rows *rows;
-    size_t marks, stored_changes; /* dirty: marks since the last commit; rows_changes as of then */
-    uint64_t cluster, node;
-    struct state_mark mark, committed, synced;
-    struct state_space space;
-    char dir[512];
 };
 
 void state_must(int error, const char *what)
@@ -82,39 +69,14 @@ __attribute__((format(printf, 3, 4))) static bool refuse(char *error, size_t siz
     return false;
 }
 
-/* The transaction */
-
-static int begin(struct stored *stored)
-{
-    int error = mdb_txn_begin(stored->env, NULL, 0, &stored->txn);
-    stored->owner = pthread_self();
-    return error;
-}
-
-MDB_txn *stored_transaction(struct stored *stored)
-{
-    if (!stored->txn) {
-        state_must(begin(stored), "begin");
-        state_must(mdb_cursor_open(stored->txn, stored->dbi, &stored->cursor), "cursor");
-    }
-    return stored->txn;
-}
-
+/* Ends the write transaction that opens or creates the tables. */
 static int finish(struct stored *stored, bool commit)
 {
-    MDB_txn *txn = stored->txn;
-    if (stored->cursor) mdb_cursor_close(stored->cursor);
-    stored->cursor = NULL;
-    stored_invalidate_cursor(stored);
-    stored->txn = NULL;
+    MDB_txn *txn = stored->writer.txn;
+    stored->writer.txn = NULL;
     if (txn && commit) return mdb_txn_commit(txn);
     if (txn) mdb_txn_abort(txn);
     return 0;
-}
-
-struct stored *state_stored(struct state *state)
-{
-    return &state->stored;
 }
 
 /* The mark */
@@ -124,17 +86,17 @@ static MDB_val mark_key(void)
     return state_val(SLICE("mark"));
 }
 
-static int put_mark(struct state *state)
+int state_put_mark(struct state *state)
 {
-    struct state_mark mark = state_mark(state);
-    uint64_t format = level_of(state->rows) == LEVEL_OLDEST ? FORMAT_OF_LEVEL_1 : FORMAT;
+    struct state_mark mark = state->frozen.mark;
+    uint64_t format = state->frozen.level == LEVEL_OLDEST ? FORMAT_OF_LEVEL_1 : FORMAT;
     const uint64_t numbers[MARK_NUMBERS] = {format,    state->cluster, state->node, mark.applied,
                                             mark.term, mark.time_ms,   mark.digest};
     struct buffer bytes = {0};
     for (size_t i = 0; i < MARK_NUMBERS; i++) buffer_add_u64le(&bytes, numbers[i]);
     buffer_add_u32le(&bytes, crc32c(0, bytes.data, bytes.size));
     MDB_val k = mark_key(), v = state_val(buffer_slice(&bytes));
-    int error = mdb_put(state->stored.txn, state->stored.about, &k, &v, 0);
+    int error = mdb_put(state->stored.writer.txn, state->stored.about, &k, &v, 0);
     buffer_free(&bytes);
     return error;
 }
@@ -151,7 +113,7 @@ static bool read_mark(struct state *state, char *error, size_t size)
 {
     uint64_t numbers[MARK_NUMBERS];
     MDB_val k = mark_key(), v;
-    int failed = mdb_get(state->stored.txn, state->stored.about, &k, &v);
+    int failed = mdb_get(state->stored.writer.txn, state->stored.about, &k, &v);
     if (failed || !decode_mark(slice_of(v.mv_data, v.mv_size), numbers))
         return refuse(error, size,
                       "%s/data.mdb is damaged (no valid applied index); check the disk, then " REMEDY,
@@ -166,7 +128,7 @@ static bool read_mark(struct state *state, char *error, size_t size)
                       state->dir);
     state->mark = (struct state_mark){numbers[3], numbers[4], numbers[5], numbers[6]};
     state->committed = state->synced = state->mark;
-    rows_reset(state->rows, numbers[6]);
+    state->rows = rows_new(&state->stored, state->mark.digest, SIZE_MAX);
     return true;
 }
 
@@ -226,10 +188,9 @@ static int open_environment(const char *dir, size_t map_bytes, unsigned flags, M
 
 static int open_tables(struct stored *stored, unsigned flags)
 {
-    int error = begin(stored);
-    if (!error) error = mdb_dbi_open(stored->txn, "rows", flags, &stored->dbi);
-    if (!error) error = mdb_dbi_open(stored->txn, "about", flags, &stored->about);
-    if (!error) error = mdb_cursor_open(stored->txn, stored->dbi, &stored->cursor);
+    int error = mdb_txn_begin(stored->env, NULL, 0, &stored->writer.txn);
+    if (!error) error = mdb_dbi_open(stored->writer.txn, "rows", flags, &stored->dbi);
+    if (!error) error = mdb_dbi_open(stored->writer.txn, "about", flags, &stored->about);
     return error;
 }
 
@@ -242,19 +203,15 @@ static uint64_t file_size(const struct state *state)
 }
 
 /* LMDB does not say how many pages are free, but how many each table has: 0 and 1 are its own. */
-static void measure(struct state *state)
+void state_measure(struct state *state)
 {
     const MDB_dbi tables[] = {0, 1, state->stored.dbi, state->stored.about};
-    MDB_txn *txn;
     MDB_stat facts = {0};
     size_t used = 2;
-    if (mdb_txn_begin(state->stored.env, NULL, MDB_RDONLY, &txn))
-        return; /* the next use of the rows says why */
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
-        state_must(mdb_stat(txn, tables[i], &facts), "measure");
+        state_must(mdb_stat(stored_reading(&state->stored), tables[i], &facts), "measure");
         used += facts.ms_branch_pages + facts.ms_leaf_pages + facts.ms_overflow_pages;
     }
-    mdb_txn_abort(txn);
     uint64_t used_bytes = (uint64_t)used * facts.ms_psize, file_bytes = file_size(state);
     if (file_bytes < used_bytes) file_bytes = used_bytes;
     state->space = (struct state_space){.file_bytes = file_bytes, .free_bytes = file_bytes - used_bytes};
@@ -281,7 +238,7 @@ static bool open_checked(struct state *state, size_t map_bytes, char *error, siz
     int dead;
     bool good = mdb_reader_check(state->stored.env, &dead) == 0 && read_mark(state, error, error_size) &&
                 finish(&state->stored, true) == 0;
-    if (good) measure(state);
+    if (good) state_measure(state);
     return good;
 }
 
@@ -291,24 +248,22 @@ struct state *state_open(const char *dir, uint64_t cluster, uint64_t node, size_
     struct state *state = memory_new(sizeof *state);
     state->cluster = cluster;
     state->node = node;
-    state->rows = rows_new(&state->stored, 0, HELD_MAX);
+    state->flusher = flusher_new();
     snprintf(state->dir, sizeof state->dir, "%s", dir);
     if (open_checked(state, map_bytes, error, error_size)) return state;
     state_close(state);
     return NULL;
 }
 
-void state_abandon(struct state *state)
-{
-    finish(&state->stored, false);
-    rows_reset(state->rows, state->committed.digest);
-}
-
 void state_close(struct state *state)
 {
+    uint64_t took_us;
+    if (state->commit == COMMIT_IN_BACKGROUND) flusher_end(state->flusher, &took_us);
+    flusher_free(state->flusher);
+    stored_end_reading(&state->stored);
     finish(&state->stored, false);
     if (state->stored.env) mdb_env_close(state->stored.env);
-    rows_free(state->rows);
+    if (state->rows) rows_free(state->rows);
     free(state);
 }
 
@@ -317,7 +272,7 @@ static int fill_new(struct state *state, const char *making)
     enum { NEW_MAP_BYTES = 1024 * 1024 };
     int error = mkdir(making, 0700) ? errno : open_environment(making, NEW_MAP_BYTES, 0, &state->stored.env);
     if (!error) error = open_tables(&state->stored, MDB_CREATE);
-    if (!error) error = put_mark(state);
+    if (!error) error = state_put_mark(state);
     int ended = finish(&state->stored, error == 0);
     if (!error) error = ended;
     if (!error) error = mdb_env_sync(state->stored.env, 1);
@@ -331,10 +286,9 @@ int state_create(const char *dir, uint64_t cluster, uint64_t node, char *error, 
     struct state *state = memory_new(sizeof *state);
     state->cluster = cluster;
     state->node = node;
-    state->rows = rows_new(&state->stored, 0, 0);
+    state->frozen.level = LEVEL_OLDEST;
     snprintf(making, sizeof making, "%s.new", dir);
     int failed = fill_new(state, making);
-    rows_free(state->rows);
     free(state);
     if (!failed) failed = -disk_sync_directory(making);
     if (!failed) failed = -disk_rename(making, dir);
@@ -345,16 +299,11 @@ int state_create(const char *dir, uint64_t cluster, uint64_t node, char *error, 
     return failed > 0 ? -failed : -EIO;
 }
 
-/* Marks and commits */
+/* Marks */
 
 struct rows *state_rows(struct state *state)
 {
     return state->rows;
-}
-
-void state_append(struct state *state, struct slice key, struct slice value)
-{
-    rows_append(state->rows, key, value);
 }
 
 struct state_mark state_mark(const struct state *state)
@@ -379,8 +328,6 @@ void state_set_mark(struct state *state, uint64_t applied, uint64_t term, uint64
     CHECK(applied == state->mark.applied + 1 && term >= state->mark.term && time_ms >= state->mark.time_ms);
     state->mark = (struct state_mark){.applied = applied, .term = term, .time_ms = time_ms};
     state->marks++;
-    size_t held = rows_buffered(state->rows);
-    if (held > HELD_BYTES) rows_flush_some(state->rows, held > HELD_MANY ? STORED_ROWS : SIZE_MAX);
 }
 
 void state_adopt_mark(struct state *state, const struct state_mark *mark)
@@ -390,69 +337,7 @@ void state_adopt_mark(struct state *state, const struct state_mark *mark)
     state->marks++;
 }
 
-void state_sync(struct state *state)
-{
-    state_must(mdb_env_sync(state->stored.env, 1), "sync");
-    state->synced = state->committed;
-}
-
-size_t state_dirty(const struct state *state)
-{
-    return state->marks + rows_changes(state->rows) - state->stored_changes;
-}
-
-size_t state_pages(const struct state *state)
-{
-    enum { BYTES = 4096 };
-    return state->stored.pages + rows_buffered(state->rows) / BYTES;
-}
-
 struct state_space state_space(const struct state *state)
 {
     return state->space;
-}
-
-/* LMDB reports a write cut short by a full disk as EIO, so the disk itself is asked: a full one does not give
- * what the transaction needed. */
-static bool disk_is_full(const struct state *state)
-{
-    enum { LEAST_BYTES = 1024 * 1024, BYTES_EACH = 8192 };
-    char path[PATH_SIZE];
-    snprintf(path, sizeof path, "%s/probe", state->dir);
-    disk_remove(path);
-    int file = disk_open(path, true);
-    int error =
-        file < 0 ? file : disk_allocate(file, LEAST_BYTES + (uint64_t)state->stored.pages * BYTES_EACH);
-    if (file >= 0) disk_close(file);
-    disk_remove(path);
-    return error == -ENOSPC;
-}
-
-int state_commit(struct state *state)
-{
-    struct stored *stored = &state->stored;
-    if (!state_dirty(state)) {
-        finish(stored, false);
-        state_map_fit(stored, &state->space);
-        return 0;
-    }
-    rows_flush(state->rows);
-    stored_transaction(stored);
-    CHECK(pthread_equal(stored->owner, pthread_self()));
-    state_must(put_mark(state), "mark");
-    int error = finish(stored, true);
-    if (error && ((error != ENOSPC && error != EIO) || !disk_is_full(state))) state_must(error, "commit");
-    state->marks = stored->pages = 0;
-    state->stored_changes = rows_changes(state->rows);
-    memset(stored->touched, 0, sizeof stored->touched);
-    measure(state);
-    if (error) {
-        state->mark = state->committed;
-        rows_reset(state->rows, state->committed.digest);
-        ballast_drop(state->dir);
-        return -ENOSPC;
-    }
-    state->synced = state->committed;
-    state->committed = state_mark(state);
-    return 0;
 }

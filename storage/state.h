@@ -1,15 +1,16 @@
 /* The applied state: the state machine's rows in LMDB (DIR/data.mdb). The mark, which holds the applied
  * index, term, entry time and digest, is committed in the same transaction as the rows.
  *
- * One write transaction stays open across iterations of the event loop, until state_commit. A crash loses
- * at most the uncommitted changes and the last commit, and the node replays them from the log.
+ * Changes stay in the write buffer of the rows until a commit, and reads go through that buffer to an LMDB
+ * read transaction. A commit freezes the buffer and writes it in one write transaction, normally on a
+ * background thread while the rows remain in use. A crash loses at most the uncommitted changes and the last
+ * commit, and the node replays them from the log.
  *
  * This module implements the backing store of the rows (lib/coord/store/stored.h). Each row carries a
  * CRC-32C. A wrong checksum terminates the process, and so does every LMDB error except a full disk at
  * commit.
  *
- * LMDB binds a write transaction to a thread. The transaction begins with the first use of the rows after
- * state_open or state_commit. From then until the next state_commit, all calls must come from one thread. */
+ * Any thread may use a state, but only one at a time. */
 #ifndef COORDD_STORAGE_STATE_H
 #define COORDD_STORAGE_STATE_H
 
@@ -31,15 +32,13 @@ int state_create(const char *dir, uint64_t cluster, uint64_t node, char *error, 
  * initial size of the memory map (state_map.h); 0 selects 64 GiB, or 4 GiB under sanitizers. */
 struct state *state_open(const char *dir, uint64_t cluster, uint64_t node, size_t map_bytes, char *error,
                          size_t error_size);
-/* Closes the state without committing. */
+/* Waits for a commit that is in progress, and closes the state without committing the other changes. */
 void state_close(struct state *state);
-/* Rolls back uncommitted changes. Only state_close may follow, and it may then be called from any thread. */
-void state_abandon(struct state *state);
 
 struct rows *state_rows(struct state *state);
 /* Returns the position that was last set, with the current digest of the rows. */
 struct state_mark state_mark(const struct state *state);
-/* Returns the mark of the last commit. */
+/* Returns the mark of the last commit that has ended successfully. */
 struct state_mark state_committed(const struct state *state);
 /* Returns the newest mark that is certain to survive a power loss. This is normally the commit before the
  * last one, because a commit's meta page is flushed only by the next commit or by state_sync. */
@@ -47,12 +46,11 @@ struct state_mark state_synced(const struct state *state);
 /* Records the entry that was just applied. The digest is maintained automatically. */
 void state_set_mark(struct state *state, uint64_t applied, uint64_t term, uint64_t time_ms);
 
-/* Returns the amount of uncommitted work: one unit for each mark, put and delete, and for each 4 KiB of a
- * large value. */
+/* Returns the amount of uncommitted work, including that of a commit in progress: one unit for each mark,
+ * put and delete, and for each 4 KiB of a large value. */
 size_t state_dirty(const struct state *state);
-/* Estimates how many 4 KiB pages the next commit will write, to within a factor of two. The duration of
- * the commit grows with this number. Above 100,000 pages, LMDB would start writing to the disk before the
- * commit. */
+/* Estimates the size of the changes since the last commit began, in pages of 4 KiB. The duration and the
+ * memory of the next commit grow with this number. */
 size_t state_pages(const struct state *state);
 /* The size of the state file and of its free pages as of the last commit. Commits reuse free pages before
  * they grow the file. */
@@ -64,16 +62,25 @@ struct state_space {
     bool map_exhausted; /* the file has nearly reached the end of the map; implies map_full */
 };
 struct state_space state_space(const struct state *state);
-/* Commits and flushes all changes (see state_synced). The next use of the rows opens a new transaction.
- * The map may grow even if there is nothing to commit.
+
+/* Starts to commit all changes so far on a background thread, which then calls `ended`. If no thread can be
+ * created, the caller's thread does both. The changes must be those of whole entries. No other commit may be
+ * in progress. */
+void state_commit_begin(struct state *state, void (*ended)(void *context), void *context);
+/* Returns true from state_commit_begin until state_commit_end. */
+bool state_committing(const struct state *state);
+/* Returns true if a commit is in progress and state_commit_end would not have to wait. */
+bool state_commit_is_done(const struct state *state);
+/* Waits for the commit (see also state_synced), and stores its duration in *took_us.
  *
- * Returns -ENOSPC if the disk is full. The rows and state_mark are then rolled back to the last commit,
- * the ballast (ballast.h) is removed, and the caller must replay the log from state_mark. */
+ * Returns -ENOSPC if the disk is full. The ballast (ballast.h) is then removed, and the rows and state_mark
+ * keep all changes. The next commit retries only the changes of the failed one, so that it needs no more
+ * space. After that, each attempt includes all changes, because the newer ones may have deleted rows. */
+int state_commit_end(struct state *state, uint64_t *took_us);
+/* Commits all changes on the caller's thread, after any commit that is in progress. Returns 0 or -ENOSPC. The
+ * map may grow even if there is nothing to commit. */
 int state_commit(struct state *state);
 
-/* Adds a row whose key is greater than all existing keys. It is used to copy a state, because appending
- * fills pages completely. */
-void state_append(struct state *state, struct slice key, struct slice value);
 /* Sets the mark of a state whose rows were copied or received rather than applied. The mark may skip
  * entries but must not go backward. */
 void state_adopt_mark(struct state *state, const struct state_mark *mark);

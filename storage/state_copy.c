@@ -48,7 +48,7 @@ static bool copy_rows(struct state_copy *copy)
     struct slice key, value;
     while (state_view_next(copy->view, &key, &value)) {
         if (atomic_load_explicit(&copy->canceled, memory_order_relaxed)) return false;
-        state_append(copy->next.state, key, value);
+        rows_put(state_rows(copy->next.state), key, value);
         if (state_pages(copy->next.state) < PAGES_PER_COMMIT) continue;
         if (!next_state_commit(&copy->next)) return false;
         worker_throttle(&copy->canceled);
@@ -118,7 +118,6 @@ int state_copy_switch(struct state_copy *copy, struct datadir_contents *contents
     struct state_mark mark = state_mark(copy->next.state), wanted = state_mark(contents->state);
     CHECK(mark.applied == wanted.applied && mark.term == wanted.term && mark.digest == wanted.digest);
     if (raftlog_take_state(contents->log, copy->next.name)) return -ENOSPC;
-    state_abandon(contents->state);
     copy->old = contents->state;
     contents->state = copy->next.state;
     copy->next.state = NULL;

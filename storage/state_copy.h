@@ -11,7 +11,8 @@ struct state_copy;
 
 /* Returns true if compaction would free enough space and the disk can hold the copy. */
 bool state_copy_is_worth_it(const struct datadir *directory, const struct state *state);
-/* Starts copying the last committed state. Returns NULL if no thread can be created. */
+/* Starts copying the last committed state. No commit may be in progress. Returns NULL if no thread can be
+ * created. */
 struct state_copy *state_copy_begin(struct datadir *directory, struct state *state);
 
 enum copy_stage {

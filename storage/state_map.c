@@ -45,6 +45,7 @@ void state_map_fit(struct stored *stored, struct state_space *space)
     size_t size = map_size(stored);
     while (space->file_bytes > size / 2 && !atomic_load(&stored->views) && has_address_space(2 * size)) {
         size *= 2;
+        stored_end_reading(stored);
         state_must(mdb_env_set_mapsize(stored->env, size), "growing the map");
     }
     space->map_bytes = size;

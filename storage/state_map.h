@@ -12,8 +12,8 @@
 
 /* The map size with which to open a file. `wanted` is the minimum; 0 selects the default. */
 size_t state_map_initial(size_t wanted, uint64_t file_bytes);
-/* Grows the map if that is due and possible, then sets the fields of `space` that describe the map. No write
- * transaction may be open. Pointers into the map are invalid afterwards. */
+/* Grows the map if that is due and possible, then sets the fields of `space` that describe the map. No commit
+ * may be in progress. Pointers into the map are invalid afterwards. */
 void state_map_fit(struct stored *stored, struct state_space *space);
 
 #endif

@@ -26,124 +26,151 @@ struct slice stored_checked(struct slice key, const MDB_val *found)
           key.size && key.data[0] >= ' ' && key.data[0] <= '~' ? key.data[0] : '?');
 }
 
-/* A page that is changed lies in memory of its own, at another place than its like: by their addresses the
- * pages are told apart, well enough to say how much a commit will write. */
-static void touch(struct stored *stored, const void *place, size_t value_size)
+/* --- reading --- */
+
+MDB_txn *stored_reading(struct stored *stored)
 {
-    uint64_t page = (uint64_t)(uintptr_t)place / PAGE_BYTES * 0x9e3779b97f4a7c15u >> 48;
-    uint64_t *word = &stored->touched[page % TOUCHED_PAGES / 64], bit = (uint64_t)1 << page % 64;
-    stored->pages += value_size / PAGE_BYTES + !(*word & bit);
-    *word |= bit;
+    if (!stored->reader.txn)
+        state_must(mdb_txn_begin(stored->env, NULL, MDB_RDONLY, &stored->reader.txn), "begin");
+    return stored->reader.txn;
 }
 
-/* With the cursor, so that what is looked for next to it is found at once. */
-static bool move(struct stored *stored, MDB_val *k, MDB_val *v, MDB_cursor_op to)
+void stored_end_reading(struct stored *stored)
 {
-    stored_transaction(stored);
-    stored_invalidate_cursor(stored);
-    int error = mdb_cursor_get(stored->cursor, k, v, to);
-    if (error != MDB_NOTFOUND) state_must(error, "get");
-    return error != MDB_NOTFOUND;
+    if (!stored->reader.txn) return;
+    for (size_t kind = 0; kind < 256; kind++) {
+        struct stored_cursor *cursor = &stored->reader.cursors[kind];
+        if (!cursor->handle) continue;
+        mdb_cursor_close(cursor->handle);
+        *cursor = (struct stored_cursor){0};
+    }
+    mdb_txn_abort(stored->reader.txn);
+    stored->reader.txn = NULL;
 }
 
-/* Once its checksum was found right, the row can be read again and deleted without looking for it. */
-static bool stand_on(struct stored *stored, const MDB_val *k, const MDB_val *v)
+static void move(struct stored_cursor *cursor, struct slice key, MDB_cursor_op to)
 {
-    struct slice key = slice_of(k->mv_data, k->mv_size);
-    stored->value = stored_checked(key, v);
-    stored->key = key;
+    MDB_val k = state_val(key);
+    int error = mdb_cursor_get(cursor->handle, &k, &cursor->data, to);
+    if (error && error != MDB_NOTFOUND) state_must(error, "get");
+    cursor->key = error ? (struct slice){0} : slice_of(k.mv_data, k.mv_size);
+    cursor->checked = false;
+    cursor->sought_size = 0;
+}
+
+static bool is_successor(struct slice from, struct slice key)
+{
+    return from.size == key.size + 1 && !from.data[key.size] && slice_starts_with(from, key);
+}
+
+/* Moves the cursor of the kind to the first row at or after `from`. A row is usually read before it is
+ * changed, and an iteration seeks the successor of the last key, so those two cases need no search. */
+static struct stored_cursor *position(struct stored *stored, struct slice from)
+{
+    struct stored_cursor *cursor = &stored->reader.cursors[from.data[0]];
+    if (!cursor->handle)
+        state_must(mdb_cursor_open(stored_reading(stored), stored->dbi, &cursor->handle), "cursor");
+    if (slice_equal(from, cursor->key) || slice_equal(from, slice_of(cursor->sought, cursor->sought_size)))
+        return cursor;
+    move(cursor, from, cursor->key.size && is_successor(from, cursor->key) ? MDB_NEXT : MDB_SET_RANGE);
+    if (from.size <= SOUGHT_MAX) memcpy(cursor->sought, from.data, cursor->sought_size = (uint8_t)from.size);
+    return cursor;
+}
+
+static bool read_row(struct stored_cursor *cursor, struct slice *key, struct slice *value)
+{
+    if (!cursor->key.size) return false;
+    if (!cursor->checked) stored_checked(cursor->key, &cursor->data);
+    cursor->checked = true;
+    *key = cursor->key;
+    *value = slice_of(cursor->data.mv_data, cursor->data.mv_size - CRC_SIZE);
     return true;
-}
-
-static bool go_to(struct stored *stored, struct slice key)
-{
-    MDB_val k = state_val(key), v;
-    return slice_equal(key, stored->key) || (move(stored, &k, &v, MDB_SET_KEY) && stand_on(stored, &k, &v));
 }
 
 bool stored_get(struct stored *stored, struct slice key, struct slice *value)
 {
-    if (!go_to(stored, key)) return false;
-    *value = stored->value;
-    return true;
+    struct stored_cursor *cursor = position(stored, key);
+    return slice_equal(key, cursor->key) && read_row(cursor, &key, value);
 }
 
-static void put(struct stored *stored, struct slice key, struct slice value, unsigned flags)
-{
-    uint32_t crc = row_crc(key, value);
-    MDB_val k = state_val(key), v = {value.size + CRC_SIZE, NULL};
-    stored_transaction(stored);
-    stored_invalidate_cursor(stored);
-    state_must(mdb_cursor_put(stored->cursor, &k, &v, MDB_RESERVE | flags), "put");
-    if (value.size) memcpy(v.mv_data, value.data, value.size);
-    memcpy((char *)v.mv_data + value.size, &crc, CRC_SIZE);
-    touch(stored, v.mv_data, value.size);
-}
-
-void stored_put(struct stored *stored, struct slice key, struct slice value)
-{
-    put(stored, key, value, 0);
-}
-
-void stored_append(struct stored *stored, struct slice key, struct slice value)
-{
-    put(stored, key, value, MDB_APPEND);
-}
-
-void stored_delete(struct stored *stored, struct slice key)
-{
-    CHECK(go_to(stored, key));
-    touch(stored, stored->value.data, 0);
-    stored->key = (struct slice){0};
-    state_must(mdb_cursor_del(stored->cursor, 0), "delete");
-}
-
-static bool give(struct stored *stored, const MDB_val *k, const MDB_val *v, struct slice *key,
-                 struct slice *value)
-{
-    stand_on(stored, k, v);
-    *key = stored->key;
-    *value = stored->value;
-    return true;
-}
-
-/* Asked again, once the row that it found was deleted, the answer is the one behind that. */
 bool stored_seek(struct stored *stored, struct slice from, struct slice *key, struct slice *value)
 {
-    MDB_val k = state_val(from), v;
-    bool again = from.size && !stored->key.size && slice_equal(from, key_slice(&stored->sought));
-    MDB_cursor_op to = again ? MDB_NEXT : from.size ? MDB_SET_RANGE : MDB_FIRST;
-    if (!move(stored, &k, &v, to)) return false;
-    if (from.size <= KEY_SIZE_MAX) key_bytes(&stored->sought, from);
-    return give(stored, &k, &v, key, value);
+    return read_row(position(stored, from), key, value);
 }
 
 bool stored_seek_back(struct stored *stored, struct slice before, struct slice *key, struct slice *value)
 {
-    MDB_val k = state_val(before), v;
-    if (!before.size) return false;
-    bool behind = move(stored, &k, &v, MDB_SET_RANGE);
-    return move(stored, &k, &v, behind ? MDB_PREV : MDB_LAST) && give(stored, &k, &v, key, value);
+    struct stored_cursor *cursor = position(stored, before);
+    move(cursor, before, cursor->key.size ? MDB_PREV : MDB_LAST);
+    return read_row(cursor, key, value);
+}
+
+/* The cursor is at the row or at its successor, and the address of that key identifies the page. */
+void stored_will_change(struct stored *stored, struct slice key)
+{
+    struct stored_reader *reader = &stored->reader;
+    uintptr_t address = (uintptr_t)reader->cursors[key.data[0]].key.data;
+    uint64_t page = (uint64_t)address / PAGE_BYTES * 0x9e3779b97f4a7c15u >> 48;
+    uint64_t *word = &reader->touched[page % TOUCHED_PAGES / 64], bit = (uint64_t)1 << page % 64;
+    reader->pages += !(*word & bit);
+    *word |= bit;
+}
+
+/* --- writing --- */
+
+void stored_write_frozen(struct stored *stored, const struct rows *rows)
+{
+    struct stored_writer *writer = &stored->writer;
+    MDB_val k, v;
+    state_must(mdb_cursor_open(writer->txn, stored->dbi, &writer->cursor), "cursor");
+    int error = mdb_cursor_get(writer->cursor, &k, &v, MDB_LAST);
+    if (error != MDB_NOTFOUND) state_must(error, "get");
+    writer->last.size = 0;
+    if (!error) key_bytes(&writer->last, slice_of(k.mv_data, k.mv_size));
+    rows_store_frozen(rows);
+    mdb_cursor_close(writer->cursor);
+}
+
+/* Appending fills the pages completely, which keeps a copy of a state small. */
+void stored_put(struct stored *stored, struct slice key, struct slice value)
+{
+    struct stored_writer *writer = &stored->writer;
+    uint32_t crc = row_crc(key, value);
+    MDB_val k = state_val(key), v = {value.size + CRC_SIZE, NULL};
+    unsigned append = slice_compare(key, key_slice(&writer->last)) > 0 ? MDB_APPEND : 0;
+    state_must(mdb_cursor_put(writer->cursor, &k, &v, MDB_RESERVE | append), "put");
+    if (value.size) memcpy(v.mv_data, value.data, value.size);
+    memcpy((char *)v.mv_data + value.size, &crc, CRC_SIZE);
+}
+
+void stored_delete(struct stored *stored, struct slice key)
+{
+    MDB_val k = state_val(key);
+    state_must(mdb_cursor_get(stored->writer.cursor, &k, NULL, MDB_SET), "delete");
+    state_must(mdb_cursor_del(stored->writer.cursor, 0), "delete");
 }
 
 uint64_t state_check(struct state *state)
 {
-    struct stored *stored = state_stored(state);
-    MDB_stat facts;
-    MDB_val k, v;
+    struct stored *stored = &state->stored;
+    struct rows *rows = state_rows(state);
+    struct buffer from = {0};
+    struct slice key, value;
     uint64_t count = 0, digest = 0;
-    struct buffer last = {0};
-    rows_flush(state_rows(state));
-    for (bool more = move(stored, &k, &v, MDB_FIRST); more; more = move(stored, &k, &v, MDB_NEXT)) {
-        struct slice key = slice_of(k.mv_data, k.mv_size);
-        CHECK(slice_compare(buffer_slice(&last), key) < 0);
-        digest += row_hash(key, stored_checked(key, &v));
-        last.size = 0;
-        buffer_add_slice(&last, key);
-        count++;
+    for (unsigned kind = 0; kind < 256; kind++) {
+        from.size = 0;
+        buffer_add_byte(&from, (uint8_t)kind);
+        for (; rows_seek(rows, buffer_slice(&from), &key, &value); count++) {
+            CHECK(slice_compare(buffer_slice(&from), key) <= 0);
+            digest += row_hash(key, value);
+            from.size = 0;
+            buffer_add_slice(&from, key);
+            buffer_add_byte(&from, 0);
+        }
     }
-    buffer_free(&last);
-    state_must(mdb_stat(stored_transaction(stored), stored->dbi, &facts), "check");
-    CHECK(digest == rows_digest(state_rows(state)) && count == facts.ms_entries);
+    buffer_free(&from);
+    MDB_stat facts;
+    state_must(mdb_stat(stored_reading(stored), stored->dbi, &facts), "check");
+    CHECK(digest == rows_digest(rows) && (state_dirty(state) || count == facts.ms_entries));
     return count;
 }

@@ -1,5 +1,6 @@
 #include "storage/state_view.h"
 
+#include "base/check.h"
 #include "base/memory.h"
 #include "storage/state_internal.h"
 
@@ -11,7 +12,8 @@ struct state_view {
 
 struct state_view *state_view_open(struct state *state)
 {
-    struct stored *stored = state_stored(state);
+    CHECK(!state_committing(state));
+    struct stored *stored = &state->stored;
     struct state_view *view = memory_new(sizeof *view);
     view->stored = stored;
     atomic_fetch_add(&stored->views, 1);

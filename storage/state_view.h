@@ -8,6 +8,7 @@
 
 struct state_view;
 
+/* No commit may be in progress, because the view would then not match state_committed. */
 struct state_view *state_view_open(struct state *state);
 /* Returns the next row, or false after the last one. The slices are valid until the next call. */
 bool state_view_next(struct state_view *view, struct slice *key, struct slice *value);

@@ -32,8 +32,7 @@ enum {
     APPLY_MS = 50,
     /* The backlog is held in memory, so a larger backlog is applied without a time limit. */
     BACKLOG_BYTES_MAX = 64 * 1024 * 1024,
-    ENTRY_BYTES = 4096,     /* Added to the payload size of each entry in the backlog. */
-    LARGE_BYTES = 64 * 1024 /* An entry of this size makes the next commit of the state slow. */
+    ENTRY_BYTES = 4096, /* Added to the payload size of each entry in the backlog. */
 };
 
 static void handle_node_commands(struct node *node, const struct apply *apply, const struct command *command)
@@ -141,7 +140,6 @@ void applying_committed(struct node *node)
         applying_entry(node, node->contents.state, entry, true);
         node->apply.index = entry->index;
         node->apply.term = entry->term;
-        if (entry->payload.size >= LARGE_BYTES) node->apply.large_bytes += entry->payload.size;
         digests_take(node, entry->index);
         cluster_admin_applied(node, entry);
         journal_writer_members(node, entry);

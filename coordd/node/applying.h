@@ -10,7 +10,6 @@ struct node;
 struct applying {
     uint64_t index, term;     /* The newest applied entry. */
     uint64_t spent_ms;        /* The time spent on applying in this turn. */
-    uint64_t large_bytes;     /* The total size of the large entries that this process has applied. */
     uint64_t behind_since_ms; /* Since when committed entries have been waiting; 0 if none is. */
     uint64_t current_ms;      /* As far as this node knows, every entry committed by this time is applied. */
     uint64_t next_index, next_current_ms; /* current_ms advances to this time when this entry is applied. */

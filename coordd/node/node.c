@@ -46,7 +46,7 @@
 static size_t large_bytes(const struct node *node)
 {
     enum { MIN_BYTES = 256 * 1024, BYTES_PER_FLUSH_US = 1024 };
-    if (node->disk.saving.flushing && !raftlog_flush_is_over(node->contents.log)) return 0;
+    if (saving_is_pending(node)) return 0;
     uint64_t bytes = MIN_BYTES + node->disk.saving.flush_us * BYTES_PER_FLUSH_US;
     return bytes < PROPOSED_BYTES_MAX ? (size_t)bytes : PROPOSED_BYTES_MAX;
 }
@@ -198,8 +198,10 @@ static void respond_early(struct node *node)
 bool node_turn(struct node *node)
 {
     if (node->cluster.bootstrap) return bootstrap_turn(node);
+    committing_wait(node);
     saving_wait(node);
     struct mail mail = collect_input(node);
+    committing_poll(node);
     saving_poll(node);
     step(node, mail, peers_take(node->peers));
     if (!node->disk.saving.blocked) {

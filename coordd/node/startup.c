@@ -129,8 +129,6 @@ bool node_enter(struct node *node, const struct datadir_bootstrap *bootstrap, ch
     levels_begin(node);
     bool fits = incarnation_open(node, error, error_size) &&
                 load_payloads(node, found, node->apply.index, &arena, error, error_size);
-    /* This commit is empty. It ends the open transaction, so that the node thread begins the next one. */
-    state_commit(node->contents.state);
     if (!fits) {
         arena_free(&arena);
         return false;

@@ -44,10 +44,7 @@ uint64_t wakeup_next_ms(struct node *node)
     bool installs = node->disk.snapshot_receiver.complete;
     earliest(&until_ms, installs ? now_ms + INSTALL_RETRY_MS : snapshot_sender_next_ms(node));
     earliest(&until_ms, backups_next_ms(node));
-    if (state_dirty(node->contents.state)) {
-        uint64_t commit_ms = committing_due_ms(node);
-        earliest(&until_ms, commit_ms > now_ms ? commit_ms : now_ms + 1);
-    }
+    earliest(&until_ms, committing_next_ms(node));
     if (node->leader.unknown_since_ms || node->stopping)
         earliest(&until_ms, now_ms + node->settings.heartbeat_ms / 2);
     if (!node->request.session.id) earliest(&until_ms, now_ms + node->settings.heartbeat_ms);

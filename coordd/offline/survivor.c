@@ -38,7 +38,7 @@ static bool copy_rows(struct survivor *survivor)
     struct slice key, value;
     bool good = true;
     while (good && state_view_next(view, &key, &value)) {
-        state_append(state, key, value);
+        rows_put(state_rows(state), key, value);
         good = commit_if_due(survivor);
     }
     state_view_close(view);

@@ -48,12 +48,6 @@ static bool comes_before(const struct sorted_node *node, const struct sorted_nod
     return node->at < position->at || (node->at == position->at && node->mask > position->mask);
 }
 
-struct sorted_item *sorted_get(const struct sorted *map, struct slice key)
-{
-    struct sorted_item *item = nearest(map, key);
-    return item && slice_equal(item->key, key) ? item : NULL;
-}
-
 void sorted_add(struct sorted *map, struct sorted_item *item)
 {
     struct sorted_item *near = nearest(map, item->key);
@@ -128,19 +122,4 @@ struct sorted_item *sorted_seek(const struct sorted *map, struct slice from)
 struct sorted_item *sorted_seek_back(const struct sorted *map, struct slice before)
 {
     return neighbor(map, before, 0);
-}
-
-struct sorted_item *sorted_take_first(struct sorted *map)
-{
-    struct sorted_node **link = &map->root, **parent_link = NULL;
-    while (*link && (*link)->mask) {
-        parent_link = link;
-        link = &(*link)->child[0];
-    }
-    struct sorted_item *first = (struct sorted_item *)*link;
-    if (parent_link)
-        *parent_link = (*parent_link)->child[1];
-    else
-        map->root = NULL;
-    return first;
 }

@@ -23,7 +23,6 @@ struct sorted {
     struct sorted_node *root;
 };
 
-struct sorted_item *sorted_get(const struct sorted *map, struct slice key);
 /* The item's key must not be in the map yet. */
 void sorted_add(struct sorted *map, struct sorted_item *item);
 void sorted_remove(struct sorted *map, struct sorted_item *item);
@@ -31,8 +30,5 @@ void sorted_remove(struct sorted *map, struct sorted_item *item);
  * is < `before`. Both return NULL if there is none. */
 struct sorted_item *sorted_seek(const struct sorted *map, struct slice from);
 struct sorted_item *sorted_seek_back(const struct sorted *map, struct slice before);
-/* Removes and returns the first item, or NULL if the map is empty. The tree may still use the item's
- * internal node, so its memory must stay valid until the map is empty. */
-struct sorted_item *sorted_take_first(struct sorted *map);
 
 #endif

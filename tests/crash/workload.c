@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "storage/snapshot_chunk.h"
+#include "tests/crash/flusher.h"
 #include "tests/crash/recorder.h"
 
 #include <stdio.h>
@@ -95,11 +96,24 @@ static void apply(struct node *node, uint64_t *random)
     arena_free(&arena);
 }
 
-static void commit_state(struct node *node)
+/* Most commits run in the background. Each call takes one of their three steps: freezing the rows, writing
+ * them, and ending the commit. Appends, applied entries, trims, snapshots and restarts come in between. */
+static void commit_state(struct node *node, uint64_t *random)
 {
-    recorder_note(NOTE_APPLIED, node->applied);
-    CHECK(state_commit(node->contents.state) == 0);
-    recorder_note(NOTE_SYNCED, state_synced(node->contents.state).applied);
+    struct state *state = node->contents.state;
+    uint64_t took_us;
+    if (state_commit_is_done(state)) {
+        CHECK(state_commit_end(state, &took_us) == 0);
+    } else if (state_committing(state) && random_below(random, 4)) {
+        flusher_run_latest();
+    } else {
+        recorder_note(NOTE_APPLIED, node->applied);
+        if (state_committing(state) || random_below(random, 4) == 0)
+            CHECK(state_commit(state) == 0);
+        else
+            state_commit_begin(state, NULL, NULL);
+    }
+    recorder_note(NOTE_SYNCED, state_synced(state).applied);
 }
 
 static void trim(struct node *node)
@@ -156,7 +170,7 @@ static void meanwhile(struct node *node, uint64_t *random)
 {
     unsigned choice = (unsigned)random_below(random, 8);
     if (choice == 0) append_entries(node, random);
-    if (choice == 1) commit_state(node);
+    if (choice == 1) commit_state(node, random);
 }
 
 static void receive(struct node *node, uint64_t *random, const struct received *received,
@@ -231,16 +245,16 @@ bool node_live(struct node *node, uint64_t *random, size_t steps)
 {
     for (size_t i = 0; i < steps && node->history.last + 200 < INDEX_MAX; i++) {
         unsigned choice = (unsigned)random_below(random, 100);
-        if (choice < 45)
+        if (choice < 36)
             append_entries(node, random);
-        else if (choice < 53)
+        else if (choice < 42)
             change_term(node, random);
-        else if (choice < 65)
+        else if (choice < 52)
             replace_suffix(node, random);
-        else if (choice < 75)
+        else if (choice < 64)
             apply(node, random);
         else if (choice < 87)
-            commit_state(node);
+            commit_state(node, random);
         else if (choice < 94)
             trim(node);
         else if (choice < 97)

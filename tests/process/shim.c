@@ -3,11 +3,13 @@
  * named by SHIM_SLOW. The wall clock is ahead by as many seconds as stand in the file named by SHIM_AHEAD.
  * With SHIM_KILL the process is killed after that many changes of directories, and flushes. With
  * SHIM_LOCKLESS no file system knows locks. SHIM_MAP is the initial size of LMDB's map in MiB. While the file
- * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. */
+ * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. With
+ * SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -58,6 +60,13 @@ static long long number_in(const char *path)
     return atoll(text);
 }
 
+static bool is_state(int file)
+{
+    char link[32], path[4096] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+    return readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/data.mdb");
+}
+
 int fdatasync(int file)
 {
     static int (*real)(int);
@@ -66,6 +75,7 @@ int fdatasync(int file)
         void *symbol = dlsym(RTLD_NEXT, "fdatasync");
         memcpy(&real, &symbol, sizeof real);
     }
+    if (getenv("SHIM_STATE_ONLY") && !is_state(file)) fail = hang = slow = NULL;
     if (slow) usleep((useconds_t)number_in(slow) * 1000);
     while (hang && access(hang, F_OK) == 0) usleep(20000);
     if (fail && access(fail, F_OK) == 0) {

@@ -7,10 +7,11 @@ import shutil
 import socket
 import subprocess
 import threading
+import time
 
 import pytest
 
-from tests.support.node import BROKEN, Node, until
+from tests.support.node import BROKEN, Node, read_answer, until
 
 SHIM = os.environ.get("TEST_SHIM")
 SANITIZED = bool(os.environ.get("TEST_SANITIZE"))
@@ -325,6 +326,45 @@ def test_a_hanging_disk_is_answered_and_ended_by_the_watchdog(tmp_path):
     trigger.unlink()
     node.start()
     assert node.stop() == 0
+
+
+def commits(client):
+    return figure(client, "state_commit_duration_seconds_count")
+
+
+def test_a_hanging_commit_of_the_state_only_slows_down_writes_that_pile_up(tmp_path):
+    hang = tmp_path / "hang"
+    with shimmed(tmp_path, hang=hang, state_only=1) as node, node.client() as client, node.client() as writer:
+        token = client.request("POST", "/v1/locks/a/acquire?ttl=1h")[2]["token"]
+        until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
+        before = commits(client)
+        hang.touch()
+        for number in range(12):
+            assert writer.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
+        began = time.monotonic()
+        writer.send("PUT", "/v1/kv/held", "x")
+        assert client.request("POST", f"/v1/locks/a/renew?token={token}")[0] == 200
+        assert client.request("GET", "/v1/kv/large11")[0] == 200
+        assert read_answer(writer.connection)[0] == 201
+        assert time.monotonic() - began > 0.09, "the write is held for a heartbeat interval"
+        assert commits(client) == before
+        node.kill9()
+        hang.unlink()
+        node.start()
+        assert node.request("GET", "/v1/kv?prefix=&count_only=true")[2]["count"] == 13
+
+
+@pytest.mark.campaign
+def test_a_commit_of_the_state_that_hangs_for_long_is_ended_by_the_watchdog(tmp_path):
+    hang = tmp_path / "hang"
+    node = shimmed(tmp_path, hang=hang, state_only=1).start()
+    hang.touch()
+    assert node.request("PUT", "/v1/kv/a", "x")[0] == 201
+    assert node.wait_exit() == 1
+    assert "is stuck" in node.log_text()
+    hang.unlink()
+    with node.start():
+        assert node.request("GET", "/v1/kv/a")[2] == "x"
 
 
 @pytest.mark.parametrize("what, is_free", [

@@ -224,6 +224,10 @@ extern const char *const fault_names[FAULT_KINDS];
     X(OFFER_TAKEN_LATER)                                                                                     \
     X(NODE_DIED_AFTER_HANDOFF)                                                                               \
     X(HANDED_ON)                                                                                             \
+    X(COMMIT_RETRIED)                                                                                        \
+    X(COMMIT_SURVIVED_CRASH)                                                                                 \
+    X(COMMIT_AWAITED)                                                                                        \
+    X(SAVE_HELD)                                                                                             \
     X(FLUSHED_BESIDE)
 
 enum mark {
@@ -262,6 +266,7 @@ struct sim_image { /* a state's directory */
     bool used;
     struct rows *committed, *synced;
     struct state_mark committed_mark, synced_mark;
+    struct state *committing; /* the open state, while it has a commit in progress */
 };
 
 struct sim_node {
@@ -335,11 +340,17 @@ void network_step(void); /* delivers what is due */
 uint64_t network_next_ms(void);
 void network_forget(struct sim_node *sim);
 void network_died(const struct sim_node *sim); /* before its process is forgotten */
+/* Draws the duration of a commit of the state. */
+uint64_t disk_commit_ms(void);
+/* Blocks the current node. The watchdog ends it if that takes too long. */
+void disk_block(uint64_t ms);
 void disk_crash(struct sim_node *sim);
 void disk_wipe(struct sim_node *sim);
 bool disk_damage(struct sim_node *sim);           /* of what was flushed long ago; false: there is none */
 bool disk_is_damaged(const struct sim_node *sim); /* the file is still there */
 bool disk_copy(const struct sim_node *sim, struct sim_file to[FILES_MAX]);
+/* Schedules a turn for the end of each commit that is in progress. */
+void store_wake(struct sim_node *sim);
 void store_crash(struct sim_node *sim);
 void store_wipe(struct sim_node *sim);
 void store_copy(const struct sim_image from[STATES_MAX], struct sim_image to[STATES_MAX]);

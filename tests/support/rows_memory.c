@@ -33,6 +33,7 @@ struct stored {
 };
 
 bool rows_memory_copies;
+size_t rows_memory_seeks;
 
 struct copy {
     struct copy *older;
@@ -225,9 +226,9 @@ void stored_put(struct stored *stored, struct slice key, struct slice value)
     take_back(stored);
 }
 
-void stored_append(struct stored *stored, struct slice key, struct slice value)
+void stored_will_change(struct stored *stored, struct slice key)
 {
-    stored_put(stored, key, value);
+    (void)stored, (void)key;
 }
 
 void stored_delete(struct stored *stored, struct slice key)
@@ -251,6 +252,7 @@ void stored_delete(struct stored *stored, struct slice key)
 
 static bool give(struct stored *stored, const struct row *row, struct slice *key, struct slice *value)
 {
+    rows_memory_seeks++;
     if (!row) return false;
     *key = hand_out(stored, key_in(row));
     *value = hand_out(stored, value_of(row));

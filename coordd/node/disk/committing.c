@@ -1,15 +1,35 @@
 /* See committing.h. */
 #include "coordd/node/disk/committing.h"
 
-#include "base/check.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
-#include "coordd/node/applying.h"
 #include "coordd/node/context.h"
 #include "coordd/node/disk/compacting.h"
 #include "coordd/node/disk/snapshot_sender.h"
 
-#include <errno.h>
+enum {
+    COMMIT_MS = 200,
+    PAUSE_MAX_MS = 1000, /* The longest pause between commits, for a disk that is slow or full. */
+    /* The node blocks on a commit that takes this long, so that the watchdog notices a disk that hangs. */
+    HUNG_COMMIT_MS = 5000,
+    /* These are sizes of the write buffer, in the pages of state_pages. */
+    COMMIT_PAGES = 512,  /* A commit begins early. */
+    BEHIND_PAGES = 2048, /* Writes are slowed down until the current commit ends. */
+    MAX_PAGES = 16384,   /* The node blocks until the current commit ends. */
+};
+
+/* The node learns that the disk or the memory map is full only from commits. The buffered changes must fit
+ * into what remains by then, so each limit is at most a small share of the space. */
+static bool buffer_exceeds(const struct node *node, size_t pages)
+{
+    enum { PAGE_BYTES = 4096, SHARE = 32, LEAST_PAGES = 64 };
+    size_t buffered = state_pages(node->contents.state);
+    if (buffered >= pages) return true;
+    if (buffered < LEAST_PAGES) return false;
+    struct state_space space = state_space(node->contents.state);
+    uint64_t disk_bytes = raftlog_disk_free(node->contents.log) + space.free_bytes;
+    return buffered >= (disk_bytes < space.map_bytes ? disk_bytes : space.map_bytes) / SHARE / PAGE_BYTES;
+}
 
 /* The log keeps some entries that the state already contains, for members that were offline, unless disk
  * space is low. */
@@ -26,79 +46,71 @@ static void trim_log(struct node *node)
     node_set_first_index(node, base + 1);
 }
 
-enum {
-    COMMIT_MS = 200,
-    COMMIT_PAGES = 512,
-    /* This many bytes of large entries trigger a commit, because they make it slow. */
-    COMMIT_BYTES = 1024 * 1024,
-    LARGE_MS = 5 /* A turn that spends this long on applying entries postpones a due commit. */
-};
-
 void committing_open(struct node *node)
 {
-    node->disk.committing.last_ms = node->now_ms;
+    node->disk.committing.due_ms = node->now_ms + COMMIT_MS;
 }
 
-/* The turn blocks while a commit is flushed, so a slow disk gets fewer and larger commits. */
-uint64_t committing_due_ms(const struct node *node)
+/* A commit competes with the log for the disk, so a slow disk gets fewer and larger commits. */
+static void finish_commit(struct node *node)
 {
-    uint64_t pause_ms = node->disk.committing.blocked ? 1000 : COMMIT_MS,
-             rest_ms = 8 * node->disk.committing.took_ms;
-    return node->disk.committing.last_ms + (rest_ms > pause_ms ? rest_ms : pause_ms);
+    enum { REST_FACTOR = 8 };
+    struct committing *committing = &node->disk.committing;
+    uint64_t took_us;
+    bool full = state_commit_end(node->contents.state, &took_us) != 0;
+    disk_time_add(&node->view.disk.commits, took_us);
+    if (full && !committing->blocked)
+        LOG_FACT(ERROR,
+                 "the disk is full: changes to the state stay in memory and in the log until space is freed");
+    if (!full) trim_log(node);
+    uint64_t pause_ms = REST_FACTOR * took_us / 1000;
+    if (pause_ms < COMMIT_MS) pause_ms = COMMIT_MS;
+    if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;
+    /* The first failure has released the ballast, and the retry must use that space before the log does. */
+    if (full) pause_ms = committing->blocked ? PAUSE_MAX_MS : 0;
+    committing->due_ms = pause_ms ? boottime_ms() + pause_ms : 0;
+    committing->blocked = full;
 }
 
-/* Applies the log again, without responses, after the state has fallen back to its last commit. It commits
- * in small steps while space and time allow. Each step lets the log shrink by about as much as the state
- * grows, whereas a single large commit would need space for both. */
-static void replay(struct node *node)
+void committing_wait(struct node *node)
 {
-    enum { PAGES = 512, COMMITS_MS = 1000 };
-    struct state *state = node->contents.state;
-    struct arena arena = {0};
-    struct raft_entry entry;
-    uint64_t until_ms = boottime_ms() + COMMITS_MS;
-    bool commits = true;
-    while (state_mark(state).applied < node->apply.index) {
-        uint64_t index = state_mark(state).applied + 1;
-        if (raftlog_read(node->contents.log, index, &arena, &entry))
-            fatal("entry %llu is missing from the log", (unsigned long long)index);
-        applying_entry(node, state, &entry, false);
-        arena_reset(&arena);
-        if (!commits || state_pages(state) < PAGES || boottime_ms() >= until_ms) continue;
-        commits = state_commit(state) == 0;
-        if (commits) trim_log(node);
-    }
-    arena_free(&arena);
+    if (!state_committing(node->contents.state)) return;
+    if (boottime_ms() < node->disk.committing.began_ms + HUNG_COMMIT_MS && !buffer_exceeds(node, MAX_PAGES))
+        return;
+    finish_commit(node);
+    node_run_again(node);
 }
 
-static void commit_state(struct node *node)
+void committing_poll(struct node *node)
 {
-    uint64_t began_ms = boottime_ms(), began_us = steady_us();
-    bool full = state_commit(node->contents.state) == -ENOSPC;
-    disk_time_add(&node->view.disk.commits, steady_us() - began_us);
-    if (full) {
-        if (!node->disk.committing.blocked)
-            LOG_FACT(
-                ERROR,
-                "the disk is full: changes to the state stay in memory and in the log until space is freed");
-        replay(node);
-    } else {
-        trim_log(node);
-    }
-    node->disk.committing.blocked = full;
-    node->disk.committing.large_bytes_seen = node->apply.large_bytes;
-    node->disk.committing.last_ms = boottime_ms();
-    node->disk.committing.took_ms = node->disk.committing.last_ms - began_ms;
+    if (state_commit_is_done(node->contents.state)) finish_commit(node);
+}
+
+void committing_wake(void *mailbox)
+{
+    mailbox_wake(mailbox);
 }
 
 void committing_tick(struct node *node)
 {
+    struct state *state = node->contents.state;
+    struct committing *committing = &node->disk.committing;
+    if (state_committing(state) || !state_dirty(state)) return;
+    if (node->now_ms < committing->due_ms && (committing->blocked || !buffer_exceeds(node, COMMIT_PAGES)))
+        return;
+    committing->began_ms = boottime_ms();
+    state_commit_begin(state, committing_wake, node->settings.mailbox);
+}
 
-    if (!state_dirty(node->contents.state)) return;
-    uint64_t due_ms = committing_due_ms(node);
-    /* Clients have already waited for this turn's entries. */
-    if (node->apply.spent_ms >= LARGE_MS) due_ms += COMMIT_MS / 2;
-    uint64_t large_bytes = node->apply.large_bytes - node->disk.committing.large_bytes_seen;
-    bool large_change = state_pages(node->contents.state) >= COMMIT_PAGES || large_bytes >= COMMIT_BYTES;
-    if (node->now_ms >= due_ms || (large_change && !node->disk.committing.blocked)) commit_state(node);
+bool committing_is_behind(const struct node *node)
+{
+    return state_committing(node->contents.state) && buffer_exceeds(node, BEHIND_PAGES);
+}
+
+uint64_t committing_next_ms(const struct node *node)
+{
+    const struct committing *committing = &node->disk.committing;
+    if (state_committing(node->contents.state)) return committing->began_ms + HUNG_COMMIT_MS;
+    if (!state_dirty(node->contents.state)) return UINT64_MAX;
+    return committing->due_ms > node->now_ms ? committing->due_ms : node->now_ms + 1;
 }

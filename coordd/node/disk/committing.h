@@ -1,5 +1,8 @@
-/* Commits the state to disk from time to time, and then trims the log. Responses do not wait for these
- * commits, because the log already makes each entry durable. */
+/* Commits the state to disk from time to time on a background thread, and then trims the log. Responses do
+ * not wait for these commits, because the log already makes each entry durable.
+ *
+ * A commit ends at the start of a turn, and the next one begins at the end of a turn. The work in between can
+ * therefore open a view of the state, even if the commits follow each other without a pause. */
 #ifndef COORDD_NODE_DISK_COMMITTING_H
 #define COORDD_NODE_DISK_COMMITTING_H
 
@@ -10,15 +13,23 @@
 struct node;
 
 struct committing {
-    bool blocked;              /* The last commit failed because the disk was full. */
-    uint64_t last_ms;          /* When the last commit or attempt ended. */
-    uint64_t took_ms;          /* How long it took. */
-    uint64_t large_bytes_seen; /* apply.large_bytes at that time. */
+    bool blocked;      /* The last commit failed because the disk was full. */
+    uint64_t began_ms; /* When the newest commit began. */
+    uint64_t due_ms;   /* When the next one begins, unless much changes before. */
 };
 
 void committing_open(struct node *node);
-/* Commits the state if that is due, or if much of it has changed. */
+/* Blocks on a commit that has taken too long, or if the write buffer is at its limit. Call it before the
+ * turn reads the clock. */
+void committing_wait(struct node *node);
+/* Checks whether the commit has finished. */
+void committing_poll(struct node *node);
+/* Begins a commit if that is due, or if much of the state has changed. */
 void committing_tick(struct node *node);
-uint64_t committing_due_ms(const struct node *node);
+/* Whether so much has changed during the current commit that new writes must be slowed down. */
+bool committing_is_behind(const struct node *node);
+uint64_t committing_next_ms(const struct node *node);
+/* The callback with which a background commit or flush wakes the node thread. */
+void committing_wake(void *mailbox);
 
 #endif

@@ -124,7 +124,7 @@ void snapshot_receiver_install(struct node *node)
         discard(node);
         return;
     }
-    if (!raft_is_saved(node->raft)) return;
+    if (!raft_is_saved(node->raft) || state_committing(node->contents.state)) return;
     snapshot_sender_close(node); /* Its snapshot belongs to the state that is being replaced. */
     backups_restart(node);
     struct raft_hard hard = node->disk.saving.output.hard;

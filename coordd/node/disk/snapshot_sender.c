@@ -30,6 +30,7 @@ static void discard(struct node *node)
 
 struct snapshot *snapshot_sender_begin(struct node *node, char *error, size_t error_size)
 {
+    if (state_committing(node->contents.state)) return NULL;
     struct state_mark mark = state_committed(node->contents.state);
     struct snapshot_place place = {.index = mark.applied, .time_ms = mark.time_ms, .digest = mark.digest};
     if (!raft_place(node->raft, mark.applied, &place.term, &place.chain)) return NULL;

@@ -4,7 +4,8 @@
  * operation.
  *
  * Keys have 1 to 511 bytes, and the first byte is the kind of the row (key.h). Values have at most 2 MiB.
- * Returned slices stay valid until the next put or delete on the same store. */
+ * Returned slices stay valid until the next put or delete on the same store, or until a commit of the store
+ * begins or ends. */
 #ifndef COORDD_COORD_STORE_ROWS_H
 #define COORDD_COORD_STORE_ROWS_H
 

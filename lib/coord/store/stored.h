@@ -1,9 +1,7 @@
 /* The backing store of the rows (rows.h), which is also a sorted map. Rows reach it through a write
  * buffer, so short-lived rows are never written to it. The implementation is selected at link time:
  * storage/state_rows.c uses LMDB, and tests/support uses memory. No call can fail: a storage error
- * terminates the process and never becomes the result of an operation.
- *
- * Returned slices stay valid until the next put, append or delete. */
+ * terminates the process and never becomes the result of an operation. */
 #ifndef COORDD_COORD_STORE_STORED_H
 #define COORDD_COORD_STORE_STORED_H
 
@@ -11,34 +9,47 @@
 
 struct stored;
 
+/* Returned slices stay valid until the changes of the next rows_store_frozen become visible. */
 bool stored_get(struct stored *stored, struct slice key, struct slice *value);
-void stored_put(struct stored *stored, struct slice key, struct slice value);
-/* The key must be greater than all existing keys. */
-void stored_append(struct stored *stored, struct slice key, struct slice value);
-/* The row must exist. */
-void stored_delete(struct stored *stored, struct slice key);
 bool stored_seek(struct stored *stored, struct slice from, struct slice *key, struct slice *value);
 bool stored_seek_back(struct stored *stored, struct slice before, struct slice *key, struct slice *value);
+/* Announces that the row which the last stored_get looked for will be put or deleted, so that the store can
+ * estimate the cost of its next commit. */
+void stored_will_change(struct stored *stored, struct slice key);
+
+/* Only rows_store_frozen calls these, in key order. A row that is deleted must exist. */
+void stored_put(struct stored *stored, struct slice key, struct slice value);
+void stored_delete(struct stored *stored, struct slice key);
 
 /* The functions below are for the owner of the backing store.
  *
- * Creates the rows on top of `stored`, whose current digest is `digest`. The write buffer is flushed when
- * it exceeds `buffer_max` bytes. With 0, every put is written through immediately. */
+ * Creates the rows on top of `stored`, whose current digest is `digest`. They call rows_flush whenever the
+ * write buffer exceeds `buffer_max` bytes, so 0 writes every change through, and SIZE_MAX leaves all writing
+ * to the owner. */
 struct rows *rows_new(struct stored *stored, uint64_t digest, size_t buffer_max);
-/* Frees the rows and discards buffered writes. */
+/* Frees the rows and discards buffered changes. */
 void rows_free(struct rows *rows);
 struct stored *rows_stored(const struct rows *rows);
-/* Flushes the whole write buffer to the backing store. */
+
+/* Buffered changes reach the backing store in three steps, none of which changes what a read returns.
+ *
+ * 1. rows_freeze freezes the changes so far. Later changes go into an empty buffer. If changes are still
+ *    frozen because storing them failed, the newer ones are merged into them.
+ * 2. rows_store_frozen passes the frozen changes to stored_put and stored_delete, and may be repeated after
+ *    a failure. It may run on another thread while the rows are in use, provided that reads of the backing
+ *    store do not see its changes before the next step.
+ * 3. rows_drop_frozen frees the frozen changes. Call it as soon as reads of the backing store see them.
+ *
+ * Steps 1 and 3 invalidate the slices that the rows have returned. */
+void rows_freeze(struct rows *rows);
+void rows_store_frozen(const struct rows *rows);
+void rows_drop_frozen(struct rows *rows);
+/* Takes all three steps, for a backing store whose changes are visible immediately. */
 void rows_flush(struct rows *rows);
-/* Flushes the first `max` buffered rows in key order. */
-void rows_flush_some(struct rows *rows, size_t max);
-/* Discards the write buffer and all caches after the backing store has changed, for example by a rollback. */
-void rows_reset(struct rows *rows, uint64_t digest);
-/* Adds a row whose key is greater than all existing keys. The write buffer must be empty. */
-void rows_append(struct rows *rows, struct slice key, struct slice value);
+
 /* Returns the number of puts and deletes so far that changed a row, plus one for each 4 KiB of a value. */
 size_t rows_changes(const struct rows *rows);
-/* Returns the size of the write buffer in bytes. */
+/* Returns the memory that the changes since the last rows_freeze use, in bytes. */
 size_t rows_buffered(const struct rows *rows);
 
 #endif

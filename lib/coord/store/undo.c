@@ -10,7 +10,6 @@ struct note {
 
 void undo_note(struct undo *undo, struct slice key, const struct slice *value)
 {
-    if (!undo->on) return;
     struct note note = {(uint32_t)key.size, value ? (uint32_t)value->size : 0, value != NULL};
     buffer_add_slice(&undo->notes, key);
     if (value) buffer_add_slice(&undo->notes, *value);

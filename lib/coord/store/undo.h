@@ -11,7 +11,8 @@ struct undo {
     struct buffer notes; /* oldest first; each has the key, the old value, their sizes and an exists flag */
 };
 
-/* Call this before a put or delete. `value` is the row's current value, or NULL if the row does not exist. */
+/* While `on` is set, call this before each put or delete. `value` is the row's current value, or NULL if the
+ * row does not exist. */
 void undo_note(struct undo *undo, struct slice key, const struct slice *value);
 void undo_start(struct undo *undo);
 /* Stops recording. If `keep` is false, reverts all changes, newest first, with rows_put and rows_delete. */

@@ -1,36 +1,25 @@
-/* Implements the rows with a write buffer. Recent puts stay in memory and are flushed to the backing store
- * in one sorted pass when enough have accumulated. A lock that is held for a few milliseconds, with its
- * lease and timers, therefore usually never reaches the backing store.
+/* Implements the rows as three layers: the active memtable, which takes all changes, the frozen memtable,
+ * which is being written to the backing store, and the backing store. The topmost layer that has a key
+ * decides. A lock that is held for a few milliseconds, with its lease and timers, usually never leaves the
+ * active memtable.
  *
- * Each kind of row has its own tree. Most kinds have few buffered rows, so a lookup takes only a step or
- * two, no matter how many events are buffered.
- *
- * Invariants:
- * 1. A buffered row is newer than a stored row with the same key.
- * 2. There are no tombstones: a delete removes the row from the backing store immediately. */
+ * Invariant: the rows that are visible through the layers below a memtable stay the same until that memtable
+ * is cleared. Storing the frozen memtable only moves rows between those layers. The `shadows` flags and the
+ * shortcuts for seeks rely on this. */
 #include "coord/store/stored.h"
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "base/sorted.h"
 #include "coord/store/key.h"
+#include "coord/store/memtable.h"
 #include "coord/store/undo.h"
 
-enum { PAGE_BYTES = 4096, PREFIX_SIZE = 22, SINGLETON_SIZE = 22, CAPACITY_STEP = 16 };
-
-struct buffered {
-    struct sorted_item item;
-    struct buffered *next; /* next item in the free list */
-    uint8_t *value;
-    uint32_t size, capacity; /* size and capacity of `value` */
-    uint16_t key_capacity;
-    bool is_stored; /* the backing store has an older version of this row */
-    uint8_t key[];
-};
+enum { PAGE_BYTES = 4096, PREFIX_SIZE = 22, SINGLETON_SIZE = 22 };
+enum layer { ACTIVE, FROZEN, STORED };
 
 /* Caches a prefix of the greatest stored key of a kind, so that lookups of greater keys can skip the
  * backing store. Most new rows have such keys, because leases, events and many other rows are numbered
- * sequentially. The cache is invalidated when that row is deleted or when rows of the kind are flushed. */
+ * sequentially. The cache is invalidated when rows of the kind have been stored. */
 struct last_key {
     bool known;
     uint8_t size; /* 0 if no row of this kind is stored */
@@ -45,35 +34,38 @@ struct singleton {
     uint8_t value[SINGLETON_SIZE];
 };
 
-struct kind {
-    struct sorted buffered;
-    struct buffered *free_list; /* deleted rows, for reuse; most rows of a kind have the same size */
-    struct last_key last_key;
-    struct singleton singleton;
-};
-
 struct rows {
     struct stored *stored;
-    struct arena arena; /* holds the buffered rows */
-    size_t buffer_bytes, buffer_max;
-    uint64_t digest;
+    struct memtable *tables[STORED]; /* indexed by the layer; they point into `memory` */
+    size_t buffer_max;
+    uint64_t digest, seed;
     size_t changes;
     struct undo undo;
-    struct kind kinds[256]; /* indexed by the first byte of the key */
+    struct last_key last_keys[256]; /* indexed by the first byte of the key */
+    struct singleton singletons[256];
+    struct memtable memory[STORED];
+};
+
+struct row {
+    struct slice key, value;
 };
 
 struct rows *rows_new(struct stored *stored, uint64_t digest, size_t buffer_max)
 {
     struct rows *rows = memory_new(sizeof *rows);
     rows->stored = stored;
+    rows->tables[ACTIVE] = &rows->memory[0];
+    rows->tables[FROZEN] = &rows->memory[1];
     rows->digest = digest;
+    rows->seed = (uint64_t)(uintptr_t)rows * 0xbf58476d1ce4e5b9u | 1; /* Clients do not know the address. */
     rows->buffer_max = buffer_max;
     return rows;
 }
 
 void rows_free(struct rows *rows)
 {
-    arena_free(&rows->arena);
+    memtable_free(rows->tables[ACTIVE]);
+    memtable_free(rows->tables[FROZEN]);
     undo_free(&rows->undo);
     free(rows);
 }
@@ -95,7 +87,7 @@ size_t rows_changes(const struct rows *rows)
 
 size_t rows_buffered(const struct rows *rows)
 {
-    return rows->buffer_bytes;
+    return rows->tables[ACTIVE]->bytes;
 }
 
 /* --- the backing store --- */
@@ -105,18 +97,13 @@ static struct slice prefix_of(struct slice key)
     return slice_of(key.data, key.size < PREFIX_SIZE ? key.size : PREFIX_SIZE);
 }
 
-static struct kind *kind_of(struct rows *rows, struct slice key)
-{
-    return &rows->kinds[key.data[0]];
-}
-
 static void load_last_key(struct rows *rows, uint8_t kind)
 {
-    struct last_key *last_key = &rows->kinds[kind].last_key;
-    struct key end = {.size = 1, .bytes = {(uint8_t)(kind + 1)}};
+    struct last_key *last_key = &rows->last_keys[kind];
+    uint8_t end = (uint8_t)(kind + 1);
     struct slice key, value;
     *last_key = (struct last_key){.known = kind < 255};
-    if (!last_key->known || !stored_seek_back(rows->stored, key_slice(&end), &key, &value) ||
+    if (!last_key->known || !stored_seek_back(rows->stored, slice_of(&end, 1), &key, &value) ||
         key.data[0] != kind)
         return;
     last_key->size = (uint8_t)prefix_of(key).size;
@@ -126,121 +113,98 @@ static void load_last_key(struct rows *rows, uint8_t kind)
 /* Returns true if the cache proves that no stored row of this kind has this key or a greater one. */
 static bool is_after_stored(struct rows *rows, struct slice key)
 {
-    const struct last_key *last_key = &kind_of(rows, key)->last_key;
+    const struct last_key *last_key = &rows->last_keys[key.data[0]];
     if (!last_key->known) load_last_key(rows, key.data[0]);
     return last_key->known &&
            (!last_key->size || slice_compare(prefix_of(key), slice_of(last_key->prefix, last_key->size)) > 0);
 }
 
-/* Invalidates the cached greatest key if `key`, which is about to be deleted, may be that key. */
-static void invalidate_last_key(struct rows *rows, struct slice key)
+/* --- moving changes down through the layers --- */
+
+static void merge_row(void *frozen, const struct buffered *newer)
 {
-    struct last_key *last_key = &kind_of(rows, key)->last_key;
-    if (slice_equal(prefix_of(key), slice_of(last_key->prefix, last_key->size))) last_key->known = false;
+    struct buffered *row = memtable_find(frozen, newer->item.key, newer->hash);
+    if (!row) row = memtable_add(frozen, newer->item.key, newer->hash, newer->shadows);
+    if (newer->deleted)
+        memtable_delete(frozen, row);
+    else
+        memtable_set(frozen, row, buffered_value(newer), newer->digest);
 }
 
-static bool get_stored(struct rows *rows, struct slice key, struct slice *value)
+void rows_freeze(struct rows *rows)
 {
-    return !is_after_stored(rows, key) && stored_get(rows->stored, key, value);
-}
-
-/* --- the write buffer --- */
-
-static struct buffered *find_buffered(struct rows *rows, struct slice key)
-{
-    return (struct buffered *)sorted_get(&kind_of(rows, key)->buffered, key);
-}
-
-static struct slice value_of(const struct buffered *buffered)
-{
-    return slice_of(buffered->value, buffered->size);
-}
-
-static size_t round_capacity(size_t size)
-{
-    return (size + CAPACITY_STEP - 1) / CAPACITY_STEP * CAPACITY_STEP;
-}
-
-/* `value` may overlap the row's current value. */
-static void set_value(struct rows *rows, struct buffered *buffered, struct slice value)
-{
-    if (value.size > buffered->capacity) {
-        buffered->capacity = (uint32_t)round_capacity(value.size);
-        buffered->value = arena_alloc(&rows->arena, buffered->capacity);
-        rows->buffer_bytes += buffered->capacity;
-    }
-    if (value.size) memmove(buffered->value, value.data, value.size);
-    buffered->size = (uint32_t)value.size;
-}
-
-static struct buffered *add_buffered(struct rows *rows, struct slice key, bool is_stored)
-{
-    struct kind *kind = kind_of(rows, key);
-    struct buffered *buffered = kind->free_list;
-    if (buffered && buffered->key_capacity >= key.size) {
-        kind->free_list = buffered->next;
-        buffered->item = (struct sorted_item){0};
+    struct memtable *active = rows->tables[ACTIVE], *frozen = rows->tables[FROZEN];
+    if (frozen->bytes) {
+        memtable_each(active, merge_row, frozen);
+        memtable_clear(active);
     } else {
-        size_t capacity = round_capacity(key.size);
-        buffered = arena_alloc(&rows->arena, sizeof *buffered + capacity);
-        buffered->key_capacity = (uint16_t)capacity;
-        rows->buffer_bytes += sizeof *buffered + capacity;
+        rows->tables[ACTIVE] = frozen;
+        rows->tables[FROZEN] = active;
     }
-    memmove(buffered->key, key.data, key.size);
-    buffered->item.key = slice_of(buffered->key, key.size);
-    buffered->is_stored = is_stored;
-    sorted_add(&kind->buffered, &buffered->item);
-    return buffered;
 }
 
-static void clear_buffer(struct rows *rows)
+static void store_row(void *stored, const struct buffered *row)
 {
-    for (size_t i = 0; i < 256; i++) {
-        rows->kinds[i].buffered = (struct sorted){0};
-        rows->kinds[i].free_list = NULL;
-        rows->kinds[i].last_key.known = false;
-    }
-    rows->buffer_bytes = 0;
-    arena_reset(&rows->arena);
+    if (row->deleted)
+        stored_delete(stored, row->item.key);
+    else
+        stored_put(stored, row->item.key, buffered_value(row));
 }
 
-void rows_flush_some(struct rows *rows, size_t max)
+void rows_store_frozen(const struct rows *rows)
 {
-    for (size_t i = 0; i < 256; i++) {
-        struct kind *kind = &rows->kinds[i];
-        if (kind->buffered.root) kind->last_key.known = false;
-        for (struct buffered *buffered;
-             max && (buffered = (struct buffered *)sorted_take_first(&kind->buffered)); max--)
-            stored_put(rows->stored, buffered->item.key, value_of(buffered));
-        if (!max) return;
-    }
-    clear_buffer(rows);
+    memtable_each(rows->tables[FROZEN], store_row, rows->stored);
+}
+
+void rows_drop_frozen(struct rows *rows)
+{
+    struct memtable *frozen = rows->tables[FROZEN];
+    for (size_t kind = 0; frozen->count && kind < 256; kind++)
+        if (frozen->kinds[kind].first) rows->last_keys[kind].known = false;
+    memtable_clear(frozen);
 }
 
 void rows_flush(struct rows *rows)
 {
-    rows_flush_some(rows, SIZE_MAX);
+    rows_freeze(rows);
+    rows_store_frozen(rows);
+    rows_drop_frozen(rows);
 }
 
-void rows_reset(struct rows *rows, uint64_t digest)
+/* --- get, put and delete --- */
+
+struct lookup {
+    uint32_t hash;
+    struct buffered *buffered; /* the topmost row or tombstone with the key; NULL if no memtable has one */
+    bool is_active;            /* `buffered` is in the active memtable */
+    bool searched_store;
+    struct slice value;
+};
+
+/* Returns whether the row exists. */
+static inline bool look_up(struct rows *rows, struct slice key, struct lookup *found)
 {
-    clear_buffer(rows);
-    for (size_t i = 0; i < 256; i++) rows->kinds[i].singleton.known = false;
-    rows->digest = digest;
+    found->hash = memtable_hash(key, rows->seed);
+    found->buffered = memtable_find(rows->tables[ACTIVE], key, found->hash);
+    found->is_active = found->buffered != NULL;
+    if (!found->buffered) found->buffered = memtable_find(rows->tables[FROZEN], key, found->hash);
+    found->searched_store = !found->buffered && !is_after_stored(rows, key);
+    if (!found->buffered) return found->searched_store && stored_get(rows->stored, key, &found->value);
+    found->value = buffered_value(found->buffered);
+    return !found->buffered->deleted;
 }
-
-/* --- rows.h --- */
 
 static bool get(struct rows *rows, struct slice key, struct slice *value)
 {
-    const struct buffered *buffered = find_buffered(rows, key);
-    if (buffered) *value = value_of(buffered);
-    return buffered || get_stored(rows, key, value);
+    struct lookup found;
+    if (!look_up(rows, key, &found)) return false;
+    *value = found.value;
+    return true;
 }
 
 static bool get_singleton(struct rows *rows, struct slice key, struct slice *value)
 {
-    struct singleton *singleton = &kind_of(rows, key)->singleton;
+    struct singleton *singleton = &rows->singletons[key.data[0]];
     if (!singleton->known) {
         bool present = get(rows, key, value);
         if (present && value->size > SINGLETON_SIZE) return true;
@@ -257,91 +221,150 @@ bool rows_get(struct rows *rows, struct slice key, struct slice *value)
     return key.size == 1 ? get_singleton(rows, key, value) : get(rows, key, value);
 }
 
-static void count_change(struct rows *rows, struct slice key, size_t value_size)
+/* Takes the row's current value out of the digest, and returns its row in the active memtable. */
+static inline struct buffered *begin_change(struct rows *rows, struct slice key, const struct lookup *found,
+                                            bool present)
 {
-    rows->changes += 1 + value_size / PAGE_BYTES;
-    if (key.size == 1) kind_of(rows, key)->singleton.known = false;
+    if (rows->undo.on) undo_note(&rows->undo, key, present ? &found->value : NULL);
+    if (present) rows->digest -= found->buffered ? found->buffered->digest : row_hash(key, found->value);
+    rows->changes++;
+    if (key.size == 1) rows->singletons[key.data[0]].known = false;
+    if (found->searched_store) stored_will_change(rows->stored, key);
+    return found->is_active ? found->buffered : memtable_add(rows->tables[ACTIVE], key, found->hash, present);
 }
 
 bool rows_put(struct rows *rows, struct slice key, struct slice value)
 {
-    struct slice old;
+    struct lookup found;
     CHECK(key.size >= 1 && key.size <= KEY_SIZE_MAX);
-    struct buffered *buffered = find_buffered(rows, key);
-    bool present = buffered || get_stored(rows, key, &old);
-    if (buffered) old = value_of(buffered);
-    if (present && slice_equal(old, value)) return false;
-    undo_note(&rows->undo, key, present ? &old : NULL);
-    if (present) rows->digest -= row_hash(key, old);
-    rows->digest += row_hash(key, value);
-    count_change(rows, key, value.size);
-    set_value(rows, buffered ? buffered : add_buffered(rows, key, present), value);
-    if (rows->buffer_bytes > rows->buffer_max) rows_flush(rows);
+    bool present = look_up(rows, key, &found);
+    if (present && slice_equal(found.value, value)) return false;
+    uint64_t digest = row_hash(key, value);
+    memtable_set(rows->tables[ACTIVE], begin_change(rows, key, &found, present), value, digest);
+    rows->digest += digest;
+    rows->changes += value.size / PAGE_BYTES;
+    if (rows_buffered(rows) > rows->buffer_max) rows_flush(rows);
     return !present;
-}
-
-void rows_append(struct rows *rows, struct slice key, struct slice value)
-{
-    CHECK(!rows->buffer_bytes);
-    rows->digest += row_hash(key, value);
-    count_change(rows, key, value.size);
-    stored_append(rows->stored, key, value);
-    kind_of(rows, key)->last_key.known = false;
-}
-
-static void remove_buffered(struct kind *kind, struct buffered *buffered)
-{
-    sorted_remove(&kind->buffered, &buffered->item);
-    buffered->next = kind->free_list;
-    kind->free_list = buffered;
 }
 
 bool rows_delete(struct rows *rows, struct slice key)
 {
-    struct slice old;
-    struct buffered *buffered = find_buffered(rows, key);
-    if (!buffered && !get_stored(rows, key, &old)) return false;
-    if (buffered) old = value_of(buffered);
-    undo_note(&rows->undo, key, &old);
-    rows->digest -= row_hash(key, old);
-    count_change(rows, key, 0);
-    if (buffered) remove_buffered(kind_of(rows, key), buffered);
-    if (!buffered || buffered->is_stored) {
-        invalidate_last_key(rows, key);
-        /* This must be the last use of `key`, which may point into the deleted row. */
-        stored_delete(rows->stored, key);
-    }
+    struct lookup found;
+    if (!look_up(rows, key, &found)) return false;
+    memtable_delete(rows->tables[ACTIVE], begin_change(rows, key, &found, true));
+    if (rows_buffered(rows) > rows->buffer_max) rows_flush(rows);
     return true;
 }
 
-static bool return_row(const struct buffered *buffered, struct slice *key, struct slice *value)
+/* --- seeks --- */
+
+static bool seek(struct rows *rows, enum layer layer, struct slice from, enum direction direction,
+                 struct row *row);
+
+/* Returns the tombstone that hides a row of the layers below, or NULL. */
+static struct buffered *tombstone_of(struct rows *rows, enum layer layer, struct slice key)
 {
-    *key = buffered->item.key;
-    *value = value_of(buffered);
+    struct buffered *row = memtable_find(rows->tables[layer], key, memtable_hash(key, rows->seed));
+    return row && row->deleted ? row : NULL;
+}
+
+/* Follows the shortcuts to their end, and halves the path for the next seek. */
+static struct buffered *skip_known(struct buffered *row, enum direction direction)
+{
+    for (struct buffered *next; (next = row->skip_to[direction]); row = row->skip_to[direction])
+        if (next->skip_to[direction]) row->skip_to[direction] = next->skip_to[direction];
+    return row;
+}
+
+/* Finds the nearest row of the layers below that comes after the run of tombstones which begins at `first`.
+ * Queues delete their first row and then seek from the same key again. Each seek therefore leaves shortcuts
+ * over the tombstones that it has passed, so that the next one does not pass them one by one. */
+static bool seek_past(struct rows *rows, enum layer layer, struct buffered *first, enum direction direction,
+                      struct row *row)
+{
+    uint8_t from[KEY_SIZE_MAX + 1];
+    for (struct buffered *last = first;; last = last->skip_to[direction]) {
+        last = skip_known(last, direction);
+        if (last != first) first->skip_to[direction] = last;
+        size_t size = last->item.key.size;
+        memcpy(from, last->key, size);
+        if (direction == FORWARD) from[size++] = 0;
+        if (!seek(rows, layer + 1, slice_of(from, size), direction, row)) return false;
+        last->skip_to[direction] = tombstone_of(rows, layer, row->key);
+        if (!last->skip_to[direction]) return true;
+    }
+}
+
+/* Finds the nearest row of the layers below that this layer has not deleted. It may also skip a row that was
+ * deleted and then put again, because the layer itself has that row. */
+static bool seek_below(struct rows *rows, enum layer layer, struct slice from, enum direction direction,
+                       struct row *row)
+{
+    struct memtable_kind *kind = &rows->tables[layer]->kinds[from.data[0]];
+    if (direction == FORWARD && slice_equal(from, slice_of(kind->seek_key, kind->seek_size)))
+        return seek_past(rows, layer, kind->seek_found, direction, row);
+    if (!seek(rows, layer + 1, from, direction, row)) return false;
+    struct buffered *tombstone = tombstone_of(rows, layer, row->key);
+    if (!tombstone) return true;
+    if (direction == FORWARD && from.size <= SEEK_KEY_MAX) {
+        memcpy(kind->seek_key, from.data, kind->seek_size = (uint8_t)from.size);
+        kind->seek_found = tombstone;
+    }
+    return seek_past(rows, layer, tombstone, direction, row);
+}
+
+static bool seek_stored(struct rows *rows, struct slice from, enum direction direction, struct row *row)
+{
+    bool found;
+    if (direction == FORWARD)
+        found = !is_after_stored(rows, from) && stored_seek(rows->stored, from, &row->key, &row->value);
+    else
+        found = !is_after_stored(rows, slice_of(from.data, 1)) &&
+                stored_seek_back(rows->stored, from, &row->key, &row->value);
+    return found && row->key.data[0] == from.data[0];
+}
+
+/* Finds the nearest row of the same kind in this layer and those below it. */
+static bool seek(struct rows *rows, enum layer layer, struct slice from, enum direction direction,
+                 struct row *row)
+{
+    while (layer != STORED && !rows->tables[layer]->kinds[from.data[0]].first) layer++;
+    if (layer == STORED) return seek_stored(rows, from, direction, row);
+    const struct buffered *own = memtable_seek(rows->tables[layer], from, direction);
+    bool below = seek_below(rows, layer, from, direction, row);
+    if (!own) return below;
+    int order = below ? slice_compare(own->item.key, row->key) : 0;
+    if (direction == FORWARD ? order <= 0 : order >= 0)
+        *row = (struct row){own->item.key, buffered_value(own)};
+    return true;
+}
+
+static bool seek_row(struct rows *rows, struct slice from, enum direction direction, struct slice *key,
+                     struct slice *value)
+{
+    struct row row;
+    if (!seek(rows, ACTIVE, from, direction, &row)) return false;
+    *key = row.key;
+    *value = row.value;
     return true;
 }
 
 bool rows_seek(struct rows *rows, struct slice from, struct slice *key, struct slice *value)
 {
-    const struct buffered *buffered =
-        (const struct buffered *)sorted_seek(&kind_of(rows, from)->buffered, from);
-    bool found = !is_after_stored(rows, from) && stored_seek(rows->stored, from, key, value) &&
-                 key->data[0] == from.data[0];
-    return buffered && (!found || slice_compare(buffered->item.key, *key) <= 0)
-               ? return_row(buffered, key, value)
-               : found;
+    return seek_row(rows, from, FORWARD, key, value);
 }
 
+/* The last row of a numbered kind, such as the newest event, is usually active and needs no stored row. */
 bool rows_seek_back(struct rows *rows, struct slice before, struct slice *key, struct slice *value)
 {
-    const struct buffered *buffered =
-        (const struct buffered *)sorted_seek_back(&kind_of(rows, before)->buffered, before);
-    struct slice lower_bound = buffered ? buffered->item.key : slice_of(before.data, 1);
-    bool found = !is_after_stored(rows, lower_bound) && stored_seek_back(rows->stored, before, key, value) &&
-                 key->data[0] == before.data[0];
-    return buffered && (!found || slice_compare(buffered->item.key, *key) >= 0)
-               ? return_row(buffered, key, value)
-               : found;
+    const struct buffered *active = memtable_seek(rows->tables[ACTIVE], before, BACKWARD);
+    const struct buffered *frozen = memtable_seek(rows->tables[FROZEN], before, BACKWARD);
+    if (!active || !is_after_stored(rows, active->item.key) ||
+        (frozen && slice_compare(frozen->item.key, active->item.key) > 0))
+        return seek_row(rows, before, BACKWARD, key, value);
+    *key = active->item.key;
+    *value = buffered_value(active);
+    return true;
 }
 
 void rows_savepoint(struct rows *rows)

@@ -184,7 +184,7 @@ static uint64_t stalls_ms(void)
 }
 
 /* A thread of the shipped program ends the process when the node stands still for so long (coordd/main.c). */
-static void stand_still(uint64_t ms)
+void disk_block(uint64_t ms)
 {
     sim_current->lag_ms += ms;
     if (ms < HANGS_MS) return;
@@ -195,13 +195,19 @@ static void stand_still(uint64_t ms)
     sim_die(DEATH_CRASH);
 }
 
+uint64_t disk_commit_ms(void)
+{
+    bool slow = !world.calm && (world.faults.slow_disk == sim_current->number || draw(8) == 0);
+    return draw(slow ? 400 : 20) + world.faults.sluggish_ms + stalls_ms();
+}
+
 int disk_sync(int descriptor)
 {
     struct sim_file *file = of(descriptor);
     maybe_crash();
     if (fails()) return -EIO;
     /* The script counts commits, and a flush at the wrong moment would delay a confirmation. */
-    if (!world.scripted) stand_still(draw(3) + slow_ms(file) + stalls_ms());
+    if (!world.scripted) disk_block(draw(3) + slow_ms(file) + stalls_ms());
     forget_writes(file);
     maybe_crash();
     return 0;
@@ -243,7 +249,7 @@ int flusher_end(struct flusher *flusher, uint64_t *took_us)
     uint64_t now_ms = sim_local_ms(sim_current), until_ms = flush->until_ms;
     flush->until_ms = 0;
     if (fails()) return -EIO;
-    if (until_ms > now_ms) stand_still(until_ms - now_ms);
+    if (until_ms > now_ms) disk_block(until_ms - now_ms);
     *took_us = 1000 * (until_ms - flush->began_ms);
     forget_writes(of(flush->file));
     maybe_crash();

@@ -233,6 +233,7 @@ void peers_wait(struct peers *peers, uint64_t until_ms)
     if (wait_ms > 1000) wait_ms = 1000;
     sim->run_at_ms = sim_local_ms(sim) + wait_ms + (wait_ms > 0);
     if (sim->flush.until_ms && sim->run_at_ms > sim->flush.until_ms) sim->run_at_ms = sim->flush.until_ms;
+    store_wake(sim);
 }
 
 const struct peer_frame *peers_take(struct peers *peers)

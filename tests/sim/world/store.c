@@ -1,5 +1,6 @@
 /* state.h, state_view.h and datadir.h in memory, with the same crash semantics: a crash falls back to the
- * last commit or, since its own meta page may not be on the device, to the one before. */
+ * last commit or, since its own meta page may not be on the device, to the one before. A commit in the
+ * background ends after a seeded time, may find the disk full, and may have reached the disk at a crash. */
 #include "tests/sim/sim.h"
 
 #include "base/check.h"
@@ -18,9 +19,13 @@ enum { SEGMENT_BYTES = RAFTLOG_SEGMENT_BYTES_MIN };
 
 struct state {
     struct sim_image *image;
+    struct rows *base; /* owns the backing store of `rows` */
     struct rows *rows;
-    struct state_mark mark;
-    size_t dirty;
+    struct state_mark mark, frozen_mark;
+    size_t marks, frozen_marks, committed_marks; /* how often the mark was set, up to each of these points */
+    unsigned failures;
+    uint64_t began_ms, until_ms; /* of the commit in progress */
+    bool fails;
 };
 
 static struct sim_image *find(struct sim_node *sim, const char *path)
@@ -59,20 +64,20 @@ struct state *state_open(const char *dir, uint64_t cluster, uint64_t node, size_
     struct state *state = memory_new(sizeof *state);
     state->image = find(sim_current, dir);
     CHECK(state->image);
-    state->rows = rows_memory_clone(state->image->committed);
+    state->base = rows_memory_clone(state->image->committed);
     state->mark = state->image->committed_mark;
+    state->rows = rows_new(rows_stored(state->base), state->mark.digest, SIZE_MAX);
     return state;
 }
 
 void state_close(struct state *state)
 {
-    rows_memory_free(state->rows);
+    uint64_t took_us;
+    state->until_ms = 0;
+    if (state_committing(state)) state_commit_end(state, &took_us);
+    rows_free(state->rows);
+    rows_memory_free(state->base);
     free(state);
-}
-
-void state_abandon(struct state *state)
-{
-    (void)state;
 }
 
 struct rows *state_rows(struct state *state)
@@ -101,20 +106,14 @@ void state_set_mark(struct state *state, uint64_t applied, uint64_t term, uint64
 {
     CHECK(applied == state->mark.applied + 1 && term >= state->mark.term && time_ms >= state->mark.time_ms);
     state->mark = (struct state_mark){.applied = applied, .term = term, .time_ms = time_ms};
-    state->dirty++;
+    state->marks++;
 }
 
 void state_adopt_mark(struct state *state, const struct state_mark *mark)
 {
     CHECK(mark->applied >= state->mark.applied);
     state->mark = *mark;
-    state->dirty++;
-}
-
-void state_append(struct state *state, struct slice key, struct slice value)
-{
-    rows_put(state->rows, key, value);
-    state->dirty++;
+    state->marks++;
 }
 
 /* In one life of eight the file is mostly empty, again and again. */
@@ -128,57 +127,98 @@ struct state_space state_space(const struct state *state)
 
 size_t state_dirty(const struct state *state)
 {
-    return state->dirty;
+    return state->marks - state->committed_marks;
 }
 
+/* In one run of four, each entry counts as many pages, so that the write buffer reaches its limits. */
 size_t state_pages(const struct state *state)
 {
-    return state->dirty;
+    bool large = (world.seed * 0x9e3779b97f4a7c15u >> 30) % 4 == 0;
+    return (state->marks - state->frozen_marks) * (large ? 64 : 1);
 }
 
-static void commit(struct state *state)
+static void freeze(struct state *state)
+{
+    rows_freeze(state->rows);
+    state->frozen_mark = state_mark(state);
+    state->frozen_marks = state->marks;
+}
+
+static bool finds_disk_full(void)
+{
+    return sim_local_ms(sim_current) < sim_current->full_until_ms && draw(2);
+}
+
+static int conclude(struct state *state)
 {
     struct sim_image *image = state->image;
-    if (image->synced != image->committed) rows_memory_free(image->synced);
-    image->synced = image->committed;
-    image->synced_mark = image->committed_mark;
-    image->committed = rows_memory_clone(state->rows);
-    image->committed_mark = state_mark(state);
-    state->dirty = 0;
+    image->committing = NULL;
+    if (state->fails) {
+        state->failures++;
+        return -ENOSPC;
+    }
+    if (state->failures) mark(MARK_COMMIT_RETRIED);
+    rows_store_frozen(state->rows);
+    rows_drop_frozen(state->rows);
+    state_sync(state);
+    image->committed = rows_memory_clone(state->base);
+    image->committed_mark = state->frozen_mark;
+    state->committed_marks = state->frozen_marks;
+    state->failures = 0;
+    return 0;
 }
 
-/* The rows as they were committed, in the same object. */
-static void fall_back(struct state *state)
+void state_commit_begin(struct state *state, void (*ended)(void *context), void *context)
 {
-    struct stored *committed = rows_stored(state->image->committed);
-    struct buffer from = {0};
-    struct slice key, value;
-    rows_flush(state->rows);
-    while (stored_seek(rows_stored(state->rows), slice_of(NULL, 0), &key, &value)) {
-        from.size = 0;
-        buffer_add_slice(&from, key);
-        rows_delete(state->rows, buffer_slice(&from));
+    (void)ended, (void)context; /* store_wake schedules the turn instead */
+    CHECK(!state_committing(state));
+    if (state->failures != 1) freeze(state);
+    state->image->committing = state;
+    state->fails = finds_disk_full();
+    state->began_ms = sim_local_ms(sim_current);
+    state->until_ms = state->began_ms + disk_commit_ms();
+    store_wake(sim_current);
+}
+
+bool state_committing(const struct state *state)
+{
+    return state->image->committing == state;
+}
+
+bool state_commit_is_done(const struct state *state)
+{
+    return state_committing(state) && sim_local_ms(sim_current) >= state->until_ms;
+}
+
+int state_commit_end(struct state *state, uint64_t *took_us)
+{
+    CHECK(state_committing(state));
+    if (!state_commit_is_done(state)) {
+        mark(MARK_COMMIT_AWAITED);
+        disk_block(state->until_ms - sim_local_ms(sim_current));
     }
-    from.size = 0;
-    while (stored_seek(committed, buffer_slice(&from), &key, &value)) {
-        rows_put(state->rows, key, value);
-        from.size = 0;
-        buffer_add_slice(&from, key);
-        buffer_add_byte(&from, 0);
-    }
-    buffer_free(&from);
+    *took_us = 1000 * (state->until_ms - state->began_ms);
+    return conclude(state);
 }
 
 int state_commit(struct state *state)
 {
-    if (sim_local_ms(sim_current) < sim_current->full_until_ms && draw(2)) {
-        fall_back(state);
-        state->mark = state->image->committed_mark;
-        state->dirty = 0;
-        return -ENOSPC;
+    uint64_t took_us;
+    if (state_committing(state)) state_commit_end(state, &took_us);
+    freeze(state);
+    state->fails = finds_disk_full();
+    return conclude(state);
+}
+
+void store_wake(struct sim_node *sim)
+{
+    if (sim->node && sim->node->disk.saving.flushing && !sim->node->disk.saving.in_background)
+        mark(MARK_SAVE_HELD);
+    for (size_t i = 0; i < STATES_MAX; i++) {
+        const struct state *state = sim->images[i].committing;
+        bool wakes = state && state->until_ms >= sim_local_ms(sim);
+        if (wakes && sim->run_at_ms > state->until_ms) sim->run_at_ms = state->until_ms;
     }
-    commit(state);
-    return 0;
 }
 
 void state_sync(struct state *state)
@@ -189,15 +229,13 @@ void state_sync(struct state *state)
     image->synced_mark = image->committed_mark;
 }
 
-uint64_t state_check(struct state *state)
-{
-    return rows_memory_count(state->rows);
-}
-
 void store_crash(struct sim_node *sim)
 {
     for (size_t i = 0; i < STATES_MAX; i++) {
         struct sim_image *image = &sim->images[i];
+        if (image->committing && draw(2) && conclude(image->committing) == 0)
+            mark(MARK_COMMIT_SURVIVED_CRASH);
+        image->committing = NULL;
         if (!image->used || draw(2) || image->synced == image->committed) continue;
         rows_memory_free(image->committed);
         image->committed = image->synced;
@@ -216,6 +254,7 @@ void store_copy(const struct sim_image from[STATES_MAX], struct sim_image to[STA
     for (size_t i = 0; i < STATES_MAX; i++) {
         if (to[i].used) drop(&to[i]);
         to[i] = from[i];
+        to[i].committing = NULL;
         if (!from[i].used) continue;
         to[i].committed = rows_memory_clone(from[i].committed);
         to[i].synced =
@@ -261,6 +300,7 @@ struct state_view {
 
 struct state_view *state_view_open(struct state *state)
 {
+    CHECK(!state_committing(state));
     struct state_view *view = memory_new(sizeof *view);
     view->rows = rows_memory_clone(state->image->committed);
     return view;

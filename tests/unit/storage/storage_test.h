@@ -31,7 +31,8 @@ struct fault {
 
 static struct {
     struct fault write, sync, allocate, rename;
-    int64_t free_bytes; /* negative: the truth */
+    void (*before_sync)(void); /* called by each fdatasync */
+    int64_t free_bytes;        /* negative: the truth */
 } faults = {.free_bytes = -1};
 
 static inline void faults_clear(void)
@@ -68,6 +69,7 @@ ssize_t writev(int file, const struct iovec *parts, int count)
 
 int fdatasync(int file)
 {
+    if (faults.before_sync) faults.before_sync();
     return strikes(&faults.sync) ? -1 : (int)syscall(SYS_fdatasync, file);
 }
 

@@ -480,9 +480,6 @@ static void on_a_small_file_system_it_fills_up_and_recovers(void **state)
     struct raft_entry entry = {1, 1, RAFT_NOOP, 0, {0}};
     entry.chain = raft_chain(0, &entry);
     int appended = raftlog_append(f->contents.log, &(struct raftlog_write){&hard, &entry, 1});
-    for (int i = 0; i < 20; i++)
-        rows_put(state_rows(f->contents.state), slice_of(&i, sizeof i), slice_of(large, sizeof large));
-    state_set_mark(f->contents.state, 1, 1, 1);
     int second = state_commit(f->contents.state); /* from the ballast */
     bool still_full = raftlog_full(f->contents.log, now_ms += 1000);
     bool reopened = (close_directory(f), open_directory(f));

@@ -60,31 +60,6 @@ static void keys_and_values_of_every_size(void **state)
     assert_true(slice_equal(value, slice_of(large, sizeof large)));
 }
 
-/* What one entry has changed is stored after it and those behind it, some at a time; a commit has all. */
-static void a_large_entry_is_stored_in_pieces(void **state)
-{
-    struct fixture *f = *state;
-    enum { ROWS = 5000 };
-    char key[16];
-    int marks = 0;
-    for (int i = 0; i < ROWS; i++) {
-        snprintf(key, sizeof key, "%05d", i);
-        put(f, key, "some value of the row, of no great size");
-    }
-    for (size_t held = rows_buffered(f->rows); held; held = rows_buffered(f->rows), marks++) mark(f);
-    assert_in_range(marks, 4, 10);
-    assert_int_equal(state_check(f->state), ROWS);
-    for (int i = 0; i < ROWS; i++) {
-        snprintf(key, sizeof key, "%05d", i);
-        put(f, key, "another value, with which all of them begin anew");
-    }
-    mark(f);
-    assert_int_equal(state_commit(f->state), 0);
-    reopen(f);
-    assert_int_equal(state_check(f->state), ROWS);
-    assert_true(has(f, "04999", "another value, with which all of them begin anew"));
-}
-
 /* The same random life for the rows and for a plain table. */
 static void rows_agree_with_a_table(void **state)
 {
@@ -283,6 +258,12 @@ static void pages_are_counted_not_rows(void **state)
     rows_delete(f->rows, SLICE("key-00000"));
     rows_delete(f->rows, SLICE("key-00599"));
     assert_in_range(state_pages(f->state), sizeof bytes / PAGE + 2, sizeof bytes / PAGE + 4);
+    size_t before = state_pages(f->state);
+    for (int i = 1; i < 10; i++) {
+        snprintf(key, sizeof key, "key-%05d", i);
+        rows_delete(f->rows, slice_text(key));
+    }
+    assert_in_range(state_pages(f->state), before, before + 1);
 }
 
 static void dirty_counts_work_not_calls(void **state)
@@ -321,7 +302,7 @@ static void the_level_is_what_its_row_says(void **state)
     assert_int_equal(level_of(f->rows), 2);
     level_begin(f->rows, LEVEL_OLDEST);
     assert_int_equal(level_of(f->rows), LEVEL_OLDEST);
-    state_abandon(f->state);
+    reopen(f);
     assert_int_equal(level_of(f->rows), 2);
 }
 
@@ -346,7 +327,7 @@ static void another_thread_may_take_over_after_a_commit(void **state)
         assert_int_equal(pthread_join(thread, &result), 0);
         assert_null(result);
         assert_true(has(f, "from another thread", "1"));
-        assert_int_equal(state_commit(f->state), 0); /* gives the transaction of that look back */
+        assert_int_equal(state_commit(f->state), 0);
     }
 }
 
@@ -398,7 +379,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(rows_are_a_sorted_map, set_up, tear_down),
         cmocka_unit_test_setup_teardown(keys_and_values_of_every_size, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_large_entry_is_stored_in_pieces, set_up, tear_down),
         cmocka_unit_test_setup_teardown(rows_agree_with_a_table, set_up, tear_down),
         cmocka_unit_test_setup_teardown(rows_are_those_of_a_table, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_first_goes_again_and_again, set_up, tear_down),

@@ -1,7 +1,6 @@
 // links: storage lib
 /* The state on a disk that is full, that fails, and that has lost or changed something. */
 #include "base/crc32c.h"
-#include "coord/store/stored.h"
 #include "tests/unit/storage/state_test.h"
 
 #include <lmdb.h>
@@ -18,7 +17,7 @@ static void fill(struct fixture *f, char letter)
     }
 }
 
-static void a_full_disk_takes_the_state_back_to_the_last_commit(void **state)
+static void a_full_disk_keeps_the_changes_for_the_next_commit(void **state)
 {
     struct fixture *f = *state;
     const int errors[] = {ENOSPC, EIO}; /* EIO is what LMDB makes of a write cut short */
@@ -34,23 +33,22 @@ static void a_full_disk_takes_the_state_back_to_the_last_commit(void **state)
         faults.write = (struct fault){.countdown = 1, .error = errors[i]};
         faults.allocate = (struct fault){.countdown = 1, .error = ENOSPC};
         assert_int_equal(state_commit(f->state), -ENOSPC);
-        struct state_mark now = state_mark(f->state);
+        struct state_mark now = state_committed(f->state);
         assert_memory_equal(&now, &committed, sizeof now);
         now = state_synced(f->state);
         assert_memory_equal(&now, &synced, sizeof now);
-        assert_int_equal(state_dirty(f->state), 0);
+        assert_true(state_dirty(f->state) > 0 && state_mark(f->state).applied == f->applied);
         assert_false(exists(f->root, "ballast"));
         assert_false(exists(f->dir, "probe"));
-        f->applied--;
-        assert_true(has(f, "a", i ? "1" : "2") && !has(f, "b00", ""));
-        state_check(f->state);
-        faults_clear(); /* there is room: the caller replays */
+        assert_false(has(f, "a", i ? "1" : "2"));
+        assert_int_equal(state_check(f->state), i ? 100 : 50);
+        faults_clear();
         fill(f, 'c');
         mark(f);
         assert_int_equal(state_commit(f->state), 0);
         reopen(f);
-        state_check(f->state);
-        assert_true(has(f, "a", i ? "1" : "2"));
+        assert_int_equal(state_check(f->state), 100);
+        assert_false(has(f, "a", i ? "1" : "2"));
     }
 }
 
@@ -157,24 +155,40 @@ static bool ends_before_its_last_page(const char *path)
     return (off_t)pages[transactions[1] > transactions[0]] * 4096 >= facts.st_size;
 }
 
+/* Released versions could put and delete a row in one transaction. */
+static void put_and_delete(struct fixture *f, size_t size)
+{
+    MDB_env *env;
+    MDB_txn *txn;
+    MDB_dbi rows;
+    MDB_val key = {4, (void *)(uintptr_t) "gone"}, value = {size, NULL};
+    close_state(f);
+    assert_int_equal(mdb_env_create(&env), 0);
+    assert_int_equal(mdb_env_set_maxdbs(env, 2), 0);
+    assert_int_equal(mdb_env_open(env, f->dir, 0, 0600), 0);
+    assert_int_equal(mdb_txn_begin(env, NULL, 0, &txn), 0);
+    assert_int_equal(mdb_dbi_open(txn, "rows", 0, &rows), 0);
+    assert_int_equal(mdb_put(txn, rows, &key, &value, MDB_RESERVE), 0);
+    assert_int_equal(mdb_del(txn, rows, &key, NULL), 0);
+    assert_int_equal(mdb_txn_commit(txn), 0);
+    mdb_env_close(env);
+}
+
 /* LMDB does not write pages that it took and gave back in one transaction: a file that ends before them is
  * whole. */
 static void a_file_without_the_pages_that_nothing_needs_is_whole(void **state)
 {
     struct fixture *f = *state;
-    static const uint8_t large[400000];
     char path[1024];
     snprintf(path, sizeof path, "%s", path_in(f->dir, "data.mdb"));
     for (int i = 0; i < 8; i++) { /* the later ones find pages that the earlier ones gave back */
         put(f, "a", i % 2 ? "1" : "2");
-        if (i > 3) rows_put(f->rows, SLICE("gone"), slice_of(large, sizeof large));
-        rows_flush(f->rows);
-        if (i > 3) rows_delete(f->rows, SLICE("gone"));
         mark(f);
         assert_int_equal(state_commit(f->state), 0);
     }
-    assert_true(ends_before_its_last_page(path));
     uint64_t digest = rows_digest(f->rows);
+    put_and_delete(f, 400000);
+    assert_true(ends_before_its_last_page(path));
     reopen(f);
     state_check(f->state);
     assert_true(rows_digest(f->rows) == digest);
@@ -311,8 +325,7 @@ static void a_mark_that_cannot_be_read_is_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_full_disk_takes_the_state_back_to_the_last_commit, set_up,
-                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_full_disk_keeps_the_changes_for_the_next_commit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failing_disk_ends_the_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_map_ends_the_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(state_cannot_be_made_where_there_is_none, set_up, tear_down),
