@@ -73,7 +73,7 @@ class Watches:
     """The watches of one server, all on one stream."""
 
     def __init__(self, client):
-        self.stream = client.stream("Watch")
+        self.client, self.stream = client, client.stream("Watch")
         self.events, self.notices = collections.defaultdict(list), collections.deque()
         self.split = []  # revisions whose events arrived in more than one response
 
@@ -161,6 +161,7 @@ class Comparison:
         if start == self.compacted:
             return  # etcd has dropped the deletions and the previous values of that revision.
         self.history.append(("Watch", request))
+        self.our_watches.client.get(b"a")  # As in etcd, a watch starts from its node's state, so the node must catch up.
         self.their_watches.stream.send(create_request=request)
         self.our_watches.stream.send(create_request=self.to_ours(request))
         created = self.compare_notices()
