@@ -215,7 +215,8 @@ def test_the_largest_value_reaches_every_node_and_can_be_read_without_a_quorum(c
     cluster.restart(behind)
     with cluster[behind].grpc() as client:
         assert client.get(b"big", revision=revision).value == first
-        with client.stream("Watch", {"create_request": {"key": b"big", "start_revision": revision + 1, "prev_kv": True}}) as watch:
+        create = {"key": b"big", "start_revision": revision + 1, "prev_kv": True}
+        with client.stream("Watch", {"create_request": create}) as watch:
             assert watch.receive().created
             (event,) = watch.receive().events
             assert (event.prev_kv.value, event.kv.value) == (first, second)

@@ -37,7 +37,7 @@ NAMED_LIMITS = {
         (P + "kv/kv_records.h", "KV_KEY_MAX", "bytes", "Size of a key"),
         (P + "kv/kv_records.h", "KV_VALUE_MAX", "bytes", "Size of a value"),
         (P + "kv/kv_records.h", "KV_DELETE_MAX", "", "Keys that one request deletes"),
-        (P + "kv/kv_records.h", "KV_BULK_DELETE_MAX", "", "Keys that a DeleteRange of the etcd API deletes outside a transaction"),
+        (P + "kv/kv_records.h", "KV_BULK_DELETE_MAX", "", "Keys that etcd's DeleteRange deletes outside a transaction"),
         (P + "kv/kv_records.h", "KV_PREV_BYTES_MAX", "bytes", "Size of the keys and values that deleting a range returns"),
         (P + "kv/kv_compare.c", "KEYS_MAX", "", "Keys that one condition on a prefix compares"),
         (P + "kv/kv_view.c", "LIST_BYTES", "bytes", "Size of the values in one page of a list"),
