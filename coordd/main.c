@@ -269,7 +269,8 @@ static int serve_node(const struct config *config, const struct admin_tokens *ad
                  api);
         if (is_reachable(config) && !config->admin_token_file && mailbox_view(mailbox).open)
             LOG(WARN, "access control is off: any client that can reach this node has full access",
-                {"listen", api_listens(api)}, {"do", "set --admin-token-file to turn on access control"});
+                {"listen", check_open(config->listen) ? api_listens(api) : api_etcd_listens(api)},
+                {"do", "set --admin-token-file to turn on access control"});
         notify("READY=1"); /* a node that waits for the others has started: they may come after it */
         wait_for_the_end(config, node, signals, mailbox, &watched, api);
         notify("STOPPING=1");

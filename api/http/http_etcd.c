@@ -2,7 +2,10 @@
  * goes to h2o for the JSON gateway.
  *
  * h2o only polls the socket of a gRPC connection. The responses of a pass are collected and written at its
- * end, with one system call for each connection. */
+ * end, with one system call for each connection.
+ *
+ * A stream of renewals never ends, so a gRPC connection does not set `in_flight`. If it is a spare connection,
+ * it can therefore be closed to admit a newer one. */
 #include "api/http/http.h"
 
 #include "api/etcd/grpc.h"
@@ -96,7 +99,6 @@ static void close_gracefully(struct connection *connection)
     bool silent =
         connection->since_ms + RECENT_MS <= loop_now_ms(connection->loop) && !unread_bytes(connection);
     etcd_close(connection);
-    connection->in_flight = false;
     if (silent)
         close_socket(connection->socket, NULL);
     else
@@ -107,10 +109,11 @@ static void flush(struct grpc_socket *end)
 {
     struct connection *connection = end->connection;
     struct buffer *scratch = &connection->loop->scratch, rest = {0};
+    bool has_streams = grpc_stream_count(end->grpc) > 0;
     scratch->size = 0;
     bool more = end->pending.size || grpc_output(end->grpc, scratch, WRITE_BYTES);
     struct slice bytes = buffer_slice(end->pending.size ? &end->pending : scratch);
-    if (bytes.size && grpc_stream_count(end->grpc)) connection->since_ms = loop_now_ms(connection->loop);
+    if (bytes.size && has_streams) connection->since_ms = loop_now_ms(connection->loop);
     if (!write_some(connection, &bytes)) {
         close_socket(connection->socket, NULL);
         return;
@@ -118,7 +121,6 @@ static void flush(struct grpc_socket *end)
     if (bytes.size) buffer_add_slice(&rest, bytes);
     buffer_free(&end->pending);
     end->pending = rest;
-    connection->in_flight = grpc_stream_count(end->grpc) > 0;
     if (more || rest.size) {
         end->blocked = true;
         h2o_socket_notify_write(connection->socket, on_writable);

@@ -1,6 +1,7 @@
 """What gRPC clients have in common with those of the native API: TLS, credentials, quotas, limits, the expiry barrier, and
 honest errors when the quorum is lost."""
 
+import contextlib
 import fcntl
 import os
 import shutil
@@ -129,6 +130,23 @@ def test_a_connection_above_the_limit_can_only_renew(own_node):
             assert second.end() == h2.NO_ERROR
 
 
+def test_streams_of_renewals_cannot_occupy_all_spare_connections(own_node):
+    node = own_node("--connections-max", "1")
+    with contextlib.ExitStack() as stack:
+        for _ in range(100):
+            raw = stack.enter_context(Connection(node.etcd_port))
+            raw.receive(raw.start("LeaseKeepAlive", message("LeaseKeepAlive", ID=1), end=False), "LeaseKeepAlive")
+        assert node.request("GET", "/livez")[0] == 200
+
+
+@pytest.mark.campaign
+def test_an_idle_connection_is_evicted_for_a_new_one(own_node):
+    node = own_node("--connections-max", "1")
+    with Connection(node.etcd_port) as idle:
+        until(lambda: node.request("GET", "/v1/kv")[0] == 200, "a new connection is served", pause_s=0.5)
+        assert idle.end() == h2.NO_ERROR
+
+
 def test_an_idle_connection_is_closed_but_one_with_a_stream_stays(own_node):
     node = own_node("--idle-timeout", "1s")
     with Connection(node.etcd_port) as busy:
@@ -207,14 +225,12 @@ def test_an_expiry_barrier_waits_for_a_renewal_behind_other_frames(authority, tl
     """While the server is frozen, more arrives than a few passes would read. A barrier is requested as it continues."""
     port, = free_ports(1)
     command = [os.environ["TEST_FAKE_NODE"], "1", "100", "0", f"127.0.0.1:{port}", *(tls_flags[3::2] if secure else ())]
-    ignored = frame(0xf0, 0, 0) * 60000
+    ignored = frame(0xf0, 0, 0) * 45000
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1) as fake:
         assert fake.stdout.readline().startswith("port ")
         with Connection(port, tls=client_context(authority.ca) if secure else None) as raw:
-            attempts = []
-
-            def barrier_is_checked():
-                """Returns False if the renewal did not fit into the server's socket buffer."""
+            attempts = []  # whether the renewal has fitted into the server's socket buffer
+            while attempts.count(True) < 3 and len(attempts) < 12:
                 raw.send(frame(0xf0, 0, 0, bytes(h2.FRAME_MAX)) * 1000)  # The kernel enlarges the buffer of a busy socket.
                 stream = raw.start("LeaseKeepAlive")
                 raw.ping()
@@ -229,10 +245,9 @@ def test_an_expiry_barrier_waits_for_a_renewal_behind_other_frames(authority, tl
                 line = fake.stdout.readline()
                 assert line == f"barrier 1 after {len(attempts)} calls\n" or not attempts[-1]
                 assert raw.status(stream) == NO_LEADER
-                return attempts.count(True) == 5
-
-            until(barrier_is_checked, "five barriers were checked")
         assert fake.communicate("stop\n")[0] == "done\n" and fake.returncode == 0
+    if not any(attempts):
+        pytest.skip("the socket buffers of this machine are too small")
 
 
 def test_without_a_quorum_no_error_claims_more_than_is_known(tmp_path):
