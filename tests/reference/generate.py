@@ -4,13 +4,14 @@ import re
 import tempfile
 from pathlib import Path
 
+from tests.etcd.servers import EtcdNode
 from tests.reference.errors import errors_page
 from tests.reference.help_texts import commands_page, settings_page
 from tests.reference.limits import limits_page
 from tests.reference.markup import page, paragraph, table
 from tests.reference.metrics import metrics_page
 from tests.reference.operations import pages as operation_pages
-from tests.support.node import TOP, Node
+from tests.support.node import TOP
 
 REFERENCE = TOP / "api/guide/reference"
 
@@ -26,7 +27,7 @@ def index_table(pages):
 
 def all_pages(directory):
     """Maps each file name to its text. The node keeps its data in the directory."""
-    with Node(directory) as node:
+    with EtcdNode(directory) as node:
         general = {"errors.md": errors_page(), "settings.md": settings_page(), "commands.md": commands_page(),
                    "metrics.md": metrics_page(node), "limits.md": limits_page(node)}
         operations = dict(sorted(operation_pages(node).items()))
