@@ -335,7 +335,7 @@ static struct rpc_status check_limits(const struct grpc_stream *stream, bool vit
         grpc_go_away(grpc);
         return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many connections to this node are open");
     }
-    if (grpc->stream_count > (vital ? 2u : 1u) * STREAMS_GUARANTEED &&
+    if (grpc->stream_count > (size_t)STREAMS_GUARANTEED * (vital ? 2 : 1) &&
         (rpc_host_is_full(grpc->options.host) || !capacity_bytes_free(capacity_of(stream))))
         return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many requests are in progress on this node; "
                                        "retry later or use another node");

@@ -9,6 +9,13 @@ enum {
     CHUNKS_CAPACITY_MAX = 4 * 1024 * 1024, /* Chunks never wait for more free capacity than this. */
 };
 
+/* Chunks that wait for capacity. They stay valid because the stream's write is still in flight. */
+struct held_chunks {
+    struct chunk *chunks[STREAM_CHUNKS_PER_WRITE];
+    size_t count;
+    bool last;
+};
+
 struct rpc_call {
     struct exchange exchange;
     struct rpc *rpc;
@@ -18,17 +25,10 @@ struct rpc_call {
     rpc_done *done;
     const struct rpc_stream_handler *handler; /* NULL unless this is a stream */
     void *context;
-    struct call *rejected; /* a call that was never submitted, with its error */
-    struct held_chunks *held;
+    struct call *rejected;   /* a call that was never submitted, with its error */
+    struct held_chunks held; /* while it is in host->starved */
     bool outlives;
     bool ending; /* The last `chunks` callback is running. */
-};
-
-/* Chunks that wait for capacity. They stay valid because the stream's write is still in flight. */
-struct held_chunks {
-    struct chunk *chunks[STREAM_CHUNKS_PER_WRITE];
-    size_t count;
-    bool last;
 };
 
 static struct rpc_call *call_of(struct exchange *exchange)
@@ -55,7 +55,6 @@ static void destroy(struct rpc_call *call)
     if (call->outlives && --call->rpc->outliving == 0) rpc_schedule(call->rpc);
     LIST_REMOVE(call, link);
     if (call->rejected) call_free(call->rejected);
-    free(call->held);
     free(call);
 }
 
@@ -163,7 +162,6 @@ static void deliver(struct rpc_call *call, const struct held_chunks *write)
     for (size_t i = 0; i < write->count; i++) chunk_hold(write->chunks[i]);
     call->ending = write->last;
     handler->chunks(rpc, write->chunks, write->count, write->last, call->context);
-    if (write->last) destroy(call);
     for (size_t i = 0; i < write->count; i++) chunk_release(write->chunks[i]);
 }
 
@@ -175,21 +173,21 @@ static void stream_write(struct exchange *exchange, struct chunk *const *chunks,
     for (size_t i = 0; i < count; i++) write.chunks[i] = chunks[i];
     if (has_capacity_for(call, &write)) {
         deliver(call, &write);
+        if (last) destroy(call);
         return;
     }
     if (TAILQ_EMPTY(&host->starved))
         host->starved_retry_ms = dispatcher_now_ms(host->dispatcher) + STARVED_RETRY_MS;
-    call->held = memory_new(sizeof write);
-    *call->held = write;
+    call->held = write;
     enqueue(call, &host->starved);
 }
 
+/* The last chunks of a stream never wait, so no stream ends here. */
 void rpc_feed_starved(struct rpc_host *host)
 {
-    for (struct rpc_call *call; (call = TAILQ_FIRST(&host->starved)) && has_capacity_for(call, call->held);) {
-        struct held_chunks write = *call->held;
-        free(call->held);
-        call->held = NULL;
+    for (struct rpc_call *call;
+         (call = TAILQ_FIRST(&host->starved)) && has_capacity_for(call, &call->held);) {
+        struct held_chunks write = call->held;
         dequeue(call);
         deliver(call, &write);
     }

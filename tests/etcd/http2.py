@@ -65,7 +65,7 @@ class Response:
 
 
 class Connection(Closing):
-    """It reads only while a method waits for something. `window` is the initial window of each stream; `tls` is an SSL context."""
+    """It reads only while a method waits. `window` is the initial window of each stream; `tls` is an SSL context."""
 
     def __init__(self, port, window=WINDOW_MAX, tls=None, greeting=True):
         self.socket = socket.create_connection(("127.0.0.1", port), TIMEOUT_S)
