@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support import conda
 from tests.support.node import TOP
 
 OLDEST = (1, 21)
@@ -42,26 +43,17 @@ def toolchain():
     """Returns the path of `go`, which it installs once if necessary. Returns None if the machine has no way to get it."""
     if program := installed():
         return program
-    prefix = DIRECTORY / PACKAGE.replace("=", "-")
-    with locked():
-        if not (prefix / "installed").exists():
-            if not shutil.which("micromamba"):
-                return None
-            shutil.rmtree(prefix, ignore_errors=True)
-            command = ["micromamba", "create", "--yes", "--prefix", prefix, "--override-channels", "-c", "conda-forge", PACKAGE]
-            done = subprocess.run(command, capture_output=True, text=True, timeout=600)
-            assert done.returncode == 0, done.stdout + done.stderr
-            (prefix / "installed").touch()
-    return prefix / "bin" / "go"
+    programs = conda.install(DIRECTORY / PACKAGE.replace("=", "-"), PACKAGE)
+    return programs and programs / "go"
 
 
-def go(*arguments, cwd):
+def go(*arguments, cwd, **overrides):
     """Runs a `go` command that must succeed, and returns its output. Skips the test if there is no toolchain.
 
-    TEST_GO_RACE=1 builds with the race detector, which needs a C compiler."""
+    `overrides` are environment variables. TEST_GO_RACE=1 builds with the race detector, which needs a C compiler."""
     if not (program := toolchain()):
         pytest.skip("this test needs Go 1.21 or later, or micromamba to install it")
-    variables = os.environ | VARIABLES
+    variables = os.environ | VARIABLES | overrides
     if os.environ.get("TEST_GO_RACE"):
         variables |= {"CGO_ENABLED": "1", "CC": "cc", "GOFLAGS": variables["GOFLAGS"] + " -race", "GORACE": "halt_on_error=1"}
     with locked():  # Concurrent commands would each compile the standard library.
