@@ -2,3 +2,4 @@
 add_pytests(etcd full nodes ENVIRONMENT
   "TEST_COORDD=$<TARGET_FILE:coordd>" "TEST_FAKE_NODE=$<TARGET_FILE:fake_node>"
   "TEST_SHIM=$<TARGET_FILE:disk_shim>" "TEST_SANITIZE=${COORDD_SANITIZE}")
+add_subdirectory(programs)
