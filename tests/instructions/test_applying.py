@@ -10,8 +10,8 @@ import pytest
 
 LIMITS = Path(__file__).parent / "limits.txt"
 CALL_LIMITS = Path(__file__).parent / "calls.txt"
-DEARER_PERCENT = 3
-TOO_DEAR = """{kind}: {count:,} instructions, {percent:.1f} % more than the {limit:,} of tests/instructions/limits.txt.
+TOLERANCE_PERCENT = 3
+TOO_EXPENSIVE = """{kind}: {count:,} instructions, {percent:.1f} % more than the {limit:,} of tests/instructions/limits.txt.
 Every node pays that for every such request. Make it cheaper (README.md there shows how to find what has grown), or write
 the new figures down (REWRITE=1) and say in the commit what they buy."""
 # The string functions of the plainest processor, whatever this one could do.
@@ -38,6 +38,7 @@ def profiles(tmp_path_factory):
 
 
 def calls_per_unit(profile, times):
+    profile = re.sub(r"^fl=.*/memtable\.c\n(?:(?!fl=).*\n)*", "", profile, flags=re.M)  # Its allocations depend on the commits.
     calls = re.findall(r"^cfn=(\w+).*\ncalls=(\d+)", profile, re.M)
     return [round(sum(int(count) for name, count in calls if name in names.split()) / times, 1) for names in CALLS.values()]
 
@@ -55,7 +56,7 @@ def test_tasks_need_no_more_rows(profiles):
         pytest.fail("\n".join(wrong), pytrace=False)
 
 
-def test_no_entry_has_become_dearer(profiles):
+def test_no_entry_needs_more_instructions(profiles):
     counts = {kind: int(re.search(r"^totals: (\d+)", profile, re.M)[1]) // times for kind, (profile, times) in profiles.items()}
     if os.environ.get("REWRITE"):
         LIMITS.write_text("".join(f"{kind} {count}\n" for kind, count in counts.items()))
@@ -63,7 +64,7 @@ def test_no_entry_has_become_dearer(profiles):
     assert counts.keys() == limits.keys()
     for kind, count in counts.items():
         print(f"{kind}: {count:,} instructions, {limits[kind]:,} in limits.txt")
-    dearer = [TOO_DEAR.format(kind=kind, count=count, limit=limits[kind], percent=100 * count / limits[kind] - 100)
-              for kind, count in counts.items() if count * 100 > limits[kind] * (100 + DEARER_PERCENT)]
-    if dearer:
-        pytest.fail("\n".join(dearer), pytrace=False)
+    wrong = [TOO_EXPENSIVE.format(kind=kind, count=count, limit=limits[kind], percent=100 * count / limits[kind] - 100)
+             for kind, count in counts.items() if count * 100 > limits[kind] * (100 + TOLERANCE_PERCENT)]
+    if wrong:
+        pytest.fail("\n".join(wrong), pytrace=False)
