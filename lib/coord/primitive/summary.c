@@ -6,7 +6,7 @@
 #include "coord/primitive/kv/kv.h"
 #include "coord/primitive/lock/lock.h"
 #include "coord/primitive/page.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/schedule/schedule.h"
 
 enum { WORST_MAX = 5, BUDGET_INSPECTED = 4 /* The cost of inspecting one object in a transaction. */ };

@@ -1,5 +1,6 @@
 // links: api lib support
 /* Making tasks: states they begin in, limits, what is refused, unique keys, many at once. */
+#include "coord/primitive/queue/queue_operations.h"
 #include "tests/unit/queue/queue_world.h"
 
 #define Q "'queue':'q'"

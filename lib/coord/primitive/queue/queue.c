@@ -1,6 +1,7 @@
 /* Task queues: the table of operations, codes 140 to 169. */
 #include "coord/primitive/queue/queue.h"
 #include "coord/primitive/queue/queue_claim.h"
+#include "coord/primitive/queue/queue_operations.h"
 
 /* Positions in the table of operations, up to the last row that other code refers to. */
 enum { OP_PUT, OP_GET, OP_LIST, OP_DELETE, OP_ENQUEUE, OP_ENQUEUE_MANY, OP_CLAIM, OP_NEXT };

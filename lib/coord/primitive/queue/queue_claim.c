@@ -4,6 +4,7 @@
 #include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/offer.h"
+#include "coord/primitive/queue/queue_operations.h"
 
 /* --- what is asked --- */
 

@@ -3,7 +3,7 @@
 #include "coord/access_later.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_operations.h"
 
 enum {
     SECOND = 1000,

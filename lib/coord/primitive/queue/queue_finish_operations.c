@@ -3,7 +3,7 @@
  */
 #include "base/check.h"
 #include "coord/old_detail.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_operations.h"
 
 /* --- what is answered --- */
 

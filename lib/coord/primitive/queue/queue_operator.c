@@ -4,6 +4,7 @@
 #include "coord/budget.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"
+#include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/queue/queue_redrive.h"
 
 struct many_args {

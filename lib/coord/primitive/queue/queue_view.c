@@ -3,7 +3,7 @@
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 #include "coord/primitive/page.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_operations.h"
 
 enum { MINUTE_MS = 60000, MINUTES_SHOWN = 16 };
 

@@ -4,7 +4,7 @@
 #include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/page.h"
-#include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_operations.h"
 #include "coord/primitive/watch.h"
 
 #include <stdlib.h>
