@@ -10,9 +10,11 @@
 #include "storage/ballast.h"
 #include "storage/disk.h"
 #include "storage/flusher.h"
+#include "storage/pacing.h"
 #include "storage/state_map.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <stdio.h>
 
 enum { PAGE_BYTES = 4096, PATH_SIZE = 1024 };
@@ -72,6 +74,13 @@ static int write_frozen(void *context)
     return 0;
 }
 
+static int write_in_background(void *context)
+{
+    const struct state *state = context;
+    pacing_begin(state->frozen.pages);
+    return write_frozen(context);
+}
+
 /* --- beginning and ending --- */
 
 static void freeze(struct state *state)
@@ -104,13 +113,23 @@ static int conclude(struct state *state, int error)
     return error;
 }
 
+/* malloc keeps the memory of large write buffers for the next ones. It is returned when the writes pause. */
+static void release_memory(struct state *state)
+{
+    enum { LARGE_PAGES = 512 };
+    state->had_large_commit |= state->frozen.pages >= LARGE_PAGES;
+    if (!state->had_large_commit || state_dirty(state)) return;
+    state->had_large_commit = false;
+    malloc_trim(0);
+}
+
 void state_commit_begin(struct state *state, void (*ended)(void *context), void *context)
 {
     CHECK(state->commit == COMMIT_NONE);
     if (state->failures != 1) freeze(state);
     stored_reading(&state->stored); /* If it began later, it might see this commit. */
     state->commit = COMMIT_IN_BACKGROUND;
-    if (flusher_begin_with(state->flusher, write_frozen, state, ended, context)) return;
+    if (flusher_begin_with(state->flusher, write_in_background, state, ended, context)) return;
     state->commit = COMMIT_DONE_IN_PLACE;
     state->result_in_place = write_frozen(state);
     ended(context);
@@ -133,7 +152,9 @@ int state_commit_end(struct state *state, uint64_t *took_us)
     int error =
         state->commit == COMMIT_IN_BACKGROUND ? flusher_end(state->flusher, took_us) : state->result_in_place;
     state->commit = COMMIT_NONE;
-    return conclude(state, error);
+    conclude(state, error);
+    release_memory(state);
+    return error;
 }
 
 int state_commit(struct state *state)

@@ -65,7 +65,8 @@ struct state {
     struct flusher *flusher;
     enum { COMMIT_NONE, COMMIT_IN_BACKGROUND, COMMIT_DONE_IN_PLACE } commit;
     int result_in_place;
-    unsigned failures; /* consecutive commits that found the disk full */
+    unsigned failures;     /* consecutive commits that found the disk full */
+    bool had_large_commit; /* since memory was last returned to the system */
     struct state_space space;
     char dir[512];
 };

@@ -4,7 +4,7 @@
  * With SHIM_KILL the process is killed after that many changes of directories, and flushes. With
  * SHIM_LOCKLESS no file system knows locks. SHIM_MAP is the initial size of LMDB's map in MiB. While the file
  * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. With
- * SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow. */
+ * SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow. With SHIM_FAIL_WRITEBACK, sync_file_range fails with EIO. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -85,6 +85,13 @@ int fdatasync(int file)
     int result = real(file);
     changed();
     return result;
+}
+
+int sync_file_range(int file, off64_t offset, off64_t size, unsigned flags)
+{
+    if (!getenv("SHIM_FAIL_WRITEBACK")) return (int)syscall(SYS_sync_file_range, file, offset, size, flags);
+    errno = EIO;
+    return -1;
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now)

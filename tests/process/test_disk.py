@@ -339,19 +339,28 @@ def test_a_hanging_commit_of_the_state_only_slows_down_writes_that_pile_up(tmp_p
         until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
         before = commits(client)
         hang.touch()
-        for number in range(12):
+        for number in range(44):
             assert writer.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
         began = time.monotonic()
         writer.send("PUT", "/v1/kv/held", "x")
         assert client.request("POST", f"/v1/locks/a/renew?token={token}")[0] == 200
-        assert client.request("GET", "/v1/kv/large11")[0] == 200
+        assert client.request("GET", "/v1/kv/large43")[0] == 200
         assert read_answer(writer.connection)[0] == 201
         assert time.monotonic() - began > 0.09, "the write is held for a heartbeat interval"
         assert commits(client) == before
         node.kill9()
         hang.unlink()
         node.start()
-        assert node.request("GET", "/v1/kv?prefix=&count_only=true")[2]["count"] == 13
+        assert node.request("GET", "/v1/kv?prefix=&count_only=true")[2]["count"] == 45
+
+
+def test_an_error_in_the_paced_writeback_of_the_state_ends_the_process(tmp_path):
+    """The kernel reports the error only once, so the flush that follows would succeed."""
+    node = shimmed(tmp_path, fail_writeback=1).start()
+    with contextlib.suppress(*BROKEN):
+        node.request("PUT", "/v1/kv/large", "x" * 1000000)
+    assert node.wait_exit(20) != 0
+    assert "the state cannot be used (commit: Input/output error)" in node.log_text()
 
 
 @pytest.mark.campaign

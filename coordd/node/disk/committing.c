@@ -13,8 +13,8 @@ enum {
     /* The node blocks on a commit that takes this long, so that the watchdog notices a disk that hangs. */
     HUNG_COMMIT_MS = 5000,
     /* These are sizes of the write buffer, in the pages of state_pages. */
-    COMMIT_PAGES = 512,  /* A commit begins early. */
-    BEHIND_PAGES = 2048, /* Writes are slowed down until the current commit ends. */
+    COMMIT_PAGES = 2048, /* A commit begins early. */
+    BEHIND_PAGES = 8192, /* Writes are slowed down until the current commit ends. */
     MAX_PAGES = 16384,   /* The node blocks until the current commit ends. */
 };
 

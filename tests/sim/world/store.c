@@ -134,7 +134,7 @@ size_t state_dirty(const struct state *state)
 size_t state_pages(const struct state *state)
 {
     bool large = (world.seed * 0x9e3779b97f4a7c15u >> 30) % 4 == 0;
-    return (state->marks - state->frozen_marks) * (large ? 64 : 1);
+    return (state->marks - state->frozen_marks) * (large ? 256 : 1);
 }
 
 static void freeze(struct state *state)
