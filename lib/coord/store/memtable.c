@@ -203,28 +203,55 @@ void memtable_free(struct memtable *table)
 
 /* --- all rows in key order --- */
 
-static int compare_rows(const void *one, const void *other)
+static bool comes_before(const struct buffered *one, const struct buffered *other)
 {
-    const struct buffered *const *first = one, *const *second = other;
-    return slice_compare((*first)->item.key, (*second)->item.key);
+    return slice_compare(one->item.key, other->item.key) < 0;
+}
+
+/* Merges from[begin..middle) and from[middle..end) into the same positions of `to`. */
+static void merge(const struct buffered **from, const struct buffered **to, size_t begin, size_t middle,
+                  size_t end)
+{
+    for (size_t at = begin, left = begin, right = middle; at < end; at++) {
+        bool take_left = right == end || (left < middle && comes_before(from[left], from[right]));
+        to[at] = from[take_left ? left++ : right++];
+    }
+}
+
+/* A natural merge sort. `ends` has the end of each sorted run. Returns the array that holds the result. */
+static const struct buffered **merge_runs(const struct buffered **rows, const struct buffered **spare,
+                                          size_t *ends, size_t runs)
+{
+    for (; runs > 1; runs = (runs + 1) / 2) {
+        for (size_t run = 0, begin = 0; run < runs; run += 2) {
+            size_t end = ends[run + 1 < runs ? run + 1 : run];
+            merge(rows, spare, begin, ends[run], end);
+            begin = ends[run / 2] = end;
+        }
+        const struct buffered **merged = spare;
+        spare = rows;
+        rows = merged;
+    }
+    return rows;
 }
 
 /* This does not use the trees, because a seek on another thread may be changing them. The rows of many kinds
- * are numbered, and are therefore in order already. */
+ * are numbered, so they form one or a few sorted runs. */
 void memtable_each(const struct memtable *table, void (*visit)(void *context, const struct buffered *row),
                    void *context)
 {
     if (!table->count) return;
-    const struct buffered **rows = memory_resize(NULL, table->count * sizeof(struct buffered *));
+    const struct buffered **rows = memory_resize(NULL, 2 * table->count * sizeof(struct buffered *));
+    size_t *ends = memory_resize(NULL, table->count * sizeof *ends);
     for (size_t kind = 0; kind < 256; kind++) {
-        size_t count = 0;
-        bool in_order = true;
+        size_t count = 0, runs = 0;
         for (const struct buffered *row = table->kinds[kind].first; row; row = row->next) {
-            in_order = in_order && (!count || slice_compare(rows[count - 1]->item.key, row->item.key) < 0);
             rows[count++] = row;
+            if (!row->next || !comes_before(row, row->next)) ends[runs++] = count;
         }
-        if (!in_order) qsort(rows, count, sizeof(struct buffered *), compare_rows);
-        for (size_t i = 0; i < count; i++) visit(context, rows[i]);
+        const struct buffered **sorted = merge_runs(rows, rows + count, ends, runs);
+        for (size_t i = 0; i < count; i++) visit(context, sorted[i]);
     }
+    free(ends);
     free(rows);
 }

@@ -31,16 +31,19 @@ struct buffered {
     uint8_t key[];
 };
 
-enum { SEEK_KEY_MAX = 39 };
+/* Caches a step of a forward seek: the layers below have no row between `key` and `tombstone`. */
+struct seek_step {
+    struct buffered *tombstone;
+    uint8_t size, key[39]; /* longer keys are not cached */
+};
 
 struct memtable_kind {
     struct buffered *first, *last;
     struct buffered *unsorted;  /* this row and all newer ones have not been added to `tree` */
     struct buffered *free_list; /* removed rows, for reuse; most rows of a kind have the same size */
     struct sorted tree;         /* has no tombstones */
-    /* The key of the latest forward seek that found a deleted row in the layers below, and its tombstone. */
-    struct buffered *seek_found;
-    uint8_t seek_size, seek_key[SEEK_KEY_MAX];
+    struct seek_step into;      /* from the key of a seek to the first tombstone of a run */
+    struct seek_step out;       /* from the last tombstone of a run to the row that a seek returned */
 };
 
 /* A zero-initialized memtable is empty. */

@@ -268,6 +268,13 @@ static struct buffered *tombstone_of(struct rows *rows, enum layer layer, struct
     return row && row->deleted ? row : NULL;
 }
 
+static void remember(struct seek_step *step, struct slice key, struct buffered *tombstone)
+{
+    if (key.size > sizeof step->key) return;
+    memcpy(step->key, key.data, step->size = (uint8_t)key.size);
+    step->tombstone = tombstone;
+}
+
 /* Follows the shortcuts to their end, and halves the path for the next seek. */
 static struct buffered *skip_known(struct buffered *row, enum direction direction)
 {
@@ -282,7 +289,10 @@ static struct buffered *skip_known(struct buffered *row, enum direction directio
 static bool seek_past(struct rows *rows, enum layer layer, struct buffered *first, enum direction direction,
                       struct row *row)
 {
+    struct seek_step *out = &rows->tables[layer]->kinds[first->key[0]].out;
     uint8_t from[KEY_SIZE_MAX + 1];
+    if (out->tombstone && !out->tombstone->skip_to[FORWARD])
+        out->tombstone->skip_to[FORWARD] = tombstone_of(rows, layer, slice_of(out->key, out->size));
     for (struct buffered *last = first;; last = last->skip_to[direction]) {
         last = skip_known(last, direction);
         if (last != first) first->skip_to[direction] = last;
@@ -291,7 +301,9 @@ static bool seek_past(struct rows *rows, enum layer layer, struct buffered *firs
         if (direction == FORWARD) from[size++] = 0;
         if (!seek(rows, layer + 1, slice_of(from, size), direction, row)) return false;
         last->skip_to[direction] = tombstone_of(rows, layer, row->key);
-        if (!last->skip_to[direction]) return true;
+        if (last->skip_to[direction]) continue;
+        if (direction == FORWARD) remember(out, row->key, last);
+        return true;
     }
 }
 
@@ -300,16 +312,13 @@ static bool seek_past(struct rows *rows, enum layer layer, struct buffered *firs
 static bool seek_below(struct rows *rows, enum layer layer, struct slice from, enum direction direction,
                        struct row *row)
 {
-    struct memtable_kind *kind = &rows->tables[layer]->kinds[from.data[0]];
-    if (direction == FORWARD && slice_equal(from, slice_of(kind->seek_key, kind->seek_size)))
-        return seek_past(rows, layer, kind->seek_found, direction, row);
+    struct seek_step *into = &rows->tables[layer]->kinds[from.data[0]].into;
+    if (direction == FORWARD && slice_equal(from, slice_of(into->key, into->size)))
+        return seek_past(rows, layer, into->tombstone, direction, row);
     if (!seek(rows, layer + 1, from, direction, row)) return false;
     struct buffered *tombstone = tombstone_of(rows, layer, row->key);
     if (!tombstone) return true;
-    if (direction == FORWARD && from.size <= SEEK_KEY_MAX) {
-        memcpy(kind->seek_key, from.data, kind->seek_size = (uint8_t)from.size);
-        kind->seek_found = tombstone;
-    }
+    if (direction == FORWARD) remember(into, from, tombstone);
     return seek_past(rows, layer, tombstone, direction, row);
 }
 
