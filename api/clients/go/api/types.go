@@ -221,6 +221,7 @@ type ClusterMember struct {
 	Level         *int64 `json:"level"`
 	ClockAheadMs  *int64 `json:"clock_ahead_ms"`
 	ClockBehindMs *int64 `json:"clock_behind_ms"`
+	EtcdURL       string `json:"etcd_url"`
 }
 
 type Cluster struct {
@@ -634,10 +635,11 @@ type GroupDeleteArgs struct {
 }
 
 type GroupDrainArgs struct {
-	Group string `json:"group"`
-	ID    string `json:"id"`
-	Token *int64 `json:"token,omitempty"`
-	Undo  *bool  `json:"undo,omitempty"`
+	Group   string `json:"group"`
+	ID      string `json:"id"`
+	Token   *int64 `json:"token,omitempty"`
+	Undo    *bool  `json:"undo,omitempty"`
+	IfToken *int64 `json:"if_token,omitempty"`
 }
 
 type GroupMemberJoined struct {
@@ -1354,13 +1356,25 @@ type KvDeletePrefixArgs struct {
 	From   string `json:"from,omitempty"`
 	To     string `json:"to,omitempty"`
 	Limit  *int64 `json:"limit,omitempty"`
+	Prev   *bool  `json:"prev,omitempty"`
+}
+
+type KvItem struct {
+	Key            Bytes  `json:"key"`
+	Value          Bytes  `json:"value"`
+	Size           int64  `json:"size"`
+	Revision       int64  `json:"revision"`
+	CreateRevision int64  `json:"create_revision"`
+	Version        int64  `json:"version"`
+	Lease          string `json:"lease"`
 }
 
 type KvDeletePrefixResult struct {
-	Deleted  int64  `json:"deleted"`
-	More     bool   `json:"more"`
-	Revision int64  `json:"revision"`
-	Warning  string `json:"warning,omitempty"`
+	Deleted  int64    `json:"deleted"`
+	More     bool     `json:"more"`
+	Revision int64    `json:"revision"`
+	Prev     []KvItem `json:"prev,omitempty"`
+	Warning  string   `json:"warning,omitempty"`
 }
 
 type KvGetArgs struct {
@@ -1435,6 +1449,8 @@ type KvPutArgs struct {
 	IfNoneMatch *bool          `json:"if_none_match,omitempty"`
 	Prev        *bool          `json:"prev,omitempty"`
 	IfExists    *bool          `json:"if_exists,omitempty"`
+	IgnoreValue *bool          `json:"ignore_value,omitempty"`
+	IgnoreLease *bool          `json:"ignore_lease,omitempty"`
 }
 
 type KvPutResult struct {
@@ -1590,11 +1606,11 @@ type LeaseRenewManyArgs struct {
 }
 
 type RenewedLease struct {
-	Lease          string       `json:"lease"`
-	ExpiresInMs    int64        `json:"expires_in_ms"`
-	Yield          []YieldAsked `json:"yield"`
-	MaxHoldLeftMs  *int64       `json:"max_hold_left_ms,omitempty"`
-	OnlyAttachment string       `json:"only_attachment"`
+	Lease         string       `json:"lease"`
+	ExpiresInMs   int64        `json:"expires_in_ms"`
+	Yield         []YieldAsked `json:"yield"`
+	MaxHoldLeftMs *int64       `json:"max_hold_left_ms,omitempty"`
+	OnlyToken     *int64       `json:"only_token"`
 }
 
 type RenewedLeases struct {
@@ -1718,8 +1734,9 @@ type LockManyGrant struct {
 }
 
 type LockBreakArgs struct {
-	Name   string `json:"name"`
-	Reason string `json:"reason,omitempty"`
+	Name    string `json:"name"`
+	Reason  string `json:"reason,omitempty"`
+	IfToken *int64 `json:"if_token,omitempty"`
 }
 
 type LockBroken struct {
@@ -1953,7 +1970,8 @@ type OnceFailArgs struct {
 }
 
 type OnceForgetArgs struct {
-	Name string `json:"name"`
+	Name    string `json:"name"`
+	IfMatch *int64 `json:"if_match,omitempty"`
 }
 
 type OnceGetArgs struct {
@@ -2024,10 +2042,12 @@ type PolicyPutArgs struct {
 }
 
 type QueueCancelArgs struct {
-	Queue  string         `json:"queue"`
-	ID     string         `json:"id"`
-	Reason string         `json:"reason,omitempty"`
-	Grace  *time.Duration `json:"grace,omitempty"`
+	Queue       string         `json:"queue"`
+	ID          string         `json:"id"`
+	Reason      string         `json:"reason,omitempty"`
+	Grace       *time.Duration `json:"grace,omitempty"`
+	Token       *int64         `json:"token,omitempty"`
+	IfUnclaimed *bool          `json:"if_unclaimed,omitempty"`
 }
 
 type TaskTold struct {
@@ -2932,6 +2952,23 @@ type KvCompareArgs struct {
 	Lease          string `json:"lease,omitempty"`
 }
 
+type KvRangeArgs struct {
+	Key               string `json:"key,omitempty"`
+	Prefix            string `json:"prefix,omitempty"`
+	From              string `json:"from,omitempty"`
+	To                string `json:"to,omitempty"`
+	At                *int64 `json:"at,omitempty"`
+	Limit             *int64 `json:"limit,omitempty"`
+	Order             string `json:"order,omitempty"`
+	Descending        *bool  `json:"descending,omitempty"`
+	KeysOnly          *bool  `json:"keys_only,omitempty"`
+	CountOnly         *bool  `json:"count_only,omitempty"`
+	MinRevision       *int64 `json:"min_revision,omitempty"`
+	MaxRevision       *int64 `json:"max_revision,omitempty"`
+	MinCreateRevision *int64 `json:"min_create_revision,omitempty"`
+	MaxCreateRevision *int64 `json:"max_create_revision,omitempty"`
+}
+
 type QueueEnqueueManyArgsTasksItem struct {
 	Payload     any            `json:"payload,omitempty"`
 	Priority    *int64         `json:"priority,omitempty"`
@@ -3597,6 +3634,10 @@ func (KvPutArgs) OperationName() string {
 
 func (KvPutArgs) NewResult() *KvPutResult {
 	return new(KvPutResult)
+}
+
+func (KvRangeArgs) OperationName() string {
+	return "kv.range"
 }
 
 func (LatchDeleteArgs) OperationName() string {

@@ -85,6 +85,7 @@ OPERATIONS: dict[str, tuple[str, str, bool, str, bool, int, dict[str, Any]]] = {
     'kv.get': ('GET', '/v1/kv/{key}', False, '', False, 0, {'key': 'bytes', 'wait': 'duration'}),
     'kv.list': ('GET', '/v1/kv', False, '', False, 0, {'prefix': 'bytes', 'from': 'bytes', 'to': 'bytes', 'cursor': 'bytes', 'separator': 'bytes', 'wait': 'duration'}),
     'kv.put': ('PUT', '/v1/kv/{key}', True, 'value', False, 0, {'key': 'bytes', 'value': 'bytes', 'ttl': 'duration'}),
+    'kv.range': ('', '', False, '', False, 0, {'key': 'bytes', 'prefix': 'bytes', 'from': 'bytes', 'to': 'bytes'}),
     'latch.delete': ('DELETE', '/v1/latches/{name}', True, '', False, 0, {}),
     'latch.down': ('POST', '/v1/latches/{name}/down', True, '', False, 0, {}),
     'latch.get': ('GET', '/v1/latches/{name}', False, '', False, 0, {'wait': 'duration'}),

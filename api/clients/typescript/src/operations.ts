@@ -83,6 +83,7 @@ export const OPERATIONS = new Map<string, Operation>([
   ["kv.get", { method: "GET", path: "/v1/kv/{key}", conversions: {"key": "bytes", "wait": "duration"} }],
   ["kv.list", { method: "GET", path: "/v1/kv", conversions: {"prefix": "bytes", "from": "bytes", "to": "bytes", "cursor": "bytes", "separator": "bytes", "wait": "duration"} }],
   ["kv.put", { method: "PUT", path: "/v1/kv/{key}", keyed: true, rawBody: "value", conversions: {"key": "bytes", "value": "bytes", "ttl": "duration"} }],
+  ["kv.range", { conversions: {"key": "bytes", "prefix": "bytes", "from": "bytes", "to": "bytes"} }],
   ["latch.delete", { method: "DELETE", path: "/v1/latches/{name}", keyed: true }],
   ["latch.down", { method: "POST", path: "/v1/latches/{name}/down", keyed: true }],
   ["latch.get", { method: "GET", path: "/v1/latches/{name}", conversions: {"wait": "duration"} }],

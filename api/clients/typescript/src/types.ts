@@ -30,7 +30,7 @@ export interface ClusterChanged { name: string; id: string; role: string; peer: 
 export interface ClusterCanStopArgs { node: string }
 export interface ClusterCanStop { node: string; can_stop: boolean; reason: string; warning?: string }
 export type ClusterGetArgs = Record<never, never>;
-export interface ClusterMember { name: string; id: string; role: string; peer: string; healthy: boolean; match_index: number; lag: number; silent_ms: number; link: string; version: string | null; level: number | null; clock_ahead_ms: number | null; clock_behind_ms: number | null }
+export interface ClusterMember { name: string; id: string; role: string; peer: string; healthy: boolean; match_index: number; lag: number; silent_ms: number; link: string; version: string | null; level: number | null; clock_ahead_ms: number | null; clock_behind_ms: number | null; etcd_url: string | null }
 export interface Cluster { cluster_id: string; leader: string | null; term: number; commit_index: number; change_index: number; members: Array<ClusterMember>; note: string | null; level: number; access_control: boolean; warning?: string }
 export interface ClusterPromoteArgs { name: string }
 export interface ClusterRemoveArgs { name: string }
@@ -82,7 +82,7 @@ export interface GroupBroadcastGetArgs { group: string; number: number; wait?: D
 export interface GroupBroadcastsArgs { group: string; member?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface GroupBroadcasts { group: string; broadcasts: Array<GroupBroadcast>; revision: number; warning?: string }
 export interface GroupDeleteArgs { group: string; force?: boolean | undefined }
-export interface GroupDrainArgs { group: string; id: string; token?: number | undefined; undo?: boolean | undefined }
+export interface GroupDrainArgs { group: string; id: string; token?: number | undefined; undo?: boolean | undefined; if_token?: number | undefined }
 export interface GroupMemberJoined { group: string; id: string; token: number; state: "alive" | "suspect" | "failed" | "left" | "recovered" | "draining" | null; lease: string | null; ttl_ms: number; heartbeat_in_ms: number; expires_in_ms: number | null; warning?: string }
 export interface GroupFailArgs { group: string; id: string; token?: number | undefined }
 export interface GroupForceArgs { group: string }
@@ -157,15 +157,16 @@ export interface Journal { events: Array<JournalEntry>; cursor: string | null; r
 export interface KvDeleteArgs { key: string | Uint8Array; if_match?: number | undefined; prev?: boolean | undefined; if_exists?: boolean | undefined }
 export interface KvPrev { value: string | { base64: string }; revision: number; create_revision: number; version: number; lease: string | null }
 export interface KvDeleteResult { key: string | { base64: string }; deleted: boolean; revision: number; prev: KvPrev | null; warning?: string }
-export interface KvDeletePrefixArgs { prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; limit?: number | undefined }
-export interface KvDeletePrefixResult { deleted: number; more: boolean; revision: number; warning?: string }
+export interface KvDeletePrefixArgs { prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; limit?: number | undefined; prev?: boolean | undefined }
+export interface KvItem { key: string | { base64: string }; value: string | { base64: string } | null; size: number; revision: number; create_revision: number; version: number; lease: string | null }
+export interface KvDeletePrefixResult { deleted: number; more: boolean; revision: number; prev?: Array<KvItem>; warning?: string }
 export interface KvGetArgs { key: string | Uint8Array; at?: number | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface KvEntry { key: string | { base64: string }; value: string | { base64: string }; size: number; revision: number; create_revision: number; version: number; lease: string | null; expires_in_ms: number | null; warning?: string }
 export interface KvListArgs { prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; limit?: number | undefined; cursor?: string | Uint8Array | undefined; at?: number | undefined; keys_only?: boolean | undefined; count_only?: boolean | undefined; separator?: string | Uint8Array | undefined; reverse?: boolean | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface KvListedEntry { key: string | { base64: string }; value: string | { base64: string } | null; size: number; revision: number; create_revision: number; version: number; lease: string | null; expires_in_ms: number | null }
 export interface KvPrefix { prefix: string | { base64: string } }
 export interface KvEntries { keys: Array<KvListedEntry>; count: number; more: boolean; cursor: string | { base64: string } | null; revision: number; prefixes: Array<KvPrefix>; warning?: string }
-export interface KvPutArgs { key: string | Uint8Array; value?: string | Uint8Array | undefined; ttl?: Duration | undefined; lease?: string | undefined; if_match?: number | undefined; if_none_match?: boolean | undefined; prev?: boolean | undefined; if_exists?: boolean | undefined }
+export interface KvPutArgs { key: string | Uint8Array; value?: string | Uint8Array | undefined; ttl?: Duration | undefined; lease?: string | undefined; if_match?: number | undefined; if_none_match?: boolean | undefined; prev?: boolean | undefined; if_exists?: boolean | undefined; ignore_value?: boolean | undefined; ignore_lease?: boolean | undefined }
 export interface KvPutResult { key: string | { base64: string }; revision: number; create_revision: number; version: number; lease: string | null; expires_in_ms: number | null; created: boolean; prev: KvPrev | null; warning?: string }
 export interface LatchDeleteArgs { name: string }
 export interface Latch { name: string; count: number; open: boolean; revision: number; expires: string | null; warning?: string }
@@ -186,7 +187,7 @@ export interface LeaseRenewArgs { id: string }
 export interface YieldAsked { path: string; yield: YieldRequest | null }
 export interface Lease { lease: string | null; owner: string; ttl_ms: number; expires_in_ms: number; waiters: number; meta: unknown; yield: Array<YieldAsked>; max_hold_left_ms?: number | null; warning?: string }
 export interface LeaseRenewManyArgs { ids: ReadonlyArray<string> }
-export interface RenewedLease { lease: string | null; expires_in_ms: number; yield: Array<YieldAsked>; max_hold_left_ms?: number | null; only_attachment: string | null }
+export interface RenewedLease { lease: string | null; expires_in_ms: number; yield: Array<YieldAsked>; max_hold_left_ms?: number | null; only_token: number | null }
 export interface RenewedLeases { renewed: Array<RenewedLease>; gone: Array<string>; warning?: string }
 export interface LeaseRevokeArgs { id: string }
 export interface LimitGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
@@ -200,7 +201,7 @@ export interface LockGrant { name: string; token: number; lease: string | null; 
 export interface LockAcquireManyArgs { names: ReadonlyArray<string>; ttl?: Duration | undefined; lease?: string | undefined; owner?: string | undefined; wait?: Duration | undefined; mode?: "exclusive" | "shared" | undefined; priority?: number | undefined; any?: boolean | undefined; meta?: unknown | undefined; max_hold?: Duration | undefined }
 export interface LockTokenOf { name: string; token: number }
 export interface LockManyGrant { locks: Array<LockTokenOf>; token: number; lease: string | null; owner: string; mode: "exclusive" | "shared" | "semaphore" | null; expires_in_ms: number | null; waited_ms: number; max_hold_left_ms?: number | null; warning?: string }
-export interface LockBreakArgs { name: string; reason?: string | undefined }
+export interface LockBreakArgs { name: string; reason?: string | undefined; if_token?: number | undefined }
 export interface LockBroken { name: string; ended: number; warning?: string }
 export interface LockCheckArgs { name: string; token: number; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface LockCheck { name: string; token: number; current: boolean; mode: "exclusive" | "shared" | "semaphore" | null; owner: string; lease: string | null; expires_in_ms: number | null; max_hold_left_ms?: number | null; warning?: string }
@@ -226,7 +227,7 @@ export interface OnceBeginArgs { name: string; window?: Duration | undefined; tt
 export interface Once { name: string; state: "open" | "running" | "done" | "lost" | null; token: number | null; lease: string | null; owner: string; since: string | null; ended: string | null; reopens: string | null; result: unknown; at_most_once: boolean; window_ms: number; revision: number; by: string | null; expires_in_ms: number | null; period_ms: number; warning?: string }
 export interface OnceCompleteArgs { name: string; token: number; result?: unknown | undefined }
 export interface OnceFailArgs { name: string; token: number }
-export interface OnceForgetArgs { name: string }
+export interface OnceForgetArgs { name: string; if_match?: number | undefined }
 export interface OnceGetArgs { name: string; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface OnceListArgs { prefix?: string | undefined; limit?: number | undefined; cursor?: string | undefined; consistency?: "linearizable" | "stale" | undefined; min_revision?: number | undefined; since?: number | undefined; wait?: Duration | undefined }
 export interface OnceList { once: Array<Once>; cursor: string | null; revision: number; warning?: string }
@@ -237,7 +238,7 @@ export interface PolicyListArgs { prefix?: string | undefined; limit?: number | 
 export interface Policies { policies: Array<Policy>; cursor: string | null; revision: number; warning?: string }
 export interface PolicyPutArgsRulesItem { path: string | Uint8Array; may: ReadonlyArray<string> }
 export interface PolicyPutArgs { name: string; rules?: ReadonlyArray<PolicyPutArgsRulesItem> | undefined }
-export interface QueueCancelArgs { queue: string; id: string; reason?: string | undefined; grace?: Duration | undefined }
+export interface QueueCancelArgs { queue: string; id: string; reason?: string | undefined; grace?: Duration | undefined; token?: number | undefined; if_unclaimed?: boolean | undefined }
 export interface TaskTold { id: string; queue: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; attempts: number; failures: number; losses: number; releases: number; not_before: string | null; dead_reason: "failures" | "losses" | "permanent" | "deadline" | "dependency" | "operator" | null; cancel_requested: boolean; cancel_reason: string | null; warning?: string }
 export interface QueueClaimArgs { queue: string; worker?: string | undefined; max?: number | undefined; wait?: Duration | undefined; ttl?: Duration | undefined; lease?: string | undefined }
 export interface TaskInput { id: string; state: "scheduled" | "blocked" | "ready" | "claimed" | "done" | "dead" | "cancelled" | "expired" | null; result: unknown }
@@ -321,6 +322,7 @@ export interface WaitArgs { until: ReadonlyArray<string>; any?: boolean | undefi
 export interface WaitCondition { condition: string; holds: boolean }
 export interface WaitResult { until: Array<WaitCondition>; revision: number; warning?: string }
 export interface KvCompareArgs { key?: string | Uint8Array | undefined; prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; target?: "revision" | "version" | "value" | "exists" | "create_revision" | "lease" | undefined; result?: "equal" | "not_equal" | "greater" | "less" | undefined; revision?: number | undefined; version?: number | undefined; value?: string | Uint8Array | undefined; exists?: boolean | undefined; create_revision?: number | undefined; lease?: string | undefined }
+export interface KvRangeArgs { key?: string | Uint8Array | undefined; prefix?: string | Uint8Array | undefined; from?: string | Uint8Array | undefined; to?: string | Uint8Array | undefined; at?: number | undefined; limit?: number | undefined; order?: "key" | "version" | "create_revision" | "revision" | "value" | undefined; descending?: boolean | undefined; keys_only?: boolean | undefined; count_only?: boolean | undefined; min_revision?: number | undefined; max_revision?: number | undefined; min_create_revision?: number | undefined; max_create_revision?: number | undefined }
 export interface QueueEnqueueManyArgsTasksItem { payload?: unknown | undefined; priority?: number | undefined; delay?: Duration | undefined; not_before?: string | number | Date | undefined; key?: string | undefined; group?: string | undefined; after?: ReadonlyArray<string> | undefined; on_dep_fail?: "cancel" | "run" | "hold" | undefined; ttl?: Duration | undefined; timeout?: Duration | undefined; deadline?: Duration | undefined; max_attempts?: number | undefined; max_losses?: number | undefined; dedup?: "live" | "waiting" | "off" | undefined; duplicate?: "existing" | "reject" | "replace" | undefined }
 export interface QueueEnqueueManyArgs { queue: string; tasks: ReadonlyArray<QueueEnqueueManyArgsTasksItem> }
 
@@ -407,6 +409,7 @@ export interface Arguments {
   "kv.get": KvGetArgs;
   "kv.list": KvListArgs;
   "kv.put": KvPutArgs;
+  "kv.range": KvRangeArgs;
   "latch.delete": LatchDeleteArgs;
   "latch.down": LatchDownArgs;
   "latch.get": LatchGetArgs;
