@@ -133,6 +133,8 @@ static bool follow(struct rpc *rpc, struct observer *observer, const struct watc
     if (is_put) {
         set_leader(observer, *event->kv);
         report(rpc, observer, frame->revision);
+    } else {
+        observer->reported = 0; /* One transaction may have written both the leader and its successor. */
     }
     arena_free(&arena);
     if (is_put && had_leader) return true;

@@ -177,6 +177,16 @@ def test_an_election_and_its_observer(any_client, name):
         assert any_client.call("Leader", name=name).kv.value == b"f"
 
 
+def test_an_observer_reports_a_successor_with_the_same_revision(client, name):
+    first, second = name + b"/1", name + b"/2"
+    client.call("Txn", success=[{"request_put": {"key": key}} for key in (first, second)])
+    with client.stream("Observe", {"name": name}) as observer:
+        observer.finish()
+        assert observer.receive().kv.key == first
+        client.call("DeleteRange", key=first)
+        assert observer.receive(10).kv.key == second
+
+
 @pytest.mark.skipif(not shutil.which("etcdctl"), reason="etcdctl is not installed")
 @pytest.mark.parametrize("method, command", [("Lock", ["lock"]), ("Campaign", ["elect", "value"])])
 def test_the_services_and_etcdctl_exclude_each_other(node, client, name, method, command):
