@@ -72,12 +72,15 @@ static void deliver_only_message(struct gateway_request *gateway)
     rpc_half_close(gateway->rpc);
 }
 
+/* An expiry barrier must not pass a renewal that has arrived. The Lease service pauses a stream that has too
+ * many in flight, which bounds the work. */
 static void deliver_sequence(struct gateway_request *gateway)
 {
+    bool all = (gateway->method->flags & RPC_VITAL) && dispatcher_has_barrier(rpc_dispatcher(gateway->rpc));
     struct arena arena = {0};
     for (size_t count = 0; !gateway->half_closed && !gateway->finished && rpc_wants_request(gateway->rpc);
          count++) {
-        if (count == MESSAGES_PER_PASS) {
+        if (count == MESSAGES_PER_PASS && !all) {
             schedule(gateway);
             break;
         }

@@ -187,24 +187,40 @@ static bool free_aborted_input(const struct connection *connection)
     return true;
 }
 
-static void on_read(h2o_socket_t *socket, const char *error)
+static void on_read(h2o_socket_t *socket, const char *error);
+
+static bool is_reading(const struct connection *connection)
 {
-    struct connection *connection = socket->on_close.data;
+    return connection->socket->_cb.read == on_read && !connection->socket->_cb.write;
+}
+
+/* Passes one read to h2o. Returns true if it had data, and the connection is still open and waits for more. */
+static bool read_once(struct connection *connection)
+{
+    h2o_socket_t *socket = connection->socket;
     struct loop *loop = connection->loop;
     socket->bytes_read = 0;
-    error = read_input(connection);
-    if (error ? !free_aborted_input(connection) : !socket->bytes_read) return;
+    const char *error = read_input(connection);
+    if (error ? !free_aborted_input(connection) : !socket->bytes_read) return false;
     if (socket->input->size && *socket->input->bytes == HTTP_TLS_BYTE)
         metric_add(&loop->metrics->wrong_tls, 1);
     set_body_limit(connection);
     loop->served = connection;
     loop->read(socket, error);
-    if (loop->served) wrap_callbacks(connection);
+    if (!loop->served) return false;
+    wrap_callbacks(connection);
+    return !error && is_reading(connection);
 }
 
-static bool is_reading(const struct connection *connection)
+/* One request to etcd's gateway can renew thousands of leases, so during an expiry barrier its body is read as
+ * far as it has arrived. */
+static void on_read(h2o_socket_t *socket, const char *error)
 {
-    return connection->socket->_cb.read == on_read && !connection->socket->_cb.write;
+    struct connection *connection = socket->on_close.data;
+    bool all = connection->etcd && dispatcher_has_barrier(&connection->loop->dispatcher);
+    (void)error;
+    for (size_t taken = 0; read_once(connection) && all && taken < HTTP_ENTITY_MAX;)
+        taken += socket->bytes_read;
 }
 
 /* A timer that is set to an earlier time is left alone and set again when it fires. A request therefore

@@ -8,7 +8,8 @@
  * calls", "done".
  *
  * The arguments are the threads, the connection limit, the byte limit, an etcd address, and the files of a
- * certificate and its key for that address. Renewals through the etcd API are counted and fail. */
+ * certificate and its key for that address. Renewals through the etcd API are counted and fail: that of
+ * lease 1 for lack of a leader, and any other because its lease does not exist. */
 #include "api/api.h"
 #include "base/memory.h"
 #include "coord/primitive/lease/lease.h"
@@ -81,7 +82,8 @@ static void take_calls(struct call *list)
         next = call->next;
         calls++;
         if (call->operation == operation_lease_renew) {
-            call->outcome = OUTCOME_NO_LEADER;
+            const struct lease_id_args *args = call->args;
+            call->outcome = args->id == 1 ? OUTCOME_NO_LEADER : OUTCOME_LEASE_NOT_FOUND;
             call->next = NULL;
             mailbox_deliver(call);
             continue;

@@ -3,12 +3,18 @@
 import base64
 import http.client
 import json
+import os
 import re
+import signal
 import socket
+import subprocess
+import types
 
 import pytest
 
+from tests.etcd.test_grpc_guarantees import has_all_arrived
 from tests.support.authority import Authority, client_context
+from tests.support.cluster import free_ports
 from tests.support.node import until
 
 ADMIN = "the-admin-token-of-the-gateway-tests"
@@ -199,6 +205,32 @@ def test_a_body_may_hold_many_messages_and_the_connection_stays_usable(node, gat
         assert [each["result"]["ID"] for each in iter(client.chunk, None)] == [str(lease)] * count
         assert client.head()[0] == 200 and client.chunk() is None
         assert client.response()[0] == 200
+
+
+def test_an_expiry_barrier_waits_for_all_renewals_of_a_body():
+    """The body arrives while the server is frozen, and has more bytes and messages than one pass normally takes."""
+    server, count, attempts = types.SimpleNamespace(etcd_port=free_ports(1)[0]), 5000, []
+    request = encode_request("/v3/lease/keepalive", *[{"ID": 2}] * count)
+
+    def barrier_is_checked():
+        fake.send_signal(signal.SIGSTOP)
+        try:
+            os.waitpid(fake.pid, os.WUNTRACED)
+            client = RawClient(server, request)
+            attempts.append(has_all_arrived(client.socket))
+            fake.stdin.write("barrier 1\n")
+        finally:
+            fake.send_signal(signal.SIGCONT)
+        with client:
+            assert fake.stdout.readline() == f"barrier 1 after {len(attempts) * count} calls\n" or not attempts[-1]
+            assert client.head()[0] == 200 and len(list(iter(client.chunk, None))) == count
+        return attempts.count(True) == 3
+
+    command = [os.environ["TEST_FAKE_NODE"], "1", "100", "0", f"127.0.0.1:{server.etcd_port}"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1) as fake:
+        assert fake.stdout.readline().startswith("port ")
+        until(barrier_is_checked, "three barriers were checked")
+        assert fake.communicate("stop\n")[0] == "done\n" and fake.returncode == 0
 
 
 def test_an_error_ends_a_stream(node):
