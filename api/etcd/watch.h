@@ -51,6 +51,7 @@ struct watch_rpc {
     struct watch_list held;  /* Their next chunk is above `target`. */
     struct watch *creating;  /* The node has not responded yet, and further requests wait. */
     int64_t next_id;
+    bool has_token; /* The client has sent an access token or a JWT. */
 
     bool in_round;        /* A progress request is being answered. */
     bool another_round;   /* A further one has arrived since. */

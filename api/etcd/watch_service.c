@@ -71,7 +71,8 @@ static void refuse(struct watch_rpc *state, struct slice reason)
 }
 
 /* If a retry would fail too, only this watch is refused. Otherwise the RPC ends with Unavailable, so that a
- * client that was resuming its watches tries again. clientv3 recognizes the first two reasons by their text. */
+ * client that was resuming its watches tries again. Clients recognize the first three reasons by their text.
+ * After "invalid auth token", clientv3 retries without a pause, so only a client that has a token may get it. */
 static void handle_failure(struct watch_rpc *state, const struct call *call)
 {
     const struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
@@ -80,6 +81,8 @@ static void handle_failure(struct watch_rpc *state, const struct call *call)
     bool full = call->outcome == OUTCOME_OVERLOADED && dispatcher->stream_count >= dispatcher->streams_max;
     if (call->outcome == OUTCOME_FORBIDDEN)
         refuse(state, SLICE("rpc error: code = PermissionDenied desc = etcdserver: permission denied"));
+    else if (call->outcome == OUTCOME_UNAUTHENTICATED && !state->has_token)
+        refuse(state, SLICE("rpc error: code = InvalidArgument desc = etcdserver: user name is empty"));
     else if (call->outcome == OUTCOME_UNAUTHENTICATED)
         refuse(state, SLICE("rpc error: code = Unauthenticated desc = etcdserver: invalid auth token"));
     else if (full || facts->status < 500)
@@ -165,6 +168,7 @@ static void create(struct watch_rpc *state, const struct etcd_watch_create_reque
         args->no_puts |= request->filters.items[i] == ETCD_FILTER_NOPUT;
         args->no_deletes |= request->filters.items[i] == ETCD_FILTER_NODELETE;
     }
+    state->has_token = call->caller->kind != CALLER_NOBODY && call->caller->kind != CALLER_CERTIFICATE;
     if (request->prev_kv) call->form = STREAM_ETCD_PREV;
     call->since_given = request->start_revision > 0;
     call->since = call->since_given ? (uint64_t)request->start_revision - 1 : 0;

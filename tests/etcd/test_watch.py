@@ -270,6 +270,9 @@ def test_policies_apply(own_node, tmp_path):
         for fields in ({"key": b"app/secret"}, prefix_range(b"other/")):
             stream.send(**create(**fields))
             assert stream.receive().cancel_reason.endswith("etcdserver: permission denied")
+        with node.grpc() as anonymous, anonymous.stream("Watch", create(key=b"app/public/a")) as refused:
+            # After "invalid auth token", clientv3 would retry forever and without a pause.
+            assert refused.receive().cancel_reason.endswith("etcdserver: user name is empty")
         put_together(admin, [b"app/public/a", b"app/secret"])
         assert [event.kv.key for event in stream.receive().events] == [b"app/public/a"]
 
