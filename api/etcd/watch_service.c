@@ -91,8 +91,11 @@ static void handle_failure(struct watch_rpc *state, const struct call *call)
         rpc_fail(state->rpc, RPC_UNAVAILABLE, "the watch cannot be created now: %.*s", SLICE_ARGS(detail));
 }
 
-static void send_created(struct watch_rpc *state, struct watch *watch, uint64_t revision)
+/* jetcd and npm's etcd3 resume from the revision in this response, so it must precede the history that the
+ * watch has yet to deliver. etcd reports its current revision, and such clients then lose those events. */
+static void send_created(struct watch_rpc *state, struct watch *watch, uint64_t applied)
 {
+    uint64_t revision = watch->replaying && watch->complete < applied ? watch->complete : applied;
     if (!watch->id) {
         while (find(state, state->next_id)) state->next_id++;
         watch->id = state->next_id++;

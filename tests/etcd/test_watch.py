@@ -138,6 +138,17 @@ def test_a_future_start_revision_skips_earlier_events_and_progress(client, prefi
         assert until_progress(stream)[0] >= revision
 
 
+def test_the_created_response_does_not_skip_the_history(any_client, prefix):
+    """jetcd and npm's etcd3 resume from its revision if the stream breaks before the first event."""
+    start = any_client.put(prefix)
+    last = any_client.put(prefix)
+    with any_client.stream("Watch", create(key=prefix, start_revision=start)) as stream:
+        assert stream.receive().header.revision == start - 1
+    for start in (0, 2**62):
+        with any_client.stream("Watch", create(key=prefix, start_revision=start)) as stream:
+            assert last <= stream.receive().header.revision <= any_client.call("Range", key=prefix).header.revision
+
+
 def test_history_is_batched_and_no_revision_is_split(client, prefix):
     keys = [prefix + b"%03d" % number for number in range(100)]
     revisions = [put_together(client, keys, b"v" * 300) for _ in range(20)]
@@ -207,7 +218,8 @@ def test_compaction_stops_only_watches_that_start_below_it(own_node):
     with own_node().grpc() as client, watch(client, key=b"idle") as live:
         old, mark = client.put(b"a"), client.put(b"a")
         client.call("Compact", revision=mark)
-        with watch(client, key=b"a", start_revision=old) as stream:
+        with client.stream("Watch", create(key=b"a", start_revision=old)) as stream:
+            assert stream.receive().header.revision == old - 1
             response = stream.receive()
             assert (response.canceled, response.watch_id, response.compact_revision) == (True, 0, mark)
             stream.send(**create(key=b"a", start_revision=mark))
