@@ -111,9 +111,10 @@ static struct client *find(struct quota *quota, uint64_t key)
 
 /* --- buckets --- */
 
-/* Returns the time until the bucket has a token, or 0 if it has one now. */
+/* Returns the time until the bucket has a token, or 0 if it has one now. A rate of 0 is unlimited. */
 static uint64_t next_token_ns(uint64_t full_ns, uint64_t rate, uint64_t now_ns)
 {
+    if (!rate) return 0;
     uint64_t missing_ns = (full_ns > now_ns ? full_ns - now_ns : 0) + SECOND_NS / rate;
     return missing_ns > QUOTA_BURST_S * SECOND_NS ? missing_ns - QUOTA_BURST_S * SECOND_NS : 0;
 }
@@ -131,9 +132,8 @@ static struct quota_answer refusal(enum quota_kind kind, uint64_t limit, uint64_
 static struct quota_answer take_request(struct client *client, const struct quota_limits *limits,
                                         size_t bytes, uint64_t now_ns)
 {
-    uint64_t requests_ns =
-        limits->requests ? next_token_ns(client->requests_ns, limits->requests, now_ns) : 0;
-    uint64_t bytes_ns = limits->bytes ? next_token_ns(client->bytes_ns, limits->bytes, now_ns) : 0;
+    uint64_t requests_ns = next_token_ns(client->requests_ns, limits->requests, now_ns);
+    uint64_t bytes_ns = next_token_ns(client->bytes_ns, limits->bytes, now_ns);
     if (bytes_ns > requests_ns) return refusal(QUOTA_BYTES, limits->bytes, bytes_ns);
     if (requests_ns) return refusal(QUOTA_REQUESTS, limits->requests, requests_ns);
     if (limits->requests) take(&client->requests_ns, 1, limits->requests, now_ns);
@@ -147,6 +147,16 @@ struct quota_answer quota_request(struct quota *quota, uint64_t client, size_t b
     struct quota_answer answer = take_request(find(quota, client), &quota->limits, bytes, now_ns);
     pthread_mutex_unlock(&quota->mutex);
     return answer;
+}
+
+uint64_t quota_wait_ns(struct quota *quota, uint64_t key, uint64_t now_ns)
+{
+    pthread_mutex_lock(&quota->mutex);
+    const struct client *client = find(quota, key);
+    uint64_t requests_ns = next_token_ns(client->requests_ns, quota->limits.requests, now_ns);
+    uint64_t bytes_ns = next_token_ns(client->bytes_ns, quota->limits.bytes, now_ns);
+    pthread_mutex_unlock(&quota->mutex);
+    return requests_ns > bytes_ns ? requests_ns : bytes_ns;
 }
 
 void quota_bytes(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns)

@@ -43,6 +43,8 @@ struct quota_answer {
 /* Counts a request with a body of this size. The bytes may overdraw the quota, and later requests are then
  * rejected until it has recovered. */
 struct quota_answer quota_request(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns);
+/* Returns the time until quota_request would allow a request of this client, or 0 if it would now. */
+uint64_t quota_wait_ns(struct quota *quota, uint64_t client, uint64_t now_ns);
 /* Counts the bytes of the response to an admitted request. */
 void quota_bytes(struct quota *quota, uint64_t client, size_t bytes, uint64_t now_ns);
 /* Takes a slot of the kind QUOTA_CONNECTIONS or QUOTA_WAITING, until quota_release. */

@@ -159,6 +159,7 @@ static void stop(struct rpc *rpc, enum rpc_code code)
     rpc_count(rpc->host->dispatcher->metrics, rpc->method, code);
     rpc_cancel_calls(rpc);
     heap_remove(&rpc->host->timers, &rpc->timer);
+    heap_remove(&rpc->host->throttled, &rpc->throttle);
     heap_remove(&rpc->host->deadlines, &rpc->deadline);
 }
 
@@ -251,9 +252,21 @@ static bool is_blocked(const struct rpc *rpc)
            !capacity_bytes_free(rpc_capacity(rpc));
 }
 
+/* The further requests of a stream wait for the client's quota. An error would end the stream, and a client
+ * with more watches than its burst allows would then start to create them again forever. */
+static bool throttle(struct rpc *rpc)
+{
+    struct dispatcher *dispatcher = rpc->host->dispatcher;
+    if (!rpc->admission.client || !(rpc->method->flags & RPC_CLIENT_STREAM)) return false;
+    uint64_t now_ns = dispatcher_now_ns(dispatcher);
+    uint64_t wait_ns = quota_wait_ns(dispatcher->shared->quota, rpc->admission.client, now_ns);
+    if (wait_ns) heap_set(&rpc->host->throttled, &rpc->throttle, (now_ns + wait_ns) / 1000000 + 1);
+    return wait_ns > 0;
+}
+
 bool rpc_wants_request(struct rpc *rpc)
 {
-    rpc->holds_request = !rpc->finished && is_blocked(rpc);
+    rpc->holds_request = !rpc->finished && (is_blocked(rpc) || throttle(rpc));
     return !rpc->holds_request;
 }
 
@@ -373,6 +386,7 @@ void rpc_host_free(struct rpc_host *host)
     client_connection_close(&host->detached);
     heap_free(&host->deadlines);
     heap_free(&host->timers);
+    heap_free(&host->throttled);
     arena_free(&host->scratch);
     free(host);
 }
@@ -430,7 +444,12 @@ void rpc_host_run(struct rpc_host *host)
         heap_remove(&host->timers, first);
         rpc->method->timer(rpc);
     }
+    for (struct timer *first; (first = heap_first(&host->throttled)) && first->at_ms <= now_ms;) {
+        heap_remove(&host->throttled, first);
+        rpc_schedule(CONTAINER_OF(first, struct rpc, throttle));
+    }
     rpc_feed_starved(host);
+    rpc_shed_streams(host);
     for (size_t left = STEPS_PER_PASS; left; left--) {
         if (!TAILQ_EMPTY(&host->ready_calls))
             rpc_run_ready_call(host);
@@ -443,12 +462,15 @@ void rpc_host_run(struct rpc_host *host)
 
 uint64_t rpc_host_deadline_ms(const struct rpc_host *host)
 {
-    const struct timer *deadline = heap_first(&host->deadlines), *timer = heap_first(&host->timers);
+    const struct heap *heaps[] = {&host->deadlines, &host->timers, &host->throttled};
     uint64_t at_ms = TAILQ_EMPTY(&host->starved) ? UINT64_MAX : host->starved_retry_ms;
     if (!TAILQ_EMPTY(&host->ready) || !TAILQ_EMPTY(&host->ready_calls)) return 0;
     if (host->leader_streams && host->leader_check_ms < at_ms) at_ms = host->leader_check_ms;
-    if (deadline && deadline->at_ms < at_ms) at_ms = deadline->at_ms;
-    return timer && timer->at_ms < at_ms ? timer->at_ms : at_ms;
+    for (size_t i = 0; i < sizeof heaps / sizeof(struct heap *); i++) {
+        const struct timer *first = heap_first(heaps[i]);
+        if (first && first->at_ms < at_ms) at_ms = first->at_ms;
+    }
+    return at_ms;
 }
 
 bool rpc_host_is_full(const struct rpc_host *host)

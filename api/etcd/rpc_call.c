@@ -7,6 +7,8 @@
 enum {
     STARVED_RETRY_MS = 10,
     CHUNKS_CAPACITY_MAX = 4 * 1024 * 1024, /* Chunks never wait for more free capacity than this. */
+    CHUNKS_ALIVE_MAX = 256 * 1024 * 1024,  /* well above the level at which the node narrows its windows */
+    SHED_INTERVAL_MS = 10,
 };
 
 /* Chunks that wait for capacity. They stay valid because the stream's write is still in flight. */
@@ -192,6 +194,21 @@ void rpc_feed_starved(struct rpc_host *host)
         deliver(call, &write);
     }
     host->starved_retry_ms = dispatcher_now_ms(host->dispatcher) + STARVED_RETRY_MS;
+}
+
+/* The node sends each watcher at least one whole revision, and one connection can have thousands of watchers.
+ * Flow control alone therefore does not bound the memory. Clients resume after Unavailable, without a gap. */
+void rpc_shed_streams(struct rpc_host *host)
+{
+    uint64_t now_ms = dispatcher_now_ms(host->dispatcher);
+    if (chunk_bytes_alive() <= CHUNKS_ALIVE_MAX || now_ms < host->shed_ms + SHED_INTERVAL_MS) return;
+    struct rpc_status status =
+        RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many events on this node wait "
+                                "for slow clients; resume the watch");
+    host->shed_ms = now_ms;
+    while (!TAILQ_EMPTY(&host->starved)) rpc_finish(TAILQ_FIRST(&host->starved)->rpc, status);
+    for (struct rpc *rpc = LIST_FIRST(&host->rpcs); rpc; rpc = LIST_NEXT(rpc, link))
+        if (rpc->has_streams && rpc->congested) rpc_finish(rpc, status);
 }
 
 void rpc_stream_written(struct rpc_call *call)

@@ -19,8 +19,9 @@ struct rpc_host {
     TAILQ_HEAD(, rpc) ready;           /* RPCs that have a deferred callback */
     struct rpc_call_queue ready_calls; /* calls that were rejected, and streams whose chunks were written */
     struct rpc_call_queue starved;     /* streams whose chunks wait for capacity */
-    uint64_t starved_retry_ms;
+    uint64_t starved_retry_ms, shed_ms;
     struct heap deadlines, timers;
+    struct heap throttled; /* streams whose next request waits for the client's quota */
     size_t leader_streams; /* streams that require a leader */
     uint64_t leader_check_ms;
     uint64_t leaderless_ms; /* since when the node has known no leader; 0: it knows one */
@@ -49,7 +50,7 @@ struct rpc {
     size_t commands;  /* submitted commands that have, or may have, taken effect */
     size_t outliving; /* calls for which `close` waits (rpc_outlive) */
     size_t reserved;  /* bytes that count against the node's capacity */
-    struct timer deadline, timer;
+    struct timer deadline, timer, throttle;
     struct rpc_status delayed; /* an error that is sent at `deadline`, unless its code is RPC_OK */
 
     bool require_leader, received, paused, finished;
@@ -78,6 +79,8 @@ void rpc_free_calls(struct rpc *rpc);
 void rpc_run_ready_call(struct rpc_host *host);
 /* Delivers the chunks for which there is capacity by now. */
 void rpc_feed_starved(struct rpc_host *host);
+/* Ends the RPCs that cannot take their chunks, if the chunks of all streams use too much memory. */
+void rpc_shed_streams(struct rpc_host *host);
 
 /* --- rpc_bounds.c --- */
 

@@ -210,6 +210,22 @@ def test_stalled_peers_are_dropped(own_node):
             assert reader.read_until(lambda: reader.responses[unread].reset) == h2.INTERNAL_ERROR
 
 
+def test_streams_that_wait_for_capacity_do_not_pin_a_large_event_each(own_node):
+    """Each stream replays the event by itself, so the node cannot share it."""
+    node = own_node()
+    with node.grpc() as client, Connection(node.etcd_port) as filler, Connection(node.etcd_port) as raw, \
+            client.stream("Watch", {"create_request": {"key": b"small"}}) as healthy:
+        request = message("Watch", create_request={"key": b"large", "start_revision": client.put(b"large", bytes(3 * MIB // 2))})
+        assert healthy.receive().created
+        fill_capacity(node, filler)
+        streams = []
+        while not (streams and raw.responses[streams[0]].status) and len(streams) < 400:
+            streams.append(stream := raw.start("Watch", request, end=False))
+            raw.read_until(lambda: raw.responses[stream].body or raw.responses[stream].status)
+        assert len(streams) < 400 and raw.status(streams[0])[0] == "UNAVAILABLE"
+        assert client.put(b"small") == healthy.receive().header.revision
+
+
 def has_all_arrived(connection):
     """Returns True if the peer's kernel acknowledges everything that was sent, which it may delay by 40 ms."""
     end = time.monotonic() + 0.2

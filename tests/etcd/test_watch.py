@@ -3,10 +3,11 @@
 import http.client
 import json
 import re
+import time
 
 import pytest
 
-from tests.etcd.client import prefix_range, to_json
+from tests.etcd.client import EtcdError, prefix_range, to_json
 from tests.etcd.messages import METHODS
 from tests.support.node import until
 from tests.support.stream import Stream
@@ -258,10 +259,35 @@ def test_the_limit_on_streams_refuses_only_the_new_watch(own_node):
         assert until_progress(stream)[1] == {0: [b"a"], 1: [b"a"]}
 
 
-def test_a_quota_ends_the_stream_with_an_error_after_which_clients_resume(own_node):
-    node = own_node("--client-requests-per-second", "5")
-    with node.grpc() as client, client.stream("Watch", create(key=b"a"), *[{"progress_request": {}}] * 1000) as stream:
-        assert stream.error().args == ("UNAVAILABLE", "etcdserver: too many requests")
+@pytest.mark.parametrize("transport", ["grpc", "gateway"])
+def test_a_quota_delays_the_requests_of_an_open_stream(own_node, transport):
+    """If the stream ended instead, clientv3 would create all its watches again, and exceed the quota again."""
+    node = own_node("--client-requests-per-second", "50")
+    began = time.monotonic()
+    with getattr(node, transport)() as client, client.stream("Watch", *[create(key=b"a")] * 130) as stream:
+        assert [stream.receive().watch_id for _ in range(130)] == list(range(130))
+    assert time.monotonic() - began > 0.5  # A burst has 100 requests.
+
+
+def test_a_quota_rejects_a_new_stream_with_an_error_after_which_clients_resume(own_node):
+    def is_rejected():
+        with client.stream("Watch", create(key=b"a")) as stream:
+            try:
+                return not stream.receive().created
+            except EtcdError as error:
+                return error.args == ("UNAVAILABLE", "etcdserver: too many requests")
+
+    with own_node("--client-requests-per-second", "1").grpc() as client:
+        until(is_rejected, "a stream is rejected")
+
+
+def test_below_level_5_the_errors_name_the_level(own_node):
+    with own_node("--max-level", "4").grpc() as client, client.stream("Watch", create(key=b"a")) as stream:
+        response = stream.receive()
+        assert response.created and response.canceled and "level 5" in response.cancel_reason
+        for method in ("Lock", "Campaign", "Leader"):
+            error = client.error(method, name=b"job")
+            assert error.code == "FAILED_PRECONDITION" and "level 5" in error.message
 
 
 def test_a_shutdown_ends_streams_with_an_error_after_which_clients_resume(own_node):
