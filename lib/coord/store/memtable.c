@@ -150,6 +150,7 @@ void memtable_set(struct memtable *table, struct buffered *row, struct slice val
     }
     if (value.size > row->capacity) {
         row->capacity = (uint32_t)round_capacity(value.size);
+        // NOLINTNEXTLINE(performance-no-int-to-ptr): arena_alloc would zero the copy first
         row->value = (uint8_t *)(uintptr_t)arena_copy(&table->arena, value).data;
         table->bytes += row->capacity;
     } else if (value.size) {
