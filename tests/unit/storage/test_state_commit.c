@@ -64,6 +64,7 @@ static void rows_change_while_the_disk_hangs(void **state)
     assert_int_equal(end(f), 0);
     faults_clear();
     assert_int_equal(state_dirty(f->state), 3);
+    assert_int_equal(state_committed(f->state).applied, 2);
     assert_int_equal(state_synced(f->state).applied, 1);
     assert_true(has(f, "a", "active") && !has(f, "c", "frozen"));
     reopen(f);
