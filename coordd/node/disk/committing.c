@@ -95,6 +95,8 @@ void committing_tick(struct node *node)
 {
     struct state *state = node->contents.state;
     struct committing *committing = &node->disk.committing;
+    /* A snapshot or a compaction may have replaced the state whose commit failed. */
+    if (!state_dirty(state)) committing->blocked = false;
     if (state_committing(state) || !state_dirty(state)) return;
     if (node->now_ms < committing->due_ms && (committing->blocked || !buffer_exceeds(node, COMMIT_PAGES)))
         return;
