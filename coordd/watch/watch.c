@@ -3,7 +3,6 @@
 
 #include "base/check.h"
 #include "base/memory.h"
-#include "coord/primitive/watch_keys.h"
 
 enum { SLOT_MS = WATCH_HEARTBEAT_MS / WATCH_SLOTS };
 

@@ -2,7 +2,6 @@
  * for all who need it. A watcher joins when it has what lies before the convoy; at the end of the history all
  * who are left in it become live, in the same step, so nothing falls in between. */
 #include "base/check.h"
-#include "coord/primitive/watch_keys.h"
 #include "coordd/watch/watch_internal.h"
 
 enum { ROWS_PER_TURN = 256, BYTES_PER_TURN = 1024 * 1024 };

@@ -237,6 +237,14 @@ void send_revision(struct watches *watches, struct arena *arena, struct event *e
 void watch_catchup_step(struct watches *watches);
 bool watch_catchup_pending(const struct watches *watches);
 
+/* watch_resume.c */
+/* Returns true if the history has every event after `since` for the scope with this path. */
+bool watch_keys_can_resume(struct rows *rows, struct slice path, bool prefix, uint64_t since);
+/* The same for a new stream, to which the compaction mark applies as well. */
+bool watch_keys_can_start(struct rows *rows, struct slice path, bool prefix, uint64_t since);
+/* Returns the oldest revision after which any new stream can start. */
+uint64_t watch_keys_oldest(struct rows *rows);
+
 /* watch_hold.c */
 /* Starts the streams whose acquiring command has succeeded. */
 void holds_begin(struct watches *watches);

@@ -11,6 +11,8 @@
 
 #include "coord/primitive/watch.h"
 
+#define WATCH_KEYS_PATH "/kv/"
+
 enum { WATCH_KEYS_CODE = 121 };
 
 struct watch_keys_args {
@@ -21,12 +23,5 @@ struct watch_keys_args {
 };
 extern const struct record watch_keys_args_record;
 void watch_keys(struct arena *arena, const void *arguments, struct watch_request *request);
-
-/* Returns true if the history has every event after `since` for the scope with this path. */
-bool watch_keys_can_resume(struct rows *rows, struct slice path, bool prefix, uint64_t since);
-/* The same for a new stream, to which the compaction mark applies as well. */
-bool watch_keys_can_start(struct rows *rows, struct slice path, bool prefix, uint64_t since);
-/* Returns the oldest revision after which any new stream can start. */
-uint64_t watch_keys_oldest(struct rows *rows);
 
 #endif
