@@ -17,7 +17,7 @@ static const struct field *holders_of(const struct record *result)
 bool plain_exists(const struct operation *operation)
 {
     if (operation->plain || !operation->result) return operation->plain;
-    return record_field(operation->result, SLICE("token")) || holders_of(operation->result);
+    return record_field(operation->result, SLICE("token"));
 }
 
 /* --- fields that the table names --- */

@@ -84,3 +84,8 @@ def test_a_page_of_contended_locks_is_bounded(admin):
         narrow = admin.with_rights("narrow", "/locks/b")
         assert [lock["name"] for lock in narrow("GET", "locks?waiting=true")["locks"]] == ["b"]
         assert [lock["name"] for lock in narrow("GET", "summary")["locks"]] == ["b"]
+
+
+def test_the_summary_has_no_plain_text_form(admin):
+    status, _, _ = admin.node.request("GET", "/v1/summary", None, admin.headers | {"Accept": "text/plain"})
+    assert status == 406
