@@ -432,13 +432,19 @@ static void check_leader(struct rpc_host *host, uint64_t now_ms)
     }
 }
 
+/* clientv3 repeats even a write after DeadlineExceeded if its own timer has not fired yet. */
+static void time_out(struct rpc *rpc)
+{
+    finish_now(rpc, rpc_awaits_command(rpc) ? ETCD_TIMED_OUT
+                                            : RPC_STATUS(DEADLINE_EXCEEDED, "context deadline exceeded"));
+}
+
 void rpc_host_run(struct rpc_host *host)
 {
     uint64_t now_ms = dispatcher_now_ms(host->dispatcher);
     check_leader(host, now_ms);
     for (struct timer *first; (first = heap_first(&host->deadlines)) && first->at_ms <= now_ms;)
-        finish_now(CONTAINER_OF(first, struct rpc, deadline),
-                   RPC_STATUS(DEADLINE_EXCEEDED, "context deadline exceeded"));
+        time_out(CONTAINER_OF(first, struct rpc, deadline));
     for (struct timer *first; (first = heap_first(&host->timers)) && first->at_ms <= now_ms;) {
         struct rpc *rpc = CONTAINER_OF(first, struct rpc, timer);
         heap_remove(&host->timers, first);

@@ -88,6 +88,13 @@ void rpc_cancel_calls(struct rpc *rpc)
     for (struct rpc_call *call = LIST_FIRST(&rpc->calls); call; call = LIST_NEXT(call, link)) silence(call);
 }
 
+bool rpc_awaits_command(const struct rpc *rpc)
+{
+    for (const struct rpc_call *call = LIST_FIRST(&rpc->calls); call; call = LIST_NEXT(call, link))
+        if (call->exchange.call && call->exchange.operation->kind == OPERATION_COMMAND) return true;
+    return false;
+}
+
 void rpc_free_calls(struct rpc *rpc)
 {
     for (struct rpc_call *call = LIST_FIRST(&rpc->calls), *next; call; call = next) {

@@ -75,6 +75,8 @@ void rpc_schedule(struct rpc *rpc);
 /* Cancels the calls of an RPC that has finished. Their structs remain until rpc_free_calls. */
 void rpc_cancel_calls(struct rpc *rpc);
 void rpc_free_calls(struct rpc *rpc);
+/* Returns true if the node has a command of this RPC and has not responded yet. */
+bool rpc_awaits_command(const struct rpc *rpc);
 /* Runs the deferred callback of the first call in host->ready_calls. */
 void rpc_run_ready_call(struct rpc_host *host);
 /* Delivers the chunks for which there is capacity by now. */

@@ -1,8 +1,9 @@
 /* Maps coordd's outcomes to gRPC statuses.
  *
  * Clients act on these statuses by themselves. etcd's Go client repeats a read after any Unavailable. It
- * repeats a write only after an Unavailable that its own transport has produced, and after the two errors
- * that make it fetch a new token. Applications also treat "no leader" and "too many requests" as "not done".
+ * repeats a write after an Unavailable that its own transport has produced, after the two errors that make
+ * it fetch a new token, and after a DeadlineExceeded or Canceled that arrives while its context is still
+ * valid. Applications also treat "no leader" and "too many requests" as "not done".
  * A write whose outcome is unknown therefore gets "request timed out", which means exactly that in etcd. */
 #include "api/etcd/rpc_status.h"
 

@@ -24,6 +24,7 @@ from tests.support.node import until
 OK = ("OK", "")
 TOO_MANY = ("RESOURCE_EXHAUSTED", "etcdserver: too many requests")
 NO_LEADER = ("UNAVAILABLE", "etcdserver: no leader")
+TIMED_OUT = ("UNAVAILABLE", "etcdserver: request timed out")
 ADMIN = "an-admin-token-for-tests"
 NAMES = "DNS:localhost,IP:127.0.0.1"
 MIB = 1024 * 1024
@@ -172,7 +173,7 @@ def test_large_messages_are_bounded_while_small_ones_continue(own_node):
         assert metric(node, "http_bytes_in_flight") <= metric(node, "http_bytes_in_flight_max")
         assert "overloaded" in client.error("Range", key=b"large").message
         # This write is applied, but its response does not fit.
-        assert client.error("Put", key=b"large", prev_kv=True).args == ("UNAVAILABLE", "etcdserver: request timed out")
+        assert client.error("Put", key=b"large", prev_kv=True).args == TIMED_OUT
         assert client.get(b"large").version == 2
     until(lambda: metric(node, "http_bytes_in_flight") == 0, "the capacity is released")
 
@@ -236,34 +237,55 @@ def has_all_arrived(connection):
     return True
 
 
+@contextlib.contextmanager
+def fake_node(*tls_files, threads=1):
+    """Yields the process of tests/api/fake_node.c and its etcd port."""
+    port, = free_ports(1)
+    command = [os.environ["TEST_FAKE_NODE"], str(threads), "100", "0", f"127.0.0.1:{port}", *tls_files]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1) as fake:
+        assert fake.stdout.readline().startswith("port ")
+        yield fake, port
+        assert fake.communicate("stop\n")[0].endswith("done\n") and fake.returncode == 0
+
+
+@contextlib.contextmanager
+def frozen_until_barrier(fake):
+    """Stops the server, and requests a barrier as it continues."""
+    fake.send_signal(signal.SIGSTOP)
+    try:
+        os.waitpid(fake.pid, os.WUNTRACED)
+        yield
+        fake.stdin.write("barrier 1\n")
+    finally:
+        fake.send_signal(signal.SIGCONT)
+
+
 @pytest.mark.parametrize("secure", [False, True])
 def test_an_expiry_barrier_waits_for_a_renewal_behind_other_frames(authority, tls_flags, secure):
     """While the server is frozen, more arrives than a few passes would read. A barrier is requested as it continues."""
-    port, = free_ports(1)
-    command = [os.environ["TEST_FAKE_NODE"], "1", "100", "0", f"127.0.0.1:{port}", *(tls_flags[3::2] if secure else ())]
     ignored = frame(0xf0, 0, 0) * 45000
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1) as fake:
-        assert fake.stdout.readline().startswith("port ")
-        with Connection(port, tls=client_context(authority.ca) if secure else None) as raw:
-            attempts = []  # whether the renewal has fitted into the server's socket buffer
-            while attempts.count(True) < 3 and len(attempts) < 12:
-                raw.send(frame(0xf0, 0, 0, bytes(h2.FRAME_MAX)) * 1000)  # The kernel enlarges the buffer of a busy socket.
-                stream = raw.start("LeaseKeepAlive")
-                raw.ping()
-                fake.send_signal(signal.SIGSTOP)
-                try:
-                    os.waitpid(fake.pid, os.WUNTRACED)
-                    raw.send(ignored + data_frames(stream, message("LeaseKeepAlive", ID=1)))
-                    attempts.append(has_all_arrived(raw.socket))
-                    fake.stdin.write("barrier 1\n")
-                finally:
-                    fake.send_signal(signal.SIGCONT)
-                line = fake.stdout.readline()
-                assert line == f"barrier 1 after {len(attempts)} calls\n" or not attempts[-1]
-                assert raw.status(stream) == NO_LEADER
-        assert fake.communicate("stop\n")[0] == "done\n" and fake.returncode == 0
+    with (fake_node(*(tls_flags[3::2] if secure else ())) as (fake, port),
+          Connection(port, tls=client_context(authority.ca) if secure else None) as raw):
+        attempts = []  # whether the renewal has fitted into the server's socket buffer
+        while attempts.count(True) < 3 and len(attempts) < 12:
+            raw.send(frame(0xf0, 0, 0, bytes(h2.FRAME_MAX)) * 1000)  # The kernel enlarges the buffer of a busy socket.
+            stream = raw.start("LeaseKeepAlive")
+            raw.ping()
+            with frozen_until_barrier(fake):
+                raw.send(ignored + data_frames(stream, message("LeaseKeepAlive", ID=1)))
+                attempts.append(has_all_arrived(raw.socket))
+            line = fake.stdout.readline()
+            assert line == f"barrier 1 after {len(attempts)} calls\n" or not attempts[-1]
+            assert raw.status(stream) == NO_LEADER
     if not any(attempts):
         pytest.skip("the socket buffers of this machine are too small")
+
+
+def test_a_write_in_flight_does_not_end_with_an_exceeded_deadline():
+    """If its own timer has not fired yet, clientv3 repeats any request that fails with DeadlineExceeded."""
+    with fake_node() as (_, port), Connection(port) as raw:
+        assert raw.call("Put", {"grpc-timeout": "20m"}, key=b"a") == TIMED_OUT
+        assert raw.call("Range", {"grpc-timeout": "20m"}, key=b"a")[0] == "DEADLINE_EXCEEDED"
 
 
 def test_without_a_quorum_no_error_claims_more_than_is_known(tmp_path):
@@ -285,4 +307,4 @@ def test_without_a_quorum_no_error_claims_more_than_is_known(tmp_path):
             if status == NO_LEADER:  # On a slow machine the leader steps down before the write arrives.
                 assert leader.request("GET", "/v1/kv/b")[0] == 404
             else:
-                assert status == ("UNAVAILABLE", "etcdserver: request timed out")
+                assert status == TIMED_OUT
