@@ -132,6 +132,11 @@ static void answer_barriers(struct dispatcher *dispatcher)
     }
 }
 
+void dispatcher_postpone_barrier(struct dispatcher *dispatcher)
+{
+    dispatcher->barrier_passes++;
+}
+
 void dispatcher_end_pass(struct dispatcher *dispatcher, size_t passes_to_read_all)
 {
     submit_calls(dispatcher);

@@ -104,6 +104,14 @@ static inline bool dispatcher_has_barrier(const struct dispatcher *dispatcher)
     return dispatcher->barriers != NULL;
 }
 
+/* Returns true if dispatcher_end_pass is about to answer a barrier. A protocol that still holds renewals that
+ * it has read then calls dispatcher_postpone_barrier, which adds one pass. */
+static inline bool dispatcher_barrier_is_due(const struct dispatcher *dispatcher)
+{
+    return dispatcher->barriers && dispatcher->barrier_passes == 1;
+}
+void dispatcher_postpone_barrier(struct dispatcher *dispatcher);
+
 /* This descriptor is readable when dispatcher_receive has work to do. */
 static inline int dispatcher_descriptor(const struct dispatcher *dispatcher)
 {

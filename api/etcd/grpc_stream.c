@@ -11,6 +11,9 @@ enum {
     /* While the node is overloaded, a connection can still open this many streams, and twice as many for
      * renewals. */
     STREAMS_GUARANTEED = 64,
+    /* Credit is returned at half of this, and the other half is about what a socket's buffer holds. Renewals
+     * thus reach a slow node as they do without flow control. */
+    RENEWALS_WINDOW = 8 * 1024 * 1024,
 };
 
 #define NO_COPY (NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE)
@@ -361,6 +364,8 @@ void grpc_stream_begin(struct grpc_stream *stream)
     nghttp2_session_change_extpri_stream_priority(grpc->session, stream->id, &priority, 1);
     stream->many_requests = head->method->flags & RPC_CLIENT_STREAM;
     if (stream->many_requests) stream->request_ms = 0;
+    if (stream->many_requests && vital)
+        nghttp2_session_set_local_window_size(grpc->session, NGHTTP2_FLAG_NONE, stream->id, RENEWALS_WINDOW);
     stream->rpc = rpc_open(grpc->options.host, &(struct rpc_options){.method = head->method,
                                                                      .transport = &transport,
                                                                      .context = stream,

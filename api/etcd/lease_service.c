@@ -9,8 +9,10 @@
 #include <stdlib.h>
 
 enum {
-    TTL_MIN_S = 2,     /* etcd raises a shorter TTL to this one too. */
-    NO_SUCH_LEASE = 1, /* A valid ID that no lease has, because no log entry has the index 0. */
+    TTL_MIN_S = 2,       /* etcd raises a shorter TTL to this one too. */
+    NO_SUCH_LEASE = 1,   /* A valid ID that no lease has, because no log entry has the index 0. */
+    RENEWALS_MAX = 4096, /* in flight for one stream */
+    CREDENTIAL_BYTES_MAX = 512 * 1024, /* the copies of a JWT in those renewals */
 };
 
 /* An ID that is not positive also goes to the node, so that the caller is checked in the same way. */
@@ -92,12 +94,15 @@ struct keep_alive {
     bool half_closed;
 };
 
-/* A stream with this many renewals in flight is not read until some complete. The expiry barrier does not
- * wait for its further requests, but exceeding the thread's limit on calls would fail all of its leases. */
+/* A full stream is paused until some of its renewals complete. All streams together leave half of the thread's
+ * calls to other requests, except that each may always have one renewal in flight. */
 static bool is_full(struct rpc *rpc)
 {
     const struct keep_alive *stream = rpc_state(rpc);
-    return stream->count >= rpc_dispatcher(rpc)->calls_max / 2;
+    const struct dispatcher *dispatcher = rpc_dispatcher(rpc);
+    return stream->count >= RENEWALS_MAX ||
+           stream->count * rpc_credential_size(rpc) >= CREDENTIAL_BYTES_MAX ||
+           (stream->count && dispatcher->call_count >= dispatcher->calls_max / 2);
 }
 
 static void drop_first(struct keep_alive *stream)

@@ -58,6 +58,11 @@ void rpc_set_token(struct rpc *rpc, struct slice token)
     rpc->info.authorization = slice_of(text, scheme.size + token.size);
 }
 
+size_t rpc_credential_size(const struct rpc *rpc)
+{
+    return rpc->info.authorization.size + rpc->info.certificate.size;
+}
+
 void rpc_set_timer(struct rpc *rpc, uint64_t delay_ms)
 {
     if (delay_ms == UINT64_MAX || rpc->finished)
@@ -155,6 +160,7 @@ static bool is_leader_stream(const struct rpc *rpc)
 static void stop(struct rpc *rpc, enum rpc_code code)
 {
     rpc->finished = true;
+    rpc_set_holding(rpc, false);
     rpc->host->leader_streams -= is_leader_stream(rpc);
     rpc_count(rpc->host->dispatcher->metrics, rpc->method, code);
     rpc_cancel_calls(rpc);
@@ -243,8 +249,8 @@ struct rpc *rpc_open(struct rpc_host *host, const struct rpc_options *options)
     return rpc;
 }
 
-/* The expiry barrier does not wait for a request that the transport holds. A client that renews thousands of
- * leases at once is therefore served even while its responses pile up. */
+/* A client that renews thousands of leases at once may read no response before it has sent all requests, so
+ * it is served even while its responses pile up. */
 static bool is_blocked(const struct rpc *rpc)
 {
     if (rpc->paused || !rpc->congested) return rpc->paused;
@@ -266,7 +272,7 @@ static bool throttle(struct rpc *rpc)
 
 bool rpc_wants_request(struct rpc *rpc)
 {
-    rpc->holds_request = !rpc->finished && (is_blocked(rpc) || throttle(rpc));
+    rpc_set_holding(rpc, !rpc->finished && (is_blocked(rpc) || throttle(rpc)));
     return !rpc->holds_request;
 }
 
@@ -464,6 +470,7 @@ void rpc_host_run(struct rpc_host *host)
         else
             break;
     }
+    rpc_check_barrier(host);
 }
 
 uint64_t rpc_host_deadline_ms(const struct rpc_host *host)

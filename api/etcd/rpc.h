@@ -67,10 +67,12 @@ struct dispatcher *rpc_dispatcher(struct rpc *rpc);
 const char *rpc_advertised_url(const struct rpc *rpc);
 /* Replaces the client's token for later calls. Authenticate uses this to check a password. */
 void rpc_set_token(struct rpc *rpc, struct slice token);
+/* Returns the size of the client's credentials, which each call may copy. */
+size_t rpc_credential_size(const struct rpc *rpc);
 /* Schedules the method's `timer`, and replaces an earlier time. A delay of UINT64_MAX cancels it. */
 void rpc_set_timer(struct rpc *rpc, uint64_t delay_ms);
-/* While an RPC is paused, further requests and the half-close wait in the transport. Never pause a stream of
- * renewals, because the expiry barrier does not wait for it. */
+/* While an RPC is paused, further requests and the half-close wait in the transport. With RPC_VITAL, an
+ * expiry barrier waits for those requests. */
 void rpc_pause(struct rpc *rpc, bool paused);
 /* Counts memory that the service keeps, such as joined pages, against the node's capacity until the RPC is
  * freed. If there is no capacity, this finishes the RPC with an error and returns false. */

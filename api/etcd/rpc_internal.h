@@ -25,6 +25,8 @@ struct rpc_host {
     size_t leader_streams; /* streams that require a leader */
     uint64_t leader_check_ms;
     uint64_t leaderless_ms; /* since when the node has known no leader; 0: it knows one */
+    size_t renewal_holders; /* RPCs whose transport holds renewals */
+    uint64_t barrier_ms;    /* since when an expiry barrier has waited for them; 0: none waits */
 
     struct arena scratch; /* for the duration of one request message */
     struct {
@@ -54,10 +56,11 @@ struct rpc {
     struct rpc_status delayed; /* an error that is sent at `deadline`, unless its code is RPC_OK */
 
     bool require_leader, received, paused, finished;
-    bool has_streams;   /* api/call/ counts the bytes of streams, so the responses are not counted again. */
-    bool ready;         /* It is in host->ready. */
-    bool congested;     /* The service is owed a `drained`. */
-    bool holds_request; /* The transport is owed a `resume`. */
+    bool has_streams;    /* api/call/ counts the bytes of streams, so the responses are not counted again. */
+    bool ready;          /* It is in host->ready. */
+    bool congested;      /* The service is owed a `drained`. */
+    bool holds_request;  /* The transport is owed a `resume`. */
+    bool delays_barrier; /* The transport has held renewals ever since the barrier was due. */
 };
 
 static inline struct capacity *rpc_capacity(const struct rpc *rpc)
@@ -83,6 +86,13 @@ void rpc_run_ready_call(struct rpc_host *host);
 void rpc_feed_starved(struct rpc_host *host);
 /* Ends the RPCs that cannot take their chunks, if the chunks of all streams use too much memory. */
 void rpc_shed_streams(struct rpc_host *host);
+
+/* --- rpc_barrier.c --- */
+
+/* Sets rpc->holds_request. */
+void rpc_set_holding(struct rpc *rpc, bool holds);
+/* Postpones an expiry barrier that is due while a transport holds renewals that arrived before it. */
+void rpc_check_barrier(struct rpc_host *host);
 
 /* --- rpc_bounds.c --- */
 

@@ -54,6 +54,7 @@ def header_frames(stream, method, extra=None):
 class Response:
     def __init__(self):
         self.body, self.status, self.reset = bytearray(), None, None
+        self.credit = 0  # what the server has added to the stream's initial window
 
     def messages(self, method):
         """Returns the complete messages that have arrived."""
@@ -111,6 +112,8 @@ class Connection(Closing):
                                              urllib.parse.unquote(headers.get("grpc-message", "")))
         elif kind == RST_STREAM:
             self.responses[stream].reset = int.from_bytes(payload, "big")
+        elif kind == WINDOW_UPDATE:
+            self.responses[stream].credit += int.from_bytes(payload, "big")
         elif kind == GOAWAY:
             self.goaway = struct.unpack(">II", payload[:8])  # the last stream and the error code
         self.pongs += kind == PING and flags == ACK

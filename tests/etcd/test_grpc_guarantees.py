@@ -4,6 +4,8 @@ honest errors when the quorum is lost."""
 import contextlib
 import fcntl
 import os
+import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -15,7 +17,7 @@ import time
 import pytest
 
 from tests.etcd import http2 as h2
-from tests.etcd.http2 import Connection, data_frames, frame, message, number
+from tests.etcd.http2 import Connection, data_frames, frame, header_frames, message, number
 from tests.etcd.servers import EtcdCluster, metric
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
@@ -25,6 +27,7 @@ OK = ("OK", "")
 TOO_MANY = ("RESOURCE_EXHAUSTED", "etcdserver: too many requests")
 NO_LEADER = ("UNAVAILABLE", "etcdserver: no leader")
 TIMED_OUT = ("UNAVAILABLE", "etcdserver: request timed out")
+RENEWAL = message("LeaseKeepAlive", ID=2)
 ADMIN = "an-admin-token-for-tests"
 NAMES = "DNS:localhost,IP:127.0.0.1"
 MIB = 1024 * 1024
@@ -279,6 +282,63 @@ def test_an_expiry_barrier_waits_for_a_renewal_behind_other_frames(authority, tl
             assert raw.status(stream) == NO_LEADER
     if not any(attempts):
         pytest.skip("the socket buffers of this machine are too small")
+
+
+@pytest.mark.parametrize("transport", ["grpc", "gateway"])
+def test_an_expiry_barrier_waits_for_more_renewals_than_may_be_in_flight(transport):
+    """Each of 64 threads may have 1,024 calls in flight."""
+    count, threads = 5000, 64
+    with fake_node(threads=threads) as (fake, port), Connection(port, greeting=transport == "grpc") as raw:
+        with frozen_until_barrier(fake):
+            if transport == "grpc":
+                raw.start("LeaseKeepAlive", RENEWAL * count, end=False)
+            else:
+                body = b'{"ID":2}' * count
+                raw.send(b"POST /v3/lease/keepalive HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n" % len(body) + body)
+            until(lambda: has_all_arrived(raw.socket), "the renewals have arrived")
+        assert [fake.stdout.readline() for _ in range(threads)][-1] == f"barrier 1 after {count} calls\n"
+
+
+def test_a_client_that_reads_no_responses_cannot_prevent_expiry():
+    """The second connection takes nearly all of the node's capacity, so the stream soon stops at its unread responses."""
+    with fake_node() as (fake, port), Connection(port, window=0) as raw, Connection(port) as filler:
+        stream = raw.start("LeaseKeepAlive", b"\0", end=False)
+        while not filler.responses[filler.last_stream].status:
+            filler.start("Put", b"\0" + number(MIB // 2), end=False)
+            filler.ping()
+            filler.ping()
+        raw.send(data_frames(stream, (RENEWAL * 40000)[1:]))
+        raw.ping()
+        fake.stdin.write("barrier 1\n")
+        assert int(fake.stdout.readline().split()[3]) < 40000
+        raw.send(h2.window_setting(h2.WINDOW_MAX))
+        code, text = raw.status(stream)
+        assert code == "UNAVAILABLE" and "renewals" in text
+
+
+def test_flow_control_does_not_hold_back_a_burst_of_renewals(own_node):
+    with Connection(own_node().etcd_port) as raw:
+        stream = raw.start("LeaseKeepAlive")
+        raw.ping()
+        raw.ping()
+        assert raw.responses[stream].credit >= 6 * MIB
+
+
+def test_several_streams_of_renewals_share_the_limit_on_calls(own_node):
+    with Connection(own_node("--api-threads", "64").etcd_port) as raw:
+        streams = [raw.new_stream() for _ in range(4)]
+        raw.send(b"".join(header_frames(each, "LeaseKeepAlive") + data_frames(each, RENEWAL * 550, end=True) for each in streams))
+        assert [raw.status(each) for each in streams] == [OK] * 4
+
+
+def test_a_long_token_is_not_copied_for_thousands_of_renewals():
+    with fake_node() as (fake, port), Connection(port) as raw:
+        def peak_kib():
+            return int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{fake.pid}/status").read_text())[1])
+
+        before = peak_kib()
+        assert raw.status(raw.start("LeaseKeepAlive", RENEWAL * 4000, headers={"token": "a.b." + "c" * 30000})) == OK
+        assert peak_kib() - before < 30 * 1024 or os.environ.get("TEST_SANITIZE")  # Sanitizers keep freed memory.
 
 
 def test_a_write_in_flight_does_not_end_with_an_exceeded_deadline():
