@@ -345,10 +345,18 @@ static struct rpc_status check_limits(const struct grpc_stream *stream, bool vit
     return RPC_SUCCESS;
 }
 
+static void close_connection(void *context)
+{
+    grpc_go_away(((struct grpc_stream *)context)->grpc);
+}
+
 void grpc_stream_begin(struct grpc_stream *stream)
 {
-    static const struct rpc_transport transport = {
-        .send = send_message, .finish = finish, .unsent = unsent, .resume = advance};
+    static const struct rpc_transport transport = {.send = send_message,
+                                                   .finish = finish,
+                                                   .unsent = unsent,
+                                                   .resume = advance,
+                                                   .close_connection = close_connection};
     struct grpc *grpc = stream->grpc;
     const struct grpc_head *head = &grpc->head;
     bool vital = head->method && (head->method->flags & RPC_VITAL);

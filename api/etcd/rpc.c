@@ -295,7 +295,8 @@ static bool admit(struct rpc *rpc, size_t size)
     } else if (!(rpc->method->flags & RPC_VITAL) && quota_is_on(dispatcher->shared->quota)) {
         const struct caller *caller = caller_of(rpc->info.authorization, rpc->info.certificate,
                                                 dispatcher->shared->admin, &host->scratch);
-        exchange_admit(&rpc->admission, caller, size, &problem);
+        if (exchange_admit(&rpc->admission, caller, size, &problem) == QUOTA_CONNECTIONS)
+            rpc->transport->close_connection(rpc->context);
     }
     if (!problem.outcome) return true;
     /* After any code but Unavailable, clientv3 would close all watches of the stream instead of resuming them. */

@@ -151,6 +151,8 @@ struct rpc_transport {
     /* rpc_wants_request was false and may now be true. This callback runs from the event loop, and it may
      * call the functions below. */
     void (*resume)(void *context);
+    /* The client has too many connections. Close this one when its open RPCs have ended. */
+    void (*close_connection)(void *context);
 };
 
 /* The RPCs of one API thread. */

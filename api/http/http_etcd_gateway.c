@@ -138,7 +138,12 @@ static void on_resume(void *context)
     deliver_requests(context);
 }
 
-static const struct rpc_transport transport = {on_send, on_finish, count_unsent, on_resume};
+static void close_connection(void *context)
+{
+    ((struct gateway_request *)context)->request->req->http1_is_persistent = 0;
+}
+
+static const struct rpc_transport transport = {on_send, on_finish, count_unsent, on_resume, close_connection};
 
 /* --- responses --- */
 

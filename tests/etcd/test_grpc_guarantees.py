@@ -3,6 +3,7 @@ honest errors when the quorum is lost."""
 
 import contextlib
 import fcntl
+import http.client
 import os
 import pathlib
 import re
@@ -120,6 +121,19 @@ def test_quotas_apply_to_everything_but_renewals(own_node):
         assert TOO_MANY in [raw.status(stream) for stream in streams]
         renewals = raw.start("LeaseKeepAlive", message("LeaseKeepAlive", ID=lease) * 200)
         assert raw.status(renewals) == OK and len(raw.receive(renewals, "LeaseKeepAlive")) == 200
+
+
+def test_a_connection_above_the_clients_limit_is_closed(own_node):
+    node = own_node("--client-connections-max", "1")
+    with Connection(node.etcd_port) as first, Connection(node.etcd_port) as second:
+        until(lambda: first.call("Range", key=b"a") == OK, "the connection is admitted", pause_s=0.05)
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.etcd_port)) as gateway:
+            gateway.request("POST", "/v3/kv/range", '{"key": "YQ=="}')
+            response = gateway.getresponse()
+            assert response.status == 429 and response.will_close
+        assert second.call("Range", key=b"a") == TOO_MANY
+        assert second.end() == h2.NO_ERROR
+        assert first.call("Range", key=b"a") == OK
 
 
 def test_a_connection_above_the_limit_can_only_renew(own_node):
