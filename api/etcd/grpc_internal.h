@@ -34,7 +34,8 @@ struct grpc_stream {
     enum rpc_code code;
     struct buffer message; /* the status message, in percent-encoding */
 
-    size_t bytes; /* its share of grpc->bytes */
+    size_t token_bytes; /* the size of a large token, which the RPC keeps */
+    size_t bytes;       /* its share of grpc->bytes */
     bool many_requests, has_request, half_closed, half_close_delivered;
     bool held;       /* The RPC does not want the next message yet. */
     bool rejected;   /* Further input is discarded. */

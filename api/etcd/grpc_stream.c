@@ -8,6 +8,8 @@ enum {
     PREFIX_SIZE = 5, /* A message begins with a flag for compression and its size in 4 bytes. */
     MESSAGE_TEXT_MAX = 1024,
     STREAM_BYTES = 1024, /* the memory of a stream that only stays open because its client does not read */
+    TINY_BYTES =
+        4096, /* A token or message up to this size needs no capacity; the RPC itself takes as much. */
     /* While the node is overloaded, a connection can still open this many streams, and twice as many for
      * renewals. */
     STREAMS_GUARANTEED = 64,
@@ -36,8 +38,8 @@ static uint64_t now_ms(const struct grpc_stream *stream)
 static void count_buffers(struct grpc_stream *stream)
 {
     struct grpc *grpc = stream->grpc;
-    size_t bytes =
-        stream->input.capacity + stream->output.capacity + (stream->output.size ? STREAM_BYTES : 0);
+    size_t bytes = stream->token_bytes + stream->input.capacity + stream->output.capacity +
+                   (stream->output.size ? STREAM_BYTES : 0);
     size_t before = grpc->bytes > CAPACITY_SMALL_BYTES ? grpc->bytes : 0;
     grpc->bytes += bytes - stream->bytes;
     stream->bytes = bytes;
@@ -48,6 +50,13 @@ static void count_buffers(struct grpc_stream *stream)
         capacity_add_bytes(capacity_of(stream), after - before);
     else
         capacity_remove_bytes(capacity_of(stream), before - after);
+}
+
+/* Small requests normally need no capacity, but one connection can have thousands of them. */
+static bool has_capacity(const struct grpc_stream *stream, size_t bytes)
+{
+    return bytes <= TINY_BYTES || stream->grpc->bytes - stream->bytes + bytes <= CAPACITY_SMALL_BYTES ||
+           bytes <= capacity_bytes_free(capacity_of(stream));
 }
 
 /* Unlike buffer_reserve, this does not round a large size up, so that it takes no more of the capacity. */
@@ -230,7 +239,7 @@ static struct slice deliver_messages(struct grpc_stream *stream, struct slice by
 static bool reserve_input(struct grpc_stream *stream, size_t total)
 {
     if (total <= stream->input.capacity) return true;
-    if (!capacity_has_bytes(capacity_of(stream), total)) {
+    if (!has_capacity(stream, total)) {
         metric_add(&stream->grpc->dispatcher->metrics->refused[REFUSED_BYTES], 1);
         reject(stream, RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this node is receiving too many large "
                                                "requests; retry later or use another node"));
@@ -325,6 +334,7 @@ void grpc_stream_free(struct grpc_stream *stream)
     buffer_free(&stream->input);
     buffer_free(&stream->output);
     buffer_free(&stream->message);
+    stream->token_bytes = 0;
     count_buffers(stream);
     LIST_REMOVE(stream, link);
     stream->grpc->stream_count--;
@@ -338,8 +348,9 @@ static struct rpc_status check_limits(const struct grpc_stream *stream, bool vit
         grpc_go_away(grpc);
         return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many connections to this node are open");
     }
-    if (grpc->stream_count > (size_t)STREAMS_GUARANTEED * (vital ? 2 : 1) &&
-        (rpc_host_is_full(grpc->options.host) || !capacity_bytes_free(capacity_of(stream))))
+    bool guaranteed = grpc->stream_count <= (size_t)STREAMS_GUARANTEED * (vital ? 2 : 1);
+    if (!has_capacity(stream, grpc->head.token.size) ||
+        (!guaranteed && (rpc_host_is_full(grpc->options.host) || !capacity_bytes_free(capacity_of(stream)))))
         return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many requests are in progress on this node; "
                                        "retry later or use another node");
     return RPC_SUCCESS;
@@ -374,6 +385,10 @@ void grpc_stream_begin(struct grpc_stream *stream)
     if (stream->many_requests) stream->request_ms = 0;
     if (stream->many_requests && vital)
         nghttp2_session_set_local_window_size(grpc->session, NGHTTP2_FLAG_NONE, stream->id, RENEWALS_WINDOW);
+    if (head->token.size > TINY_BYTES) {
+        stream->token_bytes = head->token.size;
+        count_buffers(stream);
+    }
     stream->rpc = rpc_open(grpc->options.host, &(struct rpc_options){.method = head->method,
                                                                      .transport = &transport,
                                                                      .context = stream,

@@ -195,6 +195,22 @@ def test_large_messages_are_bounded_while_small_ones_continue(own_node):
     until(lambda: metric(node, "http_bytes_in_flight") == 0, "the capacity is released")
 
 
+@pytest.mark.parametrize("part", ["message", "token"])
+def test_many_small_requests_are_bounded_like_a_large_one(own_node, part):
+    node, size = own_node(), 16000
+    with Connection(node.etcd_port) as raw, Connection(node.etcd_port) as filler:
+        streams = [raw.start("LeaseKeepAlive") for _ in range(100 if part == "message" else 0)]
+        raw.ping()
+        fill_capacity(node, filler)
+        for stream in streams:
+            raw.send(data_frames(stream, b"\0" + number(size)))
+        streams = streams or [raw.start("LeaseKeepAlive", headers={"token": "x" * size}) for _ in range(100)]
+        raw.ping()
+        raw.ping()
+        assert "overloaded" in str(raw.responses[streams[-1]].status)
+        assert metric(node, "http_bytes_in_flight") <= metric(node, "http_bytes_in_flight_max")
+
+
 def test_large_events_wait_for_capacity(own_node):
     node = own_node()
     with node.grpc() as client:
