@@ -69,7 +69,7 @@ static const struct field fence_fields[] = {
 static const struct record fence_record = RECORD("fence", guarded_args, fence_fields);
 
 /* LOCK:TOKEN or election/NAME:TOKEN; in a header, the name is percent-encoded. */
-static bool read_fence(struct argument *argument, bool in_header, struct slice value,
+static bool read_fence(struct argument *argument, const char *fence_name, bool in_header, struct slice value,
                        struct guarded_args *guard)
 {
     size_t colon = value.size;
@@ -80,10 +80,10 @@ static bool read_fence(struct argument *argument, bool in_header, struct slice v
                 (name.size <= LOCK_NAME_MAX || slice_starts_with(name, SLICE("election/"))) &&
                 setting_text(&setting, &fence_fields[0], name) &&
                 setting_text(&setting, &fence_fields[1], slice_skip(value, colon));
-    if (!in_header)
-        return done || refuse(argument, ARGUMENT_FENCE, "must be LOCK:TOKEN or election/NAME:TOKEN");
-    return done || refuse(argument, "Coord-Fence",
-                          "must be LOCK:TOKEN or election/NAME:TOKEN, with the name percent-encoded once");
+    return done ||
+           refuse(argument, fence_name,
+                  in_header ? "must be LOCK:TOKEN or election/NAME:TOKEN, with the name percent-encoded once"
+                            : "must be LOCK:TOKEN or election/NAME:TOKEN");
 }
 
 static bool guard(const struct conditions *conditions, const struct operation *operation,
@@ -98,7 +98,8 @@ static bool guard(const struct conditions *conditions, const struct operation *o
         return !conditions->fence.data || refuse(argument, fence_name, "is supported only on writes");
     if (conditions->retry_key.data && !read_key(argument, key_name, conditions->retry_key, guard))
         return false;
-    if (conditions->fence.data && !read_fence(argument, !conditions->as_arguments, conditions->fence, guard))
+    if (conditions->fence.data &&
+        !read_fence(argument, fence_name, !conditions->as_arguments, conditions->fence, guard))
         return false;
     *item = (struct operation_item){operation, call->args};
     guard->operation = (struct list){item, 1};
