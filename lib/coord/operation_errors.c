@@ -36,13 +36,6 @@ static bool streams(const struct operation *operation)
     return operation->kind == OPERATION_STREAM;
 }
 
-static bool returns_secret(const struct operation *operation)
-{
-    for (size_t i = 0; i < operation->args->field_count; i++)
-        if (operation->args->fields[i].flags & FIELD_SECRET) return true;
-    return false;
-}
-
 const struct error_group error_groups[] = {
     {"request", "The request is invalid, or it needs a higher cluster feature level.",
      "bad_request bad_json bad_field bad_path bad_host cross_site not_acceptable body_too_large "
@@ -60,7 +53,6 @@ const struct error_group error_groups[] = {
     {"long poll", "A long poll could not start or was interrupted.", "revision_gone wait_broken_off", polls},
     {"wait", "The request was interrupted while it waited.", "session_over wait_broken_off", waits},
     {"stream", "The stream cannot start at the requested revision.", "revision_gone", streams},
-    {"secret", "A retry cannot return the secret again.", "secret_not_replayed", returns_secret},
     {NULL, NULL, NULL, NULL},
 };
 

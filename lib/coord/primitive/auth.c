@@ -501,7 +501,7 @@ static const struct operation operations[] = {
      .description = "coordd stores only a digest of the secret, so it cannot show the secret again. The "
                     "caller must have, or be allowed to manage, each of the policies. The token cannot "
                     "outlive the caller's own credential.",
-     .outcomes = "created token_exists policy_not_found senseless secret_not_replayed"},
+     .outcomes = "created token_exists policy_not_found senseless"},
     {.code = 408,
      .name = "token.get",
      .may = MAY_READ,
