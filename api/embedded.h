@@ -2,7 +2,7 @@
 #ifndef COORDD_API_EMBEDDED_H
 #define COORDD_API_EMBEDDED_H
 
-#include <stddef.h>
+#include "base/slice.h"
 
 /* A table of files ends with an entry whose name is NULL. */
 struct embedded_file {
@@ -10,5 +10,10 @@ struct embedded_file {
     const char *bytes; /* followed by a null byte, which size does not count */
     size_t size;
 };
+
+/* Returns the file at a URL path, or NULL. The table is served under `base`, such as "/ui/", and a directory
+ * yields its file with the name `index`. */
+const struct embedded_file *embedded_find(const struct embedded_file *files, struct slice path,
+                                          const char *base, const char *index);
 
 #endif

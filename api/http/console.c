@@ -20,12 +20,7 @@ static bool redirects(struct slice path)
 
 static const struct embedded_file *find(struct slice path)
 {
-    if (!slice_starts_with(path, SLICE(CONSOLE_PATH))) return NULL;
-    struct slice name = slice_skip(path, strlen(CONSOLE_PATH));
-    if (!name.size) name = SLICE("index.html");
-    for (const struct embedded_file *file = console_files; file->name; file++)
-        if (slice_is(name, file->name)) return file;
-    return NULL;
+    return embedded_find(console_files, path, CONSOLE_PATH, "index.html");
 }
 
 bool console_has(struct slice path)

@@ -2,20 +2,6 @@
 
 #include <string.h>
 
-const struct embedded_file *manual_find(const struct embedded_file *pages, struct slice path)
-{
-    if (!slice_starts_with(path, SLICE(MANUAL_PATH))) return NULL;
-    struct slice wanted = slice_skip(path, sizeof MANUAL_PATH - 1);
-    bool directory = path.data[path.size - 1] == '/';
-    for (const struct embedded_file *page = pages; page->name; page++) {
-        struct slice name = slice_text(page->name);
-        if (slice_starts_with(name, wanted) &&
-            slice_is(slice_skip(name, wanted.size), directory ? "README.md" : ""))
-            return page;
-    }
-    return NULL;
-}
-
 static const char *next_line(const char *text)
 {
     text += strcspn(text, "\n");

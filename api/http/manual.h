@@ -10,8 +10,6 @@
 
 extern const struct embedded_file manual_pages[];
 
-/* Returns the page at a path such as /guide/locks.md, or NULL. A directory yields its README.md. */
-const struct embedded_file *manual_find(const struct embedded_file *pages, struct slice path);
 /* Appends /llms.txt, which lists every page with its title and its first sentence. */
 void manual_index(const struct embedded_file *pages, struct buffer *out);
 

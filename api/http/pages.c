@@ -142,7 +142,7 @@ static struct reply write_manual_index(struct page_request *request, struct buff
 
 static struct reply write_manual_page(struct page_request *request, struct buffer *body)
 {
-    const struct embedded_file *page = manual_find(manual_pages, request->path);
+    const struct embedded_file *page = embedded_find(manual_pages, request->path, MANUAL_PATH, "README.md");
     if (!page)
         return error_reply("the manual has no page with this path; GET /llms.txt lists all pages",
                            request->outcome = OUTCOME_ROUTE_NOT_FOUND, body);
