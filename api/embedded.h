@@ -9,6 +9,7 @@ struct embedded_file {
     const char *name;  /* relative to the base directory, such as "reference/lock.md" */
     const char *bytes; /* followed by a null byte, which size does not count */
     size_t size;
+    uint64_t digest; /* 52 bits of a hash of the bytes, which the build computes */
 };
 
 /* Returns the file at a URL path, or NULL. The table is served under `base`, such as "/ui/", and a directory

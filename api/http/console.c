@@ -2,7 +2,6 @@
 
 #include "api/embedded.h"
 #include "base/check.h"
-#include "base/crc32c.h"
 
 #include <stdio.h>
 
@@ -58,10 +57,9 @@ struct reply console_reply(struct slice path, struct slice if_none_match, struct
     }
     const struct embedded_file *file = find(path);
     /* The tag depends only on the contents, so all nodes behind a load balancer agree on it. */
-    uint64_t tag = (uint64_t)file->size << 32 | crc32c(0, file->bytes, file->size);
     struct reply reply = {
-        .status = 304, .tagged = true, .revision = tag, .policy = POLICY, .revalidate = true};
-    if (has_tag(if_none_match, tag)) return reply;
+        .status = 304, .tagged = true, .revision = file->digest, .policy = POLICY, .revalidate = true};
+    if (has_tag(if_none_match, file->digest)) return reply;
     buffer_add(body, file->bytes, file->size);
     reply.status = 200;
     reply.type = type_of(file);
