@@ -133,6 +133,26 @@ static void who_needs_another_lease_ends_alone(void **state)
     assert_int_equal(ASK("kv.get", "{\"key\":\"a\"}"), OUTCOME_KEY_NOT_FOUND);
 }
 
+/* The size of the stored action does not show how much it will write. */
+static void an_action_that_rewrites_a_value_gets_its_own_entry(void **state)
+{
+    struct coord_world *world = *state;
+    struct apply apply;
+    struct map keys = {0};
+    DO("lease.create", "{\"on_expire\":[{\"op\":\"kv.put\",\"key\":\"a\",\"ignore_value\":true}]}");
+    DO("lease.create", "{\"on_expire\":[{\"op\":\"kv.put\",\"key\":\"b\",\"ignore_lease\":true}]}");
+    DO("kv.put", "{\"key\":\"a\",\"value\":\"kept\"}");
+    apply_begin(&apply, world->rows, &world->arena, world->index, 0, 0);
+    assert_true(lease_on_expire_work(&apply, 0x800000, &keys) == SIZE_MAX);
+    assert_true(lease_on_expire_work(&apply, 0x900000, &keys) < SIZE_MAX);
+    map_free(&keys);
+    expire(world, 8, 8);
+    assert_string_equal(told(world), "done");
+    ASK("kv.get", "{\"key\":\"a\"}");
+    SAYS("kept");
+    SAYS("\"version\":2");
+}
+
 static void it_must_be_a_transaction(void **state)
 {
     struct coord_world *world = *state;
@@ -205,6 +225,7 @@ int main(void)
         COORD_TEST(what_is_refused_leaves_nothing_behind),
         COORD_TEST(several_in_one_entry_follow_each_other),
         COORD_TEST(who_needs_another_lease_ends_alone),
+        COORD_TEST(an_action_that_rewrites_a_value_gets_its_own_entry),
         COORD_TEST(it_must_be_a_transaction),
         COORD_TEST(it_is_done_with_the_rights_of_who_wrote_it),
         COORD_TEST(what_nobody_wrote_is_done_with_the_rights_of_nobody),
