@@ -1,11 +1,13 @@
 """The KV service: what the differential test cannot compare, such as large ranges, limits, permissions and the native API."""
 
 import base64
+import os
 import random
 import threading
 
 import pytest
 
+from tests.cluster.test_state_map import SHIM, fill, small_map
 from tests.etcd.client import prefix_range
 from tests.support.node import until
 
@@ -15,6 +17,7 @@ COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 FUTURE = "etcdserver: mvcc: required revision is a future revision"
 DUPLICATE = "etcdserver: duplicate key given in txn request"
 DENIED = "etcdserver: permission denied"
+NO_SPACE = "etcdserver: mvcc: database space exceeded"
 ADMIN = "an-admin-token-for-tests"
 
 
@@ -225,6 +228,22 @@ def test_the_largest_value_reaches_every_node_and_can_be_read_without_a_quorum(c
     cluster.kill9(leader, follower)
     with cluster[behind].grpc() as client:
         assert client.get(b"big", revision=revision, serializable=True).value == first
+
+
+@pytest.mark.skipif(not SHIM or bool(os.environ.get("TEST_SANITIZE")), reason="the shim needs the plain build")
+def test_a_transaction_can_free_space_in_a_full_store(own_node, tmp_path):
+    (tmp_path / "no address space").touch()
+    node = own_node(environment=small_map(tmp_path, 16))
+    fill(node, "k")
+    with node.grpc() as client:
+        assert client.error("Txn", success=[delete(key=b"k0")], failure=[nested(success=[put(b"a")])]).message == NO_SPACE
+        unchanged = {"key": b"k0", "target": "MOD", "mod_revision": client.get(b"k0").mod_revision}
+        # Kubernetes deletes every object in this way.
+        assert client.call("Txn", compare=[unchanged], success=[delete(key=b"k0")], failure=[read(key=b"k0")]).succeeded
+        assert client.get(b"k0") is None
+    for operation, status in ("kv.put", 507), ("kv.delete", 200):
+        request = {"then": [{"op": operation, "key": "k1"}]}
+        assert node.request("POST", "/v1/txn", request, {"Idempotency-Key": operation})[0] == status
 
 
 # --- transactions ---

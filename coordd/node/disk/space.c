@@ -18,13 +18,27 @@ const char *space_detail(enum space space)
     return "free some space on the disk of the data directory; no restart is needed";
 }
 
+static bool has_flag(const struct operation *operation, const void *args, enum operation_flag flag)
+{
+    const struct operation_item *part;
+    if (operation->flags & flag) return true;
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+        if (has_flag(part->operation, part->args, flag)) return true;
+    return false;
+}
+
+bool space_is_needed(const struct operation *operation, const void *args)
+{
+    return has_flag(operation, args, OPERATION_GROWS);
+}
+
 /* Workers may finish their tasks in a full store, although results and dead-letter copies need space. A node
  * survives the end of its disk but not the end of its map, so it stops dispatching tasks before that. */
-const char *space_refusal(struct node *node, const struct operation *operation)
+const char *space_refusal(struct node *node, const struct operation *operation, const void *args)
 {
-    if ((operation->flags & OPERATION_STARTS_WORK) && node->disk.health.map_critical)
+    if (node->disk.health.map_critical && has_flag(operation, args, OPERATION_STARTS_WORK))
         return space_detail(SPACE_MAP_FULL);
-    if (!(operation->flags & OPERATION_GROWS)) return NULL;
+    if (!space_is_needed(operation, args)) return NULL;
     enum space space = space_of(node);
     return space == SPACE_AVAILABLE ? NULL : space_detail(space);
 }

@@ -12,8 +12,10 @@ enum space { SPACE_AVAILABLE, SPACE_DISK_FULL, SPACE_MAP_FULL };
 enum space space_of(struct node *node);
 /* Returns the detail of a 507 response for a full disk or a full map. */
 const char *space_detail(enum space space);
+/* A transaction needs space if one of its operations does, in either branch. */
+bool space_is_needed(const struct operation *operation, const void *args);
 /* Returns the detail of the 507 response if the leader must reject the command, and NULL otherwise. */
-const char *space_refusal(struct node *node, const struct operation *operation);
+const char *space_refusal(struct node *node, const struct operation *operation, const void *args);
 
 /* The leader does not tell a follower which of the two is full. */
 #define SPACE_LEADER_DETAIL                                                                                  \

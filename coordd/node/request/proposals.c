@@ -168,11 +168,6 @@ static void mark_sent(struct node *node, struct proposal *proposal, uint64_t ter
     if (proposal->call) pending_sent(node->pending, proposal->number, node->request.session.id);
 }
 
-static const char *space_error(struct node *node, const struct operation *operation, const void *args)
-{
-    return space_refusal(node, operation == operation_guarded ? guarded_operation(args) : operation);
-}
-
 /* The commands that are proposed between two writes must fit into one frame of the log. The rest stay
  * queued. */
 static bool batch_is_full(const struct node *node)
@@ -186,7 +181,8 @@ static void propose_here(struct node *node)
     struct proposal *head = &node->request.proposals.queued;
     while (head->next != head && !batch_is_full(node) && !raft_transferring(node->raft)) {
         struct proposal *proposal = head->next;
-        const char *refusal = proposal->call ? space_error(node, proposal->operation, proposal->args) : NULL;
+        const char *refusal =
+            proposal->call ? space_refusal(node, proposal->operation, proposal->args) : NULL;
         if (refusal) {
             fail_proposal(node, proposal, OUTCOME_STORAGE_FULL, refusal);
             continue;
@@ -467,7 +463,7 @@ static bool propose_for(struct node *node, const struct follower_stream *stream,
     bool too_large = item->args.size > COMMAND_ARGS_MAX;
     if (!too_large && !record_decode(operation->args, args, item->args, &node->turn)) return false;
     /* Only older versions send an oversized command, and a full disk is the only refusal that they know. */
-    if (too_large || space_error(node, operation, args)) {
+    if (too_large || space_refusal(node, operation, args)) {
         struct wire_refuse refuse = {stream->session, item->number, OUTCOME_STORAGE_FULL, node->leader.term};
         node_send(node, stream->node, WIRE_REFUSE, &refuse);
         return true;

@@ -122,7 +122,7 @@ static bool is_blocked(const struct node *node, const struct call *call)
     /* Streams are served from the applied state. */
     if (call->operation->kind == OPERATION_STREAM) return false;
     return node->disk.saving.blocked &&
-           (command ? (call->operation->flags & OPERATION_GROWS) != 0 : !call->stale);
+           (command ? space_is_needed(call->operation, call->args) : !call->stale);
 }
 
 void requests_calls(struct node *node, struct call *calls)

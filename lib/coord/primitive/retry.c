@@ -380,12 +380,6 @@ static void run_once(struct apply *apply, const struct guarded_args *args, const
     buffer_free(&value);
 }
 
-const struct operation *guarded_operation(const struct guarded_args *args)
-{
-    const struct operation_item *items = args->operation.items;
-    return args->operation.count ? items[0].operation : operation_guarded;
-}
-
 static void run_noted(struct apply *apply, const struct operation_item *item)
 {
     struct answer **place = apply->answers_end;

@@ -469,7 +469,6 @@ static const struct operation operations[] = {
                 .method = "POST",
                 .path = "/v1/txn",
                 .kind = OPERATION_COMMAND,
-                .flags = OPERATION_GROWS,
                 .args = &txn_record,
                 .result = &done_record,
                 .refusal = &refused_record,

@@ -71,8 +71,6 @@ struct guarded_args {
     const struct caller *by; /* the caller; NULL skips authorization */
 };
 extern const struct operation *const operation_guarded;
-/* Returns the inner operation, or the wrapper's own operation if there is none. */
-const struct operation *guarded_operation(const struct guarded_args *args);
 void guarded_apply(struct apply *apply, const void *args);
 extern const struct record guarded_record;
 

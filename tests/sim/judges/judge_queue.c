@@ -40,7 +40,7 @@ static bool good(enum outcome outcome)
 const struct operation *model_operation(const struct command *command)
 {
     if (command->operation != operation_guarded) return command->operation;
-    return guarded_operation(command->args);
+    return operation_part(operation_guarded, command->args, 0)->operation;
 }
 
 /* --- answers that hand out --- */

@@ -161,7 +161,7 @@ static void a_key_guards_a_command(void **state)
     const struct operation_item *item = tried.guard->operation.items;
     assert_ptr_equal(item->operation, &set);
     assert_ptr_equal(item->args, tried.call_args);
-    assert_ptr_equal(guarded_operation(tried.guard), &set);
+    assert_ptr_equal(operation_part(operation_guarded, tried.guard, 0)->operation, &set);
 }
 
 static void a_key_may_be_quoted(void **state)

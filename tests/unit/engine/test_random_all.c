@@ -444,7 +444,7 @@ static void ask_again(void)
     void *guarded = arena_alloc(&world->arena, operation_guarded->args->size);
     if (!keyed.size) return;
     CHECK(record_decode(operation_guarded->args, guarded, keyed, &world->arena));
-    world->asked[world->index + 1] = guarded_operation(guarded);
+    world->asked[world->index + 1] = operation_part(operation_guarded, guarded, 0)->operation;
     apply_command(operation_guarded, guarded, draw_origin());
 }
 

@@ -2,6 +2,7 @@
 /* A follower and its leader, between whom the test loses, repeats and delays frames: what becomes of
  * commands, and of the follower's session. */
 #include "coord/access.h"
+#include "coord/primitive/txn.h"
 #include "tests/unit/node/proposals_test.h"
 
 #include "coordd/node/disk/space.h"
@@ -86,17 +87,30 @@ static void a_refusal_is_told(void **state)
     is_answered_with(world, call, OUTCOME_STORAGE_FULL);
 }
 
+/* Also checks that a transaction with this operation gets the same response. */
+static bool lacks_space(struct node *node, const char *name)
+{
+    struct arena arena = {0};
+    struct operation_item item = {.operation = operation_by_name(slice_text(name))};
+    item.args = arena_alloc(&arena, item.operation->args->size);
+    const char *refusal = space_refusal(node, item.operation, item.args);
+    assert_ptr_equal(space_refusal(node, operation_txn, &(struct txn_args){.otherwise = {&item, 1}}),
+                     refusal);
+    arena_free(&arena);
+    return refusal;
+}
+
 static void no_task_is_dispatched_near_the_end_of_the_map(void **state)
 {
     struct world *world = *state;
-    const struct operation *claim = operation_by_name(SLICE("queue.claim"));
     struct node *leader = &world->leader;
     leader->disk.health.map_full = true;
-    assert_null(space_refusal(leader, claim));
+    assert_true(lacks_space(leader, "queue.enqueue"));
+    assert_false(lacks_space(leader, "queue.claim"));
     leader->disk.health.map_critical = true;
-    assert_non_null(space_refusal(leader, claim));
-    assert_non_null(space_refusal(leader, operation_by_name(SLICE("queue.next"))));
-    assert_null(space_refusal(leader, operation_by_name(SLICE("queue.complete"))));
+    assert_true(lacks_space(leader, "queue.claim"));
+    assert_true(lacks_space(leader, "queue.next"));
+    assert_false(lacks_space(leader, "queue.complete"));
 }
 
 /* Released versions do not check the size. The command therefore grows after this follower has accepted it.
