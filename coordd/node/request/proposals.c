@@ -20,6 +20,7 @@
 #include "coord/access.h"
 #include "coord/coord.h"
 #include "coord/level.h"
+#include "coord/primitive/kv/kv_records.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"
 #include "coordd/node/context.h"
@@ -168,6 +169,21 @@ static void mark_sent(struct node *node, struct proposal *proposal, uint64_t ter
     if (proposal->call) pending_sent(node->pending, proposal->number, node->request.session.id);
 }
 
+/* A small command can make every node rewrite large values. These bytes count as well, on the leader too, so
+ * that such commands cannot pile up in the log. */
+static void count_in_stream(struct node *node, struct proposal *proposal, size_t sent_bytes)
+{
+    proposal->bytes = sent_bytes + kv_rewritten_bytes(node->rows, proposal->operation, proposal->args);
+    node->request.proposals.stream_bytes += proposal->bytes;
+}
+
+/* The node's own commands may enter a full stream, because a marker may be needed to empty it. */
+static bool stream_takes_next(const struct proposals *proposals)
+{
+    const struct proposal *next = proposals->queued.next;
+    return next != &proposals->queued && (proposals->stream_bytes < STREAM_BYTES_MAX || !next->call);
+}
+
 /* The commands that are proposed between two writes must fit into one frame of the log. The rest stay
  * queued. */
 static bool batch_is_full(const struct node *node)
@@ -178,9 +194,9 @@ static bool batch_is_full(const struct node *node)
 
 static void propose_here(struct node *node)
 {
-    struct proposal *head = &node->request.proposals.queued;
-    while (head->next != head && !batch_is_full(node) && !raft_transferring(node->raft)) {
-        struct proposal *proposal = head->next;
+    struct proposals *proposals = &node->request.proposals;
+    while (stream_takes_next(proposals) && !batch_is_full(node) && !raft_transferring(node->raft)) {
+        struct proposal *proposal = proposals->queued.next;
         const char *refusal =
             proposal->call ? space_refusal(node, proposal->operation, proposal->args) : NULL;
         if (refusal) {
@@ -190,15 +206,9 @@ static void propose_here(struct node *node)
         mark_sent(node, proposal, node->leader.term, 0);
         CHECK(node_propose(node, proposal->operation, proposal->args, node->request.session.id,
                            proposal->number));
-        node->request.proposals.proposed_bytes += node->payload.size + PROPOSAL_OVERHEAD;
+        proposals->proposed_bytes += node->payload.size + PROPOSAL_OVERHEAD;
+        count_in_stream(node, proposal, 0);
     }
-}
-
-/* The node's own commands may enter a full stream, because a marker may be needed to empty it. */
-static bool stream_takes_next(const struct proposals *proposals)
-{
-    const struct proposal *next = proposals->queued.next;
-    return next != &proposals->queued && (proposals->stream_bytes < STREAM_BYTES_MAX || !next->call);
 }
 
 /* Moves the next queued proposal to the stream and returns it, or returns the head of `sent` if none can
@@ -229,10 +239,7 @@ static struct proposal *send_frame(struct node *node, struct proposal *from, boo
         struct slice args = arena_copy(&node->turn, buffer_slice(&node->payload));
         items[propose.proposals.count++] = (struct wire_proposal){from->operation->code, from->number, args};
         bytes += args.size + PROPOSAL_OVERHEAD;
-        if (first_time) {
-            from->bytes = args.size + PROPOSAL_OVERHEAD;
-            proposals->stream_bytes += from->bytes;
-        }
+        if (first_time) count_in_stream(node, from, args.size + PROPOSAL_OVERHEAD);
         from = first_time ? extend_stream(node) : from->next;
     }
     node_send(node, node->status.leader, WIRE_PROPOSE, &propose);
@@ -326,8 +333,7 @@ void proposals_send(struct node *node)
 
 bool proposals_idle(const struct node *node)
 {
-    bool has_next = node->leader.term ? node->request.proposals.queued.next != &node->request.proposals.queued
-                                      : stream_takes_next(&node->request.proposals);
+    bool has_next = stream_takes_next(&node->request.proposals);
     return !has_next || !node->request.session.id || !node_open_term(node) || raft_transferring(node->raft) ||
            batching_until_ms(node) || batch_is_full(node);
 }

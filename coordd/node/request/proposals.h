@@ -45,8 +45,9 @@ struct proposals {
     size_t count;                 /* The number of proposals in both lists. */
     uint64_t own_number;          /* The number of the node's newest own command. */
     uint64_t term, session, next; /* This node's stream, and the next position in it. */
-    size_t stream_bytes;  /* The size of the proposals that were sent to a leader and are still in `sent`. */
-    uint64_t activity_ms; /* When the stream last made progress, was sent or was probed. */
+    size_t
+        stream_bytes; /* What the proposals in `sent` took on the link, and the values that they rewrite. */
+    uint64_t activity_ms;    /* When the stream last made progress, was sent or was probed. */
     uint64_t proposed_bytes; /* The total that this node has appended to the log for its own clients. */
     struct follower_stream streams[RAFT_MEMBERS_MAX];
     size_t stream_count;

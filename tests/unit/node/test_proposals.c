@@ -2,7 +2,7 @@
 /* A follower and its leader, between whom the test loses, repeats and delays frames: what becomes of
  * commands, and of the follower's session. */
 #include "coord/access.h"
-#include "coord/primitive/txn.h"
+#include "coord/primitive/kv/kv_records.h"
 #include "tests/unit/node/proposals_test.h"
 
 #include "coordd/node/disk/space.h"
@@ -170,6 +170,39 @@ static void a_backlog_is_sent_as_the_log_takes_it(void **state)
     go_on(world, 1000, 0);
     assert_int_equal(take_answers(&world->follower, OUTCOME_CREATED), BACKLOG);
     assert_int_equal(count_of("lease.create"), BACKLOG);
+}
+
+static void submit_put(struct node *node, struct kv_put_args args)
+{
+    struct call *call = call_new();
+    call->operation = kv_operation(KV_OP_PUT);
+    call->args = memcpy(arena_alloc(&call->arena, sizeof args), &args, sizeof args);
+    call->arrived_ms = node->now_ms;
+    proposals_add_call(node, call);
+}
+
+/* Such a put is a tiny entry, but every node writes the whole value again when it applies the entry. */
+static void puts_that_keep_a_large_value_are_paced_like_large_commands(void **state)
+{
+    struct world *world = *state;
+    struct node *nodes[] = {&world->follower, &world->leader};
+    go_on(world, 1000, 0);
+    submit_put(nodes[0],
+               (struct kv_put_args){.key = SLICE("k"), .value = slice_of(arena_alloc(&kept, MIB), MIB)});
+    for (int i = 0; i < 3; i++) {
+        turn(&world->leader); /* It opens a session for its own clients. */
+        go_on(world, 100, 0);
+    }
+    assert_int_equal(take_answers(nodes[0], OUTCOME_CREATED), 1);
+    for (size_t n = 0; n < 2; n++) {
+        for (int i = 0; i < BACKLOG; i++)
+            submit_put(nodes[n], (struct kv_put_args){.key = SLICE("k"), .ignore_value = true});
+        for (int i = 0; i < BACKLOG / 4; i++) {
+            turn(&world->leader);
+            go_on(world, 100, 0);
+            assert_int_equal(take_answers(nodes[n], OUTCOME_OK), 4);
+        }
+    }
 }
 
 static void lost_refusals_do_not_block_a_backlog(void **state)
@@ -458,6 +491,7 @@ int main(void)
         TEST(no_task_is_dispatched_near_the_end_of_the_map),
         TEST(the_leader_refuses_an_oversized_command_of_an_older_follower),
         TEST(a_backlog_is_sent_as_the_log_takes_it),
+        TEST(puts_that_keep_a_large_value_are_paced_like_large_commands),
         TEST(lost_refusals_do_not_block_a_backlog),
         TEST(a_lost_refusal_is_seen_by_what_came_after),
         TEST(a_lost_refusal_is_seen_when_nothing_came_after),

@@ -7,6 +7,7 @@
 #include "coord/level.h"
 #include "coord/old_detail.h"
 #include "coord/primitive/object.h"
+#include "coord/primitive/txn.h"
 
 /* --- put --- */
 
@@ -455,6 +456,23 @@ static const struct operation operations[] = {
 const struct operation *kv_operation(enum kv_operation which)
 {
     return &operations[which];
+}
+
+uint64_t kv_rewritten_bytes(struct rows *rows, const struct operation *operation, const void *args)
+{
+    enum { ASSUMED_BYTES = 64 * 1024 }; /* An entry that is not applied yet may enlarge the value. */
+    const struct operation_item *part;
+    uint64_t bytes = 0;
+    if (operation == operation_txn || operation == operation_guarded) {
+        for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+            bytes += kv_rewritten_bytes(rows, part->operation, part->args);
+    } else if (operation == kv_operation(KV_OP_PUT) && ((const struct kv_put_args *)args)->ignore_value) {
+        struct kv_version newest;
+        bool found =
+            kv_newest(&(struct apply){.rows = rows}, ((const struct kv_put_args *)args)->key, &newest);
+        bytes = found && newest.size > ASSUMED_BYTES ? newest.size : ASSUMED_BYTES;
+    }
+    return bytes;
 }
 
 static bool exists(struct apply *apply, const struct condition *condition)
