@@ -202,21 +202,26 @@ func (g *Grant) renewedLocked(sent time.Duration, t terms) {
 // confirm renews a new grant that may be as old as the wait for it. It returns false if the grant has already ended.
 func (g *Grant) confirm(ctx context.Context) (bool, error) {
 	for now() >= g.renewAt {
-		r, limit := g.renewal(g.names[0])
-		response, err := g.client.send(ctx, r, g.client.config.Timeout, limit)
+		t, sent, err := g.renewBeforeUse(ctx)
 		if grantEnded(err) {
 			return false, nil
-		}
-		var t terms
-		if err == nil {
-			err = response.decode(&t)
 		}
 		if err != nil {
 			return false, err
 		}
-		if g.countFrom(response.sentAt, t); now() < g.stopAt {
+		if g.countFrom(sent, t); now() < g.stopAt {
 			break
 		}
 	}
 	return true, nil
+}
+
+// renewBeforeUse renews a grant that the client does not keep yet. It also returns when the successful attempt was sent.
+func (g *Grant) renewBeforeUse(ctx context.Context) (t terms, sent time.Duration, err error) {
+	r, limit := g.renewal(g.names[0])
+	response, err := g.client.send(ctx, r, g.client.config.Timeout, limit)
+	if err == nil {
+		err = response.decode(&t)
+	}
+	return t, response.sentAt, err
 }

@@ -321,23 +321,18 @@ func (d *delivery) findClaimTime(ctx context.Context, grants []*Grant, start tim
 	if d.claimed = start; received-start <= timeout/20 {
 		return true, nil
 	}
-	r, limit := shortest.renewal(shortest.Name)
-	response, err := shortest.client.send(ctx, r, shortest.client.config.Timeout, limit)
+	t, sent, err := shortest.renewBeforeUse(ctx)
 	if errors.Is(err, ErrRefused) {
 		return false, nil
-	}
-	var t terms
-	if err == nil {
-		err = response.decode(&t)
 	}
 	if err != nil {
 		return false, err
 	}
-	grants[0].countFrom(response.sentAt, t)
+	grants[0].countFrom(sent, t)
 	if t.TimeoutLeftMs == 0 { // The node is too old to report it. A new claim gets the task without a wait.
 		return received-start <= min(timeout/4, claimAgeMax), nil
 	}
-	d.claimed = max(start, min(response.sentAt+milliseconds(t.TimeoutLeftMs)-timeout, received))
+	d.claimed = max(start, min(sent+milliseconds(t.TimeoutLeftMs)-timeout, received))
 	return true, nil
 }
 
