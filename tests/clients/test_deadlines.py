@@ -147,9 +147,10 @@ def lock_acquired_again_on_its_lease(t):
     c = t.client([t.relay().url])
     quiet, broken = (c.hold(name=t.name + suffix, ttl=TTL) for suffix in "ab")
     name, lease = t.name + "b", broken.tell("data").result()["lease"]
+    other = t.name + "c"  # It keeps the lease alive during the transaction.
     t.api("POST", "txn", json.dumps({"then": [
-        {"op": "kv.put", "key": name, "value": "x", "lease": lease}, {"op": "lock.break", "name": name},
-        {"op": "lock.acquire", "name": name, "lease": lease}, {"op": "kv.delete", "key": name}]}))
+        {"op": "lock.acquire", "name": other, "lease": lease}, {"op": "lock.break", "name": name},
+        {"op": "lock.acquire", "name": name, "lease": lease}, {"op": "lock.break", "name": other}]}))
     eventually(lambda: broken.seen("lost"), "the stop signal")
     quiet.finish().result()
 
