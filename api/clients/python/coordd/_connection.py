@@ -1,23 +1,22 @@
-"""A connection on an event loop. It is cheaper than a pair of asyncio streams, which allocate a large buffer for each read."""
+"""Connections on an event loop. They are cheaper than pairs of asyncio streams."""
 
 import asyncio
 
 
-class Connection(asyncio.BufferedProtocol):
-    """All connections of one event loop can share `buffer`, because each read is copied out of it immediately."""
+class Connection(asyncio.Protocol):
+    """Reading pauses while received data has no reader."""
 
     transport: asyncio.Transport
 
-    def __init__(self, buffer: memoryview) -> None:
-        self._buffer = buffer
+    def __init__(self) -> None:
         self._unread = b""
         self._reader: asyncio.Future[bytes] | None = None
         self._error: Exception | None = None
-        self._ended = False
+        self._ended = self._closed = False
 
     @property
     def reusable(self) -> bool:
-        return not (self._ended or self._unread)
+        return not (self._ended or self._unread or self.transport.is_closing())
 
     def read(self) -> asyncio.Future[bytes]:
         """The result is empty at the end of the stream. If the future is cancelled, the connection must be aborted."""
@@ -41,14 +40,14 @@ class Connection(asyncio.BufferedProtocol):
             else:
                 self._reader.set_result(b"")
 
+    def abort(self) -> None:
+        if not self._closed:  # Aborting a transport that has closed after its last write raises AttributeError.
+            self.transport.abort()
+
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
         self.transport = transport
 
-    def get_buffer(self, sizehint: int) -> memoryview:
-        return self._buffer
-
-    def buffer_updated(self, nbytes: int) -> None:
-        data = self._buffer[:nbytes].tobytes()
+    def data_received(self, data: bytes) -> None:
         if self._reader and not self._reader.done():
             self._reader.set_result(data)
         else:
@@ -60,4 +59,21 @@ class Connection(asyncio.BufferedProtocol):
         self.end(None)
 
     def connection_lost(self, exc: Exception | None) -> None:
+        self._closed = True
         self.end(exc)
+
+
+class PlainConnection(Connection, asyncio.BufferedProtocol):
+    """Avoids a large allocation for each read. All connections of one event loop can share `buffer`.
+
+    It is not for TLS, where asyncio fills the buffer only once more after the peer has closed, and drops the rest."""
+
+    def __init__(self, buffer: memoryview) -> None:
+        super().__init__()
+        self._buffer = buffer
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self.data_received(self._buffer[:nbytes].tobytes())

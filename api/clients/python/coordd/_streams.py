@@ -5,7 +5,7 @@ from collections.abc import AsyncGenerator
 from contextlib import suppress
 
 from ._config import Config, Endpoint
-from ._connection import Connection
+from ._connection import Connection, PlainConnection
 from ._flows import log
 from ._retry import (IDLE_CONNECTIONS, IDLE_LIMIT, PROBE_INTERVAL, RESPONSE_LIMIT, Exchange, Failure, Flow, Nodes, Setback, T,
                      interpret)
@@ -40,18 +40,18 @@ class Streams:
     def close(self) -> None:
         for endpoint in self._idle:
             while connection := self._reuse(endpoint):
-                connection.transport.abort()
+                connection.abort()
 
     def _reuse(self, endpoint: Endpoint) -> Connection | None:
         while self._idle[endpoint]:
             connection, since = self._idle[endpoint].pop()
             if now() - since < IDLE_LIMIT and connection.reusable:
                 return connection
-            connection.transport.abort()
+            connection.abort()
         return None
 
     async def _connect(self, endpoint: Endpoint, limit: float) -> Connection:
-        loop, connection = asyncio.get_running_loop(), Connection(self._buffer)
+        loop, connection = asyncio.get_running_loop(), Connection() if endpoint.tls else PlainConnection(self._buffer)
         async with asyncio.timeout(limit):
             if endpoint.socket_path:
                 await loop.create_unix_connection(lambda: connection, endpoint.socket_path)
@@ -87,7 +87,7 @@ class Streams:
             if keep:
                 self._idle[step.endpoint].append((connection, step.endpoint.last_response))
             else:
-                connection.transport.abort()
+                connection.abort()
 
     async def _supervise(self, step: Exchange, connection: Connection, deadline: float) -> None:
         """Makes the read of a slow response fail at the deadline, or when the node no longer responds to probes."""
@@ -130,7 +130,7 @@ class Streams:
                 setback.cause = str(error) or "timed out"
             finally:
                 if connection:
-                    connection.transport.abort()
+                    connection.abort()
             if not setback.stay:
                 nodes.leave(endpoint)
             failures += 1
