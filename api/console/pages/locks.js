@@ -1,6 +1,6 @@
 // The list of locks, and the page of one lock.
 
-import { at } from "../api.js";
+import { asProblem, at, send } from "../api.js";
 import { action, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
@@ -11,7 +11,7 @@ import { read } from "../store.js";
 import { PAGE_SIZE, paged, table } from "../table.js";
 import { leaseLink, ownerLink } from "./leases.js";
 
-/** @import {Json} from "../api.js" */
+/** @import {Call, Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
 
 /** @type {(focus?: string) => Content} */
@@ -48,6 +48,19 @@ function list() {
 }
 
 /**
+ * Below cluster level 5, which has no `if_token`, the fence alone protects the break of an exclusive lock.
+ * @type {(call: Call) => Promise<Json>}
+ */
+async function breakAtAnyLevel(call) {
+  try {
+    return (await send(call)).data;
+  } catch (error) {
+    if (asProblem(error).code !== "cluster_level") throw error;
+    return (await send({ ...call, query: { ...call.query, if_token: null } })).data;
+  }
+}
+
+/**
  * The actions that locks and elections share. `holders` are the owners and fencing tokens that the page shows.
  * @type {(kind: "lock" | "election", object: Json, holders: {owner: string, token: number}[], waiters: string[]) => Content}
  */
@@ -56,8 +69,8 @@ export function holderActions(kind, object, holders, waiters) {
   const [path, url] = [`/${kind}s/${object.name}`, at`${kind}s/${object.name}`];
   const fence = (kind === "election" ? "election/" : "") + at`${object.name}:${holders[0].token}`;
   const who = holders.map(({ owner, token }) => `${owner || "a client without an owner name"} (token ${token})`).join(", ");
-  // The fence checks one holder atomically. A shared lock can also gain holders, which its highest token shows.
-  const if_token = object.mode && object.mode !== "exclusive" ? object.token : null;
+  // The fence checks one holder atomically. A lock can also gain holders, even an exclusive one after a downgrade.
+  const if_token = kind === "lock" ? object.token : null;
   return [
     action("Ask to yield", "use", path, () => ({
       title: `Request the release of ${object.name}`,
@@ -75,6 +88,7 @@ export function holderActions(kind, object, holders, waiters) {
       title: `Break the ${kind} ${object.name}`,
       text: `This takes the ${kind} from ${who}. It does not stop the holder's process. If the holder has changed, nothing happens.`,
       call: ({ reason }) => ({ path: `${url}/break`, query: { reason, if_token }, reason: undefined, fence }),
+      perform: object.mode === "exclusive" ? breakAtAnyLevel : undefined,
     })),
   ];
 }
