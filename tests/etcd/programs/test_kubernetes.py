@@ -1,6 +1,7 @@
 """A Kubernetes API server keeps its objects in the store. There are no controllers and no kubelets."""
 
 import json
+import os
 import ssl
 import urllib.request
 
@@ -166,8 +167,8 @@ def test_objects_move_from_etcd_and_the_history_is_compacted(programs, real_etcd
         check_compaction(api)
 
 
+@pytest.mark.skipif("TEST_REAL_ETCD" in os.environ, reason="only coordd has policies")
 def test_tls_with_a_client_certificate_and_a_policy(programs, tmp_path):
-    """This test always uses coordd."""
     authority = Authority(tmp_path, "authority")
     certificate, key = authority.certificate("kube-apiserver")
     with Coordd(tmp_path, access_control=True, authority=authority) as store:
