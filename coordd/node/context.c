@@ -76,8 +76,8 @@ bool node_send(struct node *node, uint64_t to, enum wire_kind kind, const void *
 uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
                       uint64_t request)
 {
-    struct command command = {entry_time_next(node),  operation, origin, request, args,
-                              presence_sessions(node)};
+    struct command command = {entry_time_next(node),          operation, origin, request, args,
+                              presence_sessions(node, origin)};
     node->payload.size = 0;
     command_encode_at(&command, level_of(node->rows), &node->payload);
     return raft_propose(node->raft, RAFT_COMMAND, buffer_slice(&node->payload));

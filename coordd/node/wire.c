@@ -235,6 +235,7 @@ static const struct record contacts_record = RECORD("wire_contacts", wire_contac
 static const struct field presence_fields[] = {
     FIELD(1, LEASE, wire_presence, session, "session"),
     FIELD(2, UINT, wire_presence, requested_ms, "requested_ms"),
+    FIELD(3, UINT, wire_presence, commit, "commit"),
 };
 static const struct record presence_record = RECORD("wire_presence", wire_presence, presence_fields);
 

@@ -77,6 +77,7 @@ struct wire_session {
 struct wire_presence {
     uint64_t session;      /* The follower's session; 0 in a request, and if the follower cannot confirm. */
     uint64_t requested_ms; /* The leader's time of the request; 0 if there was no request. */
+    uint64_t commit;       /* In a request, the leader's commit index. */
 };
 
 struct wire_read_index {

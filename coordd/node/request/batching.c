@@ -12,12 +12,12 @@ enum {
 };
 
 /* Returns the client's command, without its guard. */
-static struct batched_command unguarded(const struct operation *operation, const void *args)
+static struct batched_command unguarded(const struct operation *operation, const void *args, uint64_t origin)
 {
     const struct guarded_args *guard = operation == operation_guarded ? args : NULL;
     const struct operation_item *item = guard && guard->operation.count ? guard->operation.items : NULL;
-    return item ? (struct batched_command){item->operation, item->args}
-                : (struct batched_command){operation, args};
+    return item ? (struct batched_command){item->operation, item->args, origin}
+                : (struct batched_command){operation, args, origin};
 }
 
 /* Returns true if the command would only join a wait queue. If it would hand an object to a waiter instead,
@@ -34,7 +34,7 @@ static bool inspect(struct node *node, struct batched_command command)
     uint64_t successor = 0;
     if (operation->successor && !node_is_alone(node)) successor = operation->successor(&apply, command.args);
     arena_reset(&node->arena);
-    if (successor && !batching->hands_over) presence_request(node, successor);
+    if (successor && !batching->hands_over) presence_request(node, successor, command.origin);
     batching->hands_over |= successor != 0;
     return queues;
 }
@@ -87,7 +87,7 @@ static bool keep_frame(struct batching *batching, uint64_t from, const struct wi
         const struct operation *operation = operation_by_code(items[i].code);
         void *args = arena_alloc(&batching->arena, operation->args->size);
         if (!record_decode(operation->args, args, items[i].args, &batching->arena)) return false;
-        batching->commands[batching->command_count++] = unguarded(operation, args);
+        batching->commands[batching->command_count++] = unguarded(operation, args, propose->session);
     }
     batching->frames[batching->frame_count++] = (struct postponed_frame){from, propose};
     return true;
@@ -116,13 +116,14 @@ static bool should_wait(struct node *node)
     bool all_join = true;
     for (size_t i = 0; i < batching->command_count; i++) all_join &= inspect(node, batching->commands[i]);
     for (const struct proposal *at = head->next; at != head; at = at->next)
-        all_join &= inspect(node, unguarded(at->operation, at->args));
+        all_join &= inspect(node, unguarded(at->operation, at->args, node->request.session.id));
     return all_join || presence_awaited_until_ms(node);
 }
 
 bool batching_postpones(struct node *node)
 {
     struct batching *batching = &node->request.batching;
+    presence_check_round(node);
     if (!batching->since_ms) batching->since_ms = node->now_ms;
     if (may_postpone(node) && should_wait(node) && node->now_ms < batching_until_ms(node)) return true;
     close_batch(node);

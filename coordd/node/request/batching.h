@@ -2,8 +2,8 @@
  * reasons, and both arise when clients compete for one object:
  * - Every command would only join a wait queue. Such commands are not urgent, but a flush for them alone
  *   would delay the next release, which usually arrives right after the previous holder's new acquire.
- * - A command would hand an object to a follower's waiter, and that follower has been asked to confirm its
- *   presence (presence.h). The confirmation takes a round trip, but no flush.
+ * - A command would hand an object to a waiter, and the presence of the waiter's node has been requested
+ *   (presence.h). The confirmation takes a round trip, but no flush.
  *
  * The leader's own commands wait in their queue (proposals.h). The frames of followers wait here, in the
  * order of their arrival; to their senders, this looks like a delay in the network. Nothing is postponed
@@ -25,6 +25,7 @@ struct batching {
     struct batched_command {
         const struct operation *operation;
         const void *args;
+        uint64_t origin;
     } commands[POSTPONED_COMMANDS_MAX]; /* The decoded commands of those frames. */
     size_t frame_count, command_count;
     struct arena arena;

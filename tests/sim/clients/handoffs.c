@@ -10,7 +10,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { NODES = 3, QUIET_MS = 300, LIMIT_MS = 30000, SESSION_OVER_MS = SESSION_TTL_MS + 5000 };
+enum { NODES = 3, MOMENT_MS = 10, QUIET_MS = 300, LIMIT_MS = 30000, SESSION_OVER_MS = SESSION_TTL_MS + 5000 };
 
 typedef unsigned long long number;
 
@@ -84,6 +84,12 @@ static void ask(struct actor *actor, struct sim_node *at, struct call *call)
 {
     connection_ask_at(&actor->connection, at, call);
     await_success(actor);
+}
+
+/* After a linearizable read, the node has just heard from its peers. */
+static void read_at(struct sim_node *at)
+{
+    ask(&other, at, call_of("lock.list", "prefix=none"));
 }
 
 /* --- the cluster --- */
@@ -160,15 +166,17 @@ static void contend(const struct kind *kind, struct sim_node *waiter_at, struct 
 
 /* A wait.take is proposed only after the freeing entry is applied. So a response with a later revision than
  * that entry has waited for a second commit. */
-static int commits_of_handoff(const struct kind *kind, size_t giver_place, size_t waiter_place)
+static int commits_of_handoff(const struct kind *kind, size_t giver_place, size_t waiter_place, bool busy)
 {
     contend(kind, node_at(waiter_place), (struct slice){0});
+    if (busy) read_at(node_at(giver_place));
     ask(&holder, node_at(giver_place), give_call(kind));
     await_success(&waiter);
     return waiter.revision == holder.revision ? 1 : 2;
 }
 
-static void count_commits(void)
+/* In an idle cluster, a heartbeat can happen to save the second commit of a handoff that is not predicted. */
+static void count_commits(bool busy)
 {
     struct apply at_level = {.level = level_now()};
     for (const struct kind *kind = kinds; kind < kinds + sizeof kinds / sizeof *kinds; kind++)
@@ -176,8 +184,11 @@ static void count_commits(void)
             size_t giver = places / NODES, taker = places % NODES;
             bool confirmed = kind->predicted || taker == 0 || taker == giver;
             int expected = confirmed && rule_holds(&at_level, RULE_OFFERS_CONFIRMED_EARLY) ? 1 : 2;
-            int commits = commits_of_handoff(kind, giver, taker);
-            if (commits != expected)
+            int commits = commits_of_handoff(kind, giver, taker, busy);
+            /* A slow client can send its command too long after the read. */
+            for (int retry = 0; retry < 3 && busy && !kind->predicted && commits > expected; retry++)
+                commits = commits_of_handoff(kind, giver, taker, busy);
+            if (commits != expected && (busy || kind->predicted))
                 sim_fail("%s at place %zu to a waiter at place %zu took %d commits instead of %d", kind->give,
                          giver, taker, commits, expected);
         }
@@ -187,10 +198,10 @@ static void count_commits(void)
 
 static const struct kind *const named_lock = &kinds[1];
 
-static void expect_held(bool held, const char *situation)
+static void expect_held(unsigned lock, bool held, const char *situation)
 {
     char line[32];
-    snprintf(line, sizeof line, "name=o%u", object);
+    snprintf(line, sizeof line, "name=o%u", lock);
     const struct answer *answer = judge_ask("lock.get", line);
     if ((view_list(answer->shape, answer->data, "holders").count > 0) != held)
         sim_fail("the lock is %s after %s", held ? "free" : "held", situation);
@@ -210,15 +221,20 @@ static void await_restart(void)
 }
 
 /* With an idempotency key, a final grant would be kept for a retry, so only the log can free the lock. */
-static void waiter_leaves_with_the_release(size_t giver_place, size_t waiter_place)
+static void contend_with_key(struct sim_node *waiter_at)
 {
     char key[16];
     snprintf(key, sizeof key, "k%u", object);
-    contend(named_lock, node_at(waiter_place), slice_text(key));
+    contend(named_lock, waiter_at, slice_text(key));
+}
+
+static void waiter_leaves_with_the_release(size_t giver_place, size_t waiter_place)
+{
+    contend_with_key(node_at(waiter_place));
     connection_part(&waiter.connection, PARTING_CLOSED);
     ask(&holder, node_at(giver_place), give_call(named_lock));
     run_for(QUIET_MS);
-    expect_held(false, "its waiter disconnected");
+    expect_held(object, false, "its waiter disconnected");
 }
 
 static void node_dies_before_the_release(void)
@@ -227,15 +243,91 @@ static void node_dies_before_the_release(void)
     crash(node_at(1));
     ask(&holder, leader(), give_call(named_lock));
     await_restart();
-    expect_held(false, "its waiter's node died");
+    expect_held(object, false, "its waiter's node died");
 }
 
 static void node_dies_after_the_response(size_t waiter_place)
 {
-    commits_of_handoff(named_lock, 0, waiter_place);
+    commits_of_handoff(named_lock, 0, waiter_place, false);
     crash(node_at(waiter_place));
     await_restart();
-    expect_held(true, "its holder's node died");
+    expect_held(object, true, "its holder's node died");
+}
+
+static void cut_links_to(const struct sim_node *sim, bool cut)
+{
+    for (size_t n = 1; n <= NODES; n++) nodes[n].cut[sim->number] = cut;
+}
+
+/* The node can still pass the release on, but it never learns of the grant. */
+static void node_stops_receiving_before_the_release(size_t place)
+{
+    struct sim_node *sim = node_at(place);
+    contend(named_lock, sim, (struct slice){0});
+    read_at(sim);
+    cut_links_to(sim, true);
+    run_for(MOMENT_MS);
+    connection_ask_at(&holder.connection, sim, give_call(named_lock));
+    run_for(QUIET_MS);
+    crash(sim);
+    cut_links_to(sim, false);
+    await_restart();
+    expect_held(object, false, "its waiter's node stopped receiving and died");
+}
+
+/* Freezes the leader, and leaves a confirmation of the follower in its input. */
+static void confirm_to_frozen_leader(struct sim_node *follower)
+{
+    for (int attempt = 0; attempt < 20; attempt++) {
+        read_at(follower);
+        leader()->paused_until_ms = world.now_ms + QUIET_MS;
+        connection_ask_at(&other.connection, follower, call_of("lease.create", "ttl=1h"));
+        while (follower->calls) sim_step();
+        if (follower->node->request.presence.announced) return;
+        await_success(&other);
+    }
+    sim_fail("the follower does not confirm its presence with its commands");
+}
+
+static void node_dies_after_an_earlier_confirmation(size_t giver_place)
+{
+    contend(named_lock, node_at(1), (struct slice){0});
+    confirm_to_frozen_leader(node_at(1));
+    crash(node_at(1));
+    ask(&holder, node_at(giver_place), give_call(named_lock));
+    await_restart();
+    expect_held(object, false, "its waiter's node confirmed its presence and died");
+}
+
+/* The leader requests a confirmation for one lock, and receives it together with the release of another. */
+static void node_dies_after_a_delayed_reply(size_t giver_place)
+{
+    struct sim_node *follower = node_at(1);
+    contend(named_lock, follower, (struct slice){0});
+    struct call *later_release = give_call(named_lock);
+    unsigned later_object = object++;
+    ask(&holder, leader(), take_call(named_lock));
+    connection_ask_at(&other.connection, follower, take_call(named_lock));
+    run_for(QUIET_MS);
+    follower->clogged_until_ms[leader()->number] = world.now_ms + 3 * MOMENT_MS;
+    ask(&holder, leader(), give_call(named_lock));
+    leader()->paused_until_ms = world.now_ms + QUIET_MS;
+    run_for(MOMENT_MS);
+    crash(follower);
+    ask(&holder, node_at(giver_place), later_release);
+    await_restart();
+    expect_held(later_object, false, "its waiter's node died with a reply in flight");
+}
+
+static void waiter_leaves_after_an_earlier_confirmation(size_t giver_place)
+{
+    contend_with_key(node_at(1));
+    confirm_to_frozen_leader(node_at(1));
+    node_at(1)->paused_until_ms = world.now_ms + MOMENT_MS; /* The release then precedes the wait.cancel. */
+    connection_part(&waiter.connection, PARTING_CLOSED);
+    ask(&holder, node_at(giver_place), give_call(named_lock));
+    run_for(QUIET_MS);
+    expect_held(object, false, "its waiter's node confirmed its presence and the waiter disconnected");
 }
 
 /* The release waits for the follower only briefly, and the handoff falls back to wait.take. The next one
@@ -248,8 +340,8 @@ static void follower_is_slow(void)
     if (world.now_ms >= node_at(1)->paused_until_ms) sim_fail("a release waited for a frozen follower");
     await_success(&waiter);
     CHECK(waiter.revision > holder.revision);
-    CHECK(commits_of_handoff(named_lock, 0, 1) == 2);
-    CHECK(commits_of_handoff(named_lock, 0, 1) == 1);
+    CHECK(commits_of_handoff(named_lock, 0, 1, false) == 2);
+    CHECK(commits_of_handoff(named_lock, 0, 1, false) == 1);
 }
 
 void handoffs_run(void)
@@ -258,15 +350,22 @@ void handoffs_run(void)
     open_actor(&waiter);
     open_actor(&other);
     await_cluster();
-    if (level_now() == LEVEL_NEWEST - 1) count_commits();
+    if (level_now() == LEVEL_NEWEST - 1) count_commits(true);
     world.rise_ms = 0;
     schemes_step(); /* This upgrades the nodes. */
     await_cluster();
-    count_commits();
+    count_commits(false);
+    count_commits(true);
     for (size_t places = 0; places < (size_t)NODES * NODES; places++)
         waiter_leaves_with_the_release(places / NODES, places % NODES);
     follower_is_slow();
     node_dies_before_the_release();
+    for (size_t place = 0; place < NODES; place++) {
+        waiter_leaves_after_an_earlier_confirmation(place);
+        if (place != 2) node_stops_receiving_before_the_release(place);
+        if (place != 1) node_dies_after_an_earlier_confirmation(place);
+        if (place != 1) node_dies_after_a_delayed_reply(place);
+    }
     node_dies_after_the_response(0);
     node_dies_after_the_response(1);
 }
