@@ -18,6 +18,7 @@ import time
 import pytest
 
 from tests.etcd import http2 as h2
+from tests.etcd.client import prefix_range
 from tests.etcd.http2 import Connection, data_frames, frame, header_frames, message, number
 from tests.etcd.servers import EtcdCluster, metric
 from tests.support.authority import Authority, client_context
@@ -330,17 +331,15 @@ def test_an_expiry_barrier_waits_for_more_renewals_than_may_be_in_flight(transpo
 
 
 def test_a_client_that_reads_no_responses_cannot_prevent_expiry():
-    """The second connection takes nearly all of the node's capacity, so the stream soon stops at its unread responses."""
-    with fake_node() as (fake, port), Connection(port, window=0) as raw, Connection(port) as filler:
-        stream = raw.start("LeaseKeepAlive", b"\0", end=False)
-        while not filler.responses[filler.last_stream].status:
-            filler.start("Put", b"\0" + number(MIB // 2), end=False)
-            filler.ping()
-            filler.ping()
-        raw.send(data_frames(stream, (RENEWAL * 40000)[1:]))
+    """The stream stops at 4 MiB of unread responses, which is before its last request."""
+    count = 300000
+    with fake_node() as (fake, port), Connection(port, window=0) as raw:
+        stream = raw.start("LeaseKeepAlive")
+        raw.read_until(lambda: raw.responses[stream].credit)
+        raw.send(data_frames(stream, message("LeaseKeepAlive", ID=2**62) * count))
         raw.ping()
         fake.stdin.write("barrier 1\n")
-        assert int(fake.stdout.readline().split()[3]) < 40000
+        assert int(fake.stdout.readline().split()[3]) < count
         raw.send(h2.window_setting(h2.WINDOW_MAX))
         code, text = raw.status(stream)
         assert code == "UNAVAILABLE" and "renewals" in text
@@ -376,6 +375,42 @@ def test_a_write_in_flight_does_not_end_with_an_exceeded_deadline():
     with fake_node() as (_, port), Connection(port) as raw:
         assert raw.call("Put", {"grpc-timeout": "20m"}, key=b"a") == TIMED_OUT
         assert raw.call("Range", {"grpc-timeout": "20m"}, key=b"a")[0] == "DEADLINE_EXCEEDED"
+
+
+def test_a_shutdown_of_several_threads_ends_every_kind_of_request_and_logs_no_secret(own_node, admin_flags):
+    node = own_node(*admin_flags, "--api-threads", "4", "--log-level", "debug")
+    wrong, token = "a.wrong-secret.c", {"token": ADMIN}
+    with contextlib.ExitStack() as stack:
+        client = stack.enter_context(node.grpc(token=ADMIN))
+        client.call("Lock", name=b"lock", lease=client.grant())
+        connections = [stack.enter_context(Connection(node.etcd_port)) for _ in range(8)]
+        streams, puts = [], {}
+        for raw in connections:
+            assert raw.call("Authenticate", name="root", password=ADMIN) == OK
+            assert raw.call("Authenticate", name="root", password=wrong)[0] == "INVALID_ARGUMENT"
+            assert raw.call("Put", {"token": wrong}, key=b"a")[0] == "UNAUTHENTICATED"
+            for method, fields in (("Lock", {"name": b"lock", "lease": client.grant()}), ("Observe", {"name": b"election"}),
+                                   ("Watch", {"create_request": {"key": b"a"}}), ("LeaseKeepAlive", {"ID": 2})):
+                streams.append((raw, raw.start(method, message(method, **fields), method in ("Lock", "Observe"), token)))
+        until(lambda: client.call("Range", **prefix_range(b"lock/")).count == 9, "all wait for the lock")
+        for i in range(400):
+            if i == 200:
+                node.signal(signal.SIGTERM)
+            raw, key = connections[i % 8], b"put/%d" % i
+            with contextlib.suppress(ConnectionError):
+                puts[key] = raw, raw.start("Put", message("Put", key=key), headers=token)
+        assert {raw.status(stream)[0] for raw, stream in streams} == {"UNAVAILABLE"}
+        for raw in connections:
+            assert raw.end() == h2.NO_ERROR
+            raw.close()
+    assert node.wait_exit() == 0
+    assert ADMIN not in node.log_text() and "wrong-secret" not in node.log_text()
+    with node.start().grpc(token=ADMIN) as client:
+        stored = {kv.key for kv in client.call("Range", **prefix_range(b"put/")).kvs}
+    for key, (raw, stream) in puts.items():
+        status = raw.responses[stream].status
+        assert status or stream > raw.goaway[0]
+        assert status == TIMED_OUT or (key in stored) == (status == OK), (key, status)
 
 
 def test_without_a_quorum_no_error_claims_more_than_is_known(tmp_path):
