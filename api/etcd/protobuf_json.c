@@ -161,7 +161,7 @@ void *etcd_decode_json(const struct etcd_type *type, struct slice input, struct 
 {
     struct etcd_decoder decoder = etcd_decoder_start(input.size, arena, error);
     struct json_fault fault;
-    if (!json_check(input.size ? input : SLICE(""), arena, &fault)) {
+    if (!json_check(input, arena, &fault)) {
         error->text = arena_printf(arena, "the message %s, at byte %zu", fault.what, fault.at);
         return NULL;
     }

@@ -157,7 +157,8 @@ void table_write_object(FILE *out, const json_t *object,
     const char *name;
     json_t *value;
     int width = add_fields(&cells, "", (json_t *)object);
-    for (const char *cell = (const char *)cells.data, *end = cell + cells.size; cell < end;) {
+    const char *cell = cells.size ? (const char *)cells.data : "";
+    for (const char *end = cell + cells.size; cell < end;) {
         fprintf(out, "%s%*s  ", cell, width - width_of(cell), "");
         cell += strlen(cell) + 1;
         fprintf(out, "%s\n", cell);

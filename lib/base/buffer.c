@@ -92,6 +92,7 @@ static bool take_varint_word(struct slice *from, uint64_t *value)
 bool take_long_varint(struct slice *from, uint64_t *value)
 {
     if (take_varint_word(from, value)) return true;
+    if (!from->size) return false;
     const uint8_t *at = from->data, *end = at + (from->size < 10 ? from->size : 10);
     uint64_t result = 0;
     for (unsigned shift = 0; at < end; shift += 7) {

@@ -267,6 +267,7 @@ static bool check_value(struct reader *reader)
 
 bool json_check(struct slice text, struct arena *arena, struct json_fault *fault)
 {
+    if (!text.size) text = SLICE("");
     struct reader reader = {.at = text.data, .end = text.data + text.size, .arena = arena};
     bool ok = check_value(&reader);
     if (ok) skip_space(&reader);

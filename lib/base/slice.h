@@ -54,7 +54,7 @@ static inline bool slice_starts_with(struct slice a, struct slice prefix)
 
 static inline struct slice slice_skip(struct slice a, size_t count)
 {
-    return slice_of(a.data + count, a.size - count);
+    return count ? slice_of(a.data + count, a.size - count) : a;
 }
 
 /* Returns the bytes before the first `end`, and leaves those after it in *text. If there is no `end`, it

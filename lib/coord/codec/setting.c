@@ -14,11 +14,12 @@ const char *const false_or_true[] = {"false", "true", NULL};
 
 const struct field *record_field(const struct record *record, struct slice name)
 {
-    for (const struct field *field = record->fields;
-         name.size && field < record->fields + record->field_count; field++)
+    for (size_t i = 0; name.size && i < record->field_count; i++) {
+        const struct field *field = &record->fields[i];
         if (name.data[0] == (uint8_t)field->name[0] && !(field->flags & FIELD_HIDDEN) &&
             slice_is(name, field->name))
             return field;
+    }
     return NULL;
 }
 

@@ -21,6 +21,18 @@ static void slices_order_like_keys(void **state)
     assert_true(slice_starts_with(SLICE("abc"), SLICE("ab")) && !slice_starts_with(SLICE("a"), SLICE("ab")));
 }
 
+/* An empty slice may have a null pointer, to which C does not even allow adding 0. Clang's UBSan checks it. */
+static void empty_slices_need_no_pointer(void **state)
+{
+    (void)state;
+    struct arena arena = {0};
+    struct json_fault fault;
+    assert_int_equal(slice_skip((struct slice){0}, 0).size, 0);
+    assert_false(take_varint(&(struct slice){0}, &(uint64_t){0}));
+    assert_false(json_check((struct slice){0}, &arena, &fault));
+    arena_free(&arena);
+}
+
 static void arena_blocks_are_zeroed_aligned_and_stay(void **state)
 {
     (void)state;
@@ -271,6 +283,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slices_order_like_keys),
+        cmocka_unit_test(empty_slices_need_no_pointer),
         cmocka_unit_test(arena_blocks_are_zeroed_aligned_and_stay),
         cmocka_unit_test(varints_are_exact_and_shortest),
         cmocka_unit_test(varints_of_every_size_are_read_before_other_bytes),

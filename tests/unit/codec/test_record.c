@@ -314,6 +314,13 @@ static void some_numbers_are_read_alone(void **state)
     buffer_free(&bytes);
 }
 
+static void a_record_may_have_no_fields(void **state)
+{
+    (void)state;
+    static const struct record empty = {"empty", 1, NULL, 0};
+    assert_null(record_field(&empty, SLICE("name")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -324,6 +331,7 @@ int main(void)
         cmocka_unit_test(refusals_name_the_field),
         cmocka_unit_test(twice_and_missing_are_refused),
         cmocka_unit_test(some_numbers_are_read_alone),
+        cmocka_unit_test(a_record_may_have_no_fields),
         cmocka_unit_test(leases_are_read),
         cmocka_unit_test(signed_numbers_keep_their_sign),
     };
