@@ -9,9 +9,10 @@
 #include <stdlib.h>
 
 enum {
-    TTL_MIN_S = 2,       /* etcd raises a shorter TTL to this one too. */
-    NO_SUCH_LEASE = 1,   /* A valid ID that no lease has, because no log entry has the index 0. */
-    RENEWALS_MAX = 4096, /* in flight for one stream */
+    TTL_MIN_S = 2,          /* etcd raises a shorter TTL to this one too. */
+    NO_SUCH_LEASE = 1,      /* A valid ID that no lease has, because no log entry has the index 0. */
+    DELAY_IGNORED_MS = 250, /* A shorter wait of a response is like a delay in the network. */
+    RENEWALS_MAX = 4096,    /* in flight for one stream */
     CREDENTIAL_BYTES_MAX = 512 * 1024, /* the copies of a JWT in those renewals */
 };
 
@@ -84,7 +85,7 @@ static void revoke_lease(struct rpc *rpc, const void *message)
  * those of the earlier requests have been sent. */
 struct queued_renewal {
     struct queued_renewal *next;
-    bool complete;
+    uint64_t completed_ms; /* 0 while it is in flight */
     struct etcd_lease_keep_alive_response response;
 };
 
@@ -113,11 +114,22 @@ static void drop_first(struct keep_alive *stream)
     free(first);
 }
 
+/* Clients count the TTL from the response, so the time behind a slow renewal is subtracted. */
+static void send_renewal(struct rpc *rpc, struct queued_renewal *renewal)
+{
+    uint64_t waited_ms = dispatcher_now_ms(rpc_dispatcher(rpc)) - renewal->completed_ms;
+    if (renewal->response.ttl && waited_ms > DELAY_IGNORED_MS) {
+        renewal->response.ttl -= seconds(waited_ms + 999);
+        if (renewal->response.ttl <= 0) rpc_finish(rpc, ETCD_TIMED_OUT);
+    }
+    rpc_send(rpc, &renewal->response);
+}
+
 static void send_complete_renewals(struct rpc *rpc)
 {
     struct keep_alive *stream = rpc_state(rpc);
-    while (stream->first && stream->first->complete) {
-        rpc_send(rpc, &stream->first->response);
+    while (stream->first && stream->first->completed_ms) {
+        send_renewal(rpc, stream->first);
         drop_first(stream);
     }
     if (!is_full(rpc)) rpc_pause(rpc, false);
@@ -141,7 +153,7 @@ static void renewed(struct rpc *rpc, const struct call *call, void *context)
         rpc_fail_call(rpc, call);
     }
     renewal->response.header = rpc_header(rpc, call->revision);
-    renewal->complete = true;
+    renewal->completed_ms = dispatcher_now_ms(rpc_dispatcher(rpc));
     send_complete_renewals(rpc); /* This sends nothing if the RPC has failed. */
 }
 

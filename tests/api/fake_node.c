@@ -8,8 +8,9 @@
  * calls", "done".
  *
  * The arguments are the threads, the connection limit, the byte limit, an etcd address, and the files of a
- * certificate and its key for that address. Renewals through the etcd API are counted and fail: that of
- * lease 1 for lack of a leader, and any other because its lease does not exist. */
+ * certificate and its key for that address. Renewals through the etcd API are counted. That of lease 1
+ * fails for lack of a leader, that of lease 3 waits for "answer", and leases 4 to 99 have their ID as their TTL
+ * in seconds. No other lease exists. */
 #include "api/api.h"
 #include "base/memory.h"
 #include "coord/primitive/lease/lease.h"
@@ -62,6 +63,22 @@ static struct slice much_text(struct arena *arena)
     return slice_of(text, SIZE);
 }
 
+static uint64_t lease_of(const struct call *call)
+{
+    return ((const struct lease_id_args *)call->args)->id;
+}
+
+static void renew(struct call *call)
+{
+    uint64_t id = lease_of(call);
+    struct lease_result *result = arena_alloc(&call->arena, sizeof *result);
+    *result = (struct lease_result){.lease = id, .expires_in_ms = id * 1000};
+    call->outcome = id == 1 ? OUTCOME_NO_LEADER : id >= 4 && id <= 99 ? OUTCOME_OK : OUTCOME_LEASE_NOT_FOUND;
+    call->result = result;
+    call->next = NULL;
+    mailbox_deliver(call);
+}
+
 static void grant(struct call *call)
 {
     struct taken *taken = arena_alloc(&call->arena, sizeof *taken);
@@ -81,18 +98,12 @@ static void take_calls(struct call *list)
     for (struct call *call = list, *next; call; call = next) {
         next = call->next;
         calls++;
-        if (call->operation == operation_lease_renew) {
-            const struct lease_id_args *args = call->args;
-            call->outcome = args->id == 1 ? OUTCOME_NO_LEADER : OUTCOME_LEASE_NOT_FOUND;
-            call->next = NULL;
-            mailbox_deliver(call);
+        bool renewal = call->operation == operation_lease_renew;
+        if (renewal ? lease_of(call) != 3 : slice_starts_with(name_of(call), SLICE("now"))) {
+            (renewal ? renew : grant)(call);
             continue;
         }
-        if (slice_starts_with(name_of(call), SLICE("now"))) {
-            grant(call);
-            continue;
-        }
-        say("call", name_of(call));
+        say("call", renewal ? SLICE("renewal") : name_of(call));
         call->next = NULL;
         *kept_end = call;
         kept_end = &call->next;
@@ -119,7 +130,7 @@ static void answer_kept(void)
 {
     for (struct call *call = kept, *next; call; call = next) {
         next = call->next;
-        grant(call);
+        (call->operation == operation_lease_renew ? renew : grant)(call);
     }
     kept = NULL;
     kept_end = &kept;
