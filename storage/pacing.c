@@ -1,7 +1,5 @@
 #include "storage/pacing.h"
 
-#include "base/check.h"
-
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -9,6 +7,7 @@
 #include <stdint.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -19,10 +18,16 @@ enum {
 };
 
 static _Thread_local size_t paced_pages;
+static _Thread_local unsigned failed_flushes;
 
 void pacing_begin(size_t pages)
 {
     paced_pages = pages;
+}
+
+unsigned pacing_failed_flushes(void)
+{
+    return failed_flushes;
 }
 
 static int64_t now_ms(void)
@@ -33,7 +38,7 @@ static int64_t now_ms(void)
 }
 
 /* Returns -1 with errno set if the device failed. The kernel reports such an error only once, so the flush
- * that follows would hide it. Other errors mean that pacing is not available. */
+ * that follows would hide it. ENOSYS and EPERM only mean that a sandbox does not offer the system call. */
 static int write_back(int file, size_t pages)
 {
     const unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
@@ -49,11 +54,17 @@ static int write_back(int file, size_t pages)
 
 static int (*next_fdatasync)(int file);
 
+static int call_kernel(int file)
+{
+    return (int)syscall(SYS_fdatasync, file);
+}
+
+/* A statically linked program has no other definition of the symbol. */
 static void find_next(void)
 {
     void *symbol = dlsym(RTLD_NEXT, "fdatasync");
-    CHECK(symbol);
-    memcpy(&next_fdatasync, &symbol, sizeof next_fdatasync);
+    next_fdatasync = call_kernel;
+    if (symbol) memcpy(&next_fdatasync, &symbol, sizeof next_fdatasync);
 }
 
 /* The symbol is weak, because tests with a faulty disk define their own. */
@@ -62,5 +73,7 @@ __attribute__((weak, visibility("default"))) int fdatasync(int file)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, find_next);
-    return write_back(file, paced_pages) ? -1 : next_fdatasync(file);
+    if (write_back(file, paced_pages) == 0 && next_fdatasync(file) == 0) return 0;
+    failed_flushes++;
+    return -1;
 }

@@ -12,5 +12,8 @@
 
 /* Paces the flushes of the calling thread, which will write about `pages` pages of 4 KiB each. */
 void pacing_begin(size_t pages);
+/* Returns how many flushes have failed on the calling thread. LMDB's errors do not distinguish a failed flush
+ * from a failed write. */
+unsigned pacing_failed_flushes(void);
 
 #endif

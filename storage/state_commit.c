@@ -58,7 +58,8 @@ static bool disk_was_full(const struct state *state, int64_t free_before)
     return (free_before >= 0 && (uint64_t)free_before < needed) || !can_allocate(state, needed);
 }
 
-/* Returns 0 or -ENOSPC. */
+/* Returns 0 or -ENOSPC. A failed flush never counts as a full disk. It may have lost the meta page of the
+ * previous commit, which a successful retry would then report as synced. */
 static int write_frozen(void *context)
 {
     struct state *state = context;
@@ -67,9 +68,12 @@ static int write_frozen(void *context)
     state_must(mdb_txn_begin(stored->env, NULL, 0, &stored->writer.txn), "begin");
     stored_write_frozen(stored, state->rows);
     state_must(state_put_mark(state), "mark");
+    unsigned failed_flushes = pacing_failed_flushes();
     int error = mdb_txn_commit(stored->writer.txn);
     stored->writer.txn = NULL;
-    if ((error == ENOSPC || error == EIO) && disk_was_full(state, free_before)) return -ENOSPC;
+    bool may_be_full = error == ENOSPC || error == EDQUOT || error == EIO;
+    if (may_be_full && pacing_failed_flushes() == failed_flushes && disk_was_full(state, free_before))
+        return -ENOSPC;
     state_must(error, "commit");
     return 0;
 }

@@ -141,6 +141,16 @@ static void a_disk_that_was_full_before_the_commit_is_not_a_broken_one(void **st
     assert_int_equal(state_commit(f->state), -ENOSPC);
 }
 
+static void an_exhausted_quota_is_a_full_disk(void **state)
+{
+    struct fixture *f = *state;
+    put(f, "a", "1");
+    faults.write = faults.allocate = (struct fault){.countdown = 1, .error = EDQUOT};
+    assert_int_equal(state_commit(f->state), -ENOSPC);
+    faults_clear();
+    assert_int_equal(state_commit(f->state), 0);
+}
+
 static void closing_waits_for_the_commit(void **state)
 {
     struct fixture *f = *state;
@@ -207,6 +217,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_disk_that_was_full_before_the_commit_is_not_a_broken_one, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(an_exhausted_quota_is_a_full_disk, set_up, tear_down),
         cmocka_unit_test_setup_teardown(closing_waits_for_the_commit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_map_grows_between_background_commits, set_up, tear_down),
         cmocka_unit_test_setup_teardown(rows_are_those_of_a_table_during_commits, set_up, tear_down),
