@@ -4,7 +4,9 @@
  * With SHIM_KILL the process is killed after that many changes of directories, and flushes. With
  * SHIM_LOCKLESS no file system knows locks. SHIM_MAP is the initial size of LMDB's map in MiB. While the file
  * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. With
- * SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow. With SHIM_FAIL_WRITEBACK, sync_file_range fails with EIO. */
+ * SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow.
+ * With SHIM_FAIL_WRITEBACK, sync_file_range fails with EIO. With SHIM_STATE_RATE, a flush of the state takes
+ * as long as the growth of its file would at that many bytes per second. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -67,6 +69,16 @@ static bool is_state(int file)
     return readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/data.mdb");
 }
 
+static void wait_for_growth(int file, long long bytes_per_s)
+{
+    static off_t flushed_size;
+    struct stat facts;
+    if (fstat(file, &facts)) return;
+    if (facts.st_size > flushed_size)
+        usleep((useconds_t)((facts.st_size - flushed_size) * 1000000 / bytes_per_s));
+    flushed_size = facts.st_size;
+}
+
 int fdatasync(int file)
 {
     static int (*real)(int);
@@ -76,6 +88,8 @@ int fdatasync(int file)
         memcpy(&real, &symbol, sizeof real);
     }
     if (getenv("SHIM_STATE_ONLY") && !is_state(file)) fail = hang = slow = NULL;
+    const char *rate = getenv("SHIM_STATE_RATE");
+    if (rate && is_state(file)) wait_for_growth(file, atoll(rate));
     if (slow) usleep((useconds_t)number_in(slow) * 1000);
     while (hang && access(hang, F_OK) == 0) usleep(20000);
     if (fail && access(fail, F_OK) == 0) {

@@ -255,10 +255,10 @@ def test_a_file_that_is_mostly_empty_shrinks(tmp_path):
         check_small(node, written)
 
 
-def shimmed(tmp_path, **files):
+def shimmed(tmp_path, data=None, **files):
     if not SHIM or SANITIZED:
         pytest.skip("the shim goes with the plain build")
-    return Node(tmp_path, environment={f"SHIM_{k.upper()}": str(v) for k, v in files.items()}, preload=SHIM)
+    return Node(tmp_path, data=data, environment={f"SHIM_{k.upper()}": str(v) for k, v in files.items()}, preload=SHIM)
 
 
 def test_a_node_that_is_killed_while_its_file_shrinks_goes_on(tmp_path):
@@ -339,19 +339,19 @@ def test_a_hanging_commit_of_the_state_only_slows_down_writes_that_pile_up(tmp_p
         until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
         before = commits(client)
         hang.touch()
-        for number in range(44):
-            assert writer.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
+        for number in range(35):  # The commit takes up to 1 MiB, and the rest fills more than half of the initial limit.
+            assert writer.request("PUT", f"/v1/kv/large{number}", "x" * 100000)[0] == 201
         began = time.monotonic()
         writer.send("PUT", "/v1/kv/held", "x")
         assert client.request("POST", f"/v1/locks/a/renew?token={token}")[0] == 200
-        assert client.request("GET", "/v1/kv/large43")[0] == 200
+        assert client.request("GET", "/v1/kv/large34")[0] == 200
         assert read_answer(writer.connection)[0] == 201
         assert time.monotonic() - began > 0.09, "the write is held for a heartbeat interval"
         assert commits(client) == before
         node.kill9()
         hang.unlink()
         node.start()
-        assert node.request("GET", "/v1/kv?prefix=&count_only=true")[2]["count"] == 45
+        assert node.request("GET", "/v1/kv?prefix=&count_only=true")[2]["count"] == 36
 
 
 def test_an_error_in_the_paced_writeback_of_the_state_ends_the_process(tmp_path):
@@ -361,6 +361,36 @@ def test_an_error_in_the_paced_writeback_of_the_state_ends_the_process(tmp_path)
         node.request("PUT", "/v1/kv/large", "x" * 1000000)
     assert node.wait_exit(20) != 0
     assert "the state cannot be used (commit: Input/output error)" in node.log_text()
+
+
+def test_a_failed_flush_of_the_state_ends_the_process_although_the_disk_is_nearly_full(tmp_path, small_disk):
+    """The flush may have lost the meta page of the previous commit, so a retry must not count that commit as durable."""
+    fail = tmp_path / "fail"
+    node = shimmed(tmp_path, data=small_disk / "data", fail=fail, state_only=1).start()
+    try:
+        assert node.request("PUT", "/v1/kv/a", "x")[0] == 201
+        with node.client() as client:
+            until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
+        (small_disk / "spare").write_bytes(b"x" * 500000)
+        fill(small_disk)
+        (small_disk / "spare").unlink()
+        fail.touch()
+        with contextlib.suppress(*BROKEN):
+            node.request("DELETE", "/v1/kv/a")
+        until(lambda: re.search("cannot be used|stay in memory", node.log_text()), "the commit has failed")
+        assert "stay in memory" not in node.log_text()
+        assert node.wait_exit() != 0
+    finally:
+        node.kill9()
+
+
+@pytest.mark.campaign
+def test_the_commits_of_a_slow_disk_stay_short(tmp_path):
+    """At this rate, one commit of all values would outlast the watchdog."""
+    with shimmed(tmp_path, state_rate=2000000) as node, node.client() as client:
+        for number in range(50):
+            assert client.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
+        until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
 
 
 @pytest.mark.campaign

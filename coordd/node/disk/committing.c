@@ -12,10 +12,11 @@ enum {
     PAUSE_MAX_MS = 1000, /* The longest pause between commits, for a disk that is slow or full. */
     /* The node blocks on a commit that takes this long, so that the watchdog notices a disk that hangs. */
     HUNG_COMMIT_MS = 5000,
-    /* These are sizes of the write buffer, in the pages of state_pages. */
-    COMMIT_PAGES = 2048, /* A commit begins early. */
-    BEHIND_PAGES = 8192, /* Writes are slowed down until the current commit ends. */
-    MAX_PAGES = 16384,   /* The node blocks until the current commit ends. */
+    /* The range of committing.limit_pages, and the time that a commit of that size should take. */
+    LIMIT_PAGES_MIN = 1024,
+    LIMIT_PAGES_MAX = 16384,
+    LIMIT_US = 750000,
+    COMMIT_PAGES_MAX = 2048, /* A commit begins early at this size, or at a quarter of the limit. */
 };
 
 /* The node learns that the disk or the memory map is full only from commits. The buffered changes must fit
@@ -49,6 +50,20 @@ static void trim_log(struct node *node)
 void committing_open(struct node *node)
 {
     node->disk.committing.due_ms = node->now_ms + COMMIT_MS;
+    node->disk.committing.limit_pages = LIMIT_PAGES_MIN;
+}
+
+/* A node whose buffer is at the limit blocks for the rest of a commit, which must not take so long that the
+ * node loses its leadership or the watchdog ends it. The limit therefore follows the speed of the disk. A
+ * small commit says little about that speed, because most of its time is the latency of one flush. */
+static void adapt_limit(struct committing *committing, uint64_t took_us)
+{
+    enum { SAMPLE_PAGES_MIN = 64 };
+    if (committing->pages < SAMPLE_PAGES_MIN) return;
+    uint64_t pages = (uint64_t)committing->pages * LIMIT_US / (took_us + 1);
+    if (pages < LIMIT_PAGES_MIN) pages = LIMIT_PAGES_MIN;
+    if (pages > LIMIT_PAGES_MAX) pages = LIMIT_PAGES_MAX;
+    if (took_us > LIMIT_US || pages > committing->limit_pages) committing->limit_pages = (size_t)pages;
 }
 
 /* A commit competes with the log for the disk, so a slow disk gets fewer and larger commits. */
@@ -62,7 +77,10 @@ static void finish_commit(struct node *node)
     if (full && !committing->blocked)
         LOG_FACT(ERROR,
                  "the disk is full: changes to the state stay in memory and in the log until space is freed");
-    if (!full) trim_log(node);
+    if (!full) {
+        trim_log(node);
+        adapt_limit(committing, took_us);
+    }
     uint64_t pause_ms = REST_FACTOR * took_us / 1000;
     if (pause_ms < COMMIT_MS) pause_ms = COMMIT_MS;
     if (pause_ms > PAUSE_MAX_MS) pause_ms = PAUSE_MAX_MS;
@@ -74,8 +92,10 @@ static void finish_commit(struct node *node)
 
 void committing_wait(struct node *node)
 {
+    const struct committing *committing = &node->disk.committing;
     if (!state_committing(node->contents.state)) return;
-    if (boottime_ms() < node->disk.committing.began_ms + HUNG_COMMIT_MS && !buffer_exceeds(node, MAX_PAGES))
+    if (boottime_ms() < committing->began_ms + HUNG_COMMIT_MS &&
+        !buffer_exceeds(node, committing->limit_pages))
         return;
     finish_commit(node);
     node_run_again(node);
@@ -98,15 +118,20 @@ void committing_tick(struct node *node)
     /* A snapshot or a compaction may have replaced the state whose commit failed. */
     if (!state_dirty(state)) committing->blocked = false;
     if (state_committing(state) || !state_dirty(state)) return;
-    if (node->now_ms < committing->due_ms && (committing->blocked || !buffer_exceeds(node, COMMIT_PAGES)))
+    size_t early_pages = committing->limit_pages / 4;
+    if (early_pages > COMMIT_PAGES_MAX) early_pages = COMMIT_PAGES_MAX;
+    if (node->now_ms < committing->due_ms && (committing->blocked || !buffer_exceeds(node, early_pages)))
         return;
+    /* A retry also writes the pages of the failed commits, so its duration is not a sample. */
+    committing->pages = committing->blocked ? 0 : state_pages(state);
     committing->began_ms = boottime_ms();
     state_commit_begin(state, committing_wake, node->settings.mailbox);
 }
 
 bool committing_is_behind(const struct node *node)
 {
-    return state_committing(node->contents.state) && buffer_exceeds(node, BEHIND_PAGES);
+    return state_committing(node->contents.state) &&
+           buffer_exceeds(node, node->disk.committing.limit_pages / 2);
 }
 
 uint64_t committing_next_ms(const struct node *node)

@@ -13,9 +13,11 @@
 struct node;
 
 struct committing {
-    bool blocked;      /* The last commit failed because the disk was full. */
-    uint64_t began_ms; /* When the newest commit began. */
-    uint64_t due_ms;   /* When the next one begins, unless much changes before. */
+    bool blocked;       /* The last commit failed because the disk was full. */
+    uint64_t began_ms;  /* When the newest commit began. */
+    uint64_t due_ms;    /* When the next one begins, unless much changes before. */
+    size_t pages;       /* The size of the newest commit, in the pages of state_pages; 0 for a retry. */
+    size_t limit_pages; /* The limit of the write buffer. Writes are slowed down from half of it. */
 };
 
 void committing_open(struct node *node);
