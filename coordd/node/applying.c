@@ -33,6 +33,9 @@ enum {
     /* The backlog is held in memory, so a larger backlog is applied without a time limit. */
     BACKLOG_BYTES_MAX = 64 * 1024 * 1024,
     ENTRY_BYTES = 4096, /* Added to the payload size of each entry in the backlog. */
+    /* A small entry can rewrite a large value, and the write buffer's limit is enforced only between turns. One
+     * call therefore stops after adding this many pages (8 MiB) to the buffer, however large the backlog is. */
+    APPLY_PAGES = 2048,
 };
 
 static void handle_node_commands(struct node *node, const struct apply *apply, const struct command *command)
@@ -132,7 +135,9 @@ void applying_committed(struct node *node)
 {
     uint64_t committed = raft_committed(node->raft), began_ms = boottime_ms(),
              spent_ms = node->apply.spent_ms;
+    size_t pages_max = state_pages(node->contents.state) + APPLY_PAGES;
     for (size_t count = 0; node->apply.index < committed; count++) {
+        if (state_pages(node->contents.state) >= pages_max) break;
         if (budget_is_spent(node, spent_ms, count) && !backlog_is_too_large(node, committed)) break;
         const struct raft_entry *entry = raft_entry_at(node->raft, node->apply.index + 1);
         CHECK(entry);
