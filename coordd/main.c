@@ -294,6 +294,15 @@ static int refuse(struct config *config, const char *why)
     return 2;
 }
 
+/* The ports are opened after the data directory. A first start on a busy port must not leave a new directory behind. */
+static bool ports_allow_first_start(const struct config *config, char *error, size_t error_size)
+{
+    return access(config->data_dir, F_OK) == 0 ||
+           (api_ports_are_free(config->listen, error, error_size) &&
+            api_ports_are_free(config->etcd_listen, error, error_size) &&
+            api_ports_are_free(config->peer_listen, error, error_size));
+}
+
 static int serve(int argc, char **argv)
 {
     struct config config;
@@ -337,8 +346,9 @@ static int serve(int argc, char **argv)
                                      .peer_cert = config.peer_cert,
                                      .peer_key = config.peer_key,
                                      .peer_ca = config.peer_ca};
-    struct node *node =
-        api_tls_open(&config, error, sizeof error) ? node_open(&settings, error, sizeof error) : NULL;
+    bool can_open =
+        api_tls_open(&config, error, sizeof error) && ports_allow_first_start(&config, error, sizeof error);
+    struct node *node = can_open ? node_open(&settings, error, sizeof error) : NULL;
     if (!node) LOG(ERROR, "refused to start", {"why", error});
     int status = node ? serve_node(&config, &admin, node, mailbox, &signals) : misconfigured ? 2 : 1;
     api_tls_close();

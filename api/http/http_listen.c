@@ -243,6 +243,40 @@ static bool listen_on(struct api *api, const struct api_settings *settings, cons
     return false;
 }
 
+/* The socket never listens, so that no client can connect to it. */
+static bool port_is_in_use(const char *listen)
+{
+    char ignored[1];
+    struct addrinfo *all = resolve(listen, ignored, sizeof ignored);
+    if (!all) return false;
+    bool used = false;
+    for (const struct addrinfo *info = all; info && !used; info = info->ai_next) {
+        int fd = socket(info->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        if (fd < 0) continue;
+        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+        used = bind(fd, info->ai_addr, info->ai_addrlen) != 0 && errno == EADDRINUSE;
+        close(fd);
+    }
+    freeaddrinfo(all);
+    return used;
+}
+
+bool api_ports_are_free(const char *addresses, char *error, size_t error_size)
+{
+    if (!addresses) return true;
+    char *all = h2o_strdup(NULL, addresses, SIZE_MAX).base, *rest = all, *each;
+    bool used = false;
+    while (!used && (each = strsep(&rest, ","))) {
+        each += strspn(each, " ");
+        if (strncmp(each, "unix:", 5) == 0) continue;
+        if (strstr(each, "://")) each = strstr(each, "://") + 3;
+        used = port_is_in_use(each);
+        if (used) snprintf(error, error_size, "cannot listen on %s: %s", each, strerror(EADDRINUSE));
+    }
+    free(all);
+    return !used;
+}
+
 /* Clients cannot connect to a wildcard address, so the machine's name takes its place. */
 static void derive_url(struct slice listen, struct buffer *url)
 {

@@ -117,7 +117,18 @@ def test_an_address_that_cannot_be_had_is_refused(run, tmp_path, listen):
     assert len(refusals) == 1 and listen in refusals[0]
 
 
-def test_a_port_in_use_is_refused(run, node, tmp_path):
+@pytest.mark.parametrize("flag", ["--listen", "--etcd-listen", "--peer-listen"])
+def test_a_port_in_use_is_refused(run, node, tmp_path, flag):
+    busy = f"127.0.0.1:{node.port}"
+    others = [] if flag == "--listen" else ["--listen", "127.0.0.1:0"]
+    code, said = run("serve", "--data-dir", tmp_path / "other", flag, busy, *others)
+    assert code == 1
+    assert busy in said and "in use" in said
+    assert not (tmp_path / "other").exists()
+
+
+def test_a_port_in_use_is_refused_with_an_existing_directory(run, node, tmp_path):
+    (tmp_path / "other").mkdir()
     code, said = run("serve", "--data-dir", tmp_path / "other", "--listen", f"127.0.0.1:{node.port}")
     assert code == 1
     assert f"127.0.0.1:{node.port}" in said and "in use" in said
