@@ -432,3 +432,15 @@ def test_settings_and_delete(client, g):
     assert client.request("GET", g)[2]["code"] == "group_not_found"
     assert beat(client, g, "a", token)[2]["code"] == "group_not_found"
     assert join(client, g, "a") > token
+
+
+def test_a_member_can_join_as_unhealthy(client, g):
+    put(client, g, "rise=1")
+    token = join(client, g, "a", "ttl=5m&health=fail")
+    assert client.request("GET", f"{g}/members?eligible=true")[2]["members"] == []
+    assert client.request("PUT", f"{g}/members/a?token={token}&health=pass")[2]["code"] == "senseless"
+    client.request("POST", f"{g}/members/a/heartbeat?token={token}&health=pass")
+    until(lambda: client.request("GET", f"{g}/members?eligible=true")[2]["members"], "the member is eligible")
+    for query, health in (("health=warn", "warn"), ("", "pass")):
+        join(client, g, "a", query)
+        assert client.request("GET", f"{g}/members/a")[2]["health"] == health

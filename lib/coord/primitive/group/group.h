@@ -325,7 +325,8 @@ enum group_event {
  * lease, history and timer, and the group's version, leader and shards, and they emit the event. The
  * caller saves the group. */
 /* Begins a membership, for a new member or one that rejoins. */
-void member_begin(struct group *group, struct member *member, enum member_reason reason);
+void member_begin(struct group *group, struct member *member, enum member_reason reason,
+                  enum member_health health);
 void member_enter(struct group *group, struct member *member, enum member_state state,
                   enum member_reason reason);
 /* Stores a member that has changed within its state. */

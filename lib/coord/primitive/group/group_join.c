@@ -93,7 +93,7 @@ bool group_speaks_for(struct group *group, struct slice id)
 struct join_args {
     struct slice group, id, address, zone, version, meta;
     struct list tags;
-    uint64_t weight, ttl_ms, token, on_conflict;
+    uint64_t weight, ttl_ms, token, on_conflict, health;
 };
 static const struct field join_fields[] = {
     FIELD(1, NAME, join_args, group, "group", .flags = FIELD_REQUIRED, .max = 255,
@@ -124,6 +124,11 @@ static const struct field join_fields[] = {
           .choices = object_conflict_choices,
           .about = "What happens if a member with this ID is alive: `takeover` replaces it, and `reject` "
                    "fails with `member_alive`."),
+    FIELD(12, CHOICE, join_args, health, "health", .level = 5, .choices = member_health_choices,
+          .about =
+              "Health with which a new membership starts. The default is `pass`. With `fail`, the member "
+              "is not eligible until its heartbeats have reported better health. It cannot be combined "
+              "with `token`."),
 };
 const struct record group_join_record = RECORD("group_join", join_args, join_fields);
 
@@ -233,7 +238,11 @@ static void join_anew(struct group *group, struct member *member, bool known, co
         member->ttl_ms = args->ttl_ms ? args->ttl_ms : group->config.ttl_ms;
         member->caller = NULL;
         say(group->apply, member, args);
-        member_begin(group, member, alive ? MEMBER_TAKEN_OVER : known ? MEMBER_REJOINED : MEMBER_JOINED);
+        member_begin(group, member,
+                     alive   ? MEMBER_TAKEN_OVER
+                     : known ? MEMBER_REJOINED
+                             : MEMBER_JOINED,
+                     args->health ? (enum member_health)args->health : HEALTH_PASS);
         if (!alive) group_forget_refresh(group); /* the one that went first may be another */
         apply_answer(group->apply, OUTCOME_CREATED, &group_joined_record, joined(group, member));
     }
@@ -253,6 +262,12 @@ void group_join(struct apply *apply, const void *arguments)
     const struct join_args *args = arguments;
     struct group group;
     struct member member = {0};
+    if (args->token && args->health) {
+        apply_answer_detail(
+            apply, OUTCOME_SENSELESS, NULL, NULL,
+            SLICE("health cannot be combined with token; after joining, report health in heartbeats"));
+        return;
+    }
     group_load(&group, apply, args->group);
     if (args->token) {
         if (group_member_holds(&group, args->id, args->token, &member)) update(&group, &member, args);

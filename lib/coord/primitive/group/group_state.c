@@ -98,7 +98,8 @@ static void follow(struct group *group)
     group_shards_look(group);
 }
 
-void member_begin(struct group *group, struct member *member, enum member_reason reason)
+void member_begin(struct group *group, struct member *member, enum member_reason reason,
+                  enum member_health health)
 {
     struct apply *apply = group->apply;
     bool failed = member->state == MEMBER_FAILED;
@@ -115,7 +116,7 @@ void member_begin(struct group *group, struct member *member, enum member_reason
     member->token = apply->index;
     member->joined_ms = apply->time_ms;
     member->draining = false;
-    member->health = HEALTH_PASS;
+    member->health = health;
     group_breaker_forget(group, member);
     member->lease = lease_start(apply, LEASE_MEMBER, member->ttl_ms, member->id, slice_of(NULL, 0));
     lease_attach(apply, member->lease, GROUP_CODE, lease_what(group, member));
