@@ -20,7 +20,7 @@ type MemberOptions struct {
 	RejectIfAlive          bool           // Fail with the code "member_alive" instead of replacing a member with the same ID.
 	NoRejoin               bool           // End the work when the membership may expire, instead of joining again.
 	Load                   func() float64 // Its result is sent with the heartbeats. It is called from another goroutine.
-	Health                 func() string  // Like Load. It returns "pass", "warn" or "fail".
+	Health                 func() string  // Like Load, but also called before each join. It returns "pass", "warn" or "fail".
 }
 
 // A Member is a place in a group. It outlasts a single membership, because the library joins again after one has expired.
@@ -52,7 +52,7 @@ func (m *Member) adopt(g *Grant) {
 // and when another process has taken the same ID. In that case the error also matches ErrLost.
 func (c *Client) Member(ctx context.Context, group, id string, options MemberOptions,
 	serve func(context.Context, *Member) error) (err error) {
-	first, err := c.acquire(ctx, acquisition{kind: memberKind, name: group + "/" + id, arguments: withoutZeros(api.Args{
+	first, err := c.join(ctx, options.Health, acquisition{kind: memberKind, name: group + "/" + id, arguments: withoutZeros(api.Args{
 		"group": group, "id": id, "address": options.Address, "zone": options.Zone, "version": options.Version,
 		"tags": options.Tags, "meta": optionalDocument(options.Meta), "weight": options.Weight, "ttl": options.TTL,
 		"on_conflict": onConflict(options.RejectIfAlive, "reject"),
@@ -106,7 +106,7 @@ func (m *Member) stay(ctx context.Context, options MemberOptions) error {
 			return nil
 		}
 		g.client.log().Warn("coordd: joining again", "error", lost)
-		next, err := g.rejoin(ctx, lost)
+		next, err := g.rejoin(ctx, lost, options.Health)
 		switch problem := refusal(err); {
 		case err == nil:
 			m.adopt(next)
@@ -157,7 +157,7 @@ func (g *Grant) heartbeatValues(options MemberOptions) api.Args {
 }
 
 // rejoin returns the next membership. If the node still has the previous one, it continues with the same token.
-func (g *Grant) rejoin(ctx context.Context, lost *LostError) (*Grant, error) {
+func (g *Grant) rejoin(ctx context.Context, lost *LostError, health func() string) (*Grant, error) {
 	c := g.client
 	if lost.code != "member_gone" && lost.code != "member_unknown" && lost.code != "group_not_found" {
 		r, limit := g.renewal(g.Name)
@@ -179,5 +179,24 @@ func (g *Grant) rejoin(ctx context.Context, lost *LostError) (*Grant, error) {
 	// With a takeover, two processes that use the same ID would keep displacing each other.
 	arguments := maps.Clone(g.arguments)
 	arguments["on_conflict"] = "reject"
-	return c.acquire(ctx, acquisition{kind: memberKind, name: g.Name, arguments: arguments, patience: keyRetention})
+	delete(arguments, "health")
+	return c.join(ctx, health, acquisition{kind: memberKind, name: g.Name, arguments: arguments, patience: keyRetention})
+}
+
+// join starts a membership with the current health, so that an unhealthy member is not eligible even briefly.
+func (c *Client) join(ctx context.Context, health func() string, a acquisition) (*Grant, error) {
+	if health == nil {
+		return c.acquire(ctx, a)
+	}
+	if value := health(); value == "warn" || value == "fail" {
+		withHealth := a
+		withHealth.arguments = maps.Clone(a.arguments)
+		withHealth.arguments["health"] = value
+		// Older nodes do not know the parameter, and newer ones reject it below level 5.
+		g, err := c.acquire(ctx, withHealth)
+		if problem := refusal(err); problem.Status != 400 && problem.Code != "cluster_level" {
+			return g, err
+		}
+	}
+	return c.acquire(ctx, a)
 }

@@ -315,7 +315,9 @@ class Client(BlockingCalls):
                tags: Sequence[str] | None = None, meta: Any = None, weight: int | None = None, ttl: Duration | None = None,
                on_conflict: OnConflict | None = None, load: Callable[[], float] | None = None,
                health: Callable[[], str] | None = None, rejoin: bool = True) -> Iterator[Member]:
-        """Is a member of the group for the `with` block. `load` and `health` are called in a background thread."""
+        """Is a member of the group for the `with` block. `load` and `health` are called in a background thread.
+
+        `health` is also called once in the caller's thread, before the member joins."""
         def sample() -> Json:
             return {"load": load() if load else None, "health": health() if health else None}
 
@@ -325,7 +327,7 @@ class Client(BlockingCalls):
         engine = self._engine
         tenure = self._acquire(flows.join(self._nodes, dict(
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
-            on_conflict=on_conflict)), None)
+            on_conflict=on_conflict, health=flows.initial_health(health))), None)
         member = BaseMember(tenure, threading.Event)
         if not rejoin:
             tenure.listen(member.lost.set)

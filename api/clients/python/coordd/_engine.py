@@ -109,7 +109,8 @@ class Engine:
             finally:
                 sampler.cancel()
             self.drop(tenure)
-            successor = await self._rejoin(tenure) if rejoin and tenure.code != "member_fenced" and not self.closed else None
+            may_rejoin = rejoin and tenure.code != "member_fenced" and not self.closed
+            successor = await self._rejoin(tenure, sample) if may_rejoin else None
             if successor is None:
                 member.lost.set()
                 return
@@ -125,11 +126,15 @@ class Engine:
                 log.exception("the load or health function of member %r failed", tenure.name)
             await asyncio.sleep(tenure.data["heartbeat_in_ms"] / 2000)
 
-    async def _rejoin(self, previous: Tenure) -> Tenure | None:
+    async def _rejoin(self, previous: Tenure, sample: Callable[[], Awaitable[Json]]) -> Tenure | None:
         log.warning("%s; joining again", previous.error())
         # With a takeover, two processes that use the same ID would keep displacing each other.
         arguments = previous.arguments | {"on_conflict": "reject"}
         while not self.closed:
+            arguments["health"] = None
+            with suppress(Exception):  # The heartbeats log a function that fails.
+                if (health := (await sample())["health"]) in ("warn", "fail"):
+                    arguments["health"] = health
             try:
                 return (await self.streams.run(flows.rejoin(self.nodes, previous))
                         or await self.acquire(flows.join(self.nodes, arguments), KEY_RETENTION))

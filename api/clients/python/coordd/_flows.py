@@ -5,7 +5,8 @@ import math
 import os
 import random
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any, Literal
 
 from ._grants import BaseGrant, Fence, Tenure
@@ -148,6 +149,11 @@ class Acquisition:
                 tenure = self.tenure = self._tenure((yield from self.nodes.send(self.request, patience)))
             except (Held, Refused) as error:
                 doubtful, self.request = self.request.doubtful_waits, None
+                # Older nodes do not know the `health` of a join, and newer ones reject it below level 5.
+                if self.arguments.get("health") and isinstance(error, Refused) and (
+                        error.status == 400 or error.code == "cluster_level"):
+                    self.arguments = self.arguments | {"health": None}
+                    continue
                 # `lease_over` means that an attempt whose response was lost had been granted, and that the grant has ended.
                 if not (end - start > WAIT_MAX if isinstance(error, Held) else error.code == "lease_over" and doubtful):
                     raise
@@ -199,6 +205,14 @@ def campaign(nodes: Nodes, name: str, wait: Duration | None, **arguments: Any) -
 
 def join(nodes: Nodes, arguments: Json) -> Acquisition:
     return Acquisition(nodes, "member", f"{arguments['group']}/{arguments['id']}", arguments, 0)
+
+
+def initial_health(health: Callable[[], str] | None) -> str | None:
+    """Returns the `health` for a join, or None for the default. If the function fails, the heartbeats log that."""
+    with suppress(Exception):
+        if health and (value := health()) in ("warn", "fail"):
+            return value
+    return None
 
 
 def checked_heartbeat(values: Json) -> Json:

@@ -34,7 +34,20 @@ export async function join(keeper: Keeper, group: string, id: string, options: M
       return {};
     }
   };
-  return new MemberHandle(keeper, await acquire(keeper, goal, { signal }), goal, heartbeat, rejoin);
+  return new MemberHandle(keeper, await begin(keeper, goal, health ? heartbeat() : {}, { signal }), goal, heartbeat, rejoin);
+}
+
+/** Starts a membership with the current health, so that an unhealthy member is not eligible even briefly. */
+async function begin(keeper: Keeper, goal: Goal, { health }: Fields, options: Parameters<typeof acquire>[2]): Promise<Tenure> {
+  if (health === "warn" || health === "fail") {
+    try {
+      return await acquire(keeper, { ...goal, args: { ...goal.args, health } }, options);
+    } catch (error) {
+      // Older nodes do not know the parameter, and newer ones reject it below level 5.
+      if (!(error instanceof Refused && (error.status === 400 || error.code === "cluster_level"))) throw error;
+    }
+  }
+  return acquire(keeper, goal, options);
 }
 
 export class MemberHandle implements Member, Scoped {
@@ -119,7 +132,7 @@ export class MemberHandle implements Member, Scoped {
     while (!this.#lost && !this.#leaving.signal.aborted) {
       try {
         const next = (await this.#resume(previous, signal))
-          ?? (await acquire(keeper, this.#goal, { patience: KEY_RETENTION, signal, background: true }));
+          ?? (await begin(keeper, this.#goal, this.#heartbeat(), { patience: KEY_RETENTION, signal, background: true }));
         if (this.#leaving.signal.aborted) keeper.later(() => keeper.release(next));
         else this.#current = this.#adopt(next);
         break;
