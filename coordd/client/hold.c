@@ -68,16 +68,20 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
     if (completes) request.until_ms = boot_ms() + CLIENT_RETRY_MS;
     bool done = client_send(client, &request, &response);
     bool already_ended = response.status == 409 || response.status == 410; /* the grant had already ended */
+    /* The node's own message tells a holder to stop its work, but the command has already exited. */
+    if (already_ended) client_lease_describe_failure(&run->lease, &response);
+    const char *cause = already_ended ? run->lease.failure : response.reason;
     if (!done && completes)
         cli_message(run->args,
                     "%s; the command succeeded, but %s %s may not be recorded as done and may run again",
-                    response.reason, description, name);
+                    cause, description, name);
     else if (!done && !already_ended)
-        cli_message(run->args, "%s; %s %s will be released when its lease expires", response.reason,
-                    description, name);
-    else if (!done && !result->lost)
-        cli_message(run->args, "%s; %s %s had already ended when the command exited", response.reason,
-                    description, name);
+        cli_message(run->args, "%s; %s %s will be released when its lease expires", cause, description, name);
+    else if (!done && !result->lost && !result->error)
+        cli_message(run->args,
+                    "lost %s %s before the command exited, so another client may have held it while the "
+                    "command ran: %s",
+                    description, name, cause);
     if (done || already_ended) client_lease_revoke(&run->lease, client);
     response_free(&response);
     buffer_free(&target);

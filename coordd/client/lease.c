@@ -34,7 +34,7 @@ bool client_lease_create(struct client_lease *lease, const struct cli_args *args
 }
 
 /* Locks and elections report in `ended` what became of a fencing token that is no longer current. */
-static void describe_failure(struct client_lease *lease, const struct response *response)
+void client_lease_describe_failure(struct client_lease *lease, const struct response *response)
 {
     static const char *const causes[][2] = {{"expired", "its lease expired"},
                                             {"revoked", "its lease was revoked"},
@@ -67,7 +67,7 @@ enum renewal client_lease_renew(struct client_lease *lease, struct client *clien
         client_lease_confirm(lease, response);
         return RENEWAL_OK;
     }
-    describe_failure(lease, response);
+    client_lease_describe_failure(lease, response);
     return response->status == 404 || response->status == 409 || response->status == 410 ? RENEWAL_LOST
                                                                                          : RENEWAL_FAILED;
 }

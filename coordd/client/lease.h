@@ -36,5 +36,7 @@ uint64_t client_lease_due_ms(const struct client_lease *lease); /* when the next
 void client_lease_set_timeouts(const struct client_lease *lease, struct request *request);
 /* Revokes the lease, which releases everything attached to it. */
 void client_lease_revoke(struct client_lease *lease, struct client *client);
+/* Sets `failure` to the reason why a request about the lease or its grant has failed. */
+void client_lease_describe_failure(struct client_lease *lease, const struct response *response);
 
 #endif

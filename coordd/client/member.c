@@ -50,16 +50,35 @@ static void add_path(struct buffer *target, const struct member *member)
     target_add(target, "/v1/groups/%s/members/%s", member->args->operands[0], member->args->operands[1]);
 }
 
-static bool join(struct member *member, struct client *client, struct client_lease *lease, uint64_t until_ms,
-                 struct response *response)
+/* An older node does not know the parameter, and a newer one rejects it until the cluster has level 5. */
+static bool may_lack_health_parameter(const struct response *response)
 {
+    const char *code = json_string_value(json_object_get(response->json, "code"));
+    return response->status == 400 || (code && strcmp(code, "cluster_level") == 0);
+}
+
+/* A member whose check has not passed joins as unhealthy, so that it is not eligible even briefly. */
+static bool join(struct run *run, struct client *client, uint64_t until_ms, struct response *response)
+{
+    struct member *member = run->context;
     struct buffer target = {0};
+    bool unhealthy = *run->check_failure;
     add_path(&target, member);
     cli_parameters(member->args, &target);
+    size_t size_without_health = target.size;
+    if (unhealthy) {
+        target_parameter(&target, "health");
+        target_add(&target, "fail");
+    }
     struct request request = {.method = "PUT", .target = target_text(&target), .until_ms = until_ms};
     bool joined = client_send(client, &request, response);
+    if (unhealthy && !joined && may_lack_health_parameter(response)) {
+        target.size = size_without_health;
+        request.target = target_text(&target);
+        joined = client_send(client, &request, response);
+    }
     if (joined) {
-        client_lease_confirm(lease, response);
+        client_lease_confirm(&run->lease, response);
         snprintf(member->token, sizeof member->token, "%llu",
                  (unsigned long long)response_number(response, "token"));
         member->drained = false;
@@ -91,8 +110,8 @@ static enum renewal send_heartbeat(struct run *run, struct client *client, uint6
     return renewal;
 }
 
-/* A new member counts as healthy until it has reported `fall` failures in a row. Report them immediately, so
- * that clients are not sent to a server that has not passed its check. */
+/* Below level 5, a new member counts as healthy until it has reported `fall` failures in a row. Report them
+ * immediately, so that clients are not sent to a server that has not passed its check. */
 static void start_unhealthy(struct run *run, struct client *client)
 {
     struct response response = {0};
@@ -182,7 +201,7 @@ static enum renewal renew(struct run *run, struct client *client, uint64_t until
         renewal = RENEWAL_FAILED;
     } else if (renewal == RENEWAL_LOST) { /* the member has failed or left, or the group was recreated */
         cli_message(run->args, "%s; rejoining the group", response.reason);
-        renewal = join(member, client, &run->lease, until_ms, &response) ? RENEWAL_OK : RENEWAL_FAILED;
+        renewal = join(run, client, until_ms, &response) ? RENEWAL_OK : RENEWAL_FAILED;
         if (renewal == RENEWAL_OK && run->shutting_down) drain(run, client);
         if (renewal == RENEWAL_OK && !run->shutting_down && *run->check_failure) start_unhealthy(run, client);
     }
@@ -224,7 +243,7 @@ static bool join_at_start(struct run *run, uint64_t wait_ms)
     bool joined;
     if (!waiting_open(&waiting)) return false;
     waiting_begin(&waiting, wait_ms);
-    do joined = join(run->context, waiting.client, &run->lease, 0, &response);
+    do joined = join(run, waiting.client, 0, &response);
     while (!joined && waiting_retry(&waiting, &response));
     if (!joined && waiting.timed_out && !response.status)
         snprintf(response.reason, sizeof response.reason, "no node responded");

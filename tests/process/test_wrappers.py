@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.clients.relay import PASS, Relay
+from tests.clients.relay import PASS, Relay, response
 from tests.support.client import alive, ended, holders, keeper_of, lines, pids, state_and_parent
 from tests.support.node import binary, until
 
@@ -236,6 +236,49 @@ def test_a_member_is_unhealthy_until_its_check_has_passed(node, client):
     for option in ("--load=-1", "--load=1.2.3", "--load=", "--check= "):
         code, _, said = ended(client("member", "web", "b", option, "--", "true"))
         assert code == 125 and option.split("=")[0] in said
+
+
+def test_a_member_with_a_failing_check_joins_and_rejoins_as_unhealthy(node, client):
+    """No heartbeat reports a health, so only the joins can make the member unhealthy."""
+    def without_health(request):
+        token = int(request.target.partition("token=")[2].partition("&")[0] or 0)
+        if "/heartbeat" not in request.target:
+            return PASS
+        return response(503, "no_leader", True) if member(node)["token"] == token and is_up() else response(410, "member_gone")
+
+    def is_up():
+        return member(node).get("state") in ("alive", "recovered")
+
+    node.request("PUT", "/v1/groups/web?fall=10")
+    with Relay(node.port, without_health) as relay:
+        client("member", "web", "a", "--ttl", "3s", "--check", "false", "--endpoints", relay.url, *SLEEP)
+        until(is_up, "the member has joined")
+        first = member(node)
+        assert first["health"] == "fail"
+        node.request("POST", "/v1/groups/web/members/a/fail")
+        until(lambda: member(node)["token"] != first["token"], "the member has rejoined")
+        assert member(node)["health"] == "fail"
+
+
+@pytest.mark.parametrize("status, code", [(400, "unknown_field"), (409, "cluster_level")])
+def test_a_member_with_a_check_joins_an_older_cluster(node, client, status, code):
+    def older(request):
+        return response(status, code) if request.method == "PUT" and "health" in request.target else PASS
+
+    with Relay(node.port, older) as relay:
+        client("member", "web", "a", "--ttl", "5m", "--check", "false", "--endpoints", relay.url, *SLEEP)
+        until(lambda: member(node).get("health") == "fail", "the member is unhealthy")
+
+
+@pytest.mark.parametrize("wrapper, kind", [("lock", "locks"), ("elect", "elections")])
+def test_a_loss_that_is_noticed_after_the_command_keeps_its_exit_status(node, client, tmp_path, wrapper, kind):
+    process = client(wrapper, "z", "--ttl", "5m", "--", "sh", "-c", UNTIL_GO + "; exit 7")
+    pids(tmp_path, 1)
+    node.request("POST", f"/v1/{kind}/z/break?reason=drill")
+    (tmp_path / "go").touch()
+    code, _, said = ended(process)
+    assert code == 7 and "z before the command exited" in said and "it was taken away (drill)" in said
+    assert "stop" not in said.lower()
 
 
 @pytest.mark.timing
