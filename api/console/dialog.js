@@ -4,11 +4,12 @@ import { Problem, asProblem, curl, hex, parse, send } from "./api.js";
 import { h, render, visible } from "./dom.js";
 import { code } from "./format.js";
 import { problem } from "./layout.js";
-import { health, may, refresh } from "./store.js";
+import { health, may, read, refresh } from "./store.js";
 
 /** @import {Call, Json} from "./api.js" */
 /** @import {Content} from "./dom.js" */
 /** @typedef {{[name: string]: string}} Values */
+/** @typedef {string | false} Obstacle The reason why a button is disabled. */
 /**
  * @typedef {object} Field
  * @property {string} name
@@ -133,10 +134,25 @@ function show(label, destructive, dialog) {
   element.showModal();
 }
 
-/** @type {(destructive: boolean) => (label: string, right: string, path: string, dialog: () => Dialog | Promise<Dialog>) => Content} */
-const button = (destructive) => (label, right, path, dialog) => {
+/**
+ * Returns the reason to disable a button if the user lacks a right on a path.
+ * @type {(right: string, path: string) => Obstacle}
+ */
+export const lacks = (right, path) => !may(right, path) && `Requires ${right} on ${path}.`;
+
+/**
+ * Returns the reason to disable a button that only the identity `by`, which owns the object, or the admin can use.
+ * @type {(by?: string | null) => Obstacle}
+ */
+export function belongsToAnother(by) {
+  const me = read("auth/me").data;
+  return Boolean(by) && !me?.all && me?.identity !== by && `Requires the identity ${by}, or the admin token.`;
+}
+
+/** @type {(destructive: boolean) => (label: string, right: string, path: string, dialog: () => Dialog | Promise<Dialog>, other?: Obstacle) => Content} */
+const button = (destructive) => (label, right, path, dialog, other = false) => {
   const { stale, unreachable } = health();
-  const obstacle = stale || unreachable ? "Actions are off until the cluster responds." : !may(right, path) && `Requires ${right} on ${path}.`;
+  const obstacle = stale || unreachable ? "Actions are off until the cluster responds." : lacks(right, path) || other;
   async function onclick() {
     let described;
     try {
@@ -152,7 +168,7 @@ const button = (destructive) => (label, right, path, dialog) => {
 
 /**
  * A button that needs a right on a path, and opens a dialog. The dialog keeps the data that was on the screen at the click, so a
- * later refresh cannot change its target.
+ * later refresh cannot change its target. The last argument checks whatever else the operation requires.
  */
 export const action = button(false);
 

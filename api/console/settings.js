@@ -40,9 +40,9 @@ function fromText(name, source, current) {
 /**
  * A button that edits `settings`, which are fields of a response. Only the changed settings are sent. If `revision` is given, the
  * change fails when another client has changed the settings in the meantime.
- * @type {(target: {operation: string, kind: string, name: string, revision?: number}, settings: Json) => Content}
+ * @type {(target: {operation: string, kind: string, name: string, revision?: number}, settings: Json, other?: string | false) => Content}
  */
-export const editSettings = ({ operation, kind, name, revision }, settings) =>
+export const editSettings = ({ operation, kind, name, revision }, settings, other) =>
   action("Edit settings", "manage", `/${kind}/${name}`, async () => {
     const parameters = await parametersOf(operation);
     const fields = Object.entries(settings).map(([field, current]) => {
@@ -62,4 +62,4 @@ export const editSettings = ({ operation, kind, name, revision }, settings) =>
         return { method: "PATCH", path: `${kind}/${encodeURIComponent(name)}`, query: { if_match: revision }, body };
       },
     };
-  });
+  }, other);

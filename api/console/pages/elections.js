@@ -60,7 +60,7 @@ const details = (election) => [
 function actions(election) {
   const { leader, candidates } = election;
   const waiting = candidates.map((/** @type {Json} */ { candidate, lease }) => candidate || lease).filter(Boolean);
-  return holderActions("election", election, leader ? [{ owner: leader.candidate, token: leader.token }] : [], waiting);
+  return holderActions("election", election, leader ? [{ owner: leader.candidate, token: leader.token, by: leader.by }] : [], waiting);
 }
 
 /** @type {(electionName?: string) => Content} */

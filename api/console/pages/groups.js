@@ -1,7 +1,7 @@
 // The list of member groups, and the page of one group.
 
 import { at } from "../api.js";
-import { action, destructiveAction, ifUnchanged } from "../dialog.js";
+import { action, destructiveAction, ifUnchanged, lacks } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, plural, time } from "../format.js";
 import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
@@ -47,7 +47,7 @@ function memberActions(group, member) {
       title: `${undo ? "End the drain of" : "Drain"} ${id} in ${group}`,
       text: undo ? "The member receives work again." : "The member stays in the group, but receives no new work and hands over its shards.",
       call: () => ({ path: `${url}/drain`, query: { if_token: token, undo: undo || null } }),
-    })),
+    }), lacks("use", path)),
     destructiveAction("Fail", "manage", path, () => ({
       title: `Mark ${id} in ${group} as failed`,
       text: "Its shards and leadership move to other members. Do this only if its process has stopped. If it has joined again, nothing happens.",

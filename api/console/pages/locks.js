@@ -1,7 +1,7 @@
 // The list of locks, and the page of one lock.
 
 import { asProblem, at, send } from "../api.js";
-import { action, destructiveAction } from "../dialog.js";
+import { action, belongsToAnother, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
 import { waitForGraph } from "../graph.js";
@@ -62,7 +62,7 @@ async function breakAtAnyLevel(call) {
 
 /**
  * The actions that locks and elections share. `holders` are the owners and fencing tokens that the page shows.
- * @type {(kind: "lock" | "election", object: Json, holders: {owner: string, token: number}[], waiters: string[]) => Content}
+ * @type {(kind: "lock" | "election", object: Json, holders: {owner: string, token: number, by: string | null}[], waiters: string[]) => Content}
  */
 export function holderActions(kind, object, holders, waiters) {
   if (!holders.length) return null;
@@ -83,7 +83,7 @@ export function holderActions(kind, object, holders, waiters) {
       text: `This takes the ${kind} from ${who} and grants it to a waiter with a new fencing token.`,
       fields: [{ name: "to", label: "Recipient", choices: [...new Set(waiters)] }],
       call: ({ to }) => ({ path: `${url}/transfer`, query: { token: holders[0].token, to } }),
-    })),
+    }), belongsToAnother(holders[0].by)),
     destructiveAction("Break", "manage", path, () => ({
       title: `Break the ${kind} ${object.name}`,
       text: `This takes the ${kind} from ${who}. It does not stop the holder's process. If the holder has changed, nothing happens.`,

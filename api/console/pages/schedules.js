@@ -1,7 +1,7 @@
 // The list of schedules, and the page of one schedule.
 
 import { at } from "../api.js";
-import { action } from "../dialog.js";
+import { action, lacks } from "../dialog.js";
 import { badge, brief, count, duration, name, time } from "../format.js";
 import { allFacts, empty, facts, filter, heading, loaded, objectHeading, panel } from "../layout.js";
 import { href, route } from "../route.js";
@@ -78,7 +78,7 @@ function details(schedule) {
       ["Task", 160, (run) => taskLink(schedule.queue, run.task)],
       ["Detail", 0, (run) => brief(run.detail)],
     ], "The schedule has not run yet.")),
-    panel("Settings", allFacts(settings), editSettings(target, settings)),
+    panel("Settings", allFacts(settings), editSettings(target, settings, lacks("use", `/queues/${schedule.queue}`))),
   ];
 }
 

@@ -1,7 +1,7 @@
 // The page of one task.
 
 import { at } from "../api.js";
-import { action, destructiveAction } from "../dialog.js";
+import { action, destructiveAction, lacks } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, code, duration, json, name, time } from "../format.js";
 import { columns, each, facts, loaded, objectHeading, panel } from "../layout.js";
@@ -28,13 +28,14 @@ function actions(task) {
   const condition = state === "claimed" ? { token } : { if_unclaimed: true };
   const url = at`queues/${queue}/tasks/${id}`;
   const canRedrive = state === "dead" || (state === "scheduled" && task.attempts > 0) || (state === "ready" && task.origin !== null);
+  const source = state === "ready" && task.origin !== null && task.origin.slice(0, task.origin.lastIndexOf("/"));
   return [
     canRedrive && action("Redrive", "manage", `/queues/${queue}`, () => ({
       title: `Redrive task ${id} in ${queue}`,
       text: task.origin && state !== "dead" ? `This returns the dead-letter copy to its source, ${task.origin}.` : "The task becomes ready to run again.",
       call: () => ({ path: at`queues/${queue}/redrive`, query: { id } }),
       result: ({ redriven }) => (redriven ? "The task has been redriven." : "The task was skipped, because its work may already be done or queued."),
-    })),
+    }), source && lacks("manage", `/queues/${source}`)),
     ["scheduled", "blocked", "ready", "claimed"].includes(state) && destructiveAction("Cancel task", "use", `/queues/${queue}/tasks/${id}`, () => ({
       title: `Cancel task ${id} in ${queue}`,
       text: state === "claimed" ? `This asks the worker ${task.worker ?? ""} to stop the task.` : `The task is ${state}, and will not run.`,
