@@ -309,7 +309,7 @@ static void node_dies_after_a_delayed_reply(size_t giver_place)
     ask(&holder, leader(), take_call(named_lock));
     connection_ask_at(&other.connection, follower, take_call(named_lock));
     run_for(QUIET_MS);
-    follower->clogged_until_ms[leader()->number] = world.now_ms + 3 * MOMENT_MS;
+    follower->clogged_until_ms[leader()->number] = world.now_ms + 3 * (uint64_t)MOMENT_MS;
     ask(&holder, leader(), give_call(named_lock));
     leader()->paused_until_ms = world.now_ms + QUIET_MS;
     run_for(MOMENT_MS);

@@ -480,6 +480,33 @@ static void a_followers_waiters_are_postponed_briefly_and_in_order(void **state)
     end_calls(follower);
 }
 
+/* Returns the session that the follower confirms when the leader, at this commit index, requests it. */
+static uint64_t confirmed_on_request(struct node *follower, uint64_t commit)
+{
+    struct wire_presence reply;
+    frame_count = 0;
+    presence_receive_request(follower, LEADER, &(struct wire_presence){.requested_ms = 1, .commit = commit});
+    assert_int_equal(frame_count, 1);
+    assert_true(record_decode(wire_record(WIRE_PRESENCE), &reply, frames[0].body, &follower->turn));
+    return reply.session;
+}
+
+static void a_follower_confirms_only_connected_waiters_and_only_if_it_is_up_to_date(void **state)
+{
+    struct world *world = *state;
+    struct node *follower = &world->follower;
+    go_on(world, 1000, 0);
+    acquire(follower, "a", "10s");
+    uint64_t number = follower->request.proposals.queued.next->number;
+    forward(world);
+    assert_true(follower->request.session.id);
+    assert_int_equal(confirmed_on_request(follower, 0), follower->request.session.id);
+    assert_int_equal(confirmed_on_request(follower, 1), 0);
+    pending_gone(follower->pending, number);
+    assert_int_equal(confirmed_on_request(follower, 0), 0);
+    end_calls(follower);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
 
 int main(void)
@@ -502,6 +529,7 @@ int main(void)
         TEST(a_session_counts_from_the_first_asking),
         TEST(who_joins_a_queue_goes_with_what_comes_next),
         TEST(a_followers_waiters_are_postponed_briefly_and_in_order),
+        TEST(a_follower_confirms_only_connected_waiters_and_only_if_it_is_up_to_date),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
