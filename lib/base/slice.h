@@ -64,7 +64,8 @@ static inline struct slice slice_take_until(struct slice *text, char end)
     if (!text->size) return *text;
     const uint8_t *at = memchr(text->data, end, text->size);
     struct slice taken = slice_of(text->data, at ? (size_t)(at - text->data) : text->size);
-    *text = slice_skip(*text, taken.size + (at != NULL));
+    size_t consumed = taken.size + (at != NULL);
+    *text = slice_of(text->data + consumed, text->size - consumed);
     return taken;
 }
 
