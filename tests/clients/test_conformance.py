@@ -509,7 +509,7 @@ def test_an_unhealthy_member_rejoins_as_unhealthy(everyone):
         assert t.api("GET", "groups/{}/members/m")["health"] == "fail"
 
 
-@pytest.mark.parametrize("status, code", [(400, "unknown_field"), (409, "cluster_level")])
+@pytest.mark.parametrize("status, code", [(400, "bad_field"), (409, "cluster_level")])
 def test_an_unhealthy_member_joins_an_older_cluster(everyone, status, code):
     @everyone
     def _(t):

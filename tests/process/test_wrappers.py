@@ -260,7 +260,7 @@ def test_a_member_with_a_failing_check_joins_and_rejoins_as_unhealthy(node, clie
         assert member(node)["health"] == "fail"
 
 
-@pytest.mark.parametrize("status, code", [(400, "unknown_field"), (409, "cluster_level")])
+@pytest.mark.parametrize("status, code", [(400, "bad_field"), (409, "cluster_level")])
 def test_a_member_with_a_check_joins_an_older_cluster(node, client, status, code):
     def older(request):
         return response(status, code) if request.method == "PUT" and "health" in request.target else PASS
