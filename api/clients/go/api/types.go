@@ -923,6 +923,7 @@ type GroupJoinArgs struct {
 	TTL        *time.Duration `json:"ttl,omitempty"`
 	Token      *int64         `json:"token,omitempty"`
 	OnConflict string         `json:"on_conflict,omitempty"`
+	Health     string         `json:"health,omitempty"`
 }
 
 type GroupLeaderAckArgs struct {
