@@ -49,6 +49,8 @@ const char *response_hint(const struct response *response)
     if (strcmp(response_string(response, "code"), "route_not_found") == 0)
         return "; check that the endpoint does not end with /v1, and that the node is not older than this "
                "client";
+    if (response->status == 401)
+        return "; this command takes the token from --token-file or COORDD_ACCESS_TOKEN";
     return response->status || response->tls_failed || response->misdirected
                ? ""
                : "; is the node running there? (--endpoints)";

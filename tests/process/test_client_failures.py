@@ -121,6 +121,7 @@ def test_exit_codes_tell_no_from_denied_and_from_failure(client, tmp_path):
             return ended(client(*command.split(), "--endpoints", endpoint,
                                 environment={"COORDD_ACCESS_TOKEN": token, "COORDD_TOKEN": "ignored"}))
 
+        assert "--token-file" in run("get k", "")[2]
         assert run('call policy.put app rules:=[{"path":"/kv/*","may":["read"]}]', "a" * 44)[0] == 0
         token = run("call token.create name=app policies=app --field token", "a" * 44)[1].strip()
         for command, code in ("get k", 1), ("get k --at x", 2), ("put k v", 4), ("backup file", 4), ("call lock.get job", 4):
