@@ -1,4 +1,4 @@
-// links: daemon
+// links: daemon support
 /* When a disk counts as slow, and who leads then. */
 #include "coord/primitive/journal.h"
 #include "coordd/node/cluster/peer_info.h"

@@ -28,6 +28,12 @@ uint64_t wall_clocks_correct_ms(const struct node *node)
     return wallclock_ms();
 }
 
+struct state_mark state_mark(const struct state *state)
+{
+    (void)state;
+    return (struct state_mark){0};
+}
+
 uint64_t node_propose(struct node *node, const struct operation *operation, const void *args, uint64_t origin,
                       uint64_t request)
 {
