@@ -33,11 +33,6 @@ struct dispatcher *rpc_dispatcher(struct rpc *rpc)
     return rpc->host->dispatcher;
 }
 
-const char *rpc_advertised_url(const struct rpc *rpc)
-{
-    return rpc->host->advertised_url;
-}
-
 struct etcd_header rpc_header(struct rpc *rpc, uint64_t revision)
 {
     const struct node_view *view = dispatcher_view(rpc->host->dispatcher);
@@ -372,14 +367,12 @@ static struct slice no_address(const struct client_connection *connection, struc
     return (struct slice){0};
 }
 
-struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes *routes,
-                              const char *advertised_url)
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes *routes)
 {
     static const struct protocol detached = {.address = no_address};
     struct rpc_host *host = memory_new(sizeof *host);
     host->dispatcher = dispatcher;
     host->routes = routes;
-    host->advertised_url = advertised_url;
     client_connection_open(&host->detached, dispatcher, &detached, 0);
     TAILQ_INIT(&host->ready);
     TAILQ_INIT(&host->ready_calls);

@@ -63,8 +63,6 @@ void *rpc_state(struct rpc *rpc);
 struct arena *rpc_arena(struct rpc *rpc);
 /* Gives access to dispatcher_view and dispatcher_now_ms. */
 struct dispatcher *rpc_dispatcher(struct rpc *rpc);
-/* Returns this node's URL for etcd clients. */
-const char *rpc_advertised_url(const struct rpc *rpc);
 /* Replaces the client's token for later calls. Authenticate uses this to check a password. */
 void rpc_set_token(struct rpc *rpc, struct slice token);
 /* Returns the size of the client's credentials, which each call may copy. */
@@ -157,8 +155,7 @@ struct rpc_transport {
 
 /* The RPCs of one API thread. */
 struct rpc_host;
-struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes *routes,
-                              const char *advertised_url);
+struct rpc_host *rpc_host_new(struct dispatcher *dispatcher, const struct routes *routes);
 void rpc_host_free(struct rpc_host *host);
 /* Runs deferred callbacks and timers, and frees closed RPCs. Call it in each pass, before
  * dispatcher_end_pass. */

@@ -11,7 +11,6 @@ TAILQ_HEAD(rpc_call_queue, rpc_call);
 struct rpc_host {
     struct dispatcher *dispatcher;
     const struct routes *routes;
-    const char *advertised_url;
     struct client_connection detached; /* for calls that outlive their client's connection */
 
     LIST_HEAD(, rpc) rpcs;

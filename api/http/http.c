@@ -124,7 +124,7 @@ static void open_loop(struct loop *loop)
 {
     struct api *api = loop->api;
     dispatcher_open(&loop->dispatcher, &api->shared, loop->metrics);
-    if (*api_etcd_url(api)) loop->rpcs = rpc_host_new(&loop->dispatcher, api->routes, api_etcd_url(api));
+    if (*api_etcd_url(api)) loop->rpcs = rpc_host_new(&loop->dispatcher, api->routes);
     loop->evloop = h2o_evloop_create();
     h2o_context_init(&loop->context, loop->evloop, &api->config);
     loop->config = api->config;
