@@ -30,7 +30,6 @@ typedef void etcd_kv_done(struct rpc *rpc, void *response, void *context);
 /* Each function validates and copies the request, and allocates from rpc_arena. */
 void etcd_kv_range(struct rpc *rpc, const struct etcd_range_request *request, etcd_kv_done *done,
                    void *context);
-void etcd_kv_put(struct rpc *rpc, const struct etcd_put_request *request, etcd_kv_done *done, void *context);
 void etcd_kv_delete_range(struct rpc *rpc, const struct etcd_delete_range_request *request,
                           etcd_kv_done *done, void *context);
 void etcd_kv_txn(struct rpc *rpc, const struct etcd_txn_request *request, etcd_kv_done *done, void *context);

@@ -117,7 +117,6 @@ void etcd_kv_fail(struct rpc *rpc, const struct call *call)
     while (cause.outcome == OUTCOME_TXN_REFUSED) {
         const struct operation_result *inner = ((const struct txn_refusal *)cause.result)->refused.items;
         cause.outcome = inner->outcome;
-        cause.shape = inner->shape;
         cause.result = inner->data;
         cause.detail = inner->detail;
     }

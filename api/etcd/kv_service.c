@@ -34,11 +34,6 @@ static void submit_command(struct rpc *rpc, const struct etcd_request_op *reques
     rpc_submit(rpc, call, applied, next);
 }
 
-void etcd_kv_put(struct rpc *rpc, const struct etcd_put_request *request, etcd_kv_done *done, void *context)
-{
-    submit_command(rpc, &(struct etcd_request_op){.put = request}, done, context);
-}
-
 void etcd_kv_delete_range(struct rpc *rpc, const struct etcd_delete_range_request *request,
                           etcd_kv_done *done, void *context)
 {
@@ -65,7 +60,7 @@ static void range(struct rpc *rpc, const void *request)
 
 static void put(struct rpc *rpc, const void *request)
 {
-    etcd_kv_put(rpc, request, send_response, NULL);
+    submit_command(rpc, &(struct etcd_request_op){.put = request}, send_response, NULL);
 }
 
 static void delete_range(struct rpc *rpc, const void *request)

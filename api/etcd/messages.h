@@ -349,8 +349,8 @@ void etcd_encode_protobuf(const struct etcd_type *type, const void *message, str
 void etcd_encode_json(const struct etcd_type *type, const void *message, struct buffer *out);
 size_t etcd_protobuf_size(const struct etcd_type *type, const void *message);
 
-/* The field numbers of the lists that services build with etcd_append_element. */
-enum { ETCD_RANGE_KVS = 2, ETCD_DELETE_RANGE_PREV_KVS = 3, ETCD_TXN_RESPONSES = 3, ETCD_WATCH_EVENTS = 11 };
+/* The field number of a watch response's `events`, which are built with etcd_append_element. */
+enum { ETCD_WATCH_EVENTS = 11 };
 
 /* Appends one element of the repeated field with that number. Any concatenation of such elements is valid as
  * the list's `encoded` member. */
