@@ -9,6 +9,12 @@
 #include "api/etcd/rpc.h"
 #include "coord/primitive/kv/kv_records.h"
 
+/* A `range_end` of one zero byte means that the range has no upper bound. */
+static inline bool etcd_is_endless(struct slice range_end)
+{
+    return range_end.size == 1 && range_end.data[0] == 0;
+}
+
 /* A `key` and `range_end` in coordd's terms: either one key, or the range [from, to). */
 struct etcd_keys {
     struct slice key;

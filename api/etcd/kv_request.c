@@ -5,11 +5,6 @@
 
 /* --- keys --- */
 
-static bool is_endless(struct slice range_end)
-{
-    return range_end.size == 1 && range_end.data[0] == 0;
-}
-
 static bool is_one_key(struct slice key, struct slice range_end)
 {
     if (key.size > KV_KEY_MAX) return false;
@@ -44,7 +39,7 @@ struct etcd_keys etcd_keys_of(struct arena *arena, struct slice key, struct slic
 {
     if (is_one_key(key, range_end)) return (struct etcd_keys){.key = arena_copy(arena, key)};
     struct etcd_keys keys = {.from = bound_of(arena, key)};
-    if (!is_endless(range_end)) keys.to = range_end.size ? bound_of(arena, range_end) : keys.from;
+    if (!etcd_is_endless(range_end)) keys.to = range_end.size ? bound_of(arena, range_end) : keys.from;
     size_t size = prefix_size(keys.from, keys.to);
     keys.prefix = slice_of(keys.from.data, size < KV_KEY_MAX ? size : KV_KEY_MAX);
     return keys;
@@ -99,7 +94,7 @@ static bool changes_key(const struct etcd_request_op *request, struct slice key)
     if (!range) return false;
     if (!range->range_end.size) return slice_equal(range->key, key);
     return slice_compare(range->key, key) <= 0 &&
-           (is_endless(range->range_end) || slice_compare(key, range->range_end) < 0);
+           (etcd_is_endless(range->range_end) || slice_compare(key, range->range_end) < 0);
 }
 
 /* Returns whether one of the operations may put a key that the other one may put or delete. */

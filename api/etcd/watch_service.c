@@ -137,18 +137,13 @@ static void node_responded(struct rpc *rpc, const struct call *call, void *conte
     free(watch);
 }
 
-static bool is_endless(struct slice range_end)
-{
-    return range_end.size == 1 && range_end.data[0] == 0;
-}
-
 /* Returns why the request is invalid, or NULL. Clients know the last two texts from etcd. */
 static const char *create_error(const struct watch_rpc *state,
                                 const struct etcd_watch_create_request *request, struct slice key)
 {
     if (request->start_revision < 0) return "start_revision must not be negative";
     if (request->watch_id < 0) return "watch_id must not be negative";
-    if (request->range_end.size && !is_endless(request->range_end) &&
+    if (request->range_end.size && !etcd_is_endless(request->range_end) &&
         slice_compare(key, request->range_end) >= 0)
         return "mvcc: watcher range is empty";
     if (request->watch_id && find(state, request->watch_id))
