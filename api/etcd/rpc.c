@@ -341,10 +341,14 @@ void rpc_half_close(struct rpc *rpc)
     }
 }
 
+static bool has_drained(const struct rpc *rpc)
+{
+    return rpc->congested && !rpc->finished && rpc->transport->unsent(rpc->context) < RPC_CONGESTED_BYTES;
+}
+
 void rpc_written(struct rpc *rpc)
 {
-    if (rpc->congested && !rpc->finished && rpc->transport->unsent(rpc->context) < RPC_CONGESTED_BYTES)
-        rpc_schedule(rpc);
+    if (has_drained(rpc)) rpc_schedule(rpc);
 }
 
 void rpc_close(struct rpc *rpc)
@@ -411,7 +415,7 @@ static void run_ready(struct rpc *rpc)
         if (!rpc->outliving) free_rpc(rpc);
         return;
     }
-    if (rpc->congested && !rpc->finished && rpc->transport->unsent(rpc->context) < RPC_CONGESTED_BYTES) {
+    if (has_drained(rpc)) {
         rpc->congested = false;
         if (rpc->method->drained) rpc->method->drained(rpc);
     }
