@@ -99,7 +99,8 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation);
 
 /* Submits a call and takes its ownership. An RPC may have any number of calls in flight. Arguments outside
  * the bounds of their fields end the call with OUTCOME_BAD_FIELD. `done` runs exactly once, unless the call
- * is cancelled or the RPC ends first. The result is never NULL, and is only needed for rpc_cancel. */
+ * is cancelled or the RPC ends first. The result is never NULL. It is needed only for rpc_cancel and
+ * rpc_outlive. */
 struct rpc_call *rpc_submit(struct rpc *rpc, struct call *call, rpc_done *done, void *context);
 /* Like rpc_submit for an OPERATION_STREAM. Set call->form first. */
 struct rpc_call *rpc_submit_stream(struct rpc *rpc, struct call *call,
@@ -123,8 +124,8 @@ struct etcd_header rpc_header(struct rpc *rpc, uint64_t revision);
 /* Encodes a response of the method's type immediately, so the message may be on the stack. Without
  * RPC_SERVER_STREAM this also finishes the RPC successfully. */
 void rpc_send(struct rpc *rpc, const void *response);
-/* Sending always succeeds. A service that sends of its own accord stops while this is true, and continues in
- * `drained`. No requests are delivered to a congested RPC. */
+/* Sending on a stream always succeeds. A service that sends without a request stops while this is true, and
+ * continues in `drained`. A congested RPC gets no requests, unless its method has RPC_VITAL. */
 bool rpc_is_congested(const struct rpc *rpc);
 
 /* Ends the RPC after the responses that were already sent. rpc_status.h has etcd's own errors, as in

@@ -79,8 +79,8 @@ static void set_alarm(struct loop *loop)
 {
     const struct heap *const heaps[] = {&loop->timeouts, &loop->backup_pauses, &loop->delayed_errors, NULL};
     uint64_t at_ms = dispatcher_deadline_ms(&loop->dispatcher);
-    uint64_t rpcs_ms =
-        loop->rpcs ? rpc_host_deadline_ms(loop->rpcs) : 0; /* With 0 the next pass does not wait. */
+    /* RPCs that have work now need no alarm, because the next pass does not wait. */
+    uint64_t rpcs_ms = loop->rpcs ? rpc_host_deadline_ms(loop->rpcs) : 0;
     if (rpcs_ms && rpcs_ms < at_ms) at_ms = rpcs_ms;
     if (loop->accept_again_ms && loop->accept_again_ms < at_ms) at_ms = loop->accept_again_ms;
     for (size_t i = 0; heaps[i]; i++) {
