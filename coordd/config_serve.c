@@ -1,6 +1,7 @@
 #include "coordd/config_serve.h"
 
 #include "api/api.h"
+#include "coord/primitive/cluster.h"
 #include "raft/raft.h"
 #include "storage/datadir.h"
 
@@ -73,20 +74,20 @@ static bool is_host_and_port(struct slice address)
 
 static bool check_etcd(const struct config *config, char *error, size_t error_size)
 {
-    enum { URL_MAX = 255 };
     const char *listen = config->etcd_listen, *url = config->etcd_advertise;
     if (!listen) return !url || REJECT("--etcd-advertise requires --etcd-listen");
-    if (!is_host_and_port(without_scheme(listen)) || strlen(listen) > URL_MAX - strlen("https://65535"))
+    if (!is_host_and_port(without_scheme(listen)) ||
+        strlen(listen) > CLUSTER_ETCD_URL_MAX - strlen("https://65535"))
         return REJECT("--etcd-listen must be one HOST:PORT with a port from 0 to 65535, not '%s'", listen);
     if (strncmp(listen, "https://", 8) == 0 && !config->tls_cert)
         return REJECT("--etcd-listen %s needs --tls-cert and --tls-key", listen);
     if (!url) return true;
     struct slice address = without_scheme(url);
     if (address.size == strlen(url) || !is_host_and_port(address) || address.data[0] == ':' ||
-        strlen(url) > URL_MAX)
+        strlen(url) > CLUSTER_ETCD_URL_MAX)
         return REJECT(
             "--etcd-advertise must be http://HOST:PORT or https://HOST:PORT, of at most %d bytes, not '%s'",
-            URL_MAX, url);
+            CLUSTER_ETCD_URL_MAX, url);
     return true;
 }
 
