@@ -4,7 +4,6 @@ import base64
 import http.client
 import json
 import os
-import re
 import signal
 import socket
 import subprocess
@@ -12,6 +11,7 @@ import types
 
 import pytest
 
+from tests.etcd.servers import metric
 from tests.etcd.test_grpc_guarantees import has_all_arrived
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
@@ -31,10 +31,6 @@ def post(server, path, body="", headers=None, method="POST", **options):
     client.headers.update(headers or {})
     status, _, data = client.request(method, path, body if isinstance(body, str) else json.dumps(body))
     return status, json.loads(data)
-
-
-def metric(node, name):
-    return float(re.search(rf"^coordd_{name} (\S+)$", node.request("GET", "/metrics")[2], re.M)[1])
 
 
 def encode_request(path, *messages):

@@ -2,13 +2,13 @@
 
 import http.client
 import json
-import re
 import time
 
 import pytest
 
 from tests.etcd.client import EtcdError, prefix_range, to_json
 from tests.etcd.messages import METHODS
+from tests.etcd.servers import metric
 from tests.support.node import until
 from tests.support.stream import Stream
 
@@ -50,11 +50,6 @@ def until_progress(stream):
 
 def put_together(client, keys, value=b""):
     return client.call("Txn", success=[{"request_put": {"key": key, "value": value}} for key in keys]).header.revision
-
-
-def metric(node, name):
-    page = node.request("GET", "/metrics")[2]
-    return int(re.search(rf"^coordd_{name} (\d+)$", page if isinstance(page, str) else page.decode(), re.M)[1])
 
 
 @pytest.mark.parametrize("from_history", [False, True])
