@@ -1,7 +1,10 @@
 """Servers of the etcd v3 API on loopback: a coordd node, a coordd cluster, and a real etcd to compare them with."""
 
+import fcntl
 import os
 import subprocess
+import termios
+import time
 
 from tests.etcd.client import EtcdError, GatewayClient, GrpcClient
 from tests.support.cluster import Cluster, Member, free_ports
@@ -77,6 +80,16 @@ class RealEtcd(Endpoint):
     def close(self):
         self.process.kill()
         self.process.wait()
+
+
+def has_all_arrived(connection):
+    """Returns True if the peer's kernel acknowledges everything that was sent, which it may delay by 40 ms."""
+    end = time.monotonic() + 0.2
+    while fcntl.ioctl(connection, termios.TIOCOUTQ, bytes(4)) != bytes(4):
+        if time.monotonic() > end:
+            return False
+        time.sleep(0.002)
+    return True
 
 
 def metric(node, name):

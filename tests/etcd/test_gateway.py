@@ -11,8 +11,7 @@ import types
 
 import pytest
 
-from tests.etcd.servers import metric
-from tests.etcd.test_grpc_guarantees import has_all_arrived
+from tests.etcd.servers import has_all_arrived, metric
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
 from tests.support.node import until

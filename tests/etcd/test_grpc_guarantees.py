@@ -2,7 +2,6 @@
 honest errors when the quorum is lost."""
 
 import contextlib
-import fcntl
 import http.client
 import os
 import pathlib
@@ -12,15 +11,13 @@ import signal
 import socket
 import ssl
 import subprocess
-import termios
-import time
 
 import pytest
 
 from tests.etcd import http2 as h2
 from tests.etcd.client import prefix_range
 from tests.etcd.http2 import Connection, data_frames, frame, header_frames, message, number
-from tests.etcd.servers import EtcdCluster, metric
+from tests.etcd.servers import EtcdCluster, has_all_arrived, metric
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
 from tests.support.node import until
@@ -259,16 +256,6 @@ def test_streams_that_wait_for_capacity_do_not_pin_a_large_event_each(own_node):
             raw.read_until(lambda: raw.responses[stream].body or raw.responses[stream].status)
         assert len(streams) < 400 and raw.status(streams[0])[0] == "UNAVAILABLE"
         assert client.put(b"small") == healthy.receive().header.revision
-
-
-def has_all_arrived(connection):
-    """Returns True if the peer's kernel acknowledges everything that was sent, which it may delay by 40 ms."""
-    end = time.monotonic() + 0.2
-    while fcntl.ioctl(connection, termios.TIOCOUTQ, bytes(4)) != bytes(4):
-        if time.monotonic() > end:
-            return False
-        time.sleep(0.002)
-    return True
 
 
 @contextlib.contextmanager
