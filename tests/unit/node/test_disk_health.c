@@ -1,4 +1,4 @@
-// links: daemon support
+// links: daemon
 /* When a disk counts as slow, and who leads then. */
 #include "coord/primitive/journal.h"
 #include "coordd/node/cluster/peer_info.h"
@@ -102,6 +102,12 @@ uint64_t raftlog_disk_free(const struct raftlog *log)
 {
     (void)log;
     return left_bytes;
+}
+
+const struct operation_item *operation_part(const struct operation *operation, const void *args, size_t index)
+{
+    (void)operation, (void)args, (void)index;
+    return NULL;
 }
 
 void disk_time_add(struct disk_times *times, uint64_t took_us)
