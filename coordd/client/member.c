@@ -67,7 +67,7 @@ static bool join(struct run *run, struct client *client, uint64_t until_ms, stru
     cli_parameters(member->args, &target);
     size_t size_without_health = target.size;
     if (unhealthy) {
-        target_parameter(&target, "health");
+        target_parameter(&target, "initial_health");
         target_add(&target, "fail");
     }
     struct request request = {.method = "PUT", .target = target_text(&target), .until_ms = until_ms};

@@ -436,11 +436,11 @@ def test_settings_and_delete(client, g):
 
 def test_a_member_can_join_as_unhealthy(client, g):
     put(client, g, "rise=1")
-    token = join(client, g, "a", "ttl=5m&health=fail")
+    token = join(client, g, "a", "ttl=5m&initial_health=fail")
     assert client.request("GET", f"{g}/members?eligible=true")[2]["members"] == []
-    assert client.request("PUT", f"{g}/members/a?token={token}&health=pass")[2]["code"] == "senseless"
+    assert client.request("PUT", f"{g}/members/a?token={token}&initial_health=pass")[2]["code"] == "senseless"
     client.request("POST", f"{g}/members/a/heartbeat?token={token}&health=pass")
     until(lambda: client.request("GET", f"{g}/members?eligible=true")[2]["members"], "the member is eligible")
-    for query, health in (("health=warn", "warn"), ("", "pass")):
+    for query, health in (("initial_health=warn", "warn"), ("", "pass")):
         join(client, g, "a", query)
         assert client.request("GET", f"{g}/members/a")[2]["health"] == health

@@ -179,7 +179,7 @@ func (g *Grant) rejoin(ctx context.Context, lost *LostError, health func() strin
 	// With a takeover, two processes that use the same ID would keep displacing each other.
 	arguments := maps.Clone(g.arguments)
 	arguments["on_conflict"] = "reject"
-	delete(arguments, "health")
+	delete(arguments, "initial_health")
 	return c.join(ctx, health, acquisition{kind: memberKind, name: g.Name, arguments: arguments, patience: keyRetention})
 }
 
@@ -191,7 +191,7 @@ func (c *Client) join(ctx context.Context, health func() string, a acquisition) 
 	if value := health(); value == "warn" || value == "fail" {
 		withHealth := a
 		withHealth.arguments = maps.Clone(a.arguments)
-		withHealth.arguments["health"] = value
+		withHealth.arguments["initial_health"] = value
 		// Older nodes do not know the parameter, and newer ones reject it below level 5.
 		g, err := c.acquire(ctx, withHealth)
 		if problem := refusal(err); problem.Status != 400 && problem.Code != "cluster_level" {

@@ -131,10 +131,10 @@ class Engine:
         # With a takeover, two processes that use the same ID would keep displacing each other.
         arguments = previous.arguments | {"on_conflict": "reject"}
         while not self.closed:
-            arguments["health"] = None
+            arguments["initial_health"] = None
             with suppress(Exception):  # The heartbeats log a function that fails.
                 if (health := (await sample())["health"]) in ("warn", "fail"):
-                    arguments["health"] = health
+                    arguments["initial_health"] = health
             try:
                 return (await self.streams.run(flows.rejoin(self.nodes, previous))
                         or await self.acquire(flows.join(self.nodes, arguments), KEY_RETENTION))

@@ -149,10 +149,10 @@ class Acquisition:
                 tenure = self.tenure = self._tenure((yield from self.nodes.send(self.request, patience)))
             except (Held, Refused) as error:
                 doubtful, self.request = self.request.doubtful_waits, None
-                # Older nodes do not know the `health` of a join, and newer ones reject it below level 5.
-                if self.arguments.get("health") and isinstance(error, Refused) and (
+                # Older nodes do not know `initial_health`, and newer ones reject it below level 5.
+                if self.arguments.get("initial_health") and isinstance(error, Refused) and (
                         error.status == 400 or error.code == "cluster_level"):
-                    self.arguments = self.arguments | {"health": None}
+                    self.arguments = self.arguments | {"initial_health": None}
                     continue
                 # `lease_over` means that an attempt whose response was lost had been granted, and that the grant has ended.
                 if not (end - start > WAIT_MAX if isinstance(error, Held) else error.code == "lease_over" and doubtful):
@@ -208,7 +208,7 @@ def join(nodes: Nodes, arguments: Json) -> Acquisition:
 
 
 def initial_health(health: Callable[[], str] | None) -> str | None:
-    """Returns the `health` for a join, or None for the default. If the function fails, the heartbeats log that."""
+    """Returns the `initial_health` for a join, or None for the default. If the function fails, the heartbeats log that."""
     with suppress(Exception):
         if health and (value := health()) in ("warn", "fail"):
             return value

@@ -41,7 +41,7 @@ export async function join(keeper: Keeper, group: string, id: string, options: M
 async function begin(keeper: Keeper, goal: Goal, { health }: Fields, options: Parameters<typeof acquire>[2]): Promise<Tenure> {
   if (health === "warn" || health === "fail") {
     try {
-      return await acquire(keeper, { ...goal, args: { ...goal.args, health } }, options);
+      return await acquire(keeper, { ...goal, args: { ...goal.args, initial_health: health } }, options);
     } catch (error) {
       // Older nodes do not know the parameter, and newer ones reject it below level 5.
       if (!(error instanceof Refused && (error.status === 400 || error.code === "cluster_level"))) throw error;

@@ -124,7 +124,7 @@ static const struct field join_fields[] = {
           .choices = object_conflict_choices,
           .about = "What happens if a member with this ID is alive: `takeover` replaces it, and `reject` "
                    "fails with `member_alive`."),
-    FIELD(12, CHOICE, join_args, health, "health", .level = 5, .choices = member_health_choices,
+    FIELD(12, CHOICE, join_args, health, "initial_health", .level = 5, .choices = member_health_choices,
           .about =
               "Health with which a new membership starts. The default is `pass`. With `fail`, the member "
               "is not eligible until its heartbeats have reported better health. It cannot be combined "
@@ -265,7 +265,7 @@ void group_join(struct apply *apply, const void *arguments)
     if (args->token && args->health) {
         apply_answer_detail(
             apply, OUTCOME_SENSELESS, NULL, NULL,
-            SLICE("health cannot be combined with token; after joining, report health in heartbeats"));
+            SLICE("initial_health cannot be combined with token; report health in heartbeats instead"));
         return;
     }
     group_load(&group, apply, args->group);
