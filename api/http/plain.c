@@ -17,7 +17,9 @@ static const struct field *holders_of(const struct record *result)
 bool plain_exists(const struct operation *operation)
 {
     if (operation->plain || !operation->result) return operation->plain;
-    return record_field(operation->result, SLICE("token"));
+    bool is_one_object = record_field(operation->result, SLICE("name"));
+    return record_field(operation->result, SLICE("token")) ||
+           (is_one_object && holders_of(operation->result));
 }
 
 /* --- fields that the table names --- */
