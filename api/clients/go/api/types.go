@@ -912,18 +912,18 @@ type GroupHttpSdArgs struct {
 }
 
 type GroupJoinArgs struct {
-	Group      string         `json:"group"`
-	ID         string         `json:"id"`
-	Address    string         `json:"address,omitempty"`
-	Zone       string         `json:"zone,omitempty"`
-	Version    string         `json:"version,omitempty"`
-	Meta       any            `json:"meta,omitempty"`
-	Tags       []string       `json:"tags,omitempty"`
-	Weight     *int64         `json:"weight,omitempty"`
-	TTL        *time.Duration `json:"ttl,omitempty"`
-	Token      *int64         `json:"token,omitempty"`
-	OnConflict string         `json:"on_conflict,omitempty"`
-	Health     string         `json:"health,omitempty"`
+	Group         string         `json:"group"`
+	ID            string         `json:"id"`
+	Address       string         `json:"address,omitempty"`
+	Zone          string         `json:"zone,omitempty"`
+	Version       string         `json:"version,omitempty"`
+	Meta          any            `json:"meta,omitempty"`
+	Tags          []string       `json:"tags,omitempty"`
+	Weight        *int64         `json:"weight,omitempty"`
+	TTL           *time.Duration `json:"ttl,omitempty"`
+	Token         *int64         `json:"token,omitempty"`
+	OnConflict    string         `json:"on_conflict,omitempty"`
+	InitialHealth string         `json:"initial_health,omitempty"`
 }
 
 type GroupLeaderAckArgs struct {
