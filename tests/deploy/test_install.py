@@ -49,7 +49,7 @@ def test_every_setting_of_the_file_is_taken(prefix, tmp_path):
     """Also those that stand in it as comments."""
     text = (prefix / "etc" / "coordd" / "coordd.conf").read_text(encoding="utf-8")
     settings = re.findall(r"^# ([a-z-]+) = \S+$", text, re.M)
-    assert len(settings) == 13 and set(settings) <= {flag[2:] for flag in listed(prefix, "serve", "--help")}
+    assert len(settings) == 14 and set(settings) <= {flag[2:] for flag in listed(prefix, "serve", "--help")}
 
 
 def test_settings_that_are_there_stay(prefix):
@@ -98,7 +98,7 @@ def test_the_package_is_readable_and_depends_on_what_the_program_loads(tmp_path)
     depends = run("dpkg-deb", "-f", package, "Depends")
     needed = run("readelf", "--dynamic", f"{os.environ['TEST_BUILD']}/coordd")
     for library in ("libc", "libssl", "libh2o-evloop", "libjansson", "liblmdb", "libnghttp2"):
-        assert bool(re.search(rf"\b{library}\d", depends)) == (f"[{library}.so" in needed), (library, depends, needed)
+        assert bool(re.search(rf"\b{library}-?\d", depends)) == (f"[{library}.so" in needed), (library, depends, needed)
 
 
 def test_package_versions_follow_the_commits_and_not_the_clock(tmp_path):

@@ -1,9 +1,11 @@
 """MemberList, Status and Alarm."""
 
+import subprocess
+
 import pytest
 
 from tests.etcd.servers import EtcdCluster
-from tests.process.test_disk import fill, make_room, small_disk  # noqa: F401
+from tests.process.test_disk import fill, small_disk  # noqa: F401
 from tests.support.cluster import STEADY
 from tests.support.node import until
 
@@ -90,7 +92,7 @@ def test_clients_cannot_raise_alarms(any_client):
 
 
 @pytest.mark.parametrize("small_disk", ["48m"], indirect=True)
-def test_a_full_disk_raises_an_alarm_until_there_is_space(cluster, small_disk):  # noqa: F811
+def test_a_full_disk_raises_an_alarm_until_there_is_space(small_disk, cluster):  # noqa: F811
     cluster.make("full", "--join", cluster.address(cluster.wait_leader()), "--observer", data=small_disk / "data")
     cluster.launch("full").wait_ready("full")
     with cluster["n1"].grpc() as client, cluster["full"].grpc() as full:
@@ -105,5 +107,6 @@ def test_a_full_disk_raises_an_alarm_until_there_is_space(cluster, small_disk): 
         assert not client.call("Alarm", alarm="CORRUPT").alarms
         assert f"memberID:{member_id} alarm:NOSPACE " in full.call("Status").errors
         assert client.error("Alarm", action="DEACTIVATE", memberID=member_id, alarm="NOSPACE").code == "FAILED_PRECONDITION"
-        make_room(small_disk)
+        # Removing the filler may not be enough for the values that the other members have accepted meanwhile.
+        subprocess.run(["mount", "-o", "remount,size=512m", str(small_disk)], check=True)
         until(lambda: not client.call("Alarm").alarms, "the alarm clears", pause_s=0.05)

@@ -266,8 +266,10 @@ def test_a_member_with_a_check_joins_an_older_cluster(node, client, status, code
         return response(status, code) if request.method == "PUT" and "health" in request.target else PASS
 
     with Relay(node.port, older) as relay:
-        client("member", "web", "a", "--ttl", "5m", "--check", "false", "--endpoints", relay.url, *SLEEP)
+        process = client("member", "web", "a", "--ttl", "5m", "--check", "false", "--endpoints", relay.url, *SLEEP)
         until(lambda: member(node).get("health") == "fail", "the member is unhealthy")
+        process.terminate()  # It leaves the group through the relay.
+        ended(process)
 
 
 @pytest.mark.parametrize("wrapper, kind", [("lock", "locks"), ("elect", "elections")])
