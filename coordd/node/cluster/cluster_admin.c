@@ -334,7 +334,7 @@ static void route(struct node *node, struct cluster_request call)
     bool leader = node_open_term(node) != 0;
     if (node->leader.term) {
         perform(node, call);
-    } else if (call.operation == operation_cluster_get && (!leader || call.call->stale)) {
+    } else if (call.operation == operation_cluster_get && (!leader || (call.call && call.call->stale))) {
         get_view(node, &call); /* Report this node's own view. */
     } else if (call.call) {
         call.number = ++node->cluster.admin.last_number;
