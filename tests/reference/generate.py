@@ -4,14 +4,14 @@ import re
 import tempfile
 from pathlib import Path
 
-from tests.etcd.servers import EtcdNode
 from tests.reference.errors import errors_page
 from tests.reference.help_texts import commands_page, settings_page
 from tests.reference.limits import limits_page
 from tests.reference.markup import page, paragraph, table
 from tests.reference.metrics import metrics_page
 from tests.reference.operations import pages as operation_pages
-from tests.support.node import TOP
+from tests.support.cluster import free_ports
+from tests.support.node import TOP, Client, Node
 
 REFERENCE = TOP / "api/guide/reference"
 
@@ -27,7 +27,11 @@ def index_table(pages):
 
 def all_pages(directory):
     """Maps each file name to its text. The node keeps its data in the directory."""
-    with EtcdNode(directory) as node:
+    etcd_port, = free_ports(1)
+    with Node(directory, "--etcd-listen", f"127.0.0.1:{etcd_port}") as node:
+        # The request metrics have samples only after a request.
+        node.request("GET", "/version")
+        Client(etcd_port).request("POST", "/v3/maintenance/status", "{}")
         general = {"errors.md": errors_page(), "settings.md": settings_page(), "commands.md": commands_page(),
                    "metrics.md": metrics_page(node), "limits.md": limits_page(node)}
         operations = dict(sorted(operation_pages(node).items()))

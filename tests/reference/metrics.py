@@ -12,8 +12,6 @@ from tests.support.node import TOP
 
 def scraped(node):
     """Maps the name of each metric to its type, its help, and its labels, which are None if it has no samples."""
-    node.request("GET", "/version")  # The request metrics have samples only after a request.
-    node.gateway().call("Status")
     text = node.request("GET", "/metrics")[2]
     metrics = {}
     for name, about, kind, samples in re.findall(r"(?m)^# HELP (\w+) ?(.*)\n# TYPE \1 (\w+)\n((?:[^#].*\n)*)", text):
