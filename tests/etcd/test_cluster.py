@@ -99,10 +99,11 @@ def test_a_full_disk_raises_an_alarm_until_there_is_space(small_disk, cluster): 
         member_id = full.call("Status").header.member_id
 
         def alarms():
-            client.put(b"a", b"x" * 500000)
             return [(each.memberID, each.alarm) for each in client.call("Alarm").alarms]
 
         fill(small_disk)
+        for _ in range(30):  # The observer's log fills up before its next periodic report.
+            client.put(b"a", b"x" * 1500000)
         assert until(alarms, "the alarm is raised", pause_s=0.05) == [(member_id, NOSPACE)]
         assert not client.call("Alarm", alarm="CORRUPT").alarms
         assert f"memberID:{member_id} alarm:NOSPACE " in full.call("Status").errors

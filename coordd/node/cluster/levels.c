@@ -96,10 +96,16 @@ static void broadcast(struct node *node)
     if (!due && etcd_url == levels->broadcast_etcd_url) return;
     levels->broadcast_ms = node->now_ms;
     levels->broadcast_etcd_url = etcd_url;
+    levels->broadcast_full = node->disk.health.full;
     if (!levels->began_ms) levels->began_ms = node->now_ms;
     for (size_t i = 0; i < config->member_count; i++)
         if (config->members[i].node != node->identity.node) levels_send(node, config->members[i].node);
     digests_send(node); /* An earlier frame may have been lost. */
+}
+
+void levels_report_full_disk(struct node *node)
+{
+    if (!node->cluster.levels.broadcast_full) broadcast(node);
 }
 
 /* --- the cluster's level --- */
