@@ -3,13 +3,13 @@
 import { Problem, asProblem, curl, hex, parse, send } from "./api.js";
 import { h, render, visible } from "./dom.js";
 import { code } from "./format.js";
-import { problem } from "./layout.js";
-import { health, may, read, refresh } from "./store.js";
+import { banner, problem } from "./layout.js";
+import { health, refresh } from "./store.js";
 
-/** @import {Call, Json} from "./api.js" */
+/** @import {Call, Json, Query} from "./api.js" */
 /** @import {Content} from "./dom.js" */
+/** @import {Obstacle} from "./rights.js" */
 /** @typedef {{[name: string]: string}} Values */
-/** @typedef {string | false} Obstacle The reason why a button is disabled. */
 /**
  * @typedef {object} Field
  * @property {string} name
@@ -24,6 +24,7 @@ import { health, may, read, refresh } from "./store.js";
  * @typedef {object} Dialog
  * @property {string} title Names the object.
  * @property {Content} [text] Explains the consequences.
+ * @property {string | false} [condition] What the server requires of this user, if the console cannot check it in advance.
  * @property {Field[]} [fields]
  * @property {string} [typed] A name that the user must type to confirm.
  * @property {(values: Values) => Call} call
@@ -33,14 +34,20 @@ import { health, may, read, refresh } from "./store.js";
 
 const CONFLICT = "Another client has changed this in the meantime, so nothing was done. Close the dialog to see the current state.";
 const UNCERTAIN = "An attempt got no definite response, so the action may have been applied. Submitting it again does not apply it twice.";
+const DENIED = "You lack a right that this request needs, so it changed nothing.";
+const GUARDED = "A guard protects a key, and the console does not write with the fencing token of another client. The request changed nothing.";
 
 const changed = () => new Problem(0, "changed", "This has changed since it was shown, so nothing was done. Close the dialog and check it again.");
 
 /** @type {(error: Problem) => boolean} */
 const leavesOutcomeUnknown = ({ status, code }) => [500, 504].includes(status) || ["unreachable", "duplicate_in_flight"].includes(code);
 
-/** @type {(error: Problem) => boolean} */
-const isConflict = ({ status, code }) => status === 412 || ["stale_token", "member_fenced"].includes(code);
+/** @type {(error: Problem) => string | false} */
+function adviceFor({ status, code }) {
+  if (status === 412 || ["stale_token", "member_fenced"].includes(code)) return CONFLICT;
+  if (["forbidden", "unauthenticated"].includes(code)) return DENIED;
+  return code === "guarded" && GUARDED;
+}
 
 /** The second click of a double click would land on whatever the first click has put there. */
 const ignoreRepeatedClick = (/** @type {MouseEvent} */ event) => {
@@ -60,6 +67,15 @@ function input({ name, label, value, hint, choices, multiline, required }, disab
       ? h("textarea", { ...common, rows: 8 }, value)
       : h("input", { ...common, value, autocomplete: "off" });
   return h("div.field", {}, h("label", { for: common.id }, label), control, hint ? h("small", { id: `hint-${name}` }, hint) : null);
+}
+
+/** @type {(build: () => Call) => Content} */
+function command(build) {
+  try {
+    return code(curl(build()));
+  } catch (error) {
+    return h("p.muted", {}, asProblem(error).message);
+  }
 }
 
 /** @type {(label: string, destructive: boolean, dialog: Dialog) => void} */
@@ -102,23 +118,16 @@ function show(label, destructive, dialog) {
     refresh();
   }
 
-  function command() {
-    try {
-      return code(curl(build()));
-    } catch (error) {
-      return h("p.muted", {}, asProblem(error).message);
-    }
-  }
-
   function draw() {
     const isSent = state.busy || state.uncertain;
     const close = h("button", { key: "close", type: "button", onclick: () => element.close() }, state.result || isSent ? "Close" : "Cancel");
     const disabled = state.busy || (Boolean(dialog.typed) && visible(values.typed) !== visible(dialog.typed ?? ""));
-    const advice = state.uncertain ? UNCERTAIN : state.error && isConflict(state.error) && CONFLICT;
+    const advice = state.uncertain ? UNCERTAIN : state.error && adviceFor(state.error);
     const form = [
       dialog.text ? h("div.text", {}, dialog.text) : null,
+      dialog.condition ? banner("warn", "This request may be denied.", dialog.condition) : null,
       h("div.fields", { class: fields.length > 6 && "many" }, fields.map((field) => input(field, isSent))),
-      h("div.field", {}, h("span", {}, "Equivalent command"), command()),
+      h("div.field", {}, h("span", {}, "Equivalent command"), command(build)),
       h("div", { role: "alert" }, state.error ? [problem(state.error), advice && h("p", {}, advice)] : null),
     ];
     const submit = h("button", { class: destructive ? "danger" : "primary", disabled }, label);
@@ -134,25 +143,10 @@ function show(label, destructive, dialog) {
   element.showModal();
 }
 
-/**
- * Returns the reason to disable a button if the user lacks a right on a path.
- * @type {(right: string, path: string) => Obstacle}
- */
-export const lacks = (right, path) => !may(right, path) && `Requires ${right} on ${path}.`;
-
-/**
- * Returns the reason to disable a button that only the identity `by`, which owns the object, or the admin can use.
- * @type {(by?: string | null) => Obstacle}
- */
-export function belongsToAnother(by) {
-  const me = read("auth/me").data;
-  return Boolean(by) && !me?.all && me?.identity !== by && `Requires the identity ${by}, or the admin token.`;
-}
-
-/** @type {(destructive: boolean) => (label: string, right: string, path: string, dialog: () => Dialog | Promise<Dialog>, other?: Obstacle) => Content} */
-const button = (destructive) => (label, right, path, dialog, other = false) => {
+/** @type {(destructive: boolean) => (label: string, missing: Obstacle, dialog: () => Dialog | Promise<Dialog>) => Content} */
+const button = (destructive) => (label, missing, dialog) => {
   const { stale, unreachable } = health();
-  const obstacle = stale || unreachable ? "Actions are off until the cluster responds." : lacks(right, path) || other;
+  const obstacle = stale || unreachable ? "Actions are off until the cluster responds." : missing;
   async function onclick() {
     let described;
     try {
@@ -167,8 +161,8 @@ const button = (destructive) => (label, right, path, dialog, other = false) => {
 };
 
 /**
- * A button that needs a right on a path, and opens a dialog. The dialog keeps the data that was on the screen at the click, so a
- * later refresh cannot change its target. The last argument checks whatever else the operation requires.
+ * A button that opens a dialog, unless an obstacle disables it. The dialog keeps the data that was on the screen at the click, so a
+ * later refresh cannot change its target.
  */
 export const action = button(false);
 
@@ -187,6 +181,19 @@ export function ifUnchanged(path, shown, select) {
     return data;
   };
 }
+
+/**
+ * Returns a `perform` function that repeats a call with other parameters if the cluster's feature level is too low for it.
+ * @type {(older: Query) => (call: Call) => Promise<Json>}
+ */
+export const orAtLowerLevel = (older) => async (call) => {
+  try {
+    return (await send(call)).data;
+  } catch (error) {
+    if (asProblem(error).code !== "cluster_level") throw error;
+    return (await send({ ...call, query: { ...call.query, ...older } })).data;
+  }
+};
 
 /**
  * Returns a transaction. It makes an operation atomic with a check, which is either a condition or a write that changes nothing.

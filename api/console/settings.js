@@ -3,9 +3,11 @@
 import { Problem, send } from "./api.js";
 import { action, typedJson } from "./dialog.js";
 import { exactDuration } from "./format.js";
+import { lacks } from "./rights.js";
 
 /** @import {Json} from "./api.js" */
 /** @import {Content} from "./dom.js" */
+/** @typedef {{obstacle?: import("./rights.js").Obstacle, condition?: string}} Requirement What a change needs besides `manage`. */
 
 /** The parameters whose name is not the response field's name without its unit. @type {{[field: string]: string}} */
 const PARAMETERS = { eject_ms: "eject_for", eject_max_ms: "eject_for_max" };
@@ -40,10 +42,10 @@ function fromText(name, source, current) {
 /**
  * A button that edits `settings`, which are fields of a response. Only the changed settings are sent. If `revision` is given, the
  * change fails when another client has changed the settings in the meantime.
- * @type {(target: {operation: string, kind: string, name: string, revision?: number}, settings: Json, other?: string | false) => Content}
+ * @type {(target: {operation: string, kind: string, name: string, revision?: number}, settings: Json, requirement?: Requirement) => Content}
  */
-export const editSettings = ({ operation, kind, name, revision }, settings, other) =>
-  action("Edit settings", "manage", `/${kind}/${name}`, async () => {
+export const editSettings = ({ operation, kind, name, revision }, settings, { obstacle = false, condition } = {}) =>
+  action("Edit settings", lacks("manage", `/${kind}/${name}`) || obstacle, async () => {
     const parameters = await parametersOf(operation);
     const fields = Object.entries(settings).map(([field, current]) => {
       const parameter = PARAMETERS[field] ?? field.replace(/_(ms|percent)$/, "");
@@ -54,6 +56,7 @@ export const editSettings = ({ operation, kind, name, revision }, settings, othe
     return {
       title: `Edit the settings of ${name}`,
       text: "Only the settings that you change are sent. An empty field resets a setting to its default.",
+      condition,
       fields,
       call(values) {
         const changes = fields.filter((field) => values[field.name] !== field.value);
@@ -62,4 +65,4 @@ export const editSettings = ({ operation, kind, name, revision }, settings, othe
         return { method: "PATCH", path: `${kind}/${encodeURIComponent(name)}`, query: { if_match: revision }, body };
       },
     };
-  }, other);
+  });

@@ -110,17 +110,6 @@ export function health() {
   };
 }
 
-/**
- * Returns whether the user has a right on a path, by the same rules as the server.
- * @type {(right: string, path: string) => boolean}
- */
-export function may(right, path) {
-  const me = read("auth/me").data;
-  const covers = (/** @type {string} */ rule) =>
-    rule.endsWith("*") ? path.startsWith(rule.slice(0, -1)) : path === rule || path.startsWith(rule.endsWith("/") ? rule : `${rule}/`);
-  return Boolean(me?.all || me?.rules.some((/** @type {Json} */ rule) => rule.may.includes(right) && covers(String(rule.path))));
-}
-
 /** @type {(drawPage: () => void) => Promise<never>} */
 export async function run(drawPage) {
   draw = drawPage;

@@ -21,29 +21,6 @@ export async function aNarrowTokenSeesItsOwnObjectsUntilItIsRevoked(t) {
   assert.doesNotMatch(await page.locator("body").innerText(), /mailer-1/);
 }
 
-export async function aButtonNeedsEveryRightOfItsOperation(t) {
-  const rules = [{ path: "*", may: ["read"] }, { path: "/locks/", may: ["use"] }, { path: "/groups/", may: ["manage"] },
-    { path: "/schedules/", may: ["manage"] }, { path: "/queues/rights-dead", may: ["manage"] }];
-  await t.api("PUT", "auth/policies/partial", { rules });
-  const { token } = await t.api("POST", "auth/tokens?name=partial&policies=partial");
-  await acquire(t, "rights", "first");
-  await addWaiter(t, "locks", "rights", "second");
-  await t.api("PUT", "queues/rights", { dead_letter: "rights-dead", max_attempts: 1 });
-  const { id } = await t.api("POST", "queues/rights/tasks", { payload: 1 });
-  const { tasks } = await t.api("POST", "queues/rights/claim");
-  await t.api("POST", `queues/rights/tasks/${id}/fail?token=${tasks[0].token}`);
-  const [copy] = (await t.api("GET", "queues/rights-dead/tasks?state=ready")).tasks;
-  for (const [route, label, title] of [
-    ["groups/web", "Drain", /^Requires use on \/groups\/web\/members\//],
-    ["schedules/nightly-report", "Edit settings", /^Requires use on \/queues\/reports\.$/],
-    [`queues/rights-dead/tasks/${copy.id}`, "Redrive", /^Requires manage on \/queues\/rights\.$/],
-    ["locks/rights", "Transfer", /^Requires the identity admin/],
-  ]) {
-    const page = await t.newTab(route, { token });
-    assert.match(await page.locator(`button:disabled:text-is("${label}")`).first().getAttribute("title"), title);
-  }
-}
-
 export async function campaignANarrowTokenLearnsNothingAboutOtherTeams(t) {
   await t.api("PUT", "auth/policies/blue", { rules: ["locks", "queues", "groups", "kv"].map((kind) => ({ path: `/${kind}/blue/*`, may: ["read"] })) });
   const { token } = await t.api("POST", "auth/tokens?name=blue&policies=blue");

@@ -14,7 +14,7 @@ from tests.support.npm import npm_install
 
 HERE = Path(__file__).resolve().parent
 # The last case of the last module restarts nodes.
-MODULES = ("questions.js", "actions.js", "races.js", "text.js", "appearance.js", "failures.js")
+MODULES = ("questions.js", "actions.js", "races.js", "text.js", "appearance.js", "rights.js", "failures.js")
 ADMIN_TOKEN = "the-admin-token-of-the-console-tests"
 
 

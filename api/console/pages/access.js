@@ -5,6 +5,7 @@ import { action, destructiveAction, ifUnchanged, typedJson } from "../dialog.js"
 import { h } from "../dom.js";
 import { badge, brief, code, name, now, text, time } from "../format.js";
 import { banner, empty, facts, filter, heading, loaded, panel, tabs } from "../layout.js";
+import { lacks, lacksEverywhere } from "../rights.js";
 import { route } from "../route.js";
 import { read } from "../store.js";
 import { paged, table } from "../table.js";
@@ -22,13 +23,6 @@ export const openAccessWarning = () =>
     "Any client that reaches a node can do everything. Start the nodes with ", h("code", {}, "--admin-token-file"), " to turn it on.",
   ]);
 
-/**
- * Returns a path below `base` that the user may manage, so that a team with a prefix of its own can also create objects there.
- * @type {(base: string) => string}
- */
-const managedPath = (base) =>
-  read("auth/me").data?.rules.find((/** @type {Json} */ rule) => rule.may.includes("manage") && text(rule.path).startsWith(base))?.path ?? base;
-
 /** @type {(rules: Json[]) => import("../dialog.js").Field} */
 const rulesField = (rules) => ({
   name: "rules", label: "Rules (JSON)", multiline: true, hint: "The rights are read, use, manage and operate.",
@@ -42,13 +36,13 @@ const putPolicy = (policy, rules) => ({ method: "PUT", path: at`auth/policies/${
 function policyActions(policy) {
   const [path, url] = [`/auth/policies/${policy.name}`, at`auth/policies/${policy.name}`];
   return [
-    action("Edit", "manage", path, () => ({
+    action("Edit", lacks("manage", path), () => ({
       title: `Edit the policy ${policy.name}`,
       fields: [rulesField(policy.rules)],
       call: ({ rules }) => putPolicy(policy.name, rules),
       perform: ifUnchanged(url, policy, ({ rules }) => rules),
     })),
-    destructiveAction("Delete", "manage", path, () => ({
+    destructiveAction("Delete", lacks("manage", path), () => ({
       title: `Delete the policy ${policy.name}`,
       text: "Every identity that has this policy loses its rights immediately.",
       call: () => ({ method: "DELETE", path: url }),
@@ -69,7 +63,7 @@ const policies = (prefix) =>
 
 /** @type {(token: Json) => Content} */
 const revoke = (token) =>
-  destructiveAction("Revoke", "manage", `/auth/tokens/${token.name}`, () => ({
+  destructiveAction("Revoke", lacks("manage", `/auth/tokens/${token.name}`), () => ({
     title: `Revoke the token ${token.name}`,
     text: "Every client that uses this token is rejected from now on.",
     call: () => ({ method: "DELETE", path: at`auth/tokens/${token.name}` }),
@@ -97,13 +91,13 @@ const tokens = (prefix) =>
 
 /** @type {() => Content} */
 const creators = () => [
-  action("New policy", "manage", managedPath("/auth/policies/"), () => ({
+  action("New policy", lacksEverywhere("manage", "/auth/policies/"), () => ({
     title: "Create a policy",
     text: "If a policy with this name exists, it is replaced.",
     fields: [{ name: "policy", label: "Name", required: true }, rulesField(EXAMPLE_RULES)],
     call: ({ policy, rules }) => putPolicy(policy, rules),
   })),
-  action("New token", "manage", managedPath("/auth/tokens/"), () => ({
+  action("New token", lacksEverywhere("manage", "/auth/tokens/"), () => ({
     title: "Create an access token",
     fields: [
       { name: "token", label: "Name", required: true },

@@ -1,10 +1,11 @@
 // The list of member groups, and the page of one group.
 
 import { at } from "../api.js";
-import { action, destructiveAction, ifUnchanged, lacks } from "../dialog.js";
+import { action, destructiveAction, ifUnchanged } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, plural, time } from "../format.js";
 import { allFacts, banner, each, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
+import { lacks, may } from "../rights.js";
 import { href, route } from "../route.js";
 import { editSettings } from "../settings.js";
 import { read } from "../store.js";
@@ -42,13 +43,16 @@ function memberActions(group, member) {
   const { id, state, token } = member;
   if (["failed", "left"].includes(state)) return null;
   const [path, url, undo] = [`/groups/${group}/members/${id}`, at`groups/${group}/members/${id}`, state === "draining"];
+  // Without `manage`, an identity can drain its own members. The API does not report which identity a member belongs to.
+  const manages = may("manage", path);
   return [
-    action(undo ? "End drain" : "Drain", "manage", path, () => ({
+    action(undo ? "End drain" : "Drain", lacks("use", path), () => ({
       title: `${undo ? "End the drain of" : "Drain"} ${id} in ${group}`,
       text: undo ? "The member receives work again." : "The member stays in the group, but receives no new work and hands over its shards.",
-      call: () => ({ path: `${url}/drain`, query: { if_token: token, undo: undo || null } }),
-    }), lacks("use", path)),
-    destructiveAction("Fail", "manage", path, () => ({
+      condition: !manages && `You lack manage on ${path}, so this succeeds only if the member joined with your identity.`,
+      call: () => ({ path: `${url}/drain`, query: { [manages ? "if_token" : "token"]: token, undo: undo || null } }),
+    })),
+    destructiveAction("Fail", lacks("manage", path), () => ({
       title: `Mark ${id} in ${group} as failed`,
       text: "Its shards and leadership move to other members. Do this only if its process has stopped. If it has joined again, nothing happens.",
       call: () => ({ path: `${url}/fail`, query: { token } }),
@@ -132,7 +136,7 @@ const broadcastsPanel = (group) =>
 
 /** @type {(group: Json) => Content} */
 const force = (group) =>
-  destructiveAction("Force failures", "manage", `/groups/${group.group}`, () => ({
+  destructiveAction("Force failures", lacks("manage", `/groups/${group.group}`), () => ({
     title: `Mark the guarded members of ${group.group} as failed`,
     text: `The group has ${plural(group.suspect, "suspect member")}. Those that the guard protects fail, and their shards move.`,
     call: () => ({ path: at`groups/${group.group}/force` }),

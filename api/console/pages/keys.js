@@ -1,10 +1,11 @@
 // Keys as a tree, one level at a time, and the page of one key.
 
 import { Problem, at, bytesOf, hex, parse, send } from "../api.js";
-import { action, destructiveAction } from "../dialog.js";
+import { action, destructiveAction, orAtLowerLevel } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, code, copyButton, duration, name, number, plural, text } from "../format.js";
 import { empty, facts, filter, heading, loaded, note, panel, tabs } from "../layout.js";
+import { hasPrefix, keyPath, lacks, lacksEverywhere, may, maySome } from "../rights.js";
 import { bytesFromRoute, bytesParameter, href, route } from "../route.js";
 import { read } from "../store.js";
 import { paged, table } from "../table.js";
@@ -12,9 +13,11 @@ import { leaseLink } from "./leases.js";
 
 /** @import {Bytes, Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
+/** @import {Obstacle} from "../rights.js" */
 
 const HEX_BYTES = 65_536;
 const DELETE_LIMIT = 10_000;
+const GUARDS_LIMIT = 1000;
 
 /** @type {(path: string) => string} */
 const folderOf = (path) => path.slice(0, path.lastIndexOf("/") + 1);
@@ -26,18 +29,43 @@ function crumbs(path) {
   return h("nav.crumbs", { "aria-label": "Breadcrumbs" }, h("a", { href: href("keys") }, "Keys"), " / ", links);
 }
 
+/**
+ * Returns the guard that applies to a key, which is the one with the longest prefix. `isCertain` is false if the console could not read
+ * every guard.
+ * @type {(key: Bytes) => {guard?: Json, isLoading?: boolean, isCertain?: boolean}}
+ */
+function guardOf(key) {
+  if (!maySome("read", "/guards/")) return {};
+  const { data, time } = read("guards", { limit: GUARDS_LIMIT });
+  const guard = data?.guards.findLast((/** @type {Json} */ { prefix }) => hasPrefix(key, prefix));
+  return { guard, isLoading: !time, isCertain: data && !data.cursor && may("read", "/guards/*") };
+}
+
+/**
+ * A guard rejects every write without the holder's fencing token, even a write of the admin.
+ * @type {(keyOrPrefix: Bytes) => Obstacle}
+ */
+function guarded(keyOrPrefix) {
+  const { guard, isLoading } = guardOf(keyOrPrefix);
+  if (!guard) return Boolean(isLoading) && "Loading the guards…";
+  return `A guard requires the fencing token of the ${guard.lock ? `lock ${guard.lock}` : `election ${guard.election}`}.`;
+}
+
 /** @type {(folder: string) => Content} */
 const create = (folder) =>
-  action("New key", "use", `/kv/${folder}`, () => ({
+  action("New key", lacksEverywhere("use", `/kv/${folder}`) || (folder !== "" && guarded(folder)), () => ({
     title: "Create a key",
     text: "If the key already exists, nothing happens.",
     fields: [{ name: "key", label: "Key", value: folder, required: true }, { name: "value", label: "Value", multiline: true }],
     call: ({ key, value }) => ({ method: "PUT", path: at`kv/${key}`, query: { if_none_match: true }, body: value }),
   }));
 
-/** @type {(prefix: Bytes) => Content} */
+/**
+ * The user must be able to read the whole prefix. Otherwise the count would omit keys that the request deletes.
+ * @type {(prefix: Bytes) => Content}
+ */
 const deletePrefix = (prefix) =>
-  destructiveAction("Delete prefix", "manage", `/kv/${text(prefix)}*`, async () => {
+  destructiveAction("Delete prefix", lacks("manage", keyPath(prefix, "*")) || lacks("read", keyPath(prefix, "*")) || guarded(prefix), async () => {
     const countKeys = async () => (await send({ path: "kv", query: { prefix, count_only: true } })).data.count;
     const total = await countKeys();
     return {
@@ -101,13 +129,13 @@ function formatted(value, format) {
 
 /** @type {(entry: Json) => Content} */
 function actions({ key, value, revision, lease, expires_in_ms }) {
-  const [path, url] = [`/kv/${text(key)}`, at`kv/${key}`];
+  const [obstacle, url] = [lacks("use", keyPath(key)) || guarded(key), at`kv/${key}`];
   // A text box reports every line break as LF. CRLF is restored if the value used it throughout; other values with CR are not editable.
   const usesCrLf = typeof value === "string" && value.includes("\r\n") && !/\r(?!\n)|(?<!\r)\n/.test(value);
   const editable = typeof value === "string" && (usesCrLf || !value.includes("\r"));
   const ttl = lease === null && expires_in_ms !== null ? `${Math.max(1, Math.ceil(expires_in_ms / 1000))}s` : "";
   return [
-    editable && action("Edit", "use", path, () => ({
+    editable && action("Edit", obstacle, () => ({
       title: `Edit the key ${text(key)}`,
       text: `The value is saved only if the key is still at revision ${revision}.${lease ? ` It stays attached to the lease ${lease}.` : ""}`,
       fields: [
@@ -115,11 +143,13 @@ function actions({ key, value, revision, lease, expires_in_ms }) {
         ...(lease ? [] : [{ name: "ttl", label: "TTL", value: ttl, hint: "Leave it empty for a permanent key." }]),
       ],
       call: (typed) => ({
-        method: "PUT", path: url, query: { if_match: revision, lease, ttl: typed.ttl },
+        method: "PUT", path: url, query: { if_match: revision, ignore_lease: lease && true, ttl: typed.ttl },
         body: usesCrLf ? typed.value.replace(/\r?\n/g, "\r\n") : typed.value,
       }),
+      // Only the identity that owns a lease may name it, but below cluster level 5 there is no other way to keep the lease.
+      perform: orAtLowerLevel({ ignore_lease: null, lease }),
     })),
-    destructiveAction("Delete", "use", path, () => ({
+    destructiveAction("Delete", obstacle, () => ({
       title: `Delete the key ${text(key)}`,
       text: `The key is deleted only if it is still at revision ${revision}.`,
       call: () => ({ method: "DELETE", path: url, query: { if_match: revision } }),
@@ -129,11 +159,10 @@ function actions({ key, value, revision, lease, expires_in_ms }) {
 }
 
 /** @type {(key: Bytes) => Content} */
-function guardsOf(key) {
-  const resource = read("guards", { limit: 1000 });
-  const guards = resource.data?.guards.filter((/** @type {Json} */ guard) => text(key).startsWith(text(guard.prefix)));
-  if (!guards?.length) return guards && !resource.data.cursor ? NONE : h("span.muted", {}, "unknown");
-  return guards.map((/** @type {Json} */ { lock, election }) => [name(lock || election, href(lock ? at`locks/${lock}` : at`elections/${election}`)), " "]);
+function guardLink(key) {
+  const { guard, isCertain } = guardOf(key);
+  if (!guard) return isCertain ? NONE : h("span.muted", {}, "unknown");
+  return name(guard.lock || guard.election, href(guard.lock ? at`locks/${guard.lock}` : at`elections/${guard.election}`));
 }
 
 /** @type {(key: Bytes) => Content} */
@@ -159,7 +188,7 @@ function page(key) {
           Revision: name(entry.revision),
           Lease: leaseLink(lease),
           "Expires in": duration(entry.expires_in_ms),
-          "Guarded by": guardsOf(key),
+          "Guarded by": guardLink(key),
         }),
         panel("Value", [tabs("format", format, { text: "Text", json: "JSON", hex: "Hex" }), formatted(value, format)]),
       ];

@@ -5,6 +5,7 @@ import { destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, duration, name, objectLink, plural, text, time } from "../format.js";
 import { each, empty, facts, filter, heading, loaded, objectHeading, panel } from "../layout.js";
+import { isMe, lacks, may } from "../rights.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
 import { paged, table } from "../table.js";
@@ -40,9 +41,18 @@ function list() {
   return [heading("Leases"), panel("By ID", rows, filter("prefix", "Owner prefix"))];
 }
 
+/**
+ * An identity needs no rule to revoke its own lease. For a lease without an identity, `use` is enough.
+ * @type {(lease: Json) => import("../rights.js").Obstacle}
+ */
+function mayNotRevoke({ lease, by }) {
+  const path = `/leases/${lease}`;
+  return !(by ? isMe(by) : may("use", path)) && lacks("manage", path);
+}
+
 /** @type {(lease: Json) => Content} */
 const revoke = (lease) =>
-  destructiveAction("Revoke", "manage", `/leases/${lease.lease}`, () => ({
+  destructiveAction("Revoke", mayNotRevoke(lease), () => ({
     title: `Revoke the lease ${lease.lease}${lease.owner ? ` of ${lease.owner}` : ""}`,
     text: [
       `This ends the lease and everything that is attached to it when you confirm. It has ${plural(lease.holds.length, "attachment")} now.`,

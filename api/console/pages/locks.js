@@ -1,17 +1,18 @@
 // The list of locks, and the page of one lock.
 
-import { asProblem, at, send } from "../api.js";
-import { action, belongsToAnother, destructiveAction } from "../dialog.js";
+import { at } from "../api.js";
+import { action, destructiveAction, orAtLowerLevel } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, copyable, count, duration, name, number, time } from "../format.js";
 import { waitForGraph } from "../graph.js";
 import { banner, empty, facts, filter, heading, loaded, note, objectHeading, panel, tabs } from "../layout.js";
+import { belongsToAnother, lacks } from "../rights.js";
 import { href, route } from "../route.js";
 import { read } from "../store.js";
 import { PAGE_SIZE, paged, table } from "../table.js";
 import { leaseLink, ownerLink } from "./leases.js";
 
-/** @import {Call, Json} from "../api.js" */
+/** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
 
 /** @type {(focus?: string) => Content} */
@@ -48,19 +49,6 @@ function list() {
 }
 
 /**
- * Below cluster level 5, which has no `if_token`, the fence alone protects the break of an exclusive lock.
- * @type {(call: Call) => Promise<Json>}
- */
-async function breakAtAnyLevel(call) {
-  try {
-    return (await send(call)).data;
-  } catch (error) {
-    if (asProblem(error).code !== "cluster_level") throw error;
-    return (await send({ ...call, query: { ...call.query, if_token: null } })).data;
-  }
-}
-
-/**
  * The actions that locks and elections share. `holders` are the owners and fencing tokens that the page shows.
  * @type {(kind: "lock" | "election", object: Json, holders: {owner: string, token: number, by: string | null}[], waiters: string[]) => Content}
  */
@@ -72,23 +60,24 @@ export function holderActions(kind, object, holders, waiters) {
   // The fence checks one holder atomically. A lock can also gain holders, even an exclusive one after a downgrade.
   const if_token = kind === "lock" ? object.token : null;
   return [
-    action("Ask to yield", "use", path, () => ({
+    action("Ask to yield", lacks("use", path), () => ({
       title: `Request the release of ${object.name}`,
       text: `This notifies ${who}. The holder decides whether to give up the ${kind}.`,
       fields: [{ name: "why", label: "Reason" }],
       call: ({ why }) => ({ path: `${url}/yield`, query: { reason: why }, fence }),
     })),
-    holders.length === 1 && waiters.length > 0 && destructiveAction("Transfer", "use", path, () => ({
+    holders.length === 1 && waiters.length > 0 && destructiveAction("Transfer", lacks("use", path) || belongsToAnother(holders[0].by), () => ({
       title: `Transfer the ${kind} ${object.name}`,
       text: `This takes the ${kind} from ${who} and grants it to a waiter with a new fencing token.`,
       fields: [{ name: "to", label: "Recipient", choices: [...new Set(waiters)] }],
       call: ({ to }) => ({ path: `${url}/transfer`, query: { token: holders[0].token, to } }),
-    }), belongsToAnother(holders[0].by)),
-    destructiveAction("Break", "manage", path, () => ({
+    })),
+    destructiveAction("Break", lacks("manage", path), () => ({
       title: `Break the ${kind} ${object.name}`,
       text: `This takes the ${kind} from ${who}. It does not stop the holder's process. If the holder has changed, nothing happens.`,
       call: ({ reason }) => ({ path: `${url}/break`, query: { reason, if_token }, reason: undefined, fence }),
-      perform: object.mode === "exclusive" ? breakAtAnyLevel : undefined,
+      // Below cluster level 5, which has no `if_token`, the fence alone protects the break of an exclusive lock.
+      perform: object.mode === "exclusive" ? orAtLowerLevel({ if_token: null }) : undefined,
     })),
   ];
 }

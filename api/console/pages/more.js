@@ -4,6 +4,7 @@ import { at } from "../api.js";
 import { action, destructiveAction, ifUnchanged, transaction, typedJson } from "../dialog.js";
 import { NONE, badge, brief, count, duration, json, name, now, number, time } from "../format.js";
 import { allFacts, empty, filter, heading, loaded, objectHeading, panel, tabLinks } from "../layout.js";
+import { lacks } from "../rights.js";
 import { href, route } from "../route.js";
 import { editSettings } from "../settings.js";
 import { read } from "../store.js";
@@ -33,7 +34,7 @@ const remainingTtl = ({ expires }) => (expires ? `${Math.max(1, Math.ceil((Date.
  * @type {(kind: string, field: string, set: typeof setCounter) => (item: Json) => Content}
  */
 const setNumber = (kind, field, set) => (item) =>
-  destructiveAction("Set", "use", `/${kind}/${item.name}`, () => ({
+  destructiveAction("Set", lacks("use", `/${kind}/${item.name}`), () => ({
     title: `Set the ${field} of ${item.name}`,
     text: `The ${field} is ${number(item[field])}. If it has changed, nothing happens.`,
     fields: [
@@ -46,7 +47,7 @@ const setNumber = (kind, field, set) => (item) =>
 
 /** @type {(item: Json) => Content} */
 const forget = (item) =>
-  ["done", "lost"].includes(item.state) && destructiveAction("Forget", "manage", `/once/${item.name}`, () => ({
+  ["done", "lost"].includes(item.state) && destructiveAction("Forget", lacks("manage", `/once/${item.name}`), () => ({
     title: `Forget the run of ${item.name}`,
     text: `Its state is ${item.state}. After it is forgotten, the next client runs the job again.`,
     call: () => ({ method: "DELETE", path: at`once/${item.name}`, query: { if_match: item.revision } }),
@@ -57,7 +58,7 @@ const forget = (item) =>
 function breakerActions(breaker) {
   const { window_ms, percent, requests, consecutive, open_for_ms, probes } = breaker;
   return [
-    action("Set state", "manage", `/breakers/${breaker.name}`, () => ({
+    action("Set state", lacks("manage", `/breakers/${breaker.name}`), () => ({
       title: `Set the state of the breaker ${breaker.name}`,
       fields: [{ name: "turn", label: "State", choices: ["closed", "open", "half_open", "held_open"], hint: "held_open stays open until you change it." }],
       call: ({ turn }) => ({ method: "PATCH", path: at`breakers/${breaker.name}`, query: { turn } }),

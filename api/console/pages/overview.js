@@ -5,6 +5,7 @@ import { action } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, number, plural } from "../format.js";
 import { banner, facts, heading, loaded, note, panel } from "../layout.js";
+import { lacks } from "../rights.js";
 import { href } from "../route.js";
 import { health, read } from "../store.js";
 import { table } from "../table.js";
@@ -38,7 +39,7 @@ function canStop(member) {
 
 /** @type {(member: Json) => Content} */
 const transfer = (member) =>
-  member.role === "follower" && action("Make leader", "operate", "/cluster", () => ({
+  member.role === "follower" && action("Make leader", lacks("operate", "/cluster"), () => ({
     title: `Make ${member.name} the Raft leader`,
     text: "Writes pause briefly during the transfer. Locks and leases are not affected.",
     call: () => ({ path: "cluster/transfer", query: { to: member.name } }),

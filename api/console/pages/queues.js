@@ -6,6 +6,7 @@ import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, now, number, plural, time } from "../format.js";
 import { allFacts, empty, facts, filter, heading, loaded, note, objectHeading, panel, problem, tabs } from "../layout.js";
 import { plot } from "../plot.js";
+import { lacks } from "../rights.js";
 import { href, route } from "../route.js";
 import { editSettings } from "../settings.js";
 import { ROUND_MS, read } from "../store.js";
@@ -61,9 +62,9 @@ function actions(queue) {
   const [path, url] = [`/queues/${queue.queue}`, at`queues/${queue.queue}`];
   /** @type {(label: string, text: string) => Content} */
   const simple = (label, text) =>
-    action(label, "manage", path, () => ({ title: `${label} the queue ${queue.queue}`, text, call: () => ({ path: `${url}/${label.toLowerCase()}` }) }));
+    action(label, lacks("manage", path), () => ({ title: `${label} the queue ${queue.queue}`, text, call: () => ({ path: `${url}/${label.toLowerCase()}` }) }));
   return [
-    action("Enqueue", "use", path, () => ({
+    action("Enqueue", lacks("use", path) || (queue.draining && "The queue is draining, so it rejects new tasks."), () => ({
       title: `Enqueue a task in ${queue.queue}`,
       fields: [
         { name: "payload", label: "Payload (JSON)", value: "{}", multiline: true, required: true },
@@ -106,14 +107,14 @@ function bulkActions(queue, state) {
   /** @type {(verb: string) => (sum: Json) => Content} */
   const report = (verb) => ({ done, kept }) => `${verb} ${plural(done, "task")}.${kept ? ` Skipped ${plural(kept, "task")}.` : ""}`;
   return total > 0 && [
-    state === "dead" && action("Redrive", "manage", path, () => ({
+    state === "dead" && action("Redrive", lacks("manage", path), () => ({
       title: `Redrive ${scope}`,
       text: "The tasks become ready again, with a new retry budget.",
       call: () => ({ path: `${url}/redrive`, query }),
       perform: inBatches("redriven", total),
       result: report("Redrove"),
     })),
-    destructiveAction("Purge", "manage", path, () => ({
+    destructiveAction("Purge", lacks("manage", path), () => ({
       title: `Purge ${scope}`,
       text: `This deletes up to ${plural(total, "task")} that are ${state} when you confirm. It cannot be undone.`,
       typed: queue.queue,

@@ -1,9 +1,10 @@
 // The list of schedules, and the page of one schedule.
 
 import { at } from "../api.js";
-import { action, lacks } from "../dialog.js";
+import { action } from "../dialog.js";
 import { badge, brief, count, duration, name, time } from "../format.js";
 import { allFacts, empty, facts, filter, heading, loaded, objectHeading, panel } from "../layout.js";
+import { isMe, lacks, may, maySome } from "../rights.js";
 import { href, route } from "../route.js";
 import { editSettings } from "../settings.js";
 import { read } from "../store.js";
@@ -12,6 +13,7 @@ import { taskLink } from "./task.js";
 
 /** @import {Json} from "../api.js" */
 /** @import {Content} from "../dom.js" */
+/** @import {Obstacle} from "../rights.js" */
 
 const SETTINGS = [
   "queue", "cron", "every_ms", "time_zone", "payload", "priority", "key", "group", "ttl_ms", "timeout_ms", "overlap", "misfire",
@@ -45,16 +47,33 @@ function list() {
 }
 
 /** @type {(schedule: Json) => Content} */
-function actions({ schedule, queue, paused }) {
-  /** @type {(label: string, right: string, verb: string, text: string) => Content} */
-  const simple = (label, right, verb, text) =>
-    action(label, right, `/schedules/${schedule}`, () => ({ title: `${label}: ${schedule}`, text, call: () => ({ path: at`schedules/${schedule}/${verb}` }) }));
+function actions({ schedule, queue, paused, by }) {
+  const path = `/schedules/${schedule}`;
+  /** @type {(label: string, obstacle: Obstacle, verb: string, text: string, condition?: string | false) => Content} */
+  const simple = (label, obstacle, verb, text, condition) =>
+    action(label, obstacle, () => ({ title: `${label}: ${schedule}`, text, condition, call: () => ({ path: at`schedules/${schedule}/${verb}` }) }));
+  // A run needs `use` on the queue, either from the user or from the credential that last set the schedule. The console knows only the
+  // user's rights. Two JWTs of one identity can have different rights.
+  const lacksQueue = Boolean(by) && by !== "admin" && lacks("use", `/queues/${queue}`);
+  const obstacle = lacks("use", path) || (isMe(by) && !by.startsWith("jwt:") && lacksQueue);
+  const condition = lacksQueue && `You lack use on /queues/${queue}, so the run succeeds only if ${by}, which last set the schedule, still has that right.`;
   return [
-    simple("Run now", "use", "run", `This enqueues one task in ${queue}, in addition to the scheduled runs.`),
+    simple("Run now", obstacle, "run", `This enqueues one task in ${queue}, in addition to the scheduled runs.`, condition),
     paused
-      ? simple("Resume", "manage", "resume", "The schedule fires again.")
-      : simple("Pause", "manage", "pause", "The schedule stops firing until you resume it."),
+      ? simple("Resume", lacks("manage", path), "resume", "The schedule fires again.")
+      : simple("Pause", lacks("manage", path), "pause", "The schedule stops firing until you resume it."),
   ];
+}
+
+/**
+ * Every change of a schedule needs `use` on the queue that the schedule has afterwards.
+ * @type {(queue: string) => {obstacle?: Obstacle, condition?: string}}
+ */
+function queueRequirement(queue) {
+  const path = `/queues/${queue}`;
+  if (may("use", path)) return {};
+  if (!maySome("use", "/queues/")) return { obstacle: lacks("use", path) };
+  return { condition: `You lack use on ${path}, so you can save the settings only if you change queue to a queue that you may use.` };
 }
 
 /** @type {(schedule: Json) => Content} */
@@ -78,7 +97,7 @@ function details(schedule) {
       ["Task", 160, (run) => taskLink(schedule.queue, run.task)],
       ["Detail", 0, (run) => brief(run.detail)],
     ], "The schedule has not run yet.")),
-    panel("Settings", allFacts(settings), editSettings(target, settings, lacks("use", `/queues/${schedule.queue}`))),
+    panel("Settings", allFacts(settings), editSettings(target, settings, queueRequirement(schedule.queue))),
   ];
 }
 

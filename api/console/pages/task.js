@@ -1,10 +1,11 @@
 // The page of one task.
 
 import { at } from "../api.js";
-import { action, destructiveAction, lacks } from "../dialog.js";
+import { action, destructiveAction } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, code, duration, json, name, time } from "../format.js";
 import { columns, each, facts, loaded, objectHeading, panel } from "../layout.js";
+import { lacks } from "../rights.js";
 import { href } from "../route.js";
 import { read } from "../store.js";
 import { table } from "../table.js";
@@ -22,21 +23,39 @@ export function taskLink(queue, reference) {
   return id ? name(reference, href(at`queues/${other ?? queue}/tasks/${id}`)) : NONE;
 }
 
+/**
+ * Returns the source queue of a dead-letter copy, or null for any other task. An origin is QUEUE/ID or @SCHEDULE. A queue's name can
+ * also start with "@", but only a copy has a cause of death before it dies.
+ * @type {(task: Json) => string | null}
+ */
+function sourceQueue({ origin, state, dead_reason }) {
+  const isCopy = origin && (!origin.startsWith("@") || (dead_reason && state !== "dead"));
+  return isCopy ? origin.slice(0, origin.lastIndexOf("/")) : null;
+}
+
+/** @type {(task: Json) => {[label: string]: Content}} */
+function originFact(task) {
+  if (sourceQueue(task)) return { "Copy of": taskLink(task.queue, task.origin) };
+  const schedule = task.origin?.slice(1);
+  return schedule ? { Schedule: name(schedule, href(at`schedules/${schedule}`)) } : {};
+}
+
 /** @type {(task: Json) => Content} */
 function actions(task) {
   const { queue, id, state, token } = task;
   const condition = state === "claimed" ? { token } : { if_unclaimed: true };
   const url = at`queues/${queue}/tasks/${id}`;
-  const canRedrive = state === "dead" || (state === "scheduled" && task.attempts > 0) || (state === "ready" && task.origin !== null);
-  const source = state === "ready" && task.origin !== null && task.origin.slice(0, task.origin.lastIndexOf("/"));
+  const isUnfinished = ["scheduled", "blocked", "ready", "claimed"].includes(state);
+  const source = sourceQueue(task);
+  const canRedrive = state === "dead" || (state === "scheduled" && task.attempts > 0) || (state === "ready" && source !== null);
   return [
-    canRedrive && action("Redrive", "manage", `/queues/${queue}`, () => ({
+    canRedrive && action("Redrive", lacks("manage", `/queues/${queue}`) || (source !== null && lacks("manage", `/queues/${source}`)), () => ({
       title: `Redrive task ${id} in ${queue}`,
-      text: task.origin && state !== "dead" ? `This returns the dead-letter copy to its source, ${task.origin}.` : "The task becomes ready to run again.",
+      text: source ? `This returns the dead-letter copy to its source, ${task.origin}.` : "The task becomes ready to run again.",
       call: () => ({ path: at`queues/${queue}/redrive`, query: { id } }),
       result: ({ redriven }) => (redriven ? "The task has been redriven." : "The task was skipped, because its work may already be done or queued."),
-    }), source && lacks("manage", `/queues/${source}`)),
-    ["scheduled", "blocked", "ready", "claimed"].includes(state) && destructiveAction("Cancel task", "use", `/queues/${queue}/tasks/${id}`, () => ({
+    })),
+    isUnfinished && destructiveAction("Cancel task", lacks("use", `/queues/${queue}/tasks/${id}`), () => ({
       title: `Cancel task ${id} in ${queue}`,
       text: state === "claimed" ? `This asks the worker ${task.worker ?? ""} to stop the task.` : `The task is ${state}, and will not run.`,
       call: ({ reason }) => ({ method: "DELETE", path: url, query: { reason, ...condition }, reason: undefined }),
@@ -59,7 +78,7 @@ const details = (task) => [
     ...(task.lease && { Worker: name(task.worker), Lease: leaseLink(task.lease), "Claim expires in": duration(task.expires_in_ms) }),
     ...(task.key && { "Deduplication key": name(task.key) }),
     ...(task.group && { "Task group": name(task.group) }),
-    ...(task.origin && { "Copy of": taskLink(task.queue, task.origin) }),
+    ...originFact(task),
     ...(task.dependants > 0 && { "Dependent tasks": task.dependants }),
     ...(task.by && { "Enqueued by": name(task.by) }),
   }),
