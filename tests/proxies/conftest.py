@@ -7,13 +7,13 @@ import pytest
 from tests.proxies.proxy import program
 from tests.support.node import TOP, Node
 
-PAGE = TOP / "api" / "guide" / "proxies.md"
+GUIDE = TOP / "api" / "guide"
 LANGUAGES = {"nginx": "nginx", "haproxy": "haproxy", "caddy": "caddy", "apache2": "apache"}
 
 
-def site(name, *ports):
+def site(name, *ports, page="proxies.md"):
     """What the page gives for that proxy, in front of these nodes (three)."""
-    text = re.search(rf"^```{LANGUAGES[name]}\n(.*?)^```$", PAGE.read_text(encoding="utf-8"), re.M | re.S)[1]
+    text = re.search(rf"^```{LANGUAGES[name]}\n(.*?)^```$", (GUIDE / page).read_text(encoding="utf-8"), re.M | re.S)[1]
     for number, port in enumerate(ports, 1):
         text = text.replace(f"10.0.0.{number}:7400", f"127.0.0.1:{port}")
     for public, here in ((" :80 ", " 127.0.0.1:PORT "), ("listen 80 ", "listen 127.0.0.1:PORT "), ("*:80>", "*:PORT>"),

@@ -70,6 +70,20 @@ def wait(proxy, node, operation):
     return client, lambda: counted(look(node)) == 0
 
 
+def test_nginx_serves_the_console_below_a_path_prefix(node, tmp_path):
+    need("nginx")
+    with Proxy("nginx", tmp_path / "nginx", site("nginx", *[node.port] * 3, page="console.md")) as proxy, Client(proxy.port) as client:
+        assert client.request("GET", "/coordd/")[1]["Location"] == "ui/"
+        for path in ("/coordd/ui/", "/coordd/ui/pages/locks.js"):
+            assert client.request("GET", path)[0] == 200
+        origin = {"Origin": f"http://127.0.0.1:{proxy.port}"}
+        assert client.request("POST", "/coordd/v1/locks/db%2Fmigrate/acquire?ttl=10m&owner=a%26b", headers=origin)[0] == 201
+        assert node.request("GET", "/v1/locks/db%2Fmigrate")[2]["holders"][0]["owner"] == "a&b"
+        assert client.request("GET", "/coordd/v1/locks/db%2Fmigrate")[2]["name"] == "db/migrate"
+        with Stream(proxy.port, "/coordd/v1/watch?prefix=/locks/", "ndjson") as stream:
+            assert stream.any()["type"] == "bookmark"
+
+
 def test_as_its_manual_begins(name, node, tmp_path):
     with Proxy(name, tmp_path / name, PLAIN[name].replace("NODE", str(node.port))) as proxy:
         locks_and_streams(proxy, node)
