@@ -72,7 +72,8 @@ def wait(proxy, node, operation):
 
 def test_nginx_serves_the_console_below_a_path_prefix(node, tmp_path):
     need("nginx")
-    with Proxy("nginx", tmp_path / "nginx", site("nginx", *[node.port] * 3, page="console.md")) as proxy, Client(proxy.port) as client:
+    configuration = site("nginx", *[node.port] * 3, page="console.md")
+    with Proxy("nginx", tmp_path / "nginx", configuration) as proxy, Client(proxy.port) as client:
         assert client.request("GET", "/coordd/")[1]["Location"] == "ui/"
         for path in ("/coordd/ui/", "/coordd/ui/pages/locks.js"):
             assert client.request("GET", path)[0] == 200
