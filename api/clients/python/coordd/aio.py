@@ -1,9 +1,9 @@
 """The asyncio client. When a grant is lost, it cancels the task that holds the grant, as asyncio.timeout() does."""
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import aclosing, asynccontextmanager, contextmanager
-from typing import TYPE_CHECKING, Any
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from . import _flows as flows
 from . import _keys as keys
@@ -33,6 +33,9 @@ class _Bound(BaseGrant[asyncio.Event]):
         self._client = client
 
 
+G = TypeVar("G", bound=_Bound)
+
+
 class Lock(_Bound, BaseLock[asyncio.Event]):
     async def upgrade(self, *, permits: int | None = None, wait: Duration | None = None) -> None:
         """Makes a shared lock exclusive, or raises the permits of a semaphore. The token changes."""
@@ -55,33 +58,63 @@ class Task(_Bound, BaseTask[asyncio.Event]):
         await self._client._run(flows.progress(self._client._nodes, self._tenure, value))
 
 
-@contextmanager
-def _cancellable(error: Callable[[], Lost]) -> Iterator[Callable[[], object]]:
-    """Yields a function that cancels the current task. At the exit, that cancellation, and no other, becomes `error`."""
-    task = asyncio.current_task()
-    assert task is not None
-    active, cancelled, earlier = True, False, task.cancelling()
+class _CancelScope:
+    """Cancels the current task when a grant is lost. At the exit, that cancellation, and no other, becomes `error`."""
 
-    def cancel() -> None:
-        nonlocal cancelled
-        if active and not cancelled and task:
-            cancelled = task.cancel()
+    def __init__(self, error: Callable[[], Lost]) -> None:
+        task = asyncio.current_task()
+        assert task is not None
+        self._task, self._error, self._earlier = task, error, task.cancelling()
+        self._active, self._cancelled = True, False
 
-    def schedule() -> None:
+    def cancel(self) -> None:
         # In a callback, the task is certain to be suspended inside the scope, so the cancellation cannot arrive after it.
-        if active and task:
-            task.get_loop().call_soon_threadsafe(cancel)
+        if self._active:
+            self._task.get_loop().call_soon_threadsafe(self._cancel_now)
 
-    try:
-        yield schedule
-    except asyncio.CancelledError:
-        if cancelled and task.cancelling() <= earlier + 1:
-            raise error() from None
-        raise
-    finally:
-        active = False
-        if cancelled:
-            task.uncancel()
+    def _cancel_now(self) -> None:
+        if self._active and not self._cancelled:
+            self._cancelled = self._task.cancel()
+
+    def __enter__(self) -> "_CancelScope":
+        return self
+
+    def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        self._active = False
+        if self._cancelled and self._task.uncancel() <= self._earlier and isinstance(error, asyncio.CancelledError):
+            raise self._error() from None
+
+
+class _Holding(Generic[G]):
+    """The `async with` block of a lock or a leadership term. A class costs much less than an asynchronous generator."""
+
+    def __init__(self, client: "Client", kind: type[G], acquisition: flows.Acquisition) -> None:
+        self._client, self._kind, self._acquisition = client, kind, acquisition
+        self._entered = False
+
+    async def __aenter__(self) -> G:
+        if self._entered:
+            raise RuntimeError("the result of lock() or campaign() can be entered only once; call the method again")
+        self._entered = True
+        engine = self._engine = self._client._engine
+        tenure = self._tenure = await engine.acquire(self._acquisition)
+        self._scope = _CancelScope(tenure.error)
+        try:
+            tenure.listen(self._scope.cancel)
+            engine.keep(tenure)
+            tenure.check()
+            return self._kind(self._client, tenure)
+        except BaseException as error:
+            await self.__aexit__(None, error, None)
+            raise
+
+    async def __aexit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
+        try:
+            self._scope.__exit__(None, error, None)
+        finally:
+            lost = await self._client._release(self._engine, self._tenure)
+        if lost and error is None:
+            raise lost
 
 
 class Client(AsyncCalls):
@@ -136,41 +169,22 @@ class Client(AsyncCalls):
             raise
         return Lost(tenure.error().name, reason) if reason else None
 
-    @asynccontextmanager
-    async def _holding(self, acquisition: flows.Acquisition) -> AsyncIterator[Tenure]:
-        engine = self._engine
-        tenure = await engine.acquire(acquisition)
-        try:
-            with _cancellable(tenure.error) as cancel:
-                tenure.listen(cancel)
-                engine.keep(tenure)
-                tenure.check()
-                yield tenure
-        finally:
-            lost = await self._release(engine, tenure)
-        if lost:
-            raise lost
-
-    @asynccontextmanager
-    async def lock(self, name: str | Sequence[str], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
-                   limit: int | None = None, permits: int | None = None, any: bool | None = None, owner: str | None = None,
-                   priority: int | None = None, delay: Duration | None = None, max_hold: Duration | None = None,
-                   meta: Any = None, on_conflict: OnConflict | None = None) -> AsyncIterator[Lock]:
+    def lock(self, name: str | Sequence[str], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
+             limit: int | None = None, permits: int | None = None, any: bool | None = None, owner: str | None = None,
+             priority: int | None = None, delay: Duration | None = None, max_hold: Duration | None = None, meta: Any = None,
+             on_conflict: OnConflict | None = None) -> AbstractAsyncContextManager[Lock]:
         """Holds a lock, or all locks of a list, for the block. Raises Held if `wait` ends first; None waits forever."""
-        async with self._holding(flows.lock(
-                self._nodes, name, wait, ttl=ttl, mode=mode, limit=limit, permits=permits, any=any, owner=owner,
-                priority=priority, delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict)) as tenure:
-            yield Lock(self, tenure)
+        return _Holding(self, Lock, flows.lock(
+            self._nodes, name, wait, ttl=ttl, mode=mode, limit=limit, permits=permits, any=any, owner=owner, priority=priority,
+            delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict))
 
-    @asynccontextmanager
-    async def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
-                       wait: Duration | None = None, priority: int | None = None, preempt: bool | None = None,
-                       max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> AsyncIterator[Term]:
+    def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
+                 wait: Duration | None = None, priority: int | None = None, preempt: bool | None = None,
+                 max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> AbstractAsyncContextManager[Term]:
         """Leads for one term, which is the `async with` block."""
-        async with self._holding(flows.campaign(
-                self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-                max_hold=max_hold, on_conflict=on_conflict)) as tenure:
-            yield Term(self, tenure)
+        return _Holding(self, Term, flows.campaign(
+            self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
+            max_hold=max_hold, on_conflict=on_conflict))
 
     async def lead(self, name: str, run: Callable[[Term], Awaitable[object]], *, value: Any = None, candidate: str | None = None,
                    ttl: Duration = 15, priority: int | None = None, preempt: bool | None = None,
@@ -209,8 +223,8 @@ class Client(AsyncCalls):
                    worker: str | None = None) -> None:
         """Runs `handler` for each task until `stop` is set. Its result completes the task, and an exception fails it."""
         async def handle(tenure: Tenure) -> Any:
-            with _cancellable(tenure.error) as cancel:
-                tenure.listen(cancel)
+            with _CancelScope(tenure.error) as scope:
+                tenure.listen(scope.cancel)
                 return await handler(Task(self, tenure))
 
         await Worker(self._engine, queue, handle, concurrency, worker, ttl, grace).run((stop or asyncio.Event()).wait)
@@ -231,8 +245,8 @@ class Client(AsyncCalls):
         member = BaseMember(tenure, asyncio.Event)
         upkeep = asyncio.create_task(engine.stay_member(member, sample, rejoin))
         try:
-            with _cancellable(lambda: member.current._tenure.error()) as cancel:
-                upkeep.add_done_callback(lambda _: cancel())
+            with _CancelScope(lambda: member.current._tenure.error()) as scope:
+                upkeep.add_done_callback(lambda _: scope.cancel())
                 engine.keep(tenure)
                 yield member
         finally:
