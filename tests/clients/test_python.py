@@ -100,6 +100,23 @@ def test_asyncio_turns_only_its_own_cancellation_into_lost(node, also_cancelled)
     asyncio.run(main())
 
 
+@pytest.mark.parametrize("error", [None, KeyError])
+def test_an_asyncio_block_reports_a_loss_unless_the_work_failed(node, error):
+    async def main():
+        async with coordd.aio.Client(node.url) as c:
+            block = c.lock("reported", ttl=600)
+            with pytest.raises(error or coordd.Lost):
+                async with block:
+                    await c.call("lock.break", {"name": "reported"})
+                    if error:
+                        raise error
+            with pytest.raises(RuntimeError, match="only once"):
+                async with block:
+                    pass
+
+    asyncio.run(main())
+
+
 def test_a_grant_that_arrives_after_close_is_lost(node, c):
     async def wait(client):
         async with client.lock("closed", ttl=600):
@@ -175,3 +192,16 @@ def test_the_signal_fires_after_a_suspend(c, monkeypatch):
     with pytest.raises(coordd.Lost, match="paused"), c.lock("suspended", ttl=600) as held:
         monkeypatch.setattr(time, "clock_gettime", lambda id: clock(id) + 500 * (id == time.CLOCK_BOOTTIME))
         assert held.lost.wait(100)
+
+
+@pytest.mark.parametrize("earlier_delay", [0, 600])
+def test_an_alarm_follows_its_latest_setting(earlier_delay):
+    async def main():
+        loop = asyncio.get_running_loop()
+        alarm, rung, due = coordd._connection.Alarm(loop), loop.create_future(), loop.time() + 0.02
+        alarm.set(earlier_delay, lambda: rung.set_exception(AssertionError("a cleared alarm rang")))
+        alarm.clear()
+        alarm.set(0.02, lambda: rung.set_result(loop.time()))
+        assert await asyncio.wait_for(rung, 120) > due - 0.001
+
+    asyncio.run(main())

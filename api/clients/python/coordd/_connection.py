@@ -1,6 +1,37 @@
 """Connections on an event loop. They are cheaper than pairs of asyncio streams."""
 
 import asyncio
+from collections.abc import Callable
+
+
+class Alarm:
+    """A timer that is cheap to set and clear for every request, because it rarely needs a new timer of the event loop."""
+
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self._loop = loop
+        self._timer: asyncio.TimerHandle | None = None
+        self._callback: Callable[[], object] | None = None
+        self._due = self._timer_due = 0.0
+
+    def set(self, delay: float, callback: Callable[[], object]) -> None:
+        self._due, self._callback = self._loop.time() + delay, callback
+        if not self._timer or self._due < self._timer_due:
+            self._start_timer()
+
+    def clear(self) -> None:
+        self._callback = None
+
+    def _start_timer(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+        self._timer, self._timer_due = self._loop.call_at(self._due, self._ring), self._due
+
+    def _ring(self) -> None:
+        self._timer = None
+        if self._callback and self._due > self._timer_due:
+            self._start_timer()
+        elif self._callback:
+            self._callback()
 
 
 class Connection(asyncio.Protocol):
@@ -9,6 +40,8 @@ class Connection(asyncio.Protocol):
     transport: asyncio.Transport
 
     def __init__(self) -> None:
+        self.loop = asyncio.get_running_loop()
+        self.alarm = Alarm(self.loop)
         self._unread = b""
         self._reader: asyncio.Future[bytes] | None = None
         self._error: Exception | None = None
@@ -20,7 +53,7 @@ class Connection(asyncio.Protocol):
 
     def read(self) -> asyncio.Future[bytes]:
         """The result is empty at the end of the stream. If the future is cancelled, the connection must be aborted."""
-        self._reader = reader = asyncio.get_running_loop().create_future()
+        self._reader = reader = self.loop.create_future()
         if self._unread:
             reader.set_result(self._unread)
             self._unread = b""

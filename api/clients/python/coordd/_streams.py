@@ -67,11 +67,11 @@ class Streams:
             return Failure(error, sent=False)
         connection.transport.write(step.data)  # The read reports its errors. The next lines run while the node works.
         response, keep = Response(), False
-        loop, deadline = asyncio.get_running_loop(), now() + step.wait + step.limit
-        # Most responses arrive long before this timer fires, so they pay for nothing but the timer.
+        loop, deadline = connection.loop, now() + step.wait + step.limit
+        # Most responses arrive long before the alarm, so they need no supervisor.
         supervisors: list[asyncio.Task[None]] = []
-        timer = loop.call_later(min(step.wait + step.limit, PROBE_INTERVAL),
-                                lambda: supervisors.append(loop.create_task(self._supervise(step, connection, deadline))))
+        connection.alarm.set(min(step.wait + step.limit, PROBE_INTERVAL),
+                             lambda: supervisors.append(loop.create_task(self._supervise(step, connection, deadline))))
         try:
             while not response.complete:
                 response.feed(await connection.read())
@@ -81,7 +81,7 @@ class Streams:
         except OSError as error:
             return Failure(error, sent=True)
         finally:
-            timer.cancel()
+            connection.alarm.clear()
             for supervisor in supervisors:
                 supervisor.cancel()
             if keep:
