@@ -1,5 +1,6 @@
 """The sequences of requests that acquire, renew, change and release grants. This module does no I/O."""
 
+import functools
 import logging
 import math
 import os
@@ -24,8 +25,13 @@ LOAD_MAX = 1_000_000_000
 ENDED = (404, 409, 410)
 
 
+@functools.lru_cache(1)
+def _name_of(process: int) -> str:
+    return f"{socket.gethostname()}:{process}"
+
+
 def process_name() -> str:
-    return f"{socket.gethostname()}:{os.getpid()}"
+    return _name_of(os.getpid())
 
 
 def call(nodes: Nodes, operation: str, arguments: Mapping[str, Any], timeout: Duration | None = None, key: str | None = None,
