@@ -133,8 +133,8 @@ class Engine:
         while not self.closed:
             arguments["initial_health"] = None
             with suppress(Exception):  # The heartbeats log a function that fails.
-                if (health := (await sample())["health"]) in ("warn", "fail"):
-                    arguments["initial_health"] = health
+                health = (await sample())["health"]
+                arguments["initial_health"] = flows.initial_health(lambda: health)
             try:
                 return (await self.streams.run(flows.rejoin(self.nodes, previous))
                         or await self.acquire(flows.join(self.nodes, arguments), KEY_RETENTION))
