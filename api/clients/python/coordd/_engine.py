@@ -133,7 +133,7 @@ class Engine:
         while not self.closed:
             arguments["initial_health"] = None
             with suppress(Exception):  # The heartbeats log a function that fails.
-                health = (await sample())["health"]
+                health: str = (await sample())["health"]
                 arguments["initial_health"] = flows.initial_health(lambda: health)
             try:
                 return (await self.streams.run(flows.rejoin(self.nodes, previous))
