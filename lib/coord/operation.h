@@ -116,6 +116,9 @@ struct operation {
     /* Optional, for a command that frees an object. Returns the session of the waiter that would probably
      * receive the object as a provisional grant (offer.h), or 0. It must not change the rows. */
     uint64_t (*successor)(struct apply *apply, const void *args);
+    /* For a command that can write a stored value again, so that its cost does not follow from its size.
+     * Returns an estimate of those bytes, which is 0 only if these arguments rewrite nothing. May be NULL. */
+    uint64_t (*rewrites)(struct rows *rows, const void *args);
     /* For a command that needs less than MAY_MANAGE: returns true if these arguments need it anyway.
      * `apply` checks the permission, and this function makes the request an audited action. NULL means
      * that no arguments need it. */

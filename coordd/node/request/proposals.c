@@ -20,7 +20,6 @@
 #include "coord/access.h"
 #include "coord/coord.h"
 #include "coord/level.h"
-#include "coord/primitive/kv/kv_records.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"
 #include "coordd/node/context.h"
@@ -169,11 +168,21 @@ static void mark_sent(struct node *node, struct proposal *proposal, uint64_t ter
     if (proposal->call) pending_sent(node->pending, proposal->number, node->request.session.id);
 }
 
+static uint64_t rewritten_bytes(struct rows *rows, const struct operation *operation, const void *args)
+{
+    uint64_t bytes = operation->rewrites ? operation->rewrites(rows, args) : 0;
+    const struct operation_item *part;
+    if (operation == operation_txn || operation == operation_guarded)
+        for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
+            bytes += rewritten_bytes(rows, part->operation, part->args);
+    return bytes;
+}
+
 /* A small command can make every node rewrite large values. These bytes count as well, on the leader too, so
  * that such commands cannot pile up in the log. */
 static void count_in_stream(struct node *node, struct proposal *proposal, size_t sent_bytes)
 {
-    proposal->bytes = sent_bytes + kv_rewritten_bytes(node->rows, proposal->operation, proposal->args);
+    proposal->bytes = sent_bytes + rewritten_bytes(node->rows, proposal->operation, proposal->args);
     node->request.proposals.stream_bytes += proposal->bytes;
 }
 

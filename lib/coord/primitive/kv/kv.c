@@ -193,6 +193,16 @@ static void put(struct apply *apply, const void *arguments)
     apply_answer(apply, live ? OUTCOME_OK : OUTCOME_CREATED, &put_result_record, result);
 }
 
+static uint64_t put_rewrites(struct rows *rows, const void *arguments)
+{
+    enum { ASSUMED_BYTES = 64 * 1024 }; /* An entry that is not applied yet may enlarge the value. */
+    const struct kv_put_args *args = arguments;
+    struct kv_version newest;
+    if (!args->ignore_value) return 0;
+    bool found = kv_newest(&(struct apply){.rows = rows}, args->key, &newest);
+    return found && newest.size > ASSUMED_BYTES ? newest.size : ASSUMED_BYTES;
+}
+
 /* --- delete --- */
 
 static const struct field delete_fields[] = {
@@ -282,6 +292,7 @@ static const struct operation operations[] = {
      .result = &put_result_record,
      .refusal = &kv_refusal_record,
      .apply = put,
+     .rewrites = put_rewrites,
      .about = "Creates a key or replaces its value.",
      .description = "The request body is the value. Use `if_match` for compare-and-swap and `if_none_match` "
                     "to create a key only if it is missing. A put without `ttl` or `lease` makes the key "
@@ -456,23 +467,6 @@ static const struct operation operations[] = {
 const struct operation *kv_operation(enum kv_operation which)
 {
     return &operations[which];
-}
-
-uint64_t kv_rewritten_bytes(struct rows *rows, const struct operation *operation, const void *args)
-{
-    enum { ASSUMED_BYTES = 64 * 1024 }; /* An entry that is not applied yet may enlarge the value. */
-    const struct operation_item *part;
-    uint64_t bytes = 0;
-    if (operation == operation_txn || operation == operation_guarded) {
-        for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
-            bytes += kv_rewritten_bytes(rows, part->operation, part->args);
-    } else if (operation == kv_operation(KV_OP_PUT) && ((const struct kv_put_args *)args)->ignore_value) {
-        struct kv_version newest;
-        bool found =
-            kv_newest(&(struct apply){.rows = rows}, ((const struct kv_put_args *)args)->key, &newest);
-        bytes = found && newest.size > ASSUMED_BYTES ? newest.size : ASSUMED_BYTES;
-    }
-    return bytes;
 }
 
 static bool exists(struct apply *apply, const struct condition *condition)

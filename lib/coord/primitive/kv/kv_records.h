@@ -27,10 +27,6 @@ enum kv_operation {
 };
 const struct operation *kv_operation(enum kv_operation which);
 
-struct rows;
-/* Estimates how many bytes of stored values a command will write again because it sets ignore_value. */
-uint64_t kv_rewritten_bytes(struct rows *rows, const struct operation *operation, const void *args);
-
 struct kv_prev {
     struct slice value;
     uint64_t revision, create_revision, version, lease;
