@@ -259,7 +259,7 @@ void etcd_close(struct connection *connection);
 void etcd_end_pass(struct loop *loop);
 /* Returns true for a gRPC connection without streams. */
 bool etcd_is_idle(const struct connection *connection);
-/* These handle the connection's timeout, close it to make room for another, and end it at shutdown. Each
+/* These handle the connection's timeout, close it to free its slot for a new connection, and end it at shutdown. Each
  * returns false if that is left to the caller, and may close the connection otherwise. */
 bool etcd_expire(struct connection *connection);
 bool etcd_evict(struct connection *connection);
