@@ -99,7 +99,7 @@ static void step(struct node *node, struct mail mail, const struct peer_frame *f
     /* Frames are dropped while the log cannot be written. Their senders repeat them, except for greetings. */
     if (node->disk.saving.blocked) {
         dispatch_greetings(node, frames);
-        levels_report_full_disk(node);
+        levels_broadcast(node);
         requests_calls(node, mail.calls);
         requests_gone(node, gone);
         return;

@@ -87,13 +87,14 @@ void levels_receive(struct node *node, uint64_t from, const struct wire_about *a
     if (differs) check_build(node);
 }
 
-static void broadcast(struct node *node)
+void levels_broadcast(struct node *node)
 {
     const struct raft_config *config = raft_config_in_force(node->raft);
     struct levels *levels = &node->cluster.levels;
     const char *etcd_url = node->cluster.peer_infos.own_etcd_url;
     bool due = !levels->broadcast_ms || node->now_ms >= levels->broadcast_ms + BROADCAST_MS;
-    if (!due && etcd_url == levels->broadcast_etcd_url) return;
+    bool changed = etcd_url != levels->broadcast_etcd_url || node->disk.health.full != levels->broadcast_full;
+    if (!due && !changed) return;
     levels->broadcast_ms = node->now_ms;
     levels->broadcast_etcd_url = etcd_url;
     levels->broadcast_full = node->disk.health.full;
@@ -101,11 +102,6 @@ static void broadcast(struct node *node)
     for (size_t i = 0; i < config->member_count; i++)
         if (config->members[i].node != node->identity.node) levels_send(node, config->members[i].node);
     digests_send(node); /* An earlier frame may have been lost. */
-}
-
-void levels_report_full_disk(struct node *node)
-{
-    if (!node->cluster.levels.broadcast_full) broadcast(node);
 }
 
 /* --- the cluster's level --- */
@@ -319,6 +315,6 @@ void levels_tick(struct node *node)
     uint64_t cluster = level_of(node->rows);
 
     adopt_level(node, cluster);
-    broadcast(node);
+    levels_broadcast(node);
     if (is_settled(node) && node->leader.term) propose_raise(node, cluster);
 }

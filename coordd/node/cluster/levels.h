@@ -10,7 +10,7 @@ struct node;
 
 struct levels {
     const char *broadcast_etcd_url;  /* This node's etcd URL as of the last broadcast, or NULL. */
-    bool broadcast_full;             /* The last report said that the disk is full. */
+    bool broadcast_full;             /* Whether the disk was full at the last broadcast. */
     uint64_t began_ms, broadcast_ms; /* When this node first and last reported to all members. */
     uint64_t cluster;                /* The cluster feature level as of the last levels_tick. */
     uint64_t tables;                 /* level_tables(cluster) */
@@ -21,10 +21,11 @@ struct levels {
 
 /* Reads the level from the rows. Call it when they have been opened. */
 void levels_begin(struct node *node);
-/* Reports to the other members. On the leader, it raises the level when all members support a higher one. */
+/* Reports to the other members periodically, and immediately when this node's etcd URL changes or its disk
+ * becomes full or free. A node that cannot write its log calls only this function. */
+void levels_broadcast(struct node *node);
+/* Calls levels_broadcast. On the leader, it raises the level when all members support a higher one. */
 void levels_tick(struct node *node);
-/* Replaces levels_tick while the log cannot be written. It reports until it has told of the full disk. */
-void levels_report_full_disk(struct node *node);
 void levels_greeted(struct node *node, uint64_t from);
 void levels_send(struct node *node, uint64_t to);
 void levels_receive(struct node *node, uint64_t from, const struct wire_about *about);
