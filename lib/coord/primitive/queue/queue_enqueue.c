@@ -15,8 +15,9 @@ static const struct field enqueued_fields[] = {
     FIELD(3, CHOICE, enqueued, state, "state", .choices = task_state_choices,
           .about = "State of the task after the request."),
     FIELD(4, BOOL, enqueued, deduplicated, "deduplicated",
-          .about = "Whether an unfinished task with the same key already existed. If so, `id` is the ID of "
-                   "that task."),
+          .about = "Whether an unfinished task with the same deduplication `key` already existed. If so, "
+                   "`id` is the ID of that task. A retry with the same `Idempotency-Key` returns the "
+                   "original value; the header `Idempotency-Replayed: true` marks such a replay."),
 };
 const struct record queue_enqueued_record = RECORD("task_enqueued", enqueued, enqueued_fields);
 

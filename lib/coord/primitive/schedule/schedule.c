@@ -261,8 +261,9 @@ static const struct field run_fields[] = {
     FIELD(4, CHOICE, run_result, state, "state", .choices = task_state_choices,
           .about = "State of the task."),
     FIELD(5, BOOL, run_result, deduplicated, "deduplicated",
-          .about = "Whether an unfinished task with the same key already existed. If so, `id` is the ID of "
-                   "that task."),
+          .about = "Whether an unfinished task with the same deduplication `key` already existed. If so, "
+                   "`id` is the ID of that task. A retry with the same `Idempotency-Key` returns the "
+                   "original value; the header `Idempotency-Replayed: true` marks such a replay."),
 };
 static const struct record run_record = RECORD("schedule_ran", run_result, run_fields);
 
