@@ -131,6 +131,18 @@ void election_campaign(struct apply *apply, const void *args);
 void election_take(struct apply *apply, const void *args);
 void election_hold(struct arena *arena, const void *args, struct watch_request *request);
 
+/* --- election_term.c --- */
+extern const struct record election_resign_record, election_resigned_record, election_proclaim_record,
+    election_renewed_record, election_transfer_record, election_break_record, election_broken_record;
+void election_resign(struct apply *apply, const void *arguments);
+uint64_t election_resign_successor(struct apply *apply, const void *arguments);
+void election_proclaim(struct apply *apply, const void *arguments);
+void election_renews(struct apply *apply, const void *arguments);
+void election_renewed(struct apply *apply, const void *arguments, const struct renewal *renewals,
+                      size_t count);
+void election_transfer(struct apply *apply, const void *arguments);
+void election_break(struct apply *apply, const void *arguments);
+
 /* --- election_yield.c --- */
 extern const struct record election_yield_record, election_yielding_record, election_yield_event_record;
 void election_yield(struct apply *apply, const void *args);
