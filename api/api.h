@@ -50,8 +50,8 @@ struct api;
 /* Binds the addresses and starts the threads. On failure it returns NULL and writes a one-line message for
  * the operator to `error`. */
 struct api *api_start(const struct api_settings *settings, char *error, size_t error_size);
-/* Returns false, with a message in `error`, if another process listens on a TCP address in the comma-separated
- * list, which may be NULL. All other problems with an address are left to api_start. */
+/* Returns false, with a message in `error`, if a TCP address or a socket path in the comma-separated list,
+ * which may be NULL, is in use. All other problems with an address are left to api_start. */
 bool api_ports_are_free(const char *addresses, char *error, size_t error_size);
 /* Returns the first TCP port, or 0 if the server listens only on Unix sockets. */
 unsigned api_port(const struct api *api);

@@ -174,6 +174,17 @@ static int bind_file(const struct sockaddr_un *address, unsigned mode)
     return -1;
 }
 
+static void explain_file_error(const char *path, int number, char *error, size_t error_size)
+{
+    struct stat file;
+    const char *cause = strerror(number);
+    if (number == EADDRINUSE)
+        cause = lstat(path, &file) == 0 && !S_ISSOCK(file.st_mode)
+                    ? "the path exists and is not a socket"
+                    : "another process may be listening on this socket";
+    snprintf(error, error_size, "cannot listen on unix:%s: %s", path, cause);
+}
+
 /* All threads accept from the same socket. */
 static bool listen_on_file(struct api *api, const char *path, unsigned mode, char *error, size_t error_size)
 {
@@ -189,12 +200,7 @@ static bool listen_on_file(struct api *api, const char *path, unsigned mode, cha
     memcpy(address.sun_path, path, strlen(path));
     int fd = bind_file(&address, mode ? mode : SOCKET_MODE);
     if (fd < 0) {
-        bool used = errno == EADDRINUSE;
-        bool other = used && lstat(path, &file) == 0 && !S_ISSOCK(file.st_mode);
-        snprintf(error, error_size, "cannot listen on unix:%s: %s", path,
-                 other  ? "the path exists and is not a socket"
-                 : used ? "another process may be listening on this socket"
-                        : strerror(errno));
+        explain_file_error(path, errno, error, error_size);
         return false;
     }
     for (unsigned i = 0; i < api->loop_count; i++) {
@@ -261,6 +267,15 @@ static bool port_is_in_use(const char *listen)
     return used;
 }
 
+static bool file_is_in_use(const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct stat file;
+    if (strlen(path) >= PATH_BYTES) return false;
+    memcpy(address.sun_path, path, strlen(path));
+    return lstat(path, &file) == 0 && !is_stale(&address);
+}
+
 bool api_ports_are_free(const char *addresses, char *error, size_t error_size)
 {
     if (!addresses) return true;
@@ -268,7 +283,11 @@ bool api_ports_are_free(const char *addresses, char *error, size_t error_size)
     bool used = false;
     while (!used && (each = strsep(&rest, ","))) {
         each += strspn(each, " ");
-        if (strncmp(each, "unix:", 5) == 0) continue;
+        if (strncmp(each, "unix:", 5) == 0) {
+            used = file_is_in_use(each + 5);
+            if (used) explain_file_error(each + 5, EADDRINUSE, error, error_size);
+            continue;
+        }
         if (strstr(each, "://")) each = strstr(each, "://") + 3;
         used = port_is_in_use(each);
         if (used) snprintf(error, error_size, "cannot listen on %s: %s", each, strerror(EADDRINUSE));

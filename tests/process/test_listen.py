@@ -68,12 +68,19 @@ def test_a_socket_that_was_left_behind_is_taken_over(tmp_path, run):
     path = tmp_path / "socket"
     flags = ["--listen", f"127.0.0.1:0,unix:{path}"]
     with Node(tmp_path, *flags) as node:
-        code, said = run("serve", "--data-dir", tmp_path / "other", "--listen", f"unix:{path}")
-        assert code == 1 and "another process may be listening" in said
+        for exists in (False, True):
+            code, said = run("serve", "--data-dir", tmp_path / "other", "--listen", f"unix:{path}")
+            assert code == 1 and "another process may be listening" in said
+            assert (tmp_path / "other").exists() == exists
+            (tmp_path / "other").mkdir(exist_ok=True)
         assert ask(path, "GET", "/readyz")[0] == 200
         node.signal(signal.SIGKILL)
         node.process.wait()
         assert path.exists()
+        (tmp_path / "new").mkdir()
+        with Node(tmp_path / "new", *flags) as first_start:
+            first_start.signal(signal.SIGKILL)
+            first_start.process.wait()
         node.start()
         assert ask(path, "GET", "/readyz")[0] == 200
         path.unlink()
@@ -87,6 +94,7 @@ def test_a_socket_that_cannot_be_had(tmp_path, run, name, why):
     code, said = run("serve", "--data-dir", tmp_path / "data", "--listen", f"unix:{tmp_path / name}")
     assert code == (2 if len(name) > 100 else 1) and why in said and f"unix:{tmp_path / name}" in said
     assert (tmp_path / "taken").read_text() == "text"
+    assert name != "taken" or not (tmp_path / "data").exists()
 
 
 def test_a_relative_path(run, tmp_path):
