@@ -2,6 +2,33 @@
 
 #include <string.h>
 
+/* If a link on this page leads outside api/guide/, this skips the "../" of *target and returns the directory
+ * of the source tree that they lead to. Otherwise it returns NULL. */
+static const char *outside_directory(const struct embedded_file *page, const char **target)
+{
+    int levels_up = 0;
+    for (; strncmp(*target, "../", 3) == 0; *target += 3) levels_up++;
+    for (const char *at = page->name; *at; at++) levels_up -= *at == '/';
+    if (levels_up <= 0) return NULL;
+    return levels_up == 1 ? "api/" : "";
+}
+
+void manual_page(const struct embedded_file *page, struct buffer *out)
+{
+    const char *rest = page->bytes;
+    for (const char *text_end = rest; (text_end = strstr(text_end, "](../")); text_end++) {
+        const char *target = text_end + 2, *directory = outside_directory(page, &target);
+        const char *end = strchr(target, ')');
+        const char *start = text_end > rest ? memrchr(rest, '[', (size_t)(text_end - rest)) : NULL;
+        if (!directory || !start || !end) continue;
+        buffer_add(out, rest, (size_t)(start - rest));
+        buffer_printf(out, "%.*s (`%s%.*s` in the source tree)", (int)(text_end - start - 1), start + 1,
+                      directory, (int)(end - target), target);
+        rest = end + 1;
+    }
+    buffer_add_text(out, rest);
+}
+
 static const char *next_line(const char *text)
 {
     text += strcspn(text, "\n");

@@ -146,7 +146,7 @@ static struct reply write_manual_page(struct page_request *request, struct buffe
     if (!page)
         return error_reply("the manual has no page with this path; GET /llms.txt lists all pages",
                            request->outcome = OUTCOME_ROUTE_NOT_FOUND, body);
-    buffer_add(body, page->bytes, page->size);
+    manual_page(page, body);
     return (struct reply){.status = 200, .type = MANUAL_TYPE};
 }
 

@@ -1,9 +1,11 @@
 """A node serves its own manual at /llms.txt and /guide/."""
 
 import http.client
+import os
 import re
 import secrets
 from contextlib import closing, suppress
+from urllib.parse import urldefrag, urljoin
 
 from tests.support.cluster import free_ports
 from tests.support.node import TOP, Node, until
@@ -13,15 +15,41 @@ PAGES = {str(path.relative_to(GUIDE)): path.read_bytes() for path in GUIDE.rglob
 MARKDOWN = "text/markdown; charset=utf-8"
 
 
-def test_every_page_is_served_byte_for_byte(node):
+def as_served(name):
+    def plain_if_outside(link):
+        path = os.path.normpath((GUIDE / name).parent / link[2])
+        if path.startswith(f"{GUIDE}/"):
+            return link[0]
+        return f"{link[1]} (`{os.path.relpath(path, TOP)}{link[3]}` in the source tree)"
+
+    return re.sub(r"\[([^\[\]]*)\]\((\.\./[^)]*?)(/?)\)", plain_if_outside, PAGES[name].decode())
+
+
+def test_every_page_is_served_unchanged_except_for_links_that_leave_the_manual(node):
     assert "locks.md" in PAGES and "reference/errors.md" in PAGES
-    aliases = {"": PAGES["README.md"], "reference/": PAGES["reference/README.md"], "locks.md?a=b": PAGES["locks.md"]}
+    aliases = {"": "README.md", "reference/": "reference/README.md", "locks.md?a=b": "locks.md"}
     with closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=60)) as connection:
-        for name, text in (PAGES | aliases).items():
-            connection.request("GET", f"/guide/{name}")
+        for path, name in ({name: name for name in PAGES} | aliases).items():
+            connection.request("GET", f"/guide/{path}")
             response = connection.getresponse()
-            assert (response.status, response.getheader("Content-Type")) == (200, MARKDOWN), name
-            assert response.read() == text, f"{name} has changed since coordd was built"
+            assert (response.status, response.getheader("Content-Type")) == (200, MARKDOWN), path
+            assert response.read().decode() == as_served(name), f"{name} may have changed since coordd was built"
+    assert "(`deploy/README.md` in the source tree)" in as_served("README.md")
+
+
+def test_every_relative_link_leads_to_a_page(node):
+    seen, pending = {"/llms.txt"}, [("/llms.txt", None)]
+    while pending:
+        path, source = pending.pop()
+        status, headers, text = node.request("GET", path)
+        assert status == 200, f"{source} links to {path}"
+        if headers["Content-Type"] != MARKDOWN:
+            continue
+        prose = re.sub(r"(?ms)^ *```.*?^ *```|`[^`\n]*`", "", text)
+        targets = {urldefrag(urljoin(path, link)).url for link in re.findall(r"\]\((?!\w+:)([^)\s]+)\)", prose)}
+        pending += [(target, path) for target in sorted(targets - seen)]
+        seen |= targets
+    assert seen >= {f"/guide/{name}" for name in PAGES}
 
 
 def test_the_index_lists_every_page_with_its_title_and_first_sentence(node):
