@@ -3,6 +3,7 @@
 #include "coordd/client/help.h"
 #include "coordd/client/pipes.h"
 #include "coordd/client/table.h"
+#include "coordd/client/wording.h"
 
 #include "coord/codec/time_text.h"
 #include "coord/outcome.h"
@@ -463,7 +464,10 @@ int cli_exit_code(const struct cli_args *args, const struct response *response)
 
 int cli_failed(const struct cli_args *args, const struct response *response)
 {
-    cli_message(args, "%s%s", response->reason, response_hint(response));
+    struct buffer reason = {0};
+    wording_with_options(args, response, &reason);
+    cli_message(args, "%.*s%s", SLICE_ARGS(buffer_slice(&reason)), response_hint(response));
+    buffer_free(&reason);
     return cli_exit_code(args, response);
 }
 

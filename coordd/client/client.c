@@ -5,6 +5,7 @@
 #include "coordd/client/credentials.h"
 #include "coordd/client/curl.h"
 #include "coordd/client/endpoints.h"
+#include "coordd/client/wording.h"
 
 #include <jansson.h>
 #include <signal.h>
@@ -347,13 +348,15 @@ static CURLcode perform(struct client *client)
 
 static void parse_response(const struct client *client, CURLcode code)
 {
+    enum { DETAIL_SIZE = 900 }; /* leaves space for the endpoint in `reason` */
     struct response *response = client->response;
     const char *node = client_node(client);
     buffer_add_byte(&response->body, 0);
     response->body.size--;
     if (response->body.size && strchr("{[", *response->body.data))
         response->json = client_json(buffer_slice(&response->body));
-    const char *detail = response_string(response, "detail");
+    char detail[DETAIL_SIZE];
+    wording_detail(response, detail, sizeof detail);
     if (code != CURLE_OK)
         snprintf(response->reason, sizeof response->reason, "%s: %s", node,
                  *client->error ? client->error : curl->strerror(code));

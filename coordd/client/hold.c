@@ -193,8 +193,7 @@ int hold_command(const struct hold *hold, int argc, char **argv)
     if (code == 0 && response.status < 300) {
         code = run_held(&waiting, &held, &response);
     } else {
-        if (code == EXIT_TIMEOUT)
-            cli_message(&args, "--wait expired while waiting for %s: %s", description, response.reason);
+        if (code == EXIT_TIMEOUT) waiting_report(&waiting, "--wait expired while waiting for", &response);
         if (code == 0) code = report_skip(&args, &response);
         waiting_end(&waiting);
     }

@@ -2,6 +2,7 @@
 
 #include "coordd/client/nesting.h"
 #include "coordd/client/signals.h"
+#include "coordd/client/wording.h"
 
 #include <jansson.h>
 #include <stdio.h>
@@ -117,29 +118,24 @@ static _Noreturn void end_by_signal(struct waiting *waiting)
     signals_exit(number);
 }
 
-/* Rewrites an error message from the node so that it names the CLI option instead of the API parameter. */
-static void use_option_name(struct response *response)
-{
-    static const char parameter[] = "on_conflict=takeover";
-    const char *at = strstr(response->reason, parameter);
-    struct buffer reason = {0};
-    if (!at) return;
-    buffer_printf(&reason, "%.*s--on-conflict takeover%s", (int)(at - response->reason), response->reason,
-                  at + sizeof parameter - 1);
-    snprintf(response->reason, sizeof response->reason, "%.*s", SLICE_ARGS(buffer_slice(&reason)));
-    buffer_free(&reason);
-}
-
-static void report_holder(const struct waiting *waiting, const struct response *response)
+static const char *holder_in(const struct waiting *waiting, const struct response *response)
 {
     json_t *holder = waiting->holder[0] ? json_object_get(response->json, waiting->holder[0]) : NULL;
-    const char *name = json_string_value(json_object_get(holder, waiting->holder[1]));
-    /* The general detail starts with the title. A holder with the same name as this client causes another. */
-    bool has_detail =
-        !slice_starts_with(slice_text(response->reason), slice_text(response_string(response, "title")));
-    if (name)
-        cli_message(waiting->args, "waiting for %s, which is held by %s%s%s", waiting->description, name,
-                    has_detail ? "; " : "", has_detail ? response->reason : "");
+    return json_string_value(json_object_get(holder, waiting->holder[1]));
+}
+
+void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response)
+{
+    const char *holder = holder_in(waiting, response);
+    struct buffer text = {0};
+    if (holder) buffer_printf(&text, ", which is held by %s", holder);
+    /* The title adds nothing to the holder's name. A holder with the same name as this client causes a detail. */
+    if (!holder || strcmp(response->reason, response_string(response, "title")) != 0) {
+        buffer_add_text(&text, holder ? "; " : ": ");
+        wording_with_options(waiting->args, response, &text);
+    }
+    cli_message(waiting->args, "%s %s%.*s", prefix, waiting->description, SLICE_ARGS(buffer_slice(&text)));
+    buffer_free(&text);
 }
 
 static bool request_grant(struct waiting *waiting, const char *target, uint64_t wait_ms,
@@ -159,7 +155,6 @@ static bool request_grant(struct waiting *waiting, const char *target, uint64_t 
     bool granted = client_send(waiting->client, &request, response) &&
                    (!waiting->is_granted || waiting->is_granted(response));
     buffer_free(&full_target);
-    use_option_name(response);
     if (waiting->signal) end_by_signal(waiting);
     return granted;
 }
@@ -260,7 +255,7 @@ int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, s
         if (probe && response->status == 423 && boot_ms() < end_ms) {
             if (nested) waiting->deadlock_check_ms = boot_ms();
             if (is_deadlocked(waiting)) return EXIT_FAILED;
-            report_holder(waiting, response);
+            if (holder_in(waiting, response)) waiting_report(waiting, "waiting for", response);
         }
         if (!probe && boot_ms() >= end_ms) return EXIT_TIMEOUT;
         probe = probe && response->status != 423 && boot_ms() < end_ms;

@@ -34,6 +34,8 @@ bool waiting_open(struct waiting *waiting);
  * printing the error unless the code is EXIT_TIMEOUT. On a signal, it revokes the lease and terminates the
  * process. */
 int waiting_for(struct waiting *waiting, const char *target, uint64_t wait_ms, struct response *response);
+/* Prints `prefix`, what the client waits for, and the holder or other obstacle that `response` reports. */
+void waiting_report(const struct waiting *waiting, const char *prefix, const struct response *response);
 /* Starts the time limit of --wait, for a caller that sends its own requests with waiting->client. */
 void waiting_begin(struct waiting *waiting, uint64_t wait_ms);
 /* Call this after such a request has failed. If a retry can succeed, it pauses and returns true. On a signal,

@@ -26,7 +26,7 @@ def test_exit_codes(node, client):
     assert [end["reason"] for end in node.request("GET", "/v1/locks/a%2Fb%20c")[2]["history"]] == ["released"] * 4
     node.request("POST", "/v1/locks/job/acquire?ttl=1h&owner=ann")
     code, _, said = ended(client("lock", "job", "--wait", "10ms", "--", "true"))
-    assert code == 124 and "lock is held" in said
+    assert code == 124 and "held by ann" in said
     assert ended(client("lock", "job", "--mode", "odd", "--", "true"))[0] == 125
     assert "ttl must be" in ended(client("lock", "job", "--ttl", "1ms", "--", "true"))[2]
     code, _, said = ended(client("lock", "job", "--wait", "0s", "--endpoints", "http://127.0.0.1:1", "--", "true"))

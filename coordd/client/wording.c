@@ -1,0 +1,104 @@
+#include "coordd/client/wording.h"
+
+#include "coord/outcome.h"
+
+#include <stdio.h>
+
+#define LATER "; try again later"
+#define MAJORITY "; check that a majority of the nodes are running and connected"
+
+/* An error without a specific detail gets its title and the general advice of coord/outcome_advice.h. This
+ * table replaces the advice that refers to HTTP, or to a step that the command takes by itself. */
+static const struct {
+    enum outcome outcome;
+    const char *advice;
+} replaced_advice[] = {
+    {OUTCOME_LOCK_HELD, ""},
+    {OUTCOME_ELECTION_HELD, ""},
+    {OUTCOME_ONCE_HELD, ""},
+    {OUTCOME_ALREADY_DONE, ""},
+    {OUTCOME_STALE_TOKEN, ""},
+    {OUTCOME_NOT_LEADER, ""},
+    {OUTCOME_LEASE_OVER, ""},
+    {OUTCOME_CLAIM_LOST, ""},
+    {OUTCOME_GROUP_NOT_FOUND, ""},
+    {OUTCOME_MEMBER_GONE, ""},
+    {OUTCOME_MEMBER_UNKNOWN, ""},
+    {OUTCOME_KEY_NOT_FOUND, ""},
+    {OUTCOME_PRECONDITION_FAILED, ""},
+    {OUTCOME_REVISION_GONE, "; use a more recent revision"},
+    {OUTCOME_GUARDED, "; pass the token of the guard's lock or election with --fence"},
+    {OUTCOME_RATE_LIMITED, LATER},
+    {OUTCOME_BREAKER_OPEN, LATER},
+    {OUTCOME_OVERLOADED, LATER},
+    {OUTCOME_TOO_MANY_REQUESTS, LATER},
+    {OUTCOME_RETRY_IN_FLIGHT, LATER},
+    {OUTCOME_RETRY_FULL, LATER},
+    {OUTCOME_NO_LEADER, MAJORITY},
+    {OUTCOME_NO_QUORUM, MAJORITY},
+    {OUTCOME_SESSION_OVER, ""},
+    {OUTCOME_SHUTTING_DOWN, ""},
+    {OUTCOME_STARTING, ""},
+    {OUTCOME_MIN_REVISION_AHEAD, ""},
+    {OUTCOME_OUTCOME_UNKNOWN, "; the write may have been applied, so check before you repeat it"},
+    {OUTCOME_UNAUTHENTICATED, ""},
+    {OUTCOME_BAD_PATH, ""},
+    {OUTCOME_ROUTE_NOT_FOUND, ""},
+    {OUTCOME_METHOD_NOT_ALLOWED, ""},
+    {OUTCOME_HEADERS_TOO_LARGE, "; use shorter arguments"},
+};
+
+void wording_detail(const struct response *response, char *detail, size_t detail_size)
+{
+    const char *text = response_string(response, "detail"), *title = response_string(response, "title");
+    const struct outcome_facts *facts = outcome_by_code(response_string(response, "code"));
+    bool general = facts && strncmp(text, title, strlen(title)) == 0 && text[strlen(title)] == ';';
+    for (size_t i = 0; general && i < sizeof replaced_advice / sizeof *replaced_advice; i++) {
+        if (replaced_advice[i].outcome != facts->outcome) continue;
+        snprintf(detail, detail_size, "%s%s", title, replaced_advice[i].advice);
+        return;
+    }
+    snprintf(detail, detail_size, "%s", text);
+    /* response_hint explains how a command gets its token. */
+    char *header = response->status == 401 ? strstr(detail, "; send the header ") : NULL;
+    if (header) *header = 0;
+}
+
+static bool has_option(const struct usage *usage, const char *name)
+{
+    for (const struct option *option = usage->options; option->name; option++)
+        if (strcmp(option->name, name) == 0) return true;
+    return false;
+}
+
+/* If the message starts with the invalid parameter, and that came from an option, it appends the option
+ * instead. Returns the rest of the message. */
+static const char *add_invalid_option(const struct cli_args *args, const struct response *response,
+                                      struct buffer *out)
+{
+    char name[64];
+    snprintf(name, sizeof name, "%s", response_string(response, "field"));
+    size_t size = strlen(name);
+    if (strncmp(response->reason, name, size) != 0) return response->reason;
+    for (char *at = name; *at; at++)
+        if (*at == '_') *at = '-';
+    if (!cli_option(args, name)) return response->reason;
+    buffer_printf(out, "--%s", name);
+    return response->reason + size;
+}
+
+void wording_with_options(const struct cli_args *args, const struct response *response, struct buffer *out)
+{
+    static const struct {
+        const char *option, *in_api, *in_command;
+    } phrases[] = {{"on-conflict", "on_conflict=takeover", "--on-conflict takeover"},
+                   {"initial", "initial=true", "--initial"}};
+    const char *rest = add_invalid_option(args, response, out);
+    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++) {
+        const char *at = strstr(rest, phrases[i].in_api);
+        if (!at || !has_option(args->usage, phrases[i].option)) continue;
+        buffer_printf(out, "%.*s%s", (int)(at - rest), rest, phrases[i].in_command);
+        rest = at + strlen(phrases[i].in_api);
+    }
+    buffer_add_text(out, rest);
+}
