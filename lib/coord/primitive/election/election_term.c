@@ -6,9 +6,7 @@
 #include "coord/offer.h"
 #include "coord/old_detail.h"
 
-/* --- what only the leader may do --- */
-
-/* Loads the election; false: the token is not of the present term, and the request is answered. */
+/* Loads the election. If the token is not that of the current term, it rejects the request and returns false. */
 static bool leads(struct election *election, struct apply *apply, struct slice name, uint64_t token)
 {
     election_load(election, apply, name);
@@ -39,8 +37,7 @@ static void answer_resign(struct election *election, uint64_t token)
     apply_answer(election->apply, OUTCOME_OK, &election_resigned_record, result);
 }
 
-/* A resignation that comes twice, because the first answer was lost, is not an error while the history
- * remembers it. */
+/* A resignation that is repeated after a lost response succeeds while the term is in the history. */
 static bool has_resigned(const struct election *election, uint64_t token)
 {
     const struct term_past *past = election->row.history.items;
@@ -52,8 +49,8 @@ static bool has_resigned(const struct election *election, uint64_t token)
 struct resign_args {
     struct slice name;
     uint64_t token;
-    uint64_t request; /* the entry whose client was never told of it: it is taken back (undo_args) */
-    uint64_t reason;  /* CLIENT_GONE: by the node that had the client; 0: resigned */
+    uint64_t request; /* The entry whose undelivered grant is rolled back (undo_args), or 0. */
+    uint64_t reason;  /* END_CLIENT_GONE if the client's node ends the term, or 0 if the leader resigns. */
 };
 static const struct field resign_args_fields[] = {
     FIELD(1, NAME, resign_args, name, "name", .flags = FIELD_REQUIRED, .max = 255,
@@ -77,7 +74,7 @@ uint64_t election_resign_successor(struct apply *apply, const void *arguments)
     return offer_is_needed(first.lease ? 0 : first.ttl_ms) ? first.origin : 0;
 }
 
-/* False: others were told of the term, or it has been taken back already. */
+/* Returns false if another request has also received the term, or if it is already rolled back. */
 static bool take_back(struct election *election, uint64_t request)
 {
     struct term *term = arena_alloc(election->apply->arena, sizeof *term);
@@ -217,7 +214,7 @@ static const struct field transfer_fields[] = {
 };
 const struct record election_transfer_record = RECORD("election_transfer", transfer_args, transfer_fields);
 
-/* Its client has gone, or was fenced off: it leaves when its turn comes. */
+/* A candidate whose client has disconnected or was fenced leaves when it reaches the head of the queue. */
 static bool has_ended(struct election *election, const struct candidacy *candidacy)
 {
     return waiter_ended(election->apply, election_waiter(candidacy));
@@ -249,7 +246,7 @@ void election_transfer(struct apply *apply, const void *arguments)
     } else {
         election_end_term(&election, END_TRANSFERRED, slice_of(NULL, 0));
         election_elect(&election, &heir);
-        election_dequeue(&election, &heir); /* after it: perhaps the last attachment of its lease */
+        election_dequeue(&election, &heir); /* Last, because it may be the only attachment of its lease. */
         apply_answer(apply, OUTCOME_OK, &election_term_record, election_term(&election, 0));
         election_save(&election);
     }
