@@ -29,7 +29,7 @@ static const struct {
     {OUTCOME_REVISION_GONE, "; use a more recent revision"},
     {OUTCOME_GUARDED, "; pass the token of the guard's lock or election with --fence"},
     {OUTCOME_RATE_LIMITED, LATER},
-    {OUTCOME_BREAKER_OPEN, LATER},
+    {OUTCOME_BREAKER_OPEN, "; do not call the service now"},
     {OUTCOME_OVERLOADED, LATER},
     {OUTCOME_TOO_MANY_REQUESTS, LATER},
     {OUTCOME_RETRY_IN_FLIGHT, LATER},
@@ -87,18 +87,38 @@ static const char *add_invalid_option(const struct cli_args *args, const struct 
     return response->reason + size;
 }
 
+/* These apply only to a command that has the option. */
+static const struct phrase {
+    const char *option, *in_api, *in_command;
+} phrases[] = {
+    {"on-conflict", "on_conflict=takeover", "--on-conflict takeover"},
+    {"mode", "mode=semaphore", "--mode semaphore"},
+    {"initial", "initial=true", "--initial"},
+    {"if-match", "if_match", "--if-match"},
+    {"if-none-match", "if_none_match", "--if-none-match"},
+    {"if-exists", "if_exists", "--if-exists"},
+    {"fence", "Coord-Fence", "--fence"},
+    {"fence", ", with the name percent-encoded once", ""}, /* cli_fence does the encoding */
+};
+
+static const struct phrase *phrase_at(const struct usage *usage, const char *text)
+{
+    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++)
+        if (strncmp(text, phrases[i].in_api, strlen(phrases[i].in_api)) == 0 &&
+            has_option(usage, phrases[i].option))
+            return &phrases[i];
+    return NULL;
+}
+
 void wording_with_options(const struct cli_args *args, const struct response *response, struct buffer *out)
 {
-    static const struct {
-        const char *option, *in_api, *in_command;
-    } phrases[] = {{"on-conflict", "on_conflict=takeover", "--on-conflict takeover"},
-                   {"initial", "initial=true", "--initial"}};
-    const char *rest = add_invalid_option(args, response, out);
-    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++) {
-        const char *at = strstr(rest, phrases[i].in_api);
-        if (!at || !has_option(args->usage, phrases[i].option)) continue;
-        buffer_printf(out, "%.*s%s", (int)(at - rest), rest, phrases[i].in_command);
-        rest = at + strlen(phrases[i].in_api);
+    for (const char *at = add_invalid_option(args, response, out); *at;) {
+        const struct phrase *phrase = phrase_at(args->usage, at);
+        if (phrase) {
+            buffer_add_text(out, phrase->in_command);
+            at += strlen(phrase->in_api);
+        } else {
+            buffer_add_byte(out, (uint8_t)*at++);
+        }
     }
-    buffer_add_text(out, rest);
 }
