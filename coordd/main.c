@@ -14,6 +14,7 @@
 #include "coordd/notify.h"
 #include "coordd/peers/peers.h"
 #include "coordd/reload.h"
+#include "coordd/watchdog.h"
 #include "coordd/zones.h"
 
 #include <fcntl.h>
@@ -27,7 +28,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { HUNG_MS = 10000, STOP_LIMIT_MS = 800 };
+enum { STOP_LIMIT_MS = 800 };
 
 static atomic_bool node_ended;
 
@@ -49,45 +50,6 @@ static void block_signals(sigset_t *signals)
     sigaddset(signals, SIGINT);
     sigaddset(signals, SIGHUP);
     pthread_sigmask(SIG_BLOCK, signals, NULL);
-}
-
-/* The node thread: a long turn that uses the processor is work, one that does not hangs. */
-struct watched {
-    pthread_t thread;
-    uint64_t worked_ms; /* processor time, when it was last seen to rise */
-    uint64_t seen_ms;   /* and when that was */
-};
-
-static void look(struct watched *watched)
-{
-    enum { WORK_MS = 50 };
-    clockid_t clock;
-    struct timespec used;
-    if (pthread_getcpuclockid(watched->thread, &clock) || clock_gettime(clock, &used)) return;
-    uint64_t worked_ms = (uint64_t)used.tv_sec * 1000 + (uint64_t)used.tv_nsec / 1000000;
-    if (watched->seen_ms && worked_ms < watched->worked_ms + WORK_MS) return;
-    watched->worked_ms = worked_ms;
-    watched->seen_ms = boottime_ms();
-}
-
-/* In a long turn, and the processor with it. */
-static bool is_at_work(struct mailbox *mailbox, const struct watched *watched, uint64_t now_ms)
-{
-    return now_ms >= mailbox_view(mailbox).turn_ms + 1000 && now_ms < watched->seen_ms + HUNG_MS;
-}
-
-/* A node thread that does not come back from its disk cannot be helped from inside: the process ends, and
- * leadership with it. */
-static void watch(struct mailbox *mailbox, struct watched *watched, uint64_t last_look_ms)
-{
-    uint64_t now_ms = boottime_ms(), turn_ms = mailbox_view(mailbox).turn_ms;
-    bool stood_still = now_ms - last_look_ms > 3000; /* so did we: stopped, or the machine slept */
-    look(watched);
-    if (stood_still || turn_ms == 0 || now_ms < turn_ms + HUNG_MS || is_at_work(mailbox, watched, now_ms))
-        return;
-    LOG(ERROR, "the node thread is stuck, probably in disk I/O: exiting",
-        {"for_ms", log_number(now_ms - turn_ms)});
-    _exit(1);
 }
 
 static bool has_terminal(void)
