@@ -68,15 +68,15 @@ static bool is_hung_up(const siginfo_t *signal)
 }
 
 static void wait_for_the_end(const struct config *config, struct node *node, const sigset_t *signals,
-                             struct mailbox *mailbox, struct watched *watched, struct api *api)
+                             struct watchdog *watchdog, struct api *api)
 {
     bool terminal = has_terminal();
-    for (uint64_t look_ms = boottime_ms();; look_ms = boottime_ms()) {
+    for (;;) {
         siginfo_t signal;
         int got = sigtimedwait(signals, &signal, &(struct timespec){.tv_sec = 1});
         if (got == SIGTERM || got == SIGINT || (got == SIGHUP && terminal && is_hung_up(&signal))) return;
         if (got == SIGHUP) reload(config, node, api);
-        watch(mailbox, watched, look_ms);
+        watchdog_check(watchdog);
         limits_tick(api);
         reload_changed_certificates(node, api);
         zones_tick();
@@ -119,25 +119,14 @@ static struct api *open_api(const struct config *config, const struct admin_toke
     return api;
 }
 
-static void stop_node(struct mailbox *mailbox, struct watched *watched)
+static void stop_node(struct mailbox *mailbox, struct watchdog *watchdog)
 {
     struct notice *notice = calloc(1, sizeof *notice);
     if (!notice) abort();
     notice->kind = NOTICE_STOP;
     mailbox_notify(mailbox, notice);
-    uint64_t from_ms = boottime_ms(), now_ms = from_ms;
-    while (!atomic_load(&node_ended) &&
-           (now_ms < from_ms + HUNG_MS || is_at_work(mailbox, watched, now_ms))) {
-        nanosleep(&(struct timespec){.tv_nsec = 500000}, NULL);
-        look(watched);
-        now_ms = boottime_ms();
-    }
-    if (!atomic_load(&node_ended)) {
-        LOG(ERROR, "the node thread did not stop in time: exiting",
-            {"after_ms", log_number(boottime_ms() - from_ms)});
-        _exit(1);
-    }
-    pthread_join(watched->thread, NULL);
+    watchdog_await_stop(watchdog, &node_ended);
+    pthread_join(watchdog->thread, NULL);
 }
 
 enum { ADDRESS_SIZE = 300 };
@@ -215,10 +204,10 @@ static bool is_reachable(const struct config *config)
 static int serve_node(const struct config *config, const struct admin_tokens *admin, struct node *node,
                       struct mailbox *mailbox, const sigset_t *signals)
 {
-    struct watched watched = {.seen_ms = 0};
+    struct watchdog watchdog = {.mailbox = mailbox};
     bool alone = node_serves_at_once(node);
     check_peer_port(config, node_peers(node));
-    if (pthread_create(&watched.thread, NULL, run_node, node)) {
+    if (pthread_create(&watchdog.thread, NULL, run_node, node)) {
         LOG(ERROR, "refused to start", {"why", "cannot create the node thread"});
         node_close(node);
         return 1;
@@ -234,10 +223,10 @@ static int serve_node(const struct config *config, const struct admin_tokens *ad
                 {"listen", check_open(config->listen) ? api_listens(api) : api_etcd_listens(api)},
                 {"do", "set --admin-token-file to turn on access control"});
         notify("READY=1"); /* a node that waits for the others has started: they may come after it */
-        wait_for_the_end(config, node, signals, mailbox, &watched, api);
+        wait_for_the_end(config, node, signals, &watchdog, api);
         notify("STOPPING=1");
     }
-    stop_node(mailbox, &watched);
+    stop_node(mailbox, &watchdog);
     if (api) api_stop(api, STOP_LIMIT_MS);
     LOG_FACT(INFO, "stopped");
     return api ? 0 : 1;

@@ -1,6 +1,8 @@
 #include "storage/disk.h"
 
 #include "base/memory.h"
+#include "storage/pacing.h"
+#include "storage/progress.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -21,6 +23,7 @@ static int failed(int error)
 /* After a flush that failed nobody knows what is on the device, whatever the reason was. */
 static int flushed(int result)
 {
+    progress_step();
     if (result == 0) return 0;
     return errno == ENOSPC || errno == EDQUOT ? -EIO : -errno;
 }
@@ -104,11 +107,12 @@ int disk_read(int file, uint64_t offset, void *data, size_t size)
         if (got < 0) return -errno;
         if (got == 0) return -ENODATA;
         done += (size_t)got;
+        progress_step();
     }
     return 0;
 }
 
-int disk_write(int file, uint64_t offset, struct slice data)
+static int write_all(int file, uint64_t offset, struct slice data)
 {
     for (size_t done = 0; done < data.size;) {
         ssize_t put = pwrite(file, data.data + done, data.size - done, (off_t)(offset + done));
@@ -116,8 +120,17 @@ int disk_write(int file, uint64_t offset, struct slice data)
         if (put < 0) return failed(errno);
         if (put == 0) return -ENOSPC;
         done += (size_t)put;
+        progress_step();
     }
     return 0;
+}
+
+int disk_write(int file, uint64_t offset, struct slice data)
+{
+    if (data.size > PACING_STEP_BYTES) pacing_begin(PACING_FAST);
+    int error = write_all(file, offset, data);
+    pacing_end();
+    return error;
 }
 
 int disk_sync(int file)

@@ -26,6 +26,7 @@ int64_t disk_size(int file);
 int64_t disk_size_at(const char *path);
 /* Reads exactly `size` bytes or fails. Reading past the end of the file returns -ENODATA. */
 int disk_read(int file, uint64_t offset, void *data, size_t size);
+/* A large write is paced (pacing.h), so it may wait for the device and report its failure as -EIO. */
 int disk_write(int file, uint64_t offset, struct slice data);
 /* Calls fdatasync. Never returns -ENOSPC, because a failed flush must not be retried like a full disk. */
 int disk_sync(int file);

@@ -1,34 +1,57 @@
 #include "storage/pacing.h"
 
+#include "storage/progress.h"
+
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdint.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
 enum {
-    STEP_PAGES = 8,              /* the average number of changed pages in one step */
-    STEP_BYTES_MIN = 512 * 1024, /* of the file; consecutive pages are cheap to write together */
-    PACED_MS_MAX = 250 /* after this time the rest is flushed at once, so that a slow disk keeps up */
+    PIECE_BYTES = 512 * 1024, /* The limits of one write to the kernel. */
+    PIECE_PARTS = 64,
+    STEP_WRITES = 128, /* Scattered pages cost one operation of the device each. */
+    /* A gentle step has at least this many bytes and spans at least this much of the file. Pages that are
+     * close to each other are cheap to write together. */
+    GENTLE_BYTES = 8 * 4096,
+    GENTLE_SPAN = 512 * 1024,
+    GENTLE_MS = 250 /* After this time the steps are fast, so that a slow disk keeps up. */
 };
 
-static _Thread_local size_t paced_pages;
+struct step {
+    off_t from, to; /* The range of the file that contains the writes. */
+    size_t bytes, writes;
+};
+
+static _Thread_local struct {
+    enum pacing pacing;
+    int64_t gentle_until_ms; /* 0 until the first step has been collected. */
+    struct step dirty, queued;
+} paced;
 static _Thread_local unsigned failed_flushes;
 
-void pacing_begin(size_t pages)
+void pacing_begin(enum pacing pacing)
 {
-    paced_pages = pages;
+    memset(&paced, 0, sizeof paced);
+    paced.pacing = pacing;
+}
+
+void pacing_end(void)
+{
+    paced.pacing = PACING_OFF;
 }
 
 unsigned pacing_failed_flushes(void)
 {
     return failed_flushes;
 }
+
+/* --- the steps --- */
 
 static int64_t now_ms(void)
 {
@@ -37,43 +60,148 @@ static int64_t now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* Returns -1 with errno set if the device failed. The kernel reports such an error only once, so the flush
- * that follows would hide it. ENOSYS and EPERM only mean that a sandbox does not offer the system call. */
-static int write_back(int file, size_t pages)
+/* The kernel reports a failure of the device only once, so the flush that follows would hide it. The error
+ * becomes EIO, which no caller retries. ENOSYS and EPERM only mean that a sandbox lacks the system call. */
+static bool sync_step(int file, struct step step, unsigned flags)
 {
-    const unsigned flags = SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-    struct stat facts;
-    if (pages < 2 * (size_t)STEP_PAGES || fstat(file, &facts)) return 0;
-    off_t step = facts.st_size / (off_t)(pages / STEP_PAGES);
-    if (step < STEP_BYTES_MIN) step = STEP_BYTES_MIN;
-    int64_t until_ms = now_ms() + PACED_MS_MAX;
-    for (off_t at = 0; at + step < facts.st_size && now_ms() < until_ms; at += step)
-        if (sync_file_range(file, at, step, flags)) return errno == ENOSYS || errno == EPERM ? 0 : -1;
-    return 0;
+    if (!step.writes || sync_file_range(file, step.from, step.to - step.from, flags) == 0) return true;
+    if (errno == ENOSYS || errno == EPERM) return true;
+    failed_flushes++;
+    errno = EIO;
+    return false;
 }
 
-static int (*next_fdatasync)(int file);
+static bool write_back_gently(int file)
+{
+    struct step step = paced.dirty;
+    if (step.bytes < GENTLE_BYTES || step.to - step.from < GENTLE_SPAN) return true;
+    if (!paced.gentle_until_ms) paced.gentle_until_ms = now_ms() + GENTLE_MS;
+    paced.dirty = (struct step){0};
+    if (!sync_step(file, step, SYNC_FILE_RANGE_WRITE_AND_WAIT)) return false;
+    if (now_ms() >= paced.gentle_until_ms) paced.pacing = PACING_FAST;
+    return true;
+}
 
-static int call_kernel(int file)
+/* Call this before a write of `size` bytes. Returns false, with errno set, if the device has failed. */
+static bool make_room(int file, size_t size)
+{
+    if (paced.pacing == PACING_GENTLE && !write_back_gently(file)) return false;
+    if (paced.dirty.bytes + size <= PACING_STEP_BYTES && paced.dirty.writes < STEP_WRITES) return true;
+    struct step previous = paced.queued;
+    paced.queued = paced.dirty;
+    paced.dirty = (struct step){0};
+    return sync_step(file, paced.queued, SYNC_FILE_RANGE_WRITE) &&
+           sync_step(file, previous, SYNC_FILE_RANGE_WAIT_BEFORE);
+}
+
+static void add_write(off_t at, ssize_t written)
+{
+    struct step *step = &paced.dirty;
+    if (!step->writes || at < step->from) step->from = at;
+    if (at + written > step->to) step->to = at + written;
+    step->bytes += (size_t)written;
+    step->writes++;
+    progress_step();
+}
+
+/* --- dividing a write, because LMDB passes up to 64 large values in one call --- */
+
+struct piece {
+    struct iovec parts[PIECE_PARTS];
+    int count;
+    size_t size;
+};
+
+static void take_piece(struct piece *piece, const struct iovec *parts, int count, size_t skip)
+{
+    piece->count = 0;
+    piece->size = 0;
+    for (int i = 0; i < count && piece->count < PIECE_PARTS && piece->size < PIECE_BYTES; i++) {
+        if (skip >= parts[i].iov_len) {
+            skip -= parts[i].iov_len;
+            continue;
+        }
+        size_t size = parts[i].iov_len - skip;
+        if (size > PIECE_BYTES - piece->size) size = PIECE_BYTES - piece->size;
+        piece->parts[piece->count++] = (struct iovec){(char *)parts[i].iov_base + skip, size};
+        piece->size += size;
+        skip = 0;
+    }
+}
+
+/* Behaves like pwritev, except that a failed step is an error even after a part has been written. */
+static ssize_t write_in_pieces(int file, const struct iovec *parts, int count, off_t at)
+{
+    for (ssize_t total = 0;;) {
+        struct piece piece;
+        take_piece(&piece, parts, count, (size_t)total);
+        if (!piece.size) return total;
+        if (!make_room(file, piece.size)) return -1;
+        ssize_t written = pwritev(file, piece.parts, piece.count, at + total);
+        if (written <= 0) return total ? total : written;
+        add_write(at + total, written);
+        total += written;
+    }
+}
+
+/* --- the C library's functions --- */
+
+static ssize_t kernel_pwrite(int file, const void *data, size_t size, off_t at)
+{
+    return syscall(SYS_pwrite64, file, data, size, at);
+}
+
+static ssize_t kernel_writev(int file, const struct iovec *parts, int count)
+{
+    return syscall(SYS_writev, file, parts, count);
+}
+
+static int kernel_fdatasync(int file)
 {
     return (int)syscall(SYS_fdatasync, file);
 }
 
-/* A statically linked program has no other definition of the symbol. */
-static void find_next(void)
+/* A statically linked program has no other definitions of the symbols, and keeps these. */
+static ssize_t (*next_pwrite)(int file, const void *data, size_t size, off_t at) = kernel_pwrite;
+static ssize_t (*next_writev)(int file, const struct iovec *parts, int count) = kernel_writev;
+static int (*next_fdatasync)(int file) = kernel_fdatasync;
+
+static void find_next(const char *name, void *function)
 {
-    void *symbol = dlsym(RTLD_NEXT, "fdatasync");
-    next_fdatasync = call_kernel;
-    if (symbol) memcpy(&next_fdatasync, &symbol, sizeof next_fdatasync);
+    void *symbol = dlsym(RTLD_NEXT, name);
+    if (symbol) memcpy(function, &symbol, sizeof symbol);
 }
 
-/* The symbol is weak, because tests with a faulty disk define their own. */
-// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the C library's name is reserved
+__attribute__((constructor)) static void find_functions(void)
+{
+    find_next("pwrite", (void *)&next_pwrite);
+    find_next("writev", (void *)&next_writev);
+    find_next("fdatasync", (void *)&next_fdatasync);
+}
+
+/* --- their replacements, which are weak because tests with a faulty disk define their own --- */
+
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name): the C library's names are reserved
+__attribute__((weak, visibility("default"))) ssize_t pwrite(int file, const void *data, size_t size, off_t at)
+{
+    if (paced.pacing == PACING_OFF) return next_pwrite(file, data, size, at);
+    struct iovec whole = {(void *)data, size};
+    return write_in_pieces(file, &whole, 1, at);
+}
+
+__attribute__((weak, visibility("default"))) ssize_t writev(int file, const struct iovec *parts, int count)
+{
+    if (paced.pacing == PACING_OFF) return next_writev(file, parts, count);
+    off_t at = lseek(file, 0, SEEK_CUR);
+    ssize_t written = at < 0 ? -1 : write_in_pieces(file, parts, count, at);
+    return written < 0 || lseek(file, at + written, SEEK_SET) < 0 ? -1 : written;
+}
+
 __attribute__((weak, visibility("default"))) int fdatasync(int file)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
-    pthread_once(&once, find_next);
-    if (write_back(file, paced_pages) == 0 && next_fdatasync(file) == 0) return 0;
+    paced.dirty = paced.queued = (struct step){0};
+    if (next_fdatasync(file) == 0) return 0;
     failed_flushes++;
     return -1;
 }
+// NOLINTEND(readability-inconsistent-declaration-parameter-name)

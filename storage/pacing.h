@@ -1,19 +1,29 @@
-/* Keeps a background commit of the state from delaying the requests.
+/* Writes a large amount of data back to the device in steps, while it is being written.
  *
- * A plain flush queues all pages of a commit on the device at once, and each flush of the log then waits
- * behind hundreds of them. A paced flush first writes them back a few at a time. That has to happen after
- * LMDB has written the pages and before it flushes them, and LMDB has no hook there. This module therefore
- * defines fdatasync for the whole program. It always ends with the C library's fdatasync, and adds nothing on
- * other threads. */
+ * A plain flush queues all dirty pages on the device at once. Each flush of the log then waits behind them,
+ * and until the call returns, a slow disk cannot be distinguished from one that hangs. With pacing, at most
+ * two steps are dirty or in flight, which is 4 MiB or 256 separate writes. Each step is reported (progress.h).
+ *
+ * LMDB has no hook between its writes, so this module defines pwrite, writev and fdatasync for the whole
+ * program. They call the C library's functions, and pace only between pacing_begin and pacing_end on the
+ * same thread. Durability still comes from fdatasync alone. */
 #ifndef COORDD_STORAGE_PACING_H
 #define COORDD_STORAGE_PACING_H
 
-#include <stddef.h>
+enum { PACING_STEP_BYTES = 2 * 1024 * 1024 }; /* The largest step. */
 
-/* Paces the flushes of the calling thread, which will write about `pages` pages of 4 KiB each. */
-void pacing_begin(size_t pages);
-/* Returns how many flushes have failed on the calling thread. LMDB's errors do not distinguish a failed flush
- * from a failed write. */
+enum pacing {
+    PACING_OFF,
+    PACING_FAST,  /* The next step is queued while the device writes the previous one. */
+    PACING_GENTLE /* The first steps are small and are written one at a time, so that the log hardly waits. */
+};
+
+/* Paces the writes of the calling thread, which must all go to one file. If a step cannot be written back,
+ * the next write fails with EIO. */
+void pacing_begin(enum pacing pacing);
+void pacing_end(void);
+/* Returns how many flushes and steps have failed on the calling thread. LMDB's errors do not distinguish them
+ * from failed writes. */
 unsigned pacing_failed_flushes(void);
 
 #endif

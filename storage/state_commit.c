@@ -11,6 +11,7 @@
 #include "storage/disk.h"
 #include "storage/flusher.h"
 #include "storage/pacing.h"
+#include "storage/progress.h"
 #include "storage/state_map.h"
 
 #include <errno.h>
@@ -60,16 +61,18 @@ static bool disk_was_full(const struct state *state, int64_t free_before)
 
 /* Returns 0 or -ENOSPC. A failed flush never counts as a full disk. It may have lost the meta page of the
  * previous commit, which a successful retry would then report as synced. */
-static int write_frozen(void *context)
+static int write_frozen(struct state *state, enum pacing pacing)
 {
-    struct state *state = context;
     struct stored *stored = &state->stored;
     int64_t free_before = disk_free_bytes(state->dir);
     state_must(mdb_txn_begin(stored->env, NULL, 0, &stored->writer.txn), "begin");
     stored_write_frozen(stored, state->rows);
     state_must(state_put_mark(state), "mark");
     unsigned failed_flushes = pacing_failed_flushes();
+    pacing_begin(pacing);
     int error = mdb_txn_commit(stored->writer.txn);
+    pacing_end();
+    progress_step();
     stored->writer.txn = NULL;
     bool may_be_full = error == ENOSPC || error == EDQUOT || error == EIO;
     if (may_be_full && pacing_failed_flushes() == failed_flushes && disk_was_full(state, free_before))
@@ -80,9 +83,10 @@ static int write_frozen(void *context)
 
 static int write_in_background(void *context)
 {
-    const struct state *state = context;
-    pacing_begin(state->frozen.pages);
-    return write_frozen(context);
+    progress_commit_begin();
+    int error = write_frozen(context, PACING_GENTLE);
+    progress_commit_end();
+    return error;
 }
 
 /* --- beginning and ending --- */
@@ -135,7 +139,7 @@ void state_commit_begin(struct state *state, void (*ended)(void *context), void 
     state->commit = COMMIT_IN_BACKGROUND;
     if (flusher_begin_with(state->flusher, write_in_background, state, ended, context)) return;
     state->commit = COMMIT_DONE_IN_PLACE;
-    state->result_in_place = write_frozen(state);
+    state->result_in_place = write_frozen(state, PACING_FAST);
     ended(context);
 }
 
@@ -170,7 +174,7 @@ int state_commit(struct state *state)
         return 0;
     }
     freeze(state);
-    return conclude(state, write_frozen(state));
+    return conclude(state, write_frozen(state, PACING_FAST));
 }
 
 void state_sync(struct state *state)

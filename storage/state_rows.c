@@ -5,6 +5,7 @@
 #include "base/buffer.h"
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "storage/progress.h"
 #include "storage/remedy.h"
 
 enum { CRC_SIZE = 4, PAGE_BYTES = 4096 };
@@ -53,6 +54,7 @@ static void move(struct stored_cursor *cursor, struct slice key, MDB_cursor_op t
     MDB_val k = state_val(key);
     int error = mdb_cursor_get(cursor->handle, &k, &cursor->data, to);
     if (error && error != MDB_NOTFOUND) state_must(error, "get");
+    progress_step(); /* The page may have been read from the disk. */
     cursor->key = error ? (struct slice){0} : slice_of(k.mv_data, k.mv_size);
     cursor->checked = false;
     cursor->sought_size = 0;
@@ -141,6 +143,7 @@ void stored_put(struct stored *stored, struct slice key, struct slice value)
     state_must(mdb_cursor_put(writer->cursor, &k, &v, MDB_RESERVE | append), "put");
     if (value.size) memcpy(v.mv_data, value.data, value.size);
     memcpy((char *)v.mv_data + value.size, &crc, CRC_SIZE);
+    progress_step();
 }
 
 void stored_delete(struct stored *stored, struct slice key)
@@ -148,6 +151,7 @@ void stored_delete(struct stored *stored, struct slice key)
     MDB_val k = state_val(key);
     state_must(mdb_cursor_get(stored->writer.cursor, &k, NULL, MDB_SET), "delete");
     state_must(mdb_cursor_del(stored->writer.cursor, 0), "delete");
+    progress_step();
 }
 
 uint64_t state_check(struct state *state)

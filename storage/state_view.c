@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "storage/progress.h"
 #include "storage/state_internal.h"
 
 struct state_view {
@@ -30,6 +31,7 @@ bool state_view_next(struct state_view *view, struct slice *key, struct slice *v
     state_must(error, "view");
     *key = slice_of(k.mv_data, k.mv_size);
     *value = stored_checked(*key, &v);
+    progress_step();
     return true;
 }
 

@@ -5,11 +5,12 @@
  * SHIM_LOCKLESS no file system knows locks. SHIM_MAP is the initial size of LMDB's map in MiB. While the file
  * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. With
  * SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow.
- * With SHIM_FAIL_WRITEBACK, sync_file_range fails with EIO. With SHIM_STATE_RATE, a flush of the state takes
- * as long as the growth of its file would at that many bytes per second. */
+ * With SHIM_FAIL_WRITEBACK, sync_file_range fails with EIO. The device writes back as many bytes per second
+ * as the file named by SHIM_RATE specifies, and the calls that wait for those bytes take that long. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -20,6 +21,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
+#include <sys/uio.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -69,15 +71,99 @@ static bool is_state(int file)
     return readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/data.mdb");
 }
 
-static void wait_for_growth(int file, long long bytes_per_s)
+/* --- a slow device, which writes pages in the order in which they were queued --- */
+
+enum { PAGE_BYTES = 4096, PAGES_MAX = 1 << 16 };
+
+static pthread_mutex_t device_mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct {
+    struct page {
+        ino_t inode;
+        off_t offset;
+        long long clean_us; /* When the device will have written it; 0 while it is not queued. */
+    } pages[PAGES_MAX];
+    size_t count;
+    long long idle_us; /* When the queue will be empty. */
+} device;
+
+static long long now_us(void)
 {
-    static off_t flushed_size;
-    struct stat facts;
-    if (fstat(file, &facts)) return;
-    if (facts.st_size > flushed_size)
-        usleep((useconds_t)((facts.st_size - flushed_size) * 1000000 / bytes_per_s));
-    flushed_size = facts.st_size;
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000000LL + now.tv_nsec / 1000;
 }
+
+/* Returns 0 if the file is not on a slow device. */
+static long long rate_of(int file, ino_t *inode)
+{
+    struct stat facts;
+    const char *path = getenv("SHIM_RATE");
+    if (!path || fstat(file, &facts) || !S_ISREG(facts.st_mode)) return 0;
+    *inode = facts.st_ino;
+    return getenv("SHIM_STATE_ONLY") && !is_state(file) ? 0 : number_in(path);
+}
+
+static void make_dirty(int file, off_t from, off_t to)
+{
+    ino_t inode;
+    if (!rate_of(file, &inode)) return;
+    pthread_mutex_lock(&device_mutex);
+    for (off_t at = from - from % PAGE_BYTES; at < to; at += PAGE_BYTES) {
+        if (device.count == PAGES_MAX) abort();
+        device.pages[device.count++] = (struct page){inode, at, 0};
+    }
+    pthread_mutex_unlock(&device_mutex);
+}
+
+/* Takes as long as sync_file_range with these arguments would. */
+static void write_back(int file, off_t from, off_t size, unsigned flags)
+{
+    ino_t inode;
+    long long rate = rate_of(file, &inode);
+    if (!rate) return;
+    pthread_mutex_lock(&device_mutex);
+    long long began_us = now_us(), until_us = began_us;
+    if (device.idle_us < began_us) device.idle_us = began_us;
+    size_t kept = 0;
+    for (size_t i = 0; i < device.count; i++) {
+        struct page page = device.pages[i];
+        if (page.inode == inode && page.offset + PAGE_BYTES > from && (!size || page.offset < from + size)) {
+            unsigned wait = page.clean_us ? SYNC_FILE_RANGE_WAIT_BEFORE : 0;
+            if (!page.clean_us && flags & SYNC_FILE_RANGE_WRITE)
+                page.clean_us = device.idle_us += PAGE_BYTES * 1000000LL / rate;
+            if (flags & (wait | SYNC_FILE_RANGE_WAIT_AFTER) && page.clean_us > until_us)
+                until_us = page.clean_us;
+        }
+        if (!page.clean_us || page.clean_us > began_us) device.pages[kept++] = page;
+    }
+    device.count = kept;
+    pthread_mutex_unlock(&device_mutex);
+    usleep((useconds_t)(until_us - began_us));
+}
+
+ssize_t pwrite(int file, const void *data, size_t size, off_t offset)
+{
+    ssize_t written = pwrite64(file, data, size, offset);
+    if (written > 0) make_dirty(file, offset, offset + written);
+    return written;
+}
+
+ssize_t pwritev(int file, const struct iovec *parts, int count, off_t offset)
+{
+    ssize_t written = pwritev64(file, parts, count, offset);
+    if (written > 0) make_dirty(file, offset, offset + written);
+    return written;
+}
+
+ssize_t writev(int file, const struct iovec *parts, int count)
+{
+    ssize_t written = syscall(SYS_writev, file, parts, count);
+    off_t end = written > 0 && getenv("SHIM_RATE") ? lseek(file, 0, SEEK_CUR) : -1;
+    if (end > 0) make_dirty(file, end - written, end);
+    return written;
+}
+
+/* --- flushes and other calls --- */
 
 int fdatasync(int file)
 {
@@ -88,8 +174,7 @@ int fdatasync(int file)
         memcpy(&real, &symbol, sizeof real);
     }
     if (getenv("SHIM_STATE_ONLY") && !is_state(file)) fail = hang = slow = NULL;
-    const char *rate = getenv("SHIM_STATE_RATE");
-    if (rate && is_state(file)) wait_for_growth(file, atoll(rate));
+    write_back(file, 0, 0, SYNC_FILE_RANGE_WRITE_AND_WAIT);
     if (slow) usleep((useconds_t)number_in(slow) * 1000);
     while (hang && access(hang, F_OK) == 0) usleep(20000);
     if (fail && access(fail, F_OK) == 0) {
@@ -103,6 +188,7 @@ int fdatasync(int file)
 
 int sync_file_range(int file, off64_t offset, off64_t size, unsigned flags)
 {
+    write_back(file, offset, size, flags);
     if (!getenv("SHIM_FAIL_WRITEBACK")) return (int)syscall(SYS_sync_file_range, file, offset, size, flags);
     errno = EIO;
     return -1;

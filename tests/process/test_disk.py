@@ -386,11 +386,97 @@ def test_a_failed_flush_of_the_state_ends_the_process_although_the_disk_is_nearl
 
 @pytest.mark.campaign
 def test_the_commits_of_a_slow_disk_stay_short(tmp_path):
-    """At this rate, one commit of all values would outlast the watchdog."""
-    with shimmed(tmp_path, state_rate=2000000) as node, node.client() as client:
+    """At this rate, one commit of all values would block the node until the requests time out."""
+    rate = tmp_path / "rate"
+    rate.write_text("2000000")
+    with shimmed(tmp_path, rate=rate, state_only=1) as node, node.client() as client:
         for number in range(50):
             assert client.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
         until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
+
+
+def begin_long_commit(client, rate):
+    """Raises the buffer's limit on a fast disk, and then slows the disk down. The commit takes at least 30 s."""
+    assert client.request("PUT", "/v1/kv/fast", "x" * 1000000)[0] == 201
+    until(lambda: figure(client, "state_rows_dirty") == 0, "the state is committed")
+    hang = rate.with_name("hang")
+    hang.touch()
+    for number in range(45):  # The commit that hangs takes up to 9 of these, and the next one takes the rest.
+        assert client.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
+    before = commits(client)
+    rate.write_text("1200000")
+    hang.unlink()
+    until(lambda: commits(client) > before, "the long commit begins")
+
+
+@pytest.fixture
+def long_commit(tmp_path):
+    rate = tmp_path / "rate"
+    with shimmed(tmp_path, rate=rate, hang=tmp_path / "hang", state_only=1) as node:
+        with node.client() as client:
+            begin_long_commit(client, rate)
+        yield node
+
+
+def longest_turn_during_commit(node):
+    """Returns the greatest age of a turn in seconds, and checks that the commit outlasted the watchdog's limits."""
+    with node.client() as client:
+        before, began = commits(client), time.monotonic()
+        longest, alive = 0, began
+        while commits(client) == before:
+            status, _, answer = client.request("GET", "/livez")
+            if status == 200:
+                alive = time.monotonic() - answer["turn_age_ms"] / 1000
+            longest = max(longest, time.monotonic() - alive)
+            time.sleep(0.1)
+    assert time.monotonic() - began > 17
+    return longest
+
+
+@pytest.mark.campaign
+def test_a_node_keeps_serving_during_a_long_commit_on_a_disk_that_suddenly_became_slow(long_commit):
+    assert longest_turn_during_commit(long_commit) < 5
+    assert long_commit.request("PUT", "/v1/kv/after", "x")[0] == 201
+
+
+def fill_buffer(node):
+    """The node blocks when the buffer reaches its limit, which the slow commit before has lowered."""
+    with node.client() as client:
+        for number in range(70):
+            client.send("PUT", f"/v1/kv/more{number}", "x" * 1000000)
+            if read_answer(client.connection)[0] == 504:
+                return
+    pytest.fail("the buffer exceeds its limit")
+
+
+@pytest.mark.campaign
+def test_the_watchdog_spares_a_node_that_blocks_on_a_slow_commit(long_commit):
+    fill_buffer(long_commit)
+    assert longest_turn_during_commit(long_commit) > 12
+    assert long_commit.request("GET", "/v1/kv?prefix=large&count_only=true")[2]["count"] == 45
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("blocked", [False, True], ids=["serving", "blocked"])
+def test_a_shutdown_waits_for_a_slow_commit(long_commit, blocked):
+    if blocked:
+        fill_buffer(long_commit)
+    began = time.monotonic()
+    assert long_commit.stop() == 0, long_commit.log_text()
+    assert time.monotonic() - began > 10
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("stopping", [False, True], ids=["serving", "stopping"])
+def test_the_watchdog_ends_a_node_whose_slow_commit_stops_making_progress(long_commit, tmp_path, stopping):
+    (tmp_path / "rate").write_text("1000")
+    if stopping:
+        assert long_commit.stop() == 1
+    else:  # The log still makes progress, which must not hide the commit's hang.
+        with contextlib.suppress(*BROKEN), long_commit.client() as client:
+            until(lambda: client.request("PUT", "/v1/kv/small", "x")[0] >= 500, "the process ends", pause_s=0.2)
+        assert long_commit.wait_exit() == 1
+    assert ("did not stop in time" if stopping else "a commit of the state is stuck") in long_commit.log_text()
 
 
 @pytest.mark.campaign

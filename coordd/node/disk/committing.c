@@ -10,8 +10,6 @@
 enum {
     COMMIT_MS = 200,
     PAUSE_MAX_MS = 1000, /* The longest pause between commits, for a disk that is slow or full. */
-    /* The node blocks on a commit that takes this long, so that the watchdog notices a disk that hangs. */
-    HUNG_COMMIT_MS = 5000,
     /* The range of committing.limit_pages, and the time that a commit of that size should take. */
     LIMIT_PAGES_MIN = 1024,
     LIMIT_PAGES_MAX = 16384,
@@ -54,8 +52,8 @@ void committing_open(struct node *node)
 }
 
 /* A node whose buffer is at the limit blocks for the rest of a commit, which must not take so long that the
- * node loses its leadership or the watchdog ends it. The limit therefore follows the speed of the disk. A
- * small commit says little about that speed, because most of its time is the latency of one flush. */
+ * node loses its leadership. The limit therefore follows the speed of the disk. A small commit says little
+ * about that speed, because most of its time is the latency of one flush. */
 static void adapt_limit(struct committing *committing, uint64_t took_us)
 {
     enum { SAMPLE_PAGES_MIN = 64 };
@@ -92,10 +90,7 @@ static void finish_commit(struct node *node)
 
 void committing_wait(struct node *node)
 {
-    const struct committing *committing = &node->disk.committing;
-    if (!state_committing(node->contents.state)) return;
-    if (boottime_ms() < committing->began_ms + HUNG_COMMIT_MS &&
-        !buffer_exceeds(node, committing->limit_pages))
+    if (!state_committing(node->contents.state) || !buffer_exceeds(node, node->disk.committing.limit_pages))
         return;
     finish_commit(node);
     node_run_again(node);
@@ -124,7 +119,6 @@ void committing_tick(struct node *node)
         return;
     /* A retry also writes the pages of the failed commits, so its duration is not a sample. */
     committing->pages = committing->blocked ? 0 : state_pages(state);
-    committing->began_ms = boottime_ms();
     state_commit_begin(state, committing_wake, node->settings.mailbox);
 }
 
@@ -137,7 +131,6 @@ bool committing_is_behind(const struct node *node)
 uint64_t committing_next_ms(const struct node *node)
 {
     const struct committing *committing = &node->disk.committing;
-    if (state_committing(node->contents.state)) return committing->began_ms + HUNG_COMMIT_MS;
-    if (!state_dirty(node->contents.state)) return UINT64_MAX;
+    if (state_committing(node->contents.state) || !state_dirty(node->contents.state)) return UINT64_MAX;
     return committing->due_ms > node->now_ms ? committing->due_ms : node->now_ms + 1;
 }

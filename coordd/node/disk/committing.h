@@ -14,15 +14,13 @@ struct node;
 
 struct committing {
     bool blocked;       /* The last commit failed because the disk was full. */
-    uint64_t began_ms;  /* When the newest commit began. */
-    uint64_t due_ms;    /* When the next one begins, unless much changes before. */
+    uint64_t due_ms;    /* When the next commit begins, unless much changes before. */
     size_t pages;       /* The size of the newest commit, in the pages of state_pages; 0 for a retry. */
     size_t limit_pages; /* The limit of the write buffer. Writes are slowed down from half of it. */
 };
 
 void committing_open(struct node *node);
-/* Blocks on a commit that has taken too long, or if the write buffer is at its limit. Call it before the
- * turn reads the clock. */
+/* Blocks on the commit if the write buffer is at its limit. Call it before the turn reads the clock. */
 void committing_wait(struct node *node);
 /* Checks whether the commit has finished. */
 void committing_poll(struct node *node);

@@ -1,0 +1,223 @@
+// links: storage lib
+/* Large writes reach the device in bounded steps, and each step counts as progress. */
+#include "base/memory.h"
+#include "storage/datadir_internal.h"
+#include "storage/disk.h"
+#include "storage/pacing.h"
+#include "storage/progress.h"
+#include "storage/state.h"
+#include "tests/unit/cmocka_all.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <semaphore.h>
+#include <stdio.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+enum { MIB = 1024 * 1024, PAGE_BYTES = 4096, BACKLOG_MAX = 4 * MIB };
+
+/* --- a device for files that are written from start to end --- */
+
+static struct {
+    off_t queued, clean; /* The file has been queued and written back up to these offsets. */
+    off_t backlog_max;   /* The most that was dirty or in flight at any call. */
+    unsigned waits, silent_waits, overlapped_waits;
+    int error;
+    sem_t *paused, *resumed;
+} device;
+
+static void measure_backlog(int64_t file_size)
+{
+    if (file_size - device.clean > device.backlog_max) device.backlog_max = file_size - device.clean;
+}
+
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the C library's names are reserved
+int sync_file_range(int file, off64_t from, off64_t size, unsigned flags)
+{
+    errno = device.error;
+    if (device.error) return -1;
+    measure_backlog(disk_size(file));
+    if (flags & SYNC_FILE_RANGE_WRITE) device.queued = from + size;
+    if (flags == SYNC_FILE_RANGE_WRITE) return 0;
+    device.clean = from + size < device.queued ? from + size : device.queued;
+    device.waits++;
+    device.overlapped_waits += device.queued > device.clean;
+    device.silent_waits += !progress_take().stepped;
+    if (!device.paused) return 0;
+    sem_post(device.paused);
+    device.paused = NULL;
+    return sem_wait(device.resumed);
+}
+
+/* --- the tests --- */
+
+static struct {
+    char dir[64], state_dir[128], path[160];
+    uint8_t *bytes;
+    int file;
+} fixture;
+
+static int set_up(void **state)
+{
+    (void)state;
+    memset(&device, 0, sizeof device);
+    snprintf(fixture.dir, sizeof fixture.dir, "%s/coordd-test-XXXXXX",
+             access("/dev/shm", W_OK) ? "/tmp" : "/dev/shm");
+    assert_non_null(mkdtemp(fixture.dir));
+    snprintf(fixture.state_dir, sizeof fixture.state_dir, "%s/state", fixture.dir);
+    snprintf(fixture.path, sizeof fixture.path, "%s/file", fixture.dir);
+    fixture.file = disk_open(fixture.path, true);
+    fixture.bytes = memory_new((size_t)12 * MIB);
+    return fixture.file < 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    pacing_end();
+    free(fixture.bytes);
+    disk_close(fixture.file);
+    datadir_remove(fixture.state_dir);
+    return datadir_remove(fixture.dir);
+}
+
+static struct state *state_with_large_rows(void)
+{
+    char error[256];
+    assert_int_equal(state_create(fixture.state_dir, 1, 1, error, sizeof error), 0);
+    struct state *state = state_open(fixture.state_dir, 1, 1, 0, error, sizeof error);
+    assert_non_null(state);
+    for (uint8_t key = 1; key <= 12; key++)
+        rows_put(state_rows(state), slice_of(&key, 1), slice_of(fixture.bytes, MIB));
+    state_set_mark(state, 1, 1, 1);
+    return state;
+}
+
+static void check_steps(int64_t file_size)
+{
+    measure_backlog(file_size); /* This is left for the flush. */
+    assert_true(file_size >= (int64_t)12 * MIB);
+    assert_in_range(device.backlog_max, 1, BACKLOG_MAX + 4 * PAGE_BYTES); /* A new state has a few pages. */
+    assert_int_equal(device.silent_waits, 0);
+}
+
+static void a_large_write_keeps_the_device_busy_with_bounded_steps(void **unused)
+{
+    (void)unused;
+    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)12 * MIB)), 0);
+    check_steps(disk_size(fixture.file));
+    assert_int_equal(device.waits, 4);
+    assert_int_equal(device.overlapped_waits, 4);
+}
+
+static void a_write_of_one_step_is_left_to_the_flush(void **unused)
+{
+    (void)unused;
+    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, PACING_STEP_BYTES)), 0);
+    assert_int_equal(device.queued, 0);
+}
+
+static void the_steps_of_scattered_pages_depend_on_their_number_and_not_on_the_file_size(void **unused)
+{
+    (void)unused;
+    pacing_begin(PACING_FAST);
+    for (off_t page = 0; page < 512; page++)
+        assert_int_equal(pwrite(fixture.file, fixture.bytes, PAGE_BYTES, page * 16 * MIB), PAGE_BYTES);
+    assert_int_equal(device.waits, 2);
+    assert_int_equal(device.clean, (off_t)255 * 16 * MIB + PAGE_BYTES);
+}
+
+static void a_commit_on_the_thread_of_the_caller_has_bounded_steps(void **unused)
+{
+    (void)unused;
+    struct state *state = state_with_large_rows();
+    assert_int_equal(state_commit(state), 0);
+    check_steps((int64_t)state_space(state).file_bytes);
+    assert_int_equal(state_check(state), 12);
+    state_close(state);
+}
+
+static void ignore(void *context)
+{
+    (void)context;
+}
+
+static void the_steps_of_other_threads_do_not_hide_a_stalled_commit(void **unused)
+{
+    (void)unused;
+    static sem_t paused, resumed;
+    assert_true(sem_init(&paused, 0, 0) == 0 && sem_init(&resumed, 0, 0) == 0);
+    struct state *state = state_with_large_rows();
+    device.paused = &paused;
+    device.resumed = &resumed;
+    state_commit_begin(state, ignore, NULL);
+    assert_int_equal(sem_wait(&paused), 0);
+    struct progress idle = progress_take();
+    assert_int_equal(disk_sync(fixture.file), 0);
+    struct progress flushed = progress_take();
+    sem_post(&resumed);
+    uint64_t took_us;
+    assert_int_equal(state_commit_end(state, &took_us), 0);
+    assert_true(!idle.stepped && idle.commit_stalled);
+    assert_true(flushed.stepped && flushed.commit_stalled);
+    check_steps((int64_t)state_space(state).file_bytes);
+    assert_true(progress_take().stepped);
+    assert_false(progress_take().commit_stalled);
+    state_close(state);
+}
+
+static void a_failed_step_fails_the_write_and_never_looks_like_a_full_disk(void **unused)
+{
+    (void)unused;
+    unsigned before = pacing_failed_flushes();
+    device.error = ENOSPC;
+    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)3 * MIB)), -EIO);
+    struct iovec parts[] = {{fixture.bytes, MIB}, {fixture.bytes, MIB}};
+    pacing_begin(PACING_GENTLE);
+    assert_int_equal(writev(fixture.file, parts, 2), -1);
+    assert_int_equal(errno, EIO);
+    assert_int_equal(pacing_failed_flushes(), before + 2);
+}
+
+static void a_divided_write_puts_each_byte_in_its_place(void **unused)
+{
+    (void)unused;
+    enum { PARTS = 100, AT = 7 };
+    struct iovec parts[PARTS];
+    size_t size = 0;
+    for (size_t i = 0; i < PARTS; size += parts[i++].iov_len)
+        parts[i] = (struct iovec){fixture.bytes + size, i == 3 || i == 90 ? MIB + i : i % 10 * 100};
+    for (size_t i = 0; i < size; i++) fixture.bytes[i] = (uint8_t)(i % 251);
+    assert_int_equal(lseek(fixture.file, AT, SEEK_SET), AT);
+    pacing_begin(PACING_GENTLE);
+    assert_int_equal(writev(fixture.file, parts, PARTS), size);
+    assert_int_equal(lseek(fixture.file, 0, SEEK_CUR), AT + size);
+    assert_int_equal(disk_read(fixture.file, AT, fixture.bytes + size, size), 0);
+    assert_memory_equal(fixture.bytes, fixture.bytes + size, size);
+}
+
+static void writes_succeed_in_a_sandbox_without_the_system_call(void **unused)
+{
+    (void)unused;
+    device.error = ENOSYS;
+    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)7 * MIB)), 0);
+    assert_int_equal(disk_size(fixture.file), 7 * MIB);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_large_write_keeps_the_device_busy_with_bounded_steps),
+        TEST(a_write_of_one_step_is_left_to_the_flush),
+        TEST(the_steps_of_scattered_pages_depend_on_their_number_and_not_on_the_file_size),
+        TEST(a_commit_on_the_thread_of_the_caller_has_bounded_steps),
+        TEST(the_steps_of_other_threads_do_not_hide_a_stalled_commit),
+        TEST(a_failed_step_fails_the_write_and_never_looks_like_a_full_disk),
+        TEST(a_divided_write_puts_each_byte_in_its_place),
+        TEST(writes_succeed_in_a_sandbox_without_the_system_call),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
