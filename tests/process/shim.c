@@ -1,6 +1,7 @@
 /* LD_PRELOAD for coordd: while the file named by SHIM_FAIL exists, fdatasync fails with EIO; while the one
  * named by SHIM_HANG exists, it does not return. It takes as many milliseconds longer as stand in the file
  * named by SHIM_SLOW. The wall clock is ahead by as many seconds as stand in the file named by SHIM_AHEAD.
+ * SHIM_AHEAD_MS does the same in milliseconds.
  * With SHIM_KILL the process is killed after that many changes of directories, and flushes. With
  * SHIM_LOCKLESS no file system knows locks. SHIM_MAP is the initial size of LMDB's map in MiB. While the file
  * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. With
@@ -199,6 +200,10 @@ int clock_gettime(clockid_t clock, struct timespec *now)
     const char *path = getenv("SHIM_AHEAD");
     int result = (int)syscall(SYS_clock_gettime, clock, now);
     if (path && clock == CLOCK_REALTIME) now->tv_sec += (time_t)number_in(path);
+    if ((path = getenv("SHIM_AHEAD_MS")) && clock == CLOCK_REALTIME) {
+        long long ns = now->tv_sec * 1000000000LL + now->tv_nsec + (long long)number_in(path) * 1000000;
+        *now = (struct timespec){ns / 1000000000, ns % 1000000000};
+    }
     return result;
 }
 

@@ -172,6 +172,27 @@ def test_a_leader_whose_clock_is_ahead_remembers_what_the_one_before_did(tmp_pat
             assert status == 201 and headers["Idempotency-Replayed"] == "true" and again == first
 
 
+@pytest.mark.parametrize("step_ms", [900, -900])
+def test_a_small_clock_correction_does_not_end_an_attempt_before_the_deadline_of_its_worker(tmp_path, step_ms):
+    ahead = tmp_path / "ahead"
+    set_clock(ahead, 1000)
+    with Node(tmp_path / "data", environment={"SHIM_AHEAD_MS": str(ahead)}, preload=SHIM) as node:
+        assert node.request("POST", "/v1/queues/q/tasks?timeout=2s", {"payload": 1})[0] == 201
+        deadlines = [time.monotonic() + 0.99 * 2]
+        token = node.request("POST", "/v1/queues/q/claim?worker=w")[2]["token"]
+        set_clock(ahead, 1000 + step_ms)
+
+        def has_ended():
+            sent = time.monotonic()
+            status, _, extended = node.request("POST", f"/v1/queues/q/tasks/1/extend?token={token}")
+            if status == 200:
+                deadlines.append(sent + 0.99 * extended["timeout_left_ms"] / 1000)
+            return status == 410
+
+        until(has_ended, "the attempt ends", pause_s=0.02)
+        assert time.monotonic() >= max(deadlines)
+
+
 def test_a_backup_goes_on_though_the_clock_is_set_back(tmp_path):
     ahead, ended = tmp_path / "ahead", threading.Event()
     ahead.write_text("3600")

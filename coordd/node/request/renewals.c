@@ -4,11 +4,13 @@
 #include "coord/access.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/lease/lease_clock.h"
+#include "coord/wall_time.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/read_index.h"
+#include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
 
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply)
@@ -44,6 +46,15 @@ static bool any_is_delayed(struct node *node, const struct apply *apply, uint64_
     return waits;
 }
 
+/* Reads take their time from this node's wall clock, which may be up to a second behind the entry time. A
+ * renewal must not then report more of a task's timeout than is left. */
+static void respond(const struct node *node, const struct call *call, struct apply *apply)
+{
+    uint64_t entry_ms = entry_time_wall_ms(node) - wall_time_ahead_ms(node->rows);
+    if (entry_ms > apply->time_ms) apply->time_ms = entry_ms;
+    call->operation->renewed(apply, call->args, apply->renewals, apply->renewal_count);
+}
+
 /* Returns false if the renewal must wait for a log entry or for another round. */
 static bool renew_on_leader(struct node *node, struct read_request *request, struct apply *apply)
 {
@@ -62,7 +73,7 @@ static bool renew_on_leader(struct node *node, struct read_request *request, str
         if (renewal->renewed)
             heartbeats_hear(node->heartbeats, renewal->lease, call->arrived_ms, renewal->note);
     }
-    call->operation->renewed(apply, call->args, apply->renewals, apply->renewal_count);
+    respond(node, call, apply);
     return true;
 }
 
@@ -79,7 +90,7 @@ static bool complete_on_follower(struct node *node, struct read_request *request
         apply->renewals[i].renewed = request->remaining_ms[i] != 0;
     }
     if (same) {
-        call->operation->renewed(apply, call->args, apply->renewals, apply->renewal_count);
+        respond(node, call, apply);
         return true;
     }
     return false;

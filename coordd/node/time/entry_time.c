@@ -10,7 +10,9 @@
  *
  * When the correct time differs from the cluster's wall time by STEP_MS or more, the leader proposes an
  * entry that sets the wall time. A smaller difference, and any difference below feature level 3, is
- * slewed: the entry time runs up to one eighth faster or slower until the difference is gone. */
+ * slewed: the entry time runs faster or slower until the difference is gone. It runs up to one eighth slower,
+ * but only 0.1% faster, because clients allow just 1% for a duration that ends early, such as the timeout of
+ * a task. Below level 3 it runs up to one eighth faster, because nothing else removes a large difference. */
 #include "coordd/node/time/entry_time.h"
 
 #include "coord/level.h"
@@ -19,7 +21,7 @@
 #include "coordd/node/context.h"
 #include "coordd/node/time/wall_clocks.h"
 
-enum { STEP_MS = 1000, SET_RETRY_MS = 1000 };
+enum { STEP_MS = 1000, SET_RETRY_MS = 1000, SLEW_DIVISOR = 8, FORWARD_SLEW_DIVISOR = 1000 };
 
 static void set_paced_time(struct node *node, uint64_t time_ms)
 {
@@ -66,11 +68,13 @@ uint64_t entry_time_now_ms(struct node *node)
     if (paced_now_ms(node) < node->time.entries.stamped_ms)
         set_paced_time(node, node->time.entries.stamped_ms);
     uint64_t time_ms = paced_now_ms(node), correct_ms = target_ms(node);
-    uint64_t slew_ms = (node->now_ms - node->time.entries.paced_at_ms) / 8,
+    uint64_t elapsed_ms = node->now_ms - node->time.entries.paced_at_ms,
              error_ms = distance_ms(correct_ms, time_ms);
-    if (node->now_ms - node->time.entries.paced_at_ms < SLEW_INTERVAL_MS || !node->time.clock.known)
-        return time_ms;
+    if (elapsed_ms < SLEW_INTERVAL_MS || !node->time.clock.known) return time_ms;
     if (error_ms >= STEP_MS && can_set_wall_time(node)) return time_ms;
+    bool gently = correct_ms > time_ms && can_set_wall_time(node);
+    uint64_t slew_ms = elapsed_ms / (gently ? FORWARD_SLEW_DIVISOR : SLEW_DIVISOR);
+    if (!slew_ms) return time_ms;
     if (error_ms < slew_ms) slew_ms = error_ms;
     time_ms = correct_ms > time_ms ? time_ms + slew_ms : time_ms - slew_ms;
     set_paced_time(node, time_ms);

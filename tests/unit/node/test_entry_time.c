@@ -185,6 +185,21 @@ static void the_time_of_day_is_set_and_spans_go_on(void **state)
     rows_memory_free(node.rows);
 }
 
+static void a_small_difference_is_removed_without_shortening_durations(void **state)
+{
+    (void)state;
+    struct node node = {.now_ms = now_ms, .time.clock.known = true, .rows = rows_memory_begun()};
+    uint64_t begun_ms = now_ms, stamp_ms = lead(&node, NOON + now_ms);
+    wrong_ms = 900;
+    while (now_ms - begun_ms < 20 * MINUTE) {
+        pass(&node, 70);
+        uint64_t elapsed_ms = now_ms - begun_ms;
+        assert_in_range(entry_time_next(&node) - stamp_ms, elapsed_ms, elapsed_ms + elapsed_ms / 1000);
+    }
+    assert_true(entry_time_wall_ms(&node) == wallclock_ms());
+    rows_memory_free(node.rows);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -195,6 +210,7 @@ int main(void)
         cmocka_unit_test_setup(its_own_clock_does_not_count_before_others_were_heard, begin),
         cmocka_unit_test_setup(who_follows_keeps_it, begin),
         cmocka_unit_test_setup(the_time_of_day_is_set_and_spans_go_on, begin),
+        cmocka_unit_test_setup(a_small_difference_is_removed_without_shortening_durations, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

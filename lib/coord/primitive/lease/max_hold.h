@@ -3,7 +3,7 @@
  * The time is measured by a timer lease: a LEASE_DELAY lease that starts with the grant and that no client
  * can renew. The grant is attached to it as well as to the holder's lease, and ends with whichever expires
  * first. So max_hold has the guarantees of README.md across pauses, restarts and leader changes. A timer in
- * entry time would not, because entry time may run up to one eighth fast.
+ * entry time would not, because entry time relies on wall clocks when the whole cluster restarts.
  *
  * A running timer is never restarted, shortened or added to an existing grant. Restarting would let a stuck
  * holder continue, and the other two would break a promise that an earlier response has made. */
