@@ -2,11 +2,40 @@
 
 #include "coord/coord.h"
 
+bool call_is_truncated(const struct call *call)
+{
+    return call->replayed && call->detail.size;
+}
+
+static bool is_empty(const struct field *field, const void *data)
+{
+    const void *member = (const char *)data + field->offset;
+    if (field->type == FIELD_RECORD) return !*(const void *const *)member;
+    if (field->type >= FIELD_TEXTS) return !((const struct list *)member)->count;
+    return field->type >= FIELD_TEXT && !((const struct slice *)member)->size;
+}
+
+/* A field that was not stored is empty. It is left out, because null or [] would look like its real value. */
+static void write_truncated(const struct call *call, struct json *json)
+{
+    for (size_t i = 0; call->shape && i < call->shape->field_count; i++) {
+        struct field field = call->shape->fields[i];
+        field.flags &= (uint16_t)~FIELD_OMISSIBLE; /* It refers to a different field of the record. */
+        struct record single = {call->shape->name, call->shape->size, &field, 1};
+        if (!is_empty(&field, call->result)) record_json_members(&single, call->result, json);
+    }
+    json_key(json, "response_truncated");
+    json_bool(json, true);
+}
+
 void call_result_json(const struct call *call, struct buffer *out)
 {
     struct json json = {out, false};
     json_open(&json, '{');
-    if (call->shape) record_json_members(call->shape, call->result, &json);
+    if (call_is_truncated(call))
+        write_truncated(call, &json);
+    else if (call->shape)
+        record_json_members(call->shape, call->result, &json);
     if (call->warning.size) {
         json_key(&json, "warning");
         json_text(&json, call->warning);

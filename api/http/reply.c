@@ -83,6 +83,7 @@ static void write_success(const struct call *call, enum reply_form form, struct 
                           struct buffer *body)
 {
     if (reply->status == 204 || reply->status == 304) return;
+    if (call_is_truncated(call)) form = REPLY_JSON; /* The other forms cannot show what is missing. */
     reply->type = form == REPLY_PLAIN ? "text/plain; charset=utf-8"
                   : form == REPLY_RAW ? operation_raw_type(call->operation)
                                       : "application/json";

@@ -134,6 +134,7 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(FENCE_NEEDS_RIGHT, 5, "a fence needs some right on the lock or election that it names")                \
     X(HOLDS_EXPIRE, 5, "a node's old session that holds a grant expires, and is not ended by the new one")   \
     X(OFFERS_CONFIRMED_EARLY, 5, "an entry can name the sessions whose offers it accepts immediately")       \
+    X(RETRY_KEEPS_SMALL_FIELDS, 5, "a response that is too large to store keeps its small fields")           \
     X(PAYLOAD_IN_TASK_ROW, 5, "a plain task with a small payload has no separate row for its body")
 
 enum rule {

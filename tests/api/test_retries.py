@@ -7,7 +7,7 @@ import uuid
 import pytest
 
 from conftest import Raw
-from tests.support.node import read_answer, until
+from tests.support.node import Node, read_answer, until
 from test_statuses import acquire, lease, problem
 
 MIB = 1 << 20
@@ -320,3 +320,44 @@ def test_many_at_once_with_one_key(node, name, retry):
     assert sorted(map(replayed, answers)) == [False] + [True] * 19
     assert len({(a[0], a[2]["token"], a[2]["count"]) for a in answers}) == 1
     assert node.request("GET", f"/v1/locks/{name}")[2]["holders"][0]["token"] == answers[0][2]["token"]
+
+
+# --- responses that are too large to store ---
+
+
+@pytest.mark.parametrize("branch", ["then", "else"])
+def test_a_truncated_replay_shows_which_branch_ran(client, retry, name, branch):
+    assert client.request("PUT", f"/v1/kv/{name}", b"x" * MIB)[0] == 201
+    condition = {"op": "kv.get", "key": name if branch == "then" else f"{name}/missing"}
+    body = {"if": [condition], branch: [{"op": "kv.get", "key": name}] * 2 + [{"op": "counter.add", "name": name}]}
+    first, again = (keyed(client, retry, "/v1/txn", body) for _ in range(2))
+    assert first[2]["succeeded"] == (branch == "then") and "response_truncated" not in first[2]
+    assert again[0] == 200 and replayed(again)
+    assert again[2] == {"succeeded": first[2]["succeeded"], "revision": first[2]["revision"], "response_truncated": True}
+    assert client.request("GET", f"/v1/counters/{name}")[2]["value"] == 1
+
+
+def use_up_space_for_large_responses(node):
+    assert node.request("PUT", "/v1/kv/large", b"x" * (MIB - 500))[0] == 201
+    for number in range(64):
+        assert keyed(node, f"k{number}", "/v1/txn", {"then": [{"op": "kv.get", "key": "large"}]})[0] == 200
+
+
+def test_a_truncated_replay_of_a_claim_has_its_lease_and_no_empty_list(tmp_path):
+    with Node(tmp_path / "data") as full:
+        use_up_space_for_large_responses(full)
+        assert full.request("POST", "/v1/queues/q/tasks", {"payload": "x" * 50_000})[0] == 201
+        first, again = (keyed(full, "claim", "/v1/queues/q/claim?worker=w") for _ in range(2))
+        assert again[2]["response_truncated"] and "tasks" not in again[2] and again[2]["lease"] == first[2]["lease"]
+        assert keyed(full, "claim", "/v1/queues/q/claim?worker=w", Accept="text/plain")[2]["response_truncated"]
+        assert full.request("DELETE", f"/v1/leases/{again[2]['lease']}")[0] < 300
+        problem(keyed(full, "claim", "/v1/queues/q/claim?worker=w"), 410, "lease_over")
+        assert len(full.request("POST", "/v1/queues/q/claim?worker=w")[2]["tasks"]) == 1
+
+
+def test_below_level_5_a_truncated_replay_has_only_the_marker(tmp_path):
+    with Node(tmp_path / "data", "--max-level", "4") as old:
+        use_up_space_for_large_responses(old)
+        for _ in range(2):
+            again = keyed(old, "txn", "/v1/txn", {"then": [{"op": "kv.get", "key": "large"}]})
+        assert (again[0], again[2]) == (200, {"response_truncated": True})

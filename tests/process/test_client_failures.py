@@ -250,3 +250,15 @@ def test_a_missing_socket_and_a_port_without_http_are_named(client):
             connection.sendall(b"a binary protocol\n")
             code, _, said = ended(command)
     assert code == 3 and "peer port" in said
+
+
+def test_a_worker_returns_the_task_of_a_claim_whose_response_was_truncated(client, mock, node):
+    def truncate_first_claim(path):
+        if "/claim" in path:
+            mock.respond = lambda _: None
+            return from_node(200, {"lease": node.request("POST", path)[2]["lease"], "response_truncated": True})
+
+    mock.respond = truncate_first_claim
+    assert node.request("POST", "/v1/queues/truncated/tasks", {"payload": "x"})[0] == 201
+    ended(client("work", "truncated", "--tasks=1", "--wait=3s", mock.option, "--", "true"))
+    assert node.request("GET", "/v1/queues/truncated")[2]["done"] == 1

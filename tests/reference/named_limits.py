@@ -18,7 +18,7 @@ NAMED_LIMITS = {
         (P + "txn.h", "RETRY_KEY_MAX", "bytes", "Size of an idempotency key"),
         (P + "txn.h", "RETRY_KEPT_MS", "ms", "Time for which a response is stored"),
         (P + "txn.h", "RETRY_KEPT_MAX", "", "Stored keys of one identity"),
-        (P + "txn.h", "RETRY_ANSWER_MAX", "bytes", "Size of one stored response; a larger one is replayed without its content"),
+        (P + "txn.h", "RETRY_ANSWER_MAX", "bytes", "Size of one stored response; a larger one is truncated"),
         (P + "txn.h", "RETRY_SMALL_MAX", "bytes", "Size above which a stored response counts as large"),
         (P + "txn.h", "RETRY_LARGE_BYTES", "bytes", "Total size of the large stored responses of one identity"),
     ],

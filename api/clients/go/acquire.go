@@ -100,7 +100,7 @@ func (a *acquisition) obtain(ctx context.Context) error {
 
 func (a *acquisition) accept(ctx context.Context, response reply) error {
 	var t terms
-	if err := response.decode(&t); err != nil {
+	if err := response.decodeComplete(&t); err != nil {
 		return err
 	}
 	a.grant = a.client.newGrant(ctx, a.kind, a.name, a.arguments, t, response.sentAt)

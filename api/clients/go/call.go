@@ -82,7 +82,7 @@ func (c *Client) Call(ctx context.Context, operation string, arguments api.Args,
 	case r.returnsText && wantsText:
 		*text = string(response.body)
 	case result != nil && len(response.body) > 0:
-		return response.decode(result)
+		return response.decodeComplete(result)
 	}
 	return nil
 }

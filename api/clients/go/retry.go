@@ -1,6 +1,7 @@
 package coordd
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -28,6 +29,17 @@ func (r reply) decode(result any) error {
 		return fmt.Errorf("coordd: the request was executed, but its response cannot be decoded: %w", err)
 	}
 	return nil
+}
+
+// decodeComplete rejects a truncated response, whose missing fields would look like zero values.
+func (r reply) decodeComplete(result any) error {
+	var marker struct {
+		Truncated bool `json:"response_truncated"`
+	}
+	if bytes.Contains(r.body, []byte(`"response_truncated"`)) && r.decode(&marker) == nil && marker.Truncated {
+		return fmt.Errorf("coordd: the request was executed, but only part of its response was stored: %s", bytes.TrimSpace(r.body))
+	}
+	return r.decode(result)
 }
 
 // A setback is an attempt that should be repeated.

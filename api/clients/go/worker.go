@@ -273,7 +273,7 @@ func (w *worker) fetch(ctx context.Context, r *request) (delivery, error) {
 	}
 	start := now()
 	response, err := c.send(ctx, r, c.config.Timeout, 0)
-	if err == nil && len(response.body) > 0 { // A replayed response has no fields if it was too large to store.
+	if err == nil && len(response.body) > 0 { // A truncated replay has no tasks, so exchange undoes its claim.
 		err = response.decode(&result)
 	}
 	for _, each := range result.Finished {

@@ -12,8 +12,9 @@
  * 2. A refusal changed nothing: it is not kept, and a wait that ends without an answer leaves no row. The
  * next request with the key is done anew. (At level 1 a refusal is kept unless it invites a retry.)
  * 3. A kept answer outlives RETRY_KEPT_MS, counted from when it was given.
- * 4. The large responses of one scope take at most RETRY_LARGE_BYTES. Above that, only the outcome of a
- * response is stored. Responses stored at level 1 do not count. */
+ * 4. The large responses of one scope take at most RETRY_LARGE_BYTES. Above that, a response is
+ * truncated. Responses stored at level 1 do not count.
+ * 5. A stored success with status 200 or 201 has a detail exactly if it was truncated (api/call/result.c). */
 #include "coord/primitive/txn.h"
 
 #include "base/check.h"
@@ -24,7 +25,7 @@
 #include "coord/old_detail.h"
 #include "coord/primitive/retry_scope.h"
 
-enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100 };
+enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100, SMALL_STRING_MAX = 255 };
 
 static const struct field guarded_fields[] = {
     FIELD(1, TEXT, guarded_args, retry_key, "retry_key", .max = RETRY_KEY_MAX,
@@ -134,7 +135,35 @@ static bool has_room(struct apply *apply, struct retry_row *row, size_t size)
     return true;
 }
 
-/* Keeps it, unless it is a refusal or too large to keep. */
+/* Returns a copy of a result with only its numbers, booleans and short strings. Every name is short enough,
+ * so grant_has_ended can still check the grant. */
+static const void *small_fields(struct arena *arena, const struct record *shape, const void *data)
+{
+    char *copy = arena_alloc(arena, shape->size);
+    memcpy(copy, data, shape->size);
+    for (size_t i = 0; i < shape->field_count; i++) {
+        const struct field *field = &shape->fields[i];
+        void *member = copy + field->offset;
+        if (field->type == FIELD_RECORD)
+            *(const void **)member = NULL;
+        else if (field->type >= FIELD_TEXTS)
+            *(struct list *)member = (struct list){0};
+        else if (field->type >= FIELD_TEXT && ((struct slice *)member)->size > SMALL_STRING_MAX)
+            *(struct slice *)member = (struct slice){0};
+    }
+    return copy;
+}
+
+static void truncate_answer(struct apply *apply, struct operation_result *answer)
+{
+    if (!rule_holds(apply, RULE_RETRY_KEEPS_SMALL_FIELDS)) answer->shape = NULL;
+    answer->data = answer->shape ? small_fields(apply->arena, answer->shape, answer->data) : NULL;
+    answer->detail =
+        slice_text(DETAIL(apply, "the request succeeded, but its response was too large to store for retries",
+                          "done; the answer was too large to be kept"));
+}
+
+/* Stores the response unless it is an error. */
 static void keep(struct apply *apply, struct slice name, struct retry_row *row,
                  struct operation_result *answer)
 {
@@ -147,13 +176,7 @@ static void keep(struct apply *apply, struct slice name, struct retry_row *row,
         return;
     }
     record_encode_at(&row_record, row, apply->level, &bytes);
-    if (!has_room(apply, row, bytes.size))
-        *answer = (struct operation_result){
-            .operation = answer->operation,
-            .outcome = answer->outcome,
-            .detail = slice_text(
-                DETAIL(apply, "the request succeeded, but its response was too large to store for retries",
-                       "done; the answer was too large to be kept"))};
+    if (!has_room(apply, row, bytes.size)) truncate_answer(apply, answer);
     row_put(apply, key_slice(&key), &row_record, row);
     buffer_free(&bytes);
 }

@@ -1,7 +1,7 @@
 // Acquires a lock, a list of locks, a leadership term or a membership, and undoes an attempt that was interrupted.
 
 import { messageOf } from "./config.js";
-import { Held, Refused } from "./errors.js";
+import { Held, Refused, requireComplete } from "./errors.js";
 import type { Keeper } from "./keeper.js";
 import type { Reply, SendOptions } from "./nodes.js";
 import { Request, type Fields } from "./request.js";
@@ -63,7 +63,9 @@ async function attempt(keeper: Keeper, goal: Goal, request: Request, options: Se
   const tenureOf = ({ value, sent }: Reply<Granted>) => new Tenure(goal.kind, goal.name, goal.args, value, sent);
   let tenure: Tenure | undefined;
   try {
-    tenure = tenureOf(await keeper.nodes.send(request, options));
+    const reply = await keeper.nodes.send<Granted>(request, options);
+    requireComplete(reply.value);
+    tenure = tenureOf(reply);
     const confirmed = await keeper.confirm(tenure, options);
     options.signal?.throwIfAborted();
     return confirmed ? tenure : undefined;

@@ -4,7 +4,7 @@ import { hostname } from "node:os";
 import { acquire, type Goal } from "./acquire.js";
 import type * as api from "./api.js";
 import { Config } from "./config.js";
-import { Held, Lost, Refused, Unavailable, Unknown } from "./errors.js";
+import { Held, Lost, Refused, requireComplete, Unavailable, Unknown } from "./errors.js";
 import { FencingHandle, hold, LockHandle, TermHandle } from "./grants.js";
 import { Keeper } from "./keeper.js";
 import { join } from "./member.js";
@@ -210,7 +210,7 @@ export class Coordd implements AsyncDisposable {
     const request = new Request(operation, args, { key, fence: typeof fence === "string" ? fence : fence?.fence });
     const patience = timeout === undefined ? undefined : milliseconds(timeout, "timeout");
     try {
-      return (await this.#keeper.nodes.send<T>(request, { patience, signal })).value;
+      return requireComplete((await this.#keeper.nodes.send<T>(request, { patience, signal })).value);
     } catch (error) {
       if (!(tenure && error instanceof Refused && error.code === "fenced")) throw error;
       tenure.lose(error.message, error.code);

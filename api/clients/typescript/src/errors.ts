@@ -93,3 +93,9 @@ export class Release extends Error {
 export class Permanent extends Error {
   override readonly name = "Permanent";
 }
+
+/** Rejects a truncated response, whose missing fields would look like absent values. */
+export function requireComplete<T>(value: T): T {
+  if (!(value as { response_truncated?: boolean } | null)?.response_truncated) return value;
+  throw new Error(`the request was executed, but only part of its response was stored: ${JSON.stringify(value)}`);
+}

@@ -34,7 +34,7 @@ interface Report {
   alone?: boolean;
 }
 
-/** A replayed response has no fields if it was too large to store. */
+/** A truncated replay may lack any of these fields. Its claim is undone if it has a lease. */
 interface Claimed {
   lease?: string | null;
   tasks?: Granted[];
