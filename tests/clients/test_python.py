@@ -117,6 +117,35 @@ def test_an_asyncio_block_reports_a_loss_unless_the_work_failed(node, error):
     asyncio.run(main())
 
 
+@pytest.mark.parametrize("method", ["lock", "campaign"])
+def test_an_asyncio_block_can_decorate_a_function(node, method):
+    async def main():
+        async with coordd.aio.Client(node.url) as c:
+            block = getattr(c, method)
+
+            @block("decorated", ttl=600, wait=0)
+            async def double(number):
+                with pytest.raises(coordd.Held):
+                    async with block("decorated", wait=0):
+                        pass
+                return 2 * number
+
+            assert [await double(1), await double(number=2), double.__name__] == [2, 4, "double"]
+
+    asyncio.run(main())
+
+
+def test_an_asyncio_lock_is_owned_by_the_process_that_enters_it(node, monkeypatch):
+    async def main():
+        async with coordd.aio.Client(node.url) as c:
+            block = c.lock("entered", ttl=600)
+            monkeypatch.setattr(os, "getpid", lambda: 123456789)
+            async with block:
+                assert holders(node, "entered")[0]["owner"].endswith(":123456789")
+
+    asyncio.run(main())
+
+
 def test_a_grant_that_arrives_after_close_is_lost(node, c):
     async def wait(client):
         async with client.lock("closed", ttl=600):

@@ -1,9 +1,10 @@
 """The asyncio client. When a grant is lost, it cancels the task that holds the grant, as asyncio.timeout() does."""
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, aclosing, asynccontextmanager
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+import functools
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Mapping, Sequence
+from contextlib import aclosing, asynccontextmanager
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar
 
 from . import _flows as flows
 from . import _keys as keys
@@ -34,6 +35,7 @@ class _Bound(BaseGrant[asyncio.Event]):
 
 
 G = TypeVar("G", bound=_Bound)
+P = ParamSpec("P")
 
 
 class Lock(_Bound, BaseLock[asyncio.Event]):
@@ -88,16 +90,25 @@ class _CancelScope:
 class _Holding(Generic[G]):
     """The `async with` block of a lock or a leadership term. A class costs much less than an asynchronous generator."""
 
-    def __init__(self, client: "Client", kind: type[G], acquisition: flows.Acquisition) -> None:
-        self._client, self._kind, self._acquisition = client, kind, acquisition
+    def __init__(self, client: "Client", kind: type[G], prepare: Callable[[], flows.Acquisition]) -> None:
+        self._client, self._kind, self._prepare = client, kind, prepare
         self._entered = False
+
+    def __call__(self, function: Callable[P, Awaitable[T]]) -> Callable[P, Coroutine[Any, Any, T]]:
+        """As a decorator, it acquires a new grant for each call of the function."""
+        @functools.wraps(function)
+        async def holding(*args: P.args, **kwargs: P.kwargs) -> T:
+            async with _Holding(self._client, self._kind, self._prepare):
+                return await function(*args, **kwargs)
+
+        return holding
 
     async def __aenter__(self) -> G:
         if self._entered:
             raise RuntimeError("the result of lock() or campaign() can be entered only once; call the method again")
         self._entered = True
         engine = self._engine = self._client._engine
-        tenure = self._tenure = await engine.acquire(self._acquisition)
+        tenure = self._tenure = await engine.acquire(self._prepare())
         self._scope = _CancelScope(tenure.error)
         try:
             tenure.listen(self._scope.cancel)
@@ -172,17 +183,17 @@ class Client(AsyncCalls):
     def lock(self, name: str | Sequence[str], *, ttl: Duration = 15, wait: Duration | None = None, mode: Mode | None = None,
              limit: int | None = None, permits: int | None = None, any: bool | None = None, owner: str | None = None,
              priority: int | None = None, delay: Duration | None = None, max_hold: Duration | None = None, meta: Any = None,
-             on_conflict: OnConflict | None = None) -> AbstractAsyncContextManager[Lock]:
+             on_conflict: OnConflict | None = None) -> _Holding[Lock]:
         """Holds a lock, or all locks of a list, for the block. Raises Held if `wait` ends first; None waits forever."""
-        return _Holding(self, Lock, flows.lock(
+        return _Holding(self, Lock, lambda: flows.lock(
             self._nodes, name, wait, ttl=ttl, mode=mode, limit=limit, permits=permits, any=any, owner=owner, priority=priority,
             delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict))
 
     def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
                  wait: Duration | None = None, priority: int | None = None, preempt: bool | None = None,
-                 max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> AbstractAsyncContextManager[Term]:
+                 max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> _Holding[Term]:
         """Leads for one term, which is the `async with` block."""
-        return _Holding(self, Term, flows.campaign(
+        return _Holding(self, Term, lambda: flows.campaign(
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
             max_hold=max_hold, on_conflict=on_conflict))
 
