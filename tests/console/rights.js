@@ -57,6 +57,7 @@ const onQueue = (label, verb, prepare, more) => async (t, n) => {
   return { route: `queues/${n}`, label, call: ["POST", `queues/${n}/${verb}`, verb === "tasks" ? { payload: 1 } : undefined], ...more?.(n) };
 };
 
+const cancel = (n, id) => ({ route: `queues/${n}/tasks/${id}`, label: "Cancel task", call: ["DELETE", `queues/${n}/tasks/${id}`], fields: { Reason } });
 const redrive = (n, id) => ({ route: `queues/${n}/tasks/${id}`, label: "Redrive", call: ["POST", `queues/${n}/redrive?id=${id}`] });
 
 /** Returns the ID of a dead-letter copy in the queue `n`, whose source is outside the team's rules. */
@@ -100,6 +101,11 @@ const SCENARIOS = {
     [`${kind}Transfer`, held(kind, "Transfer", "transfer")],
     [`${kind}TransferOwn`, held(kind, "Transfer", "transfer", true)],
   ])),
+  async transferOwnSharedLock(t, n, own) {
+    const { token } = await own("POST", `locks/${n}/acquire?owner=a&mode=shared&ttl=1h`);
+    await addWaiter(t, "locks", n, "b");
+    return { route: `locks/${n}`, label: "Transfer", call: ["POST", `locks/${n}/transfer?token=${token}&to=b`], fields: { Reason } };
+  },
   ownLease: async (_t, _n, own) => revoke(await own("POST", "leases?ttl=1h")),
   othersLease: async (t) => revoke(await t.api("POST", "leases?ttl=1h")),
   leaseWithoutOwner: async (t) => revoke(t.leasesWithoutOwner.pop()),
@@ -113,8 +119,12 @@ const SCENARIOS = {
   editQueue: after((n) => ["PUT", `queues/${n}?dead_letter=other-${n}`], (n) => edit(`queues/${n}`, `queues/${n}`, "lease", "2m")),
   setDeadLetter: after((n) => ["PUT", `queues/${n}`], (n) =>
     ({ ...edit(`queues/${n}`, `queues/${n}`, "dead_letter", `other-${n}`), unknown: `may not use /queues/other-${n}` })),
-  cancelTask: after((n) => ["POST", `queues/${n}/tasks`, { payload: 1 }], (n, { id }) =>
-    ({ route: `queues/${n}/tasks/${id}`, label: "Cancel task", call: ["DELETE", `queues/${n}/tasks/${id}`], fields: { Reason } })),
+  cancelTask: after((n) => ["POST", `queues/${n}/tasks`, { payload: 1 }], (n, { id }) => cancel(n, id)),
+  async cancelClaimedTask(t, n) {
+    await t.api("POST", `queues/${n}/tasks`, { payload: 1 });
+    const [{ id }] = (await t.api("POST", `queues/${n}/claim?ttl=1h`)).tasks;
+    return cancel(n, id);
+  },
   redriveTask: async (t, n) => redrive(n, await addDeadTask(t, n, "1", "failed")),
   redriveCopy: async (t, n) => redrive(n, await addCopy(t, n)),
   redriveDeadCopy: async (t, n) => redrive(n, await addCopy(t, n, { permanent: true })),
@@ -149,6 +159,11 @@ const SCENARIOS = {
   async drainOwnMember(_t, n, own) {
     const { token } = await own(...join(n));
     return { route: `groups/${n}`, label: "Drain", call: ["POST", `groups/${n}/members/m/drain?token=${token}`] };
+  },
+  async endDrainOfOwnMember(_t, n, own) {
+    const drain = `groups/${n}/members/m/drain?token=${(await own(...join(n))).token}`;
+    await own("POST", drain);
+    return { route: `groups/${n}`, label: "End drain", call: ["POST", `${drain}&undo=true`] };
   },
   drainMember: after(join, (n) =>
     ({ route: `groups/${n}`, label: "Drain", call: ["POST", `groups/${n}/members/m/drain`], unknown: "only if the member joined with your identity" })),
