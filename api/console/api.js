@@ -34,6 +34,7 @@ export class Problem extends Error {
     super(detail);
     this.status = status;
     this.code = code;
+    this.progress = ""; // What an action with several requests had done before it failed.
   }
 }
 

@@ -43,7 +43,8 @@ const changed = () => new Problem(0, "changed", "This has changed since it was s
 const leavesOutcomeUnknown = ({ status, code }) => [500, 504].includes(status) || ["unreachable", "duplicate_in_flight"].includes(code);
 
 /** @type {(error: Problem) => string | false} */
-function adviceFor({ status, code }) {
+function adviceFor({ status, code, progress }) {
+  if (progress) return progress;
   if (status === 412 || ["stale_token", "member_fenced"].includes(code)) return CONFLICT;
   if (["forbidden", "unauthenticated"].includes(code)) return DENIED;
   return code === "guarded" && GUARDED;

@@ -166,6 +166,35 @@ export async function campaignClosingTheDialogStopsAPurge(t) {
   await t.api("DELETE", "queues/long?force=true");
 }
 
+export async function campaignADeniedPurgeReportsItsEarlierBatches(t) {
+  const then = Array.from({ length: 126 }, () => ({ op: "queue.enqueue", queue: "halted", payload: 1 }));
+  for (let batch = 0; batch < 8; batch++) await t.api("POST", "txn", { then });
+  const allow = (...may) => t.api("PUT", "auth/policies/purger", { rules: [{ path: "/queues/halted", may }] });
+  await allow("read", "manage");
+  const page = await t.newTab("queues/halted", { token: (await t.api("POST", "auth/tokens?name=purger&policies=purger")).token });
+  await click(page, "Purge");
+  await onNextWrite(page, async (route) => {
+    const response = await route.fetch();
+    await allow("read");
+    await route.fulfill({ response });
+  });
+  await submit(page, { Reason, "Type halted to confirm": "halted" });
+  await see(page, "dialog .problem", "forbidden");
+  const shown = await page.locator("dialog [role=alert]").innerText();
+  assert.match(shown, /already purged 1,000 tasks/);
+  assert.doesNotMatch(shown, /changed nothing/);
+  await t.api("DELETE", "queues/halted?force=true");
+}
+
+export async function campaignANewPolicyDoesNotReplaceAnExistingOne(t) {
+  const { rules } = await t.api("PUT", "auth/policies/taken", { rules: [{ path: "/kv/taken", may: ["use"] }] });
+  const page = await t.open("access");
+  await click(page, "New policy");
+  await submit(page, { Name: "taken" });
+  await see(page, "dialog .problem", "already exists");
+  assert.deepEqual((await t.api("GET", "auth/policies/taken")).rules, rules);
+}
+
 export async function campaignADoubleClickActsOnceAndNeverConfirms(t) {
   await t.api("PUT", "queues/twice");
   const page = await t.open("queues/twice");

@@ -1,6 +1,6 @@
 // The user's identity, and the policies and access tokens of the cluster.
 
-import { at } from "../api.js";
+import { Problem, asProblem, at, send } from "../api.js";
 import { action, destructiveAction, ifUnchanged, typedJson } from "../dialog.js";
 import { h } from "../dom.js";
 import { badge, brief, code, name, now, text, time } from "../format.js";
@@ -89,13 +89,28 @@ const tokens = (prefix) =>
     ], prefix ? "No token has this prefix." : empty("There are no tokens yet. Create a policy, and then a token:", EXAMPLE_TOKEN)),
   );
 
+/**
+ * A PUT also replaces a policy, and has no parameter to prevent that.
+ * @type {(call: import("../api.js").Call) => Promise<Json>}
+ */
+async function createPolicy(call) {
+  try {
+    await send({ path: call.path });
+  } catch (error) {
+    if (asProblem(error).code !== "policy_not_found") throw error;
+    return (await send(call)).data;
+  }
+  throw new Problem(0, "exists", "A policy with this name already exists. To change it, use its Edit button.");
+}
+
 /** @type {() => Content} */
 const creators = () => [
-  action("New policy", lacksEverywhere("manage", "/auth/policies/"), () => ({
+  action("New policy", lacksEverywhere("manage", "/auth/policies/") || lacksEverywhere("read", "/auth/policies/"), () => ({
     title: "Create a policy",
-    text: "If a policy with this name exists, it is replaced.",
+    text: "If a policy with this name exists, nothing happens.",
     fields: [{ name: "policy", label: "Name", required: true }, rulesField(EXAMPLE_RULES)],
     call: ({ policy, rules }) => putPolicy(policy, rules),
+    perform: createPolicy,
   })),
   action("New token", lacksEverywhere("manage", "/auth/tokens/"), () => ({
     title: "Create an access token",

@@ -1,6 +1,6 @@
 // The list of queues, and the page of one queue.
 
-import { at, send } from "../api.js";
+import { asProblem, at, send } from "../api.js";
 import { action, destructiveAction, typedJson } from "../dialog.js";
 import { h } from "../dom.js";
 import { NONE, badge, brief, count, duration, name, now, number, plural, time } from "../format.js";
@@ -88,10 +88,13 @@ function actions(queue) {
  */
 function inBatches(field, total) {
   const sum = { done: 0, kept: 0, cursor: null, batch: 0 }; // A retry after an error continues with the batch that failed.
+  const fail = (/** @type {unknown} */ error) => {
+    throw Object.assign(asProblem(error), { progress: sum.done ? `Earlier requests have already ${field} ${plural(sum.done, "task")}.` : "" });
+  };
   return async (call, isOpen) => {
     for (let more = true; more && sum.done < total && isOpen(); sum.batch++) {
       const query = { ...call.query, limit: Math.min(BATCH, total - sum.done), cursor: sum.cursor };
-      const { data } = await send({ ...call, query, idempotencyKey: `${call.idempotencyKey}-${sum.batch}` });
+      const { data } = await send({ ...call, query, idempotencyKey: `${call.idempotencyKey}-${sum.batch}` }).catch(fail);
       Object.assign(sum, { done: sum.done + data[field], kept: sum.kept + data.kept, cursor: data.cursor });
       more = data.more;
     }
