@@ -141,9 +141,9 @@ def test_a_lost_response_causes_no_second_effect(everyone):
     def truncated_response_is_no_result(t):
         body = b'{"response_truncated":true}'
         replay = b"HTTP/1.1 200 OK\r\nCoord-Node: n1\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
-        end = t.client([t.relay(first(replay)).url]).send("call", operation="txn", arguments={}).end()
-        # In Python, the use of a missing field raises KeyError.
-        assert end.get("kind") == "other" or "python" in t.driver.name and "response_truncated" in str(end), end
+        for command, arguments in ("call", {"operation": "txn", "arguments": {}}), ("lock", {"name": t.name}):
+            end = t.client([t.relay(first(replay)).url]).send(command, **arguments).end()
+            assert end.get("kind") == "other" and "response_truncated" in end["message"], end
 
     everyone(lock, release, task, claim_whose_response_was_not_stored, truncated_response_is_no_result)
 

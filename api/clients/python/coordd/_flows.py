@@ -34,6 +34,17 @@ def process_name() -> str:
     return _name_of(os.getpid())
 
 
+def is_truncated(reply: Reply) -> bool:
+    return isinstance(reply.value, dict) and "response_truncated" in reply.value
+
+
+def complete_value(reply: Reply) -> Any:
+    """Rejects a truncated response, whose missing fields would look like absent values."""
+    if is_truncated(reply):
+        raise Error(f"the request was executed, but only part of its response was stored: {reply.value}")
+    return reply.value
+
+
 def call(nodes: Nodes, operation: str, arguments: Mapping[str, Any], timeout: Duration | None = None, key: str | None = None,
          fence: Fence = None) -> Flow[Any]:
     grant = fence if isinstance(fence, BaseGrant) else None
@@ -41,7 +52,7 @@ def call(nodes: Nodes, operation: str, arguments: Mapping[str, Any], timeout: Du
         grant.check()
     request = Request(operation, arguments, key=key, fence=fence.fence if isinstance(fence, BaseGrant) else fence)
     try:
-        return (yield from nodes.send(request, None if timeout is None else seconds(timeout))).value
+        return complete_value((yield from nodes.send(request, None if timeout is None else seconds(timeout))))
     except Refused as error:
         if grant and error.code == "fenced":
             grant._tenure.lose(str(error), error.code)
@@ -142,7 +153,7 @@ class Acquisition:
         self.tenure: Tenure | None = None
 
     def _tenure(self, reply: Reply) -> Tenure:
-        return Tenure(self.kind, self.name, self.arguments, reply.value, reply.sent)
+        return Tenure(self.kind, self.name, self.arguments, complete_value(reply), reply.sent)
 
     def acquire(self, patience: float | None = None) -> Flow[Tenure]:
         start = now()
@@ -174,7 +185,7 @@ class Acquisition:
 
     def undo(self) -> Flow[None]:
         if self.tenure is None and self.request and (reply := (yield from recover(self.nodes, self.request))):
-            self.tenure = self._tenure(reply)
+            self.tenure = None if is_truncated(reply) else self._tenure(reply)  # Such a grant expires, because it is not renewed.
         if self.tenure:
             yield from release(self.nodes, self.tenure)
 

@@ -192,7 +192,7 @@ class Worker:
         try:
             start = now()
             reply = await self.engine.streams.run(self.nodes.send(request))
-            result = reply.value or {}  # A replayed response has no fields if it was too large to store.
+            result = reply.value or {}  # A truncated replay has no tasks, so its claim is undone below.
             for each in result.get("finished", []):
                 if each["code"] == "claim_lost":
                     log.warning("the result of task %s/%s was discarded, because its claim had ended", self.queue, each["id"])
