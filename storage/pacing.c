@@ -60,12 +60,19 @@ static int64_t now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
+/* Checks errno after sync_file_range has failed. A network file system can also report a lost write as
+ * EPERM, but only a sandbox rejects a call without flags, which does nothing. */
+static bool is_unavailable(int file)
+{
+    return errno == ENOSYS || (errno == EPERM && sync_file_range(file, 0, 0, 0) != 0);
+}
+
 /* The kernel reports a failure of the device only once, so the flush that follows would hide it. The error
- * becomes EIO, which no caller retries. ENOSYS and EPERM only mean that a sandbox lacks the system call. */
+ * becomes EIO, which no caller retries. */
 static bool sync_step(int file, struct step step, unsigned flags)
 {
     if (!step.writes || sync_file_range(file, step.from, step.to - step.from, flags) == 0) return true;
-    if (errno == ENOSYS || errno == EPERM) return true;
+    if (is_unavailable(file)) return true;
     failed_flushes++;
     errno = EIO;
     return false;
@@ -129,7 +136,8 @@ static void take_piece(struct piece *piece, const struct iovec *parts, int count
     }
 }
 
-/* Behaves like pwritev, except that a failed step is an error even after a part has been written. */
+/* Behaves like pwritev, but returns an error even after a part has been written. A short count would hide
+ * an error that the file system reports only once. */
 static ssize_t write_in_pieces(int file, const struct iovec *parts, int count, off_t at)
 {
     for (ssize_t total = 0;;) {
@@ -138,7 +146,9 @@ static ssize_t write_in_pieces(int file, const struct iovec *parts, int count, o
         if (!piece.size) return total;
         if (!make_room(file, piece.size)) return -1;
         ssize_t written = pwritev(file, piece.parts, piece.count, at + total);
-        if (written <= 0) return total ? total : written;
+        if (written < 0 && errno == EINTR) continue;
+        if (written < 0) return -1;
+        if (written == 0) return total;
         add_write(at + total, written);
         total += written;
     }

@@ -21,7 +21,7 @@ leader=$(leader_of 7461)
 pid=${three[leader - 1]}
 follower=${three[leader % 3]}
 
-calls=(fdatasync write pwrite64 writev sendto read recvfrom epoll_wait poll futex clock_gettime)
+calls=(fdatasync write pwrite64 pwritev writev sendto read recvfrom epoll_wait poll futex clock_gettime)
 events=context-switches,raw_syscalls:sys_enter
 for call in "${calls[@]}"; do events+=,syscalls:sys_enter_$call; done
 metrics=localhost:746$leader/metrics

@@ -23,7 +23,9 @@ static struct {
     off_t queued, clean; /* The file has been queued and written back up to these offsets. */
     off_t backlog_max;   /* The most that was dirty or in flight at any call. */
     unsigned waits, silent_waits, overlapped_waits;
-    int error;
+    int error;            /* Each sync_file_range fails with it, as in a sandbox. */
+    int error_once;       /* The next wait fails with it. The kernel reports a lost write only once. */
+    int write_error_once; /* The next write that does not start the file fails with it. */
     sem_t *paused, *resumed;
 } device;
 
@@ -32,11 +34,27 @@ static void measure_backlog(int64_t file_size)
     if (file_size - device.clean > device.backlog_max) device.backlog_max = file_size - device.clean;
 }
 
+static int fail_once(int *error)
+{
+    errno = *error;
+    *error = 0;
+    return -1;
+}
+
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the C library's names are reserved
+ssize_t pwritev(int file, const struct iovec *parts, int count, off_t at)
+{
+    if (at && device.write_error_once) return fail_once(&device.write_error_once);
+    return pwritev2(file, parts, count, at, 0);
+}
+
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the C library's names are reserved
 int sync_file_range(int file, off64_t from, off64_t size, unsigned flags)
 {
     errno = device.error;
     if (device.error) return -1;
+    if (!flags) return 0;
+    if (flags != SYNC_FILE_RANGE_WRITE && device.error_once) return fail_once(&device.error_once);
     measure_backlog(disk_size(file));
     if (flags & SYNC_FILE_RANGE_WRITE) device.queued = from + size;
     if (flags == SYNC_FILE_RANGE_WRITE) return 0;
@@ -180,6 +198,34 @@ static void a_failed_step_fails_the_write_and_never_looks_like_a_full_disk(void 
     assert_int_equal(pacing_failed_flushes(), before + 2);
 }
 
+/* NFS reports the loss of an earlier write through a later one, and the flush then succeeds. */
+static void an_error_in_the_middle_of_a_divided_write_is_reported(void **unused)
+{
+    (void)unused;
+    struct slice data = slice_of(fixture.bytes, (size_t)3 * MIB);
+    device.write_error_once = EIO;
+    assert_int_equal(disk_write(fixture.file, 0, data), -EIO);
+    device.write_error_once = EDQUOT;
+    assert_int_equal(disk_write(fixture.file, 0, data), -ENOSPC);
+}
+
+/* LMDB treats a short write as a failure of the device. */
+static void an_interruption_does_not_shorten_a_divided_write(void **unused)
+{
+    (void)unused;
+    device.write_error_once = EINTR;
+    pacing_begin(PACING_FAST);
+    assert_int_equal(pwrite(fixture.file, fixture.bytes, MIB, 0), MIB);
+    assert_int_equal(device.write_error_once, 0);
+}
+
+static void a_write_back_that_the_file_system_denies_is_not_mistaken_for_a_sandbox(void **unused)
+{
+    (void)unused;
+    device.error_once = EPERM;
+    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)7 * MIB)), -EIO);
+}
+
 static void a_divided_write_puts_each_byte_in_its_place(void **unused)
 {
     (void)unused;
@@ -203,6 +249,9 @@ static void writes_succeed_in_a_sandbox_without_the_system_call(void **unused)
     device.error = ENOSYS;
     assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)7 * MIB)), 0);
     assert_int_equal(disk_size(fixture.file), 7 * MIB);
+    device.error = EPERM;
+    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)9 * MIB)), 0);
+    assert_int_equal(disk_size(fixture.file), 9 * MIB);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -216,6 +265,9 @@ int main(void)
         TEST(a_commit_on_the_thread_of_the_caller_has_bounded_steps),
         TEST(the_steps_of_other_threads_do_not_hide_a_stalled_commit),
         TEST(a_failed_step_fails_the_write_and_never_looks_like_a_full_disk),
+        TEST(an_error_in_the_middle_of_a_divided_write_is_reported),
+        TEST(an_interruption_does_not_shorten_a_divided_write),
+        TEST(a_write_back_that_the_file_system_denies_is_not_mistaken_for_a_sandbox),
         TEST(a_divided_write_puts_each_byte_in_its_place),
         TEST(writes_succeed_in_a_sandbox_without_the_system_call),
     };
