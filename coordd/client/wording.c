@@ -110,8 +110,19 @@ static const struct phrase *phrase_at(const struct usage *usage, const char *tex
     return NULL;
 }
 
+/* Other errors, such as 403, quote a key or a name, which must stay as the user wrote it. */
+static bool can_name_parameters(const struct response *response)
+{
+    long status = response->status;
+    return status == 400 || status == 410 || status == 422 || status == 423;
+}
+
 void wording_with_options(const struct cli_args *args, const struct response *response, struct buffer *out)
 {
+    if (!can_name_parameters(response)) {
+        buffer_add_text(out, response->reason);
+        return;
+    }
     for (const char *at = add_invalid_option(args, response, out); *at;) {
         const struct phrase *phrase = phrase_at(args->usage, at);
         if (phrase) {

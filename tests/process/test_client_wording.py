@@ -41,6 +41,12 @@ def test_common_errors(node, client):
         assert code == expected_code and message in said, said
 
 
+def test_a_name_that_looks_like_a_parameter_is_printed_unchanged(client):
+    name = "if_match-if_exists-Coord-Fence"
+    code, _, said = ended(client("put", "a", "1", "--fence", f"{name}:7"))
+    assert code == 1 and f"the lock {name};" in said, said
+
+
 class Rejecting(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         body = json.dumps(self.server.problem).encode()
