@@ -134,7 +134,7 @@ def test_the_service(machines):
 
     machine("sh", "-c", f"echo secret >{SECRET}")
     told = machine("sh", "-c", "dpkg --purge coordd 2>&1")
-    assert "The data of coordd is kept" in told and "stays there: cluster-secret" in told
+    assert "The data of coordd is kept" in told and "kept in /etc/coordd: cluster-secret" in told
     assert machine("systemctl", "is-active", "coordd", check=False) == "inactive"
     machine("test", "-d", "/var/lib/private/coordd/data")
     machine("dpkg", "-i", "/coordd.deb")
