@@ -38,6 +38,14 @@ def test_a_waiting_acquire_survives_the_leaders_death(cluster):
         client.close()
 
 
+def test_a_new_leader_counts_the_silence_of_its_predecessor_from_the_failure(cluster):
+    leader = cluster.wait_leader()
+    killed = time.monotonic()
+    cluster.kill9(leader)
+    silent_ms = cluster.member(leader, cluster.wait_leader(but=leader))["silent_ms"]
+    assert silent_ms <= (time.monotonic() - killed) * 1000 + 1
+
+
 def test_waiters_of_a_restarted_node_leave_the_queue(cluster):
     """Their clients are gone with it; those behind them are served."""
     leader, follower, _ = cluster.roles()

@@ -84,12 +84,22 @@ void cluster_view_add_etcd_urls(struct node *node, struct cluster_view *view)
             members[i].etcd_url = arena_copy(&node->turn, slice_text(peer_info_etcd_url(node, id)));
 }
 
+/* A member that has never responded to this leader has been silent since its link failed. If the link is
+ * still up, the silence is known only since the election. */
+static uint64_t silent_ms(const struct node *node, uint64_t member, const struct raft_peer_status *peer)
+{
+    if (peer && peer->heard_ms) return node->now_ms - peer->heard_ms;
+    struct peer_link_state link = peers_state(node->peers, member);
+    uint64_t since_ms = link.up ? node->leader.changed_ms : link.since_ms;
+    if (!since_ms) since_ms = node->opened_ms;
+    return since_ms < node->now_ms ? node->now_ms - since_ms : 0;
+}
+
 static struct cluster_member view_member(struct node *node, const struct raft_member *member,
                                          const struct raft_peer_status *peer)
 {
     bool self = member->node == node->identity.node, leads = member->node == node->status.leader;
     uint64_t last = node->status.last_index, match = self ? last : peer ? peer->match : 0;
-    uint64_t heard_ms = peer && peer->heard_ms ? peer->heard_ms : node->opened_ms;
     return (struct cluster_member){
         .name = slice_text(member->name),
         .id = cluster_view_format_id(node, member->node),
@@ -99,7 +109,7 @@ static struct cluster_member view_member(struct node *node, const struct raft_me
                    (node->leader.term ? is_reachable(node, peer) : peers_state(node->peers, member->node).up),
         .match_index = match,
         .lag = last - match,
-        .silent_ms = self ? 0 : node->now_ms - heard_ms,
+        .silent_ms = self ? 0 : silent_ms(node, member->node, peer),
         .link = link_text(node, member->node)};
 }
 

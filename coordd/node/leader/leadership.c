@@ -126,6 +126,7 @@ static void record_leader_change(struct node *node)
 {
     node->leader.seen_leader = node->status.leader;
     node->leader.seen_term = node->status.term;
+    node->leader.changed_ms = node->now_ms;
     if (node->status.leader) node->leader.exited_leader = 0;
     read_index_restart(node);
     if (!node->status.leader)
