@@ -135,7 +135,7 @@ enum { ADDRESS_SIZE = 300 };
  * Returns false if the node listens only on Unix sockets. */
 static bool local_address(const struct api *api, char address[ADDRESS_SIZE])
 {
-    static const char *const here[] = {"", "127.0.0.1", "0.0.0.0", "[::]", "[::1]", "*"};
+    static const char *const wildcards[] = {"", "0.0.0.0", "[::]", "*"};
     struct slice rest = slice_text(api_listens(api)), listen;
     do listen = slice_take_until(&rest, ',');
     while (slice_starts_with(listen, SLICE("unix:")));
@@ -146,8 +146,10 @@ static bool local_address(const struct api *api, char address[ADDRESS_SIZE])
     const uint8_t *colon = memrchr(listen.data, ':', listen.size);
     struct slice host = slice_of(listen.data, (size_t)(colon - listen.data)),
                  port = slice_skip(listen, host.size);
-    for (size_t i = 0; i < sizeof here / sizeof *here; i++)
-        if (slice_is(host, here[i])) host = SLICE("localhost");
+    for (size_t i = 0; i < sizeof wildcards / sizeof *wildcards; i++)
+        if (slice_is(host, wildcards[i])) host = SLICE("localhost");
+    /* With TLS the address stays, because the certificate may not include the name. */
+    if (!*scheme && (slice_is(host, "127.0.0.1") || slice_is(host, "[::1]"))) host = SLICE("localhost");
     snprintf(address, ADDRESS_SIZE, "%s%.*s%.*s", scheme, SLICE_ARGS(host), SLICE_ARGS(port));
     return true;
 }

@@ -63,6 +63,11 @@ def test_requests(tmp_path, version):
         assert put_too_much(node.connect(version=version))[0] == 413
 
 
+def test_the_console_address_keeps_the_ip_address_that_a_certificate_may_name(tmp_path):
+    with Secure(tmp_path) as node:
+        assert f"console=https://127.0.0.1:{node.secure_port()}/ui/" in node.log_text()
+
+
 def test_who_waits_and_streams(tmp_path):
     with Secure(tmp_path) as node:
         stream = node.connect()
