@@ -112,7 +112,12 @@ static void advise_success(const struct operation *operation, struct slice docum
 {
     const struct tool *tool = operation->tool;
     struct slice remaining = field_of(document, "expires_in_ms", arena);
-    if (tool->without_grant && !field_of(document, "token", arena).size)
+    if (field_of(document, "response_truncated", arena).size)
+        buffer_add_text(advice,
+                        "An earlier call with this idempotency_key succeeded, but only part of its result "
+                        "was stored. A missing field is unknown, not empty. If you need one, read the "
+                        "current state. A task that you claimed returns to its queue when your claim ends.");
+    else if (tool->without_grant && !field_of(document, "token", arena).size)
         buffer_add_text(advice, tool->without_grant);
     else if (tool->with_grant && remaining.size)
         buffer_printf(advice, "Your grant ends in %llu seconds. %s", seconds_of(remaining), tool->with_grant);

@@ -270,6 +270,16 @@ static void show(struct call *call, const struct response *response)
         table_write_object(stdout, response->json, columns, call);
 }
 
+/* An empty line would look like the field's real value. */
+static bool report_lost_field(const struct call *call, const struct response *response)
+{
+    const char *field = cli_option(call->args, "field");
+    if (!field || !response_is_truncated(response) || table_value(response->json, field)) return false;
+    cli_message(call->args,
+                "the request was executed, but the retry returned a truncated response without %s", field);
+    return true;
+}
+
 static bool write_event(void *context, struct json_t *event)
 {
     struct call *call = context;
@@ -315,11 +325,15 @@ static int send_call(struct client *client, struct call *call)
     const char *warning =
         *response_string(&response, "warning") ? response_string(&response, "warning") : response.warning;
     if (*warning) cli_message(call->args, "warning: %s", warning);
-    if (done && raw)
+    int code = EXIT_DONE;
+    if (!done)
+        code = cli_failed(call->args, &response);
+    else if (report_lost_field(call, &response))
+        code = EXIT_NO_RESPONSE;
+    else if (raw)
         cli_value(&response.body);
-    else if (done && !streams)
+    else if (!streams)
         show(call, &response);
-    int code = done ? EXIT_DONE : cli_failed(call->args, &response);
     response_free(&response);
     return code;
 }

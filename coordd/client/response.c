@@ -73,3 +73,8 @@ uint64_t response_number(const struct response *response, const char *name)
 {
     return (uint64_t)json_integer_value(json_object_get(response->json, name));
 }
+
+bool response_is_truncated(const struct response *response)
+{
+    return json_is_true(json_object_get(response->json, "response_truncated"));
+}

@@ -138,12 +138,6 @@ void waiting_report(const struct waiting *waiting, const char *prefix, const str
     buffer_free(&text);
 }
 
-/* Such a response may lack the token or the task, so the grant must be released and requested again. */
-static bool is_truncated(const struct response *response)
-{
-    return json_is_true(json_object_get(response->json, "response_truncated"));
-}
-
 static bool request_grant(struct waiting *waiting, const char *target, uint64_t wait_ms,
                           struct response *response)
 {
@@ -159,7 +153,7 @@ static bool request_grant(struct waiting *waiting, const char *target, uint64_t 
     client_set_poll_hook(waiting->client, waiting->fds, poll_hook, waiting);
     waiting->requested_ms = boot_ms();
     bool granted = client_send(waiting->client, &request, response) &&
-                   (!waiting->is_granted || is_truncated(response) || waiting->is_granted(response));
+                   (!waiting->is_granted || response_is_truncated(response) || waiting->is_granted(response));
     buffer_free(&full_target);
     if (waiting->signal) end_by_signal(waiting);
     return granted;
@@ -223,7 +217,7 @@ static bool try_once(struct waiting *waiting, const char *target, uint64_t wait_
 static bool is_usable(struct waiting *waiting, const struct response *grant)
 {
     waiting->deadlock_check_ms = 0;
-    if (is_truncated(grant)) return false;
+    if (response_is_truncated(grant)) return false; /* It may lack the token or the task. */
     if (waiting->confirm) {
         uint64_t end_ms = waiting->end_ms;
         waiting->end_ms = UINT64_MAX; /* --wait limits only the wait for the grant */

@@ -8,6 +8,7 @@ import pytest
 
 from conftest import Raw
 from tests.support.node import Node, read_answer, until
+from test_mcp import tool
 from test_statuses import acquire, lease, problem
 
 MIB = 1 << 20
@@ -361,3 +362,25 @@ def test_below_level_5_a_truncated_replay_has_only_the_marker(tmp_path):
         for _ in range(2):
             again = keyed(old, "txn", "/v1/txn", {"then": [{"op": "kv.get", "key": "large"}]})
         assert (again[0], again[2]) == (200, {"response_truncated": True})
+
+
+@pytest.mark.parametrize("level", ["4", "5"])
+def test_the_advice_for_a_truncated_claim_assumes_nothing(tmp_path, level):
+    with Node(tmp_path / "data", "--max-level", level) as full:
+        use_up_space_for_large_responses(full)
+        assert full.request("POST", "/v1/queues/q/tasks", {"payload": "x" * 50_000})[0] == 201
+        first, again = (tool(full, "queue_claim", queue="q", worker="w", idempotency_key="claim") for _ in range(2))
+        assert first["tasks"] and again["response_truncated"]
+        assert "missing field is unknown" in again["next"]
+
+
+def test_a_truncated_grant_with_the_longest_name_is_still_checked(tmp_path):
+    path, body = f"/v1/elections/{'e' * 255}/campaign", {"candidate": "c" * 255, "value": "v" * 4000}
+    with Node(tmp_path / "data") as full:
+        use_up_space_for_large_responses(full)
+        for number in range(20):  # These responses take the space that is still left.
+            assert keyed(full, f"rest{number}", f"/v1/elections/{number}/campaign", body)[0] == 201
+        first, again = (keyed(full, "campaign", path, body) for _ in range(2))
+        assert again[2]["response_truncated"] and "value" not in again[2] and again[2]["token"] == first[2]["token"]
+        assert full.request("POST", path.replace("campaign", f"resign?token={first[2]['token']}"))[0] < 300
+        problem(keyed(full, "campaign", path, body), 410, "lease_over")

@@ -262,3 +262,10 @@ def test_a_worker_returns_the_task_of_a_claim_whose_response_was_truncated(clien
     assert node.request("POST", "/v1/queues/truncated/tasks", {"payload": "x"})[0] == 201
     ended(client("work", "truncated", "--tasks=1", "--wait=3s", mock.option, "--", "true"))
     assert node.request("GET", "/v1/queues/truncated")[2]["done"] == 1
+
+
+def test_call_does_not_print_a_truncated_field_as_empty(client, mock):
+    mock.respond = lambda _: from_node(200, {"succeeded": True, "response_truncated": True})
+    assert ended(client("call", "txn", "--field=succeeded", mock.option))[:2] == (0, "true\n")
+    code, printed, said = ended(client("call", "txn", "--field=results.0.status", mock.option))
+    assert (code, printed) == (3, "") and "was executed" in said

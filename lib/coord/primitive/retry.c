@@ -13,7 +13,8 @@
  * next request with the key is done anew. (At level 1 a refusal is kept unless it invites a retry.)
  * 3. A kept answer outlives RETRY_KEPT_MS, counted from when it was given.
  * 4. The large responses of one scope take at most RETRY_LARGE_BYTES. Above that, a response is
- * truncated. Responses stored at level 1 do not count.
+ * truncated. Responses stored at level 1 do not count. Nor do truncated ones, which have at most
+ * SMALL_STRING_MAX bytes in each field.
  * 5. A stored success with status 200 or 201 has a detail exactly if it was truncated (api/call/result.c). */
 #include "coord/primitive/txn.h"
 
