@@ -71,6 +71,7 @@ static void dispatch_request(struct node *node, uint64_t from, unsigned kind, co
         read_index_receive(node, from, data);
         break;
     case WIRE_READ_INDEX_REPLY:
+    case WIRE_RENEWAL_REPLY:
         read_index_receive_reply(node, data);
         break;
     case WIRE_CALL:
@@ -95,6 +96,7 @@ static void dispatch_record(struct node *node, uint64_t from, enum wire_kind kin
     case WIRE_SESSION:
     case WIRE_READ_INDEX:
     case WIRE_READ_INDEX_REPLY:
+    case WIRE_RENEWAL_REPLY:
     case WIRE_CALL:
     case WIRE_ANSWER:
         dispatch_request(node, from, kind, data);

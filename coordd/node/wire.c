@@ -56,6 +56,15 @@ static const struct field read_index_reply_fields[] = {
 static const struct record read_index_reply_record =
     RECORD("wire_told", wire_read_index_reply, read_index_reply_fields);
 
+static const struct field renewal_reply_fields[] = {
+    FIELD(1, UINT, wire_read_index_reply, number, "number"),
+    FIELD(2, UINT, wire_read_index_reply, index, "index"),
+    FIELD(3, LEASES, wire_read_index_reply, remaining_ms, "remaining_ms"),
+    FIELD(4, UINT, wire_read_index_reply, time_ms, "time_ms"),
+};
+static const struct record renewal_reply_record =
+    RECORD("wire_renewal_reply", wire_read_index_reply, renewal_reply_fields);
+
 static const struct field call_fields[] = {
     FIELD(1, UINT, wire_call, number, "number"),
     FIELD(2, UINT, wire_call, code, "code"),
@@ -271,6 +280,7 @@ const struct record *wire_record(enum wire_kind kind)
         [WIRE_ETCD_URL] = &etcd_url_record,
         [WIRE_PRESENCE_REQUEST] = &presence_record,
         [WIRE_PRESENCE] = &presence_record,
+        [WIRE_RENEWAL_REPLY] = &renewal_reply_record,
     };
     // NOLINTNEXTLINE(bugprone-sizeof-expression): the elements of the array are pointers
     return (unsigned)kind < sizeof records / sizeof *records ? records[kind] : NULL;

@@ -46,7 +46,8 @@ enum wire_kind {
     WIRE_JOIN_OBSERVER,
     WIRE_ETCD_URL,         /* The URL at which the sender serves the etcd API. */
     WIRE_PRESENCE_REQUEST, /* The leader asks a follower to confirm its presence (request/presence.h). */
-    WIRE_PRESENCE          /* A follower confirms that its waiting clients are connected. */
+    WIRE_PRESENCE,         /* A follower confirms that its waiting clients are connected. */
+    WIRE_RENEWAL_REPLY     /* Like WIRE_READ_INDEX_REPLY, for a renewal. It adds the leader's entry time. */
 };
 
 struct wire_proposal {
@@ -95,6 +96,7 @@ struct wire_read_index {
 struct wire_read_index_reply {
     uint64_t number, index;
     struct list remaining_ms; /* uint64_t */
+    uint64_t time_ms;         /* Only in WIRE_RENEWAL_REPLY; 0 if the leader does not know the time yet. */
 };
 
 struct wire_call {

@@ -193,6 +193,63 @@ def test_a_small_clock_correction_does_not_end_an_attempt_before_the_deadline_of
         assert time.monotonic() >= max(deadlines)
 
 
+def claim_task(node, timeout):
+    """Returns a function that extends the claim on a node and returns timeout_left_ms."""
+    assert node.request("POST", f"/v1/queues/q/tasks?timeout={timeout}", {"payload": 1})[0] == 201
+    token = node.request("POST", "/v1/queues/q/claim?worker=w&ttl=5m")[2]["token"]
+    return lambda at: at.request("POST", f"/v1/queues/q/tasks/1/extend?token={token}")[2]["timeout_left_ms"]
+
+
+def test_a_small_clock_correction_does_not_reduce_the_reported_timeout(tmp_path):
+    ahead = tmp_path / "ahead"
+    set_clock(ahead, 0)
+    with Node(tmp_path / "data", environment={"SHIM_AHEAD_MS": str(ahead)}, preload=SHIM) as node:
+        assert node.request("PUT", "/v1/kv/k", b"x")[0] == 201
+        set_clock(ahead, 900)
+        began = time.monotonic()
+        left_ms = claim_task(node, "60s")(node)
+        assert left_ms >= 60_000 - 1010 * (time.monotonic() - began) - 5
+
+
+def with_offsets(directory, **offsets_ms):
+    """Returns three nodes that are not started. The file `slow` delays their flushes."""
+    cluster = Cluster(directory, 3)
+    founders = ",".join(f"{name}={cluster.address(name)}" for name in cluster.founders)
+    for name in cluster.founders:
+        set_clock(directory / f"{name}-ahead", offsets_ms.get(name, 0))
+        environment = {"SHIM_AHEAD_MS": str(directory / f"{name}-ahead"), "SHIM_SLOW": str(directory / "slow")}
+        cluster.make(name, "--initial-cluster", founders, environment=environment, preload=SHIM)
+    return cluster
+
+
+def test_followers_report_the_same_timeout_as_the_leader(tmp_path):
+    """Their clocks differ from the leader's, and the claim reaches them late."""
+    with with_offsets(tmp_path) as cluster:
+        until(lambda: cluster["n1"].request("GET", "/v1/cluster")[2].get("level", 0) >= 5, "the level has risen")
+        leader = cluster[cluster.wait_leader()]
+        followers = [name for name, node in cluster.nodes.items() if node is not leader]
+        for name, offset_ms in zip(followers, (-800, 800)):
+            set_clock(tmp_path / f"{name}-ahead", offset_ms)
+        (tmp_path / "slow").write_text("100")
+        left_ms = claim_task(leader, "60s")
+        (tmp_path / "slow").unlink()
+        reports = [left_ms(node) for name in 2 * followers for node in (leader, cluster[name])] + [left_ms(leader)]
+        assert all(later <= earlier + 20 for earlier, later in zip(reports, reports[1:])), reports
+
+
+@pytest.mark.campaign
+def test_a_leader_whose_clock_is_slightly_ahead_does_not_shorten_a_timeout(tmp_path):
+    with with_offsets(tmp_path) as cluster:
+        lead(cluster, "n1")
+        set_clock(tmp_path / "n1-ahead", -800)
+        until(lambda: off_s(cluster["n1"]) < -0.79, "the entry time follows the leader's clock", pause_s=0.2)
+        left_ms = claim_task(cluster["n1"], "60s")
+        began, before_ms = time.monotonic(), left_ms(cluster["n1"])
+        left_ms(cluster["n2"])  # The renewal of its session would also show n2 the leader's time.
+        lead(cluster, "n2")
+        assert left_ms(cluster["n2"]) >= before_ms - 1010 * (time.monotonic() - began) - 200
+
+
 def test_a_backup_goes_on_though_the_clock_is_set_back(tmp_path):
     ahead, ended = tmp_path / "ahead", threading.Event()
     ahead.write_text("3600")

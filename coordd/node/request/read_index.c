@@ -21,6 +21,7 @@
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/renewals.h"
 #include "coordd/node/request/session.h"
+#include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 #include "coordd/watch/watch.h"
@@ -242,6 +243,8 @@ void read_index_receive_reply(struct node *node, const struct wire_read_index_re
     map_remove(&node->request.read_index.by_number, request->number);
     request->confirmed = true;
     request->index = reply->index;
+    request->time_ms = reply->time_ms;
+    if (reply->time_ms) entry_time_limit(node, reply->time_ms + node->saved_ms - request->first_sent_ms);
     if (request->count)
         memcpy(request->remaining_ms, reply->remaining_ms.items,
                request->count * sizeof *request->remaining_ms);

@@ -44,6 +44,7 @@ struct read_request {
     struct answer *answer;  /* The leader's response to a forwarded query. */
     bool confirmed;         /* The leader has replied. */
     uint64_t index;         /* The read index of that reply, or the revision of `answer`. */
+    uint64_t time_ms;       /* The leader's entry time in that reply, or 0. */
     struct arena arena;
 };
 

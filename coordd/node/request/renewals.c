@@ -2,9 +2,9 @@
 #include "coordd/node/request/renewals.h"
 
 #include "coord/access.h"
+#include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/lease/lease_clock.h"
-#include "coord/wall_time.h"
 #include "coordd/node/context.h"
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/lease_handoff.h"
@@ -12,6 +12,8 @@
 #include "coordd/node/request/read_index.h"
 #include "coordd/node/time/entry_time.h"
 #include "coordd/node/wire.h"
+
+enum { RENEWAL_REPLY_LEVEL = 5 };
 
 void renewals_collect(const struct node *node, const struct call *call, struct apply *apply)
 {
@@ -46,12 +48,13 @@ static bool any_is_delayed(struct node *node, const struct apply *apply, uint64_
     return waits;
 }
 
-/* Reads take their time from this node's wall clock, which may be up to a second behind the entry time. A
- * renewal must not then report more of a task's timeout than is left. */
-static void respond(const struct node *node, const struct call *call, struct apply *apply)
+/* Reads take their time from this node's wall clock, which can differ from the entry time by a second.
+ * Workers derive a deadline from a renewal, so it uses the leader's entry time, on which the timers run.
+ * `time_ms` is 0 if that time is unknown. */
+static void respond(const struct node *node, const struct call *call, struct apply *apply, uint64_t time_ms)
 {
-    uint64_t entry_ms = entry_time_wall_ms(node) - wall_time_ahead_ms(node->rows);
-    if (entry_ms > apply->time_ms) apply->time_ms = entry_ms;
+    uint64_t applied_ms = state_mark(node->contents.state).time_ms;
+    if (time_ms) apply->time_ms = time_ms > applied_ms ? time_ms : applied_ms;
     call->operation->renewed(apply, call->args, apply->renewals, apply->renewal_count);
 }
 
@@ -73,7 +76,7 @@ static bool renew_on_leader(struct node *node, struct read_request *request, str
         if (renewal->renewed)
             heartbeats_hear(node->heartbeats, renewal->lease, call->arrived_ms, renewal->note);
     }
-    respond(node, call, apply);
+    respond(node, call, apply, entry_time_known_ms(node));
     return true;
 }
 
@@ -90,7 +93,7 @@ static bool complete_on_follower(struct node *node, struct read_request *request
         apply->renewals[i].renewed = request->remaining_ms[i] != 0;
     }
     if (same) {
-        respond(node, call, apply);
+        respond(node, call, apply, request->time_ms);
         return true;
     }
     return false;
@@ -133,8 +136,11 @@ bool renewals_serve_remote(struct node *node, struct read_request *request)
         request->remaining_ms[i] =
             holds ? lease_clock_remaining(node->leases, request->leases[i], node->saved_ms) : 0;
     }
-    struct wire_read_index_reply reply = {
-        request->remote_number, node->apply.index, {request->remaining_ms, request->count}};
-    node_send(node, request->from, WIRE_READ_INDEX_REPLY, &reply);
+    struct wire_read_index_reply reply = {request->remote_number,
+                                          node->apply.index,
+                                          {request->remaining_ms, request->count},
+                                          entry_time_known_ms(node)};
+    bool timed = request->renews && level_of(node->rows) >= RENEWAL_REPLY_LEVEL;
+    node_send(node, request->from, timed ? WIRE_RENEWAL_REPLY : WIRE_READ_INDEX_REPLY, &reply);
     return true;
 }

@@ -81,6 +81,12 @@ uint64_t entry_time_now_ms(struct node *node)
     return time_ms;
 }
 
+uint64_t entry_time_known_ms(struct node *node)
+{
+    uint64_t time_ms = entry_time_now_ms(node);
+    return node->time.entries.paced_at_ms ? time_ms : 0;
+}
+
 uint64_t entry_time_next(struct node *node)
 {
     uint64_t time_ms = entry_time_now_ms(node);
@@ -106,6 +112,13 @@ void entry_time_follow(struct node *node, uint64_t stamp_ms)
     uint64_t time_ms = correct_ms < max_ms ? correct_ms : max_ms;
     set_paced_time(node, time_ms > stamp_ms ? time_ms : stamp_ms);
     node->time.entries.paced_by_wall = false;
+}
+
+/* Entries do not show that the leader has slowed its time, because they look as if they were delayed. Without
+ * this limit, the entry time would jump forward when this node becomes the leader. */
+void entry_time_limit(struct node *node, uint64_t max_ms)
+{
+    if (node->time.entries.paced_at_ms && paced_now_ms(node) > max_ms) set_paced_time(node, max_ms);
 }
 
 void entry_time_propose_wall_time(struct node *node)

@@ -18,12 +18,16 @@ struct entry_time {
 
 /* On the leader, returns the current entry time. */
 uint64_t entry_time_now_ms(struct node *node);
+/* Like entry_time_now_ms, but returns 0 while the entry time stands still because no clock is trusted yet. */
+uint64_t entry_time_known_ms(struct node *node);
 /* Returns the timestamp for the next entry, which is never lower than the previous one. */
 uint64_t entry_time_next(struct node *node);
 /* `committed_ms` is the timestamp of the newest committed entry. */
 void entry_time_start_leading(struct node *node, uint64_t committed_ms);
 /* On a follower, adjusts the time to an entry that was just applied. */
 void entry_time_follow(struct node *node, uint64_t stamp_ms);
+/* On a follower, lowers the time to `max_ms`, which the leader's time is known not to exceed. */
+void entry_time_limit(struct node *node, uint64_t max_ms);
 /* On the leader, sets the cluster's wall time if it is a second or more away from the correct time. */
 void entry_time_propose_wall_time(struct node *node);
 /* Returns the cluster's wall time, as far as this node knows it. */

@@ -195,20 +195,24 @@ static bool renews(struct slice frame)
     return read && ask.renews;
 }
 
+static bool is_read_index_reply(uint8_t kind)
+{
+    return kind == WIRE_READ_INDEX_REPLY || kind == WIRE_RENEWAL_REPLY;
+}
+
 bool schemes_lose(unsigned from, unsigned to, struct slice frame)
 {
     uint8_t kind = frame.size ? frame.data[0] : 0;
     if (world.calm) return false;
     if (scheme == REFUSAL) return kind == WIRE_REFUSE;
-    if (scheme == STALE)
-        return to == victim && world.now_ms < victim_until_ms && kind != WIRE_READ_INDEX_REPLY;
+    if (scheme == STALE) return to == victim && world.now_ms < victim_until_ms && !is_read_index_reply(kind);
     return scheme == BRIEF && from == victim && renews(frame);
 }
 
 uint64_t schemes_delay_ms(unsigned to, uint8_t kind)
 {
     if (scheme == HELD && kind == WIRE_SESSION) return draw(LATE_QUESTION_MS);
-    bool late = scheme == STALE && to == victim && kind == WIRE_READ_INDEX_REPLY;
+    bool late = scheme == STALE && to == victim && is_read_index_reply(kind);
     if (!late || world.now_ms > victim_until_ms + OLD_ANSWER_MS) return 0;
     return (world.now_ms < victim_until_ms ? victim_until_ms - world.now_ms : OLD_ANSWER_MS) + OLD_ANSWER_MS;
 }

@@ -200,6 +200,19 @@ static void a_small_difference_is_removed_without_shortening_durations(void **st
     rows_memory_free(node.rows);
 }
 
+static void a_follower_does_not_stay_ahead_of_a_leader_that_has_slowed_down(void **state)
+{
+    (void)state;
+    struct node node = {.now_ms = now_ms, .request.session.id = 1, .time.clock.known = true};
+    follow(&node, NOON + now_ms);
+    pass(&node, MINUTE);
+    uint64_t leader_ms = NOON + now_ms - 800;
+    follow(&node, leader_ms);
+    entry_time_limit(&node, leader_ms + 2);
+    entry_time_limit(&node, leader_ms + MINUTE); /* A late reply proves nothing. */
+    assert_int_equal(lead(&node, leader_ms), leader_ms + 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -211,6 +224,7 @@ int main(void)
         cmocka_unit_test_setup(who_follows_keeps_it, begin),
         cmocka_unit_test_setup(the_time_of_day_is_set_and_spans_go_on, begin),
         cmocka_unit_test_setup(a_small_difference_is_removed_without_shortening_durations, begin),
+        cmocka_unit_test_setup(a_follower_does_not_stay_ahead_of_a_leader_that_has_slowed_down, begin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

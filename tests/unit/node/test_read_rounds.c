@@ -118,9 +118,9 @@ static void a_lease_that_was_unknown_when_the_round_began_needs_another_round(vo
     turn();
     run_connected(TURN_MS);
     assert_true(lease_exists(lease));
-    assert_null(take_frame(WIRE_READ_INDEX_REPLY));
+    assert_null(take_frame(WIRE_RENEWAL_REPLY));
     run_connected(AMPLE_MS);
-    const struct wire_read_index_reply *told = take_frame(WIRE_READ_INDEX_REPLY);
+    const struct wire_read_index_reply *told = take_frame(WIRE_RENEWAL_REPLY);
     assert_true(told && *(const uint64_t *)told->remaining_ms.items > 0);
 }
 
