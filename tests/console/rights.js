@@ -292,6 +292,22 @@ export async function campaignATaskOfAScheduleIsNotADeadLetterCopy(t) {
   await see(page, "button", "Run now");
 }
 
+export async function campaignADeadCopyFromAQueueNamedLikeAScheduleIsACopy(t) {
+  const kill = async (queue) => {
+    const [{ id, token }] = (await t.api("POST", `queues/${queue}/claim?worker=w`)).tasks;
+    await t.api("POST", `queues/${queue}/tasks/${id}/fail?token=${token}`);
+    return id;
+  };
+  await t.api("PUT", "queues/at-dead?max_attempts=1");
+  await t.api("PUT", "queues/%40at?max_attempts=1&dead_letter=at-dead");
+  await t.api("POST", "queues/%40at/tasks");
+  const original = await kill("%40at");
+  await see(await t.open(`queues/at-dead/tasks/${await kill("at-dead")}`), "dt", "Copy of");
+  await t.api("PUT", `schedules/at%2F${original}?queue=at-dead&every=24h`); // Its tasks have the same origin.
+  await t.api("POST", `schedules/at%2F${original}/run`);
+  await see(await t.newTab(`queues/at-dead/tasks/${await kill("at-dead")}`), "dt", "Schedule");
+}
+
 export async function campaignAPrefixCannotBeDeletedIfSomeOfItsKeysAreHidden(t) {
   for (const key of ["hidden", "shown"]) await t.api("PUT", `kv/partly/${key}`, "x");
   const token = await createToken(t, "partly", [{ path: "/kv/partly/", may: ["manage"] }, { path: "/kv/partly/shown", may: ["read"] }]);

@@ -25,11 +25,12 @@ export function taskLink(queue, reference) {
 
 /**
  * Returns the source queue of a dead-letter copy, or null for any other task. An origin is QUEUE/ID or @SCHEDULE. A queue's name can
- * also start with "@", but only a copy has a cause of death before it dies.
+ * also start with "@", but only a copy has a cause of death before it dies, or an attempt that ended before it was enqueued.
  * @type {(task: Json) => string | null}
  */
-function sourceQueue({ origin, state, dead_reason }) {
-  const isCopy = origin && (!origin.startsWith("@") || (dead_reason && state !== "dead"));
+function sourceQueue({ origin, state, dead_reason, history, enqueued_at }) {
+  const hasInherited = (dead_reason && state !== "dead") || history.some((/** @type {Json} */ { ended }) => ended <= enqueued_at);
+  const isCopy = /\/\d+$/.test(origin ?? "") && (!origin.startsWith("@") || hasInherited);
   return isCopy ? origin.slice(0, origin.lastIndexOf("/")) : null;
 }
 
