@@ -364,6 +364,17 @@ def test_below_level_5_a_truncated_replay_has_only_the_marker(tmp_path):
         assert (again[0], again[2]) == (200, {"response_truncated": True})
 
 
+def test_the_longest_join_and_lease_responses_are_never_truncated(tmp_path):
+    """The command line relies on this. If the responses counted as large, 40 of them would use up the remaining space."""
+    requests = [("PUT", f"/v1/groups/{'g' * 255}/members/{'m' * 128}"), ("POST", f"/v1/leases?owner={'o' * 255}")]
+    with Node(tmp_path / "data", "--max-level", "4") as old:
+        use_up_space_for_large_responses(old)
+        for method, path in requests:
+            for number in range(40):
+                first, again = (keyed(old, f"{method}{number}", path, None, method) for _ in range(2))
+                assert replayed(again) and again[2].keys() == first[2].keys() and again[2]["lease"]
+
+
 @pytest.mark.parametrize("level", ["4", "5"])
 def test_the_advice_for_a_truncated_claim_assumes_nothing(tmp_path, level):
     with Node(tmp_path / "data", "--max-level", level) as full:
