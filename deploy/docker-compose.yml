@@ -14,7 +14,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  stop_grace_period: 15s
+  stop_grace_period: 60s
   logging: {driver: json-file, options: {max-size: 10m, max-file: "3"}}
   depends_on:
     secret: {condition: service_completed_successfully}

@@ -45,6 +45,12 @@ def test_the_unit_and_the_settings_know_the_place(prefix):
         assert "/usr/" not in text and " /etc/" not in text
 
 
+def test_every_service_manager_allows_the_same_time_for_a_shutdown():
+    limits = {"coordd.service": r"TimeoutStopSec=(\d+)", "docker-compose.yml": r"stop_grace_period: (\d+)s",
+              "kubernetes/coordd.yaml": r"terminationGracePeriodSeconds: (\d+)"}
+    assert len({re.search(limit, (TOP / "deploy" / name).read_text(encoding="utf-8"))[1] for name, limit in limits.items()}) == 1
+
+
 def test_every_setting_of_the_file_is_taken(prefix, tmp_path):
     """Also those that stand in it as comments."""
     text = (prefix / "etc" / "coordd" / "coordd.conf").read_text(encoding="utf-8")
