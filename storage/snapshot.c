@@ -6,6 +6,7 @@
 #include "coord/level.h"
 #include "storage/datadir_internal.h"
 #include "storage/disk.h"
+#include "storage/pacing.h"
 #include "storage/snapshot_chunk.h"
 #include "storage/state_view.h"
 #include "storage/worker.h"
@@ -139,11 +140,19 @@ bool snapshot_step(struct snapshot *snapshot, size_t bytes)
 
 /* --- the thread --- */
 
+/* The file need not be durable. But without flushes, the kernel would write all of it back in one burst,
+ * and a flush of the log would wait behind it without any sign of progress. */
 static void write_all(void *context)
 {
     struct snapshot *snapshot = context;
-    while (!atomic_load(&snapshot->stopped) && snapshot_step(snapshot, STEP_BYTES))
+    uint64_t flushed = 0;
+    while (!atomic_load(&snapshot->stopped) && snapshot_step(snapshot, STEP_BYTES)) {
+        if (snapshot->size - flushed >= PACING_STEP_BYTES) {
+            if (disk_sync(snapshot->file)) break;
+            flushed = snapshot->size;
+        }
         worker_throttle(&snapshot->stopped);
+    }
     snapshot->failed |= snapshot->view != NULL;
     close_view(snapshot);
 }

@@ -4,8 +4,8 @@
  * position, all rows in key order, and finally the row count and the digest. Each chunk has a CRC-32C,
  * which is verified before any of its rows is used.
  *
- * The sender writes the snapshot incrementally from a read transaction into a file. The file is never
- * flushed, because it can be recreated at any time and is removed at startup. The sender never restores
+ * The sender writes the snapshot incrementally from a read transaction into a file. The file is not
+ * durable, because it can be recreated at any time and is removed at startup. The sender never restores
  * its own state from it.
  *
  * The receiver builds a new state directory as the chunks arrive, and then switches to it atomically
@@ -36,8 +36,8 @@ struct snapshot *snapshot_begin(struct datadir *directory, struct state *state,
 /* Writes about `bytes` more bytes. Returns false when the snapshot has finished and released its read
  * transaction. It is then either complete or, after a write error such as a full disk, failed. */
 bool snapshot_step(struct snapshot *snapshot, size_t bytes);
-/* Writes the whole snapshot in a worker thread (worker.h), as an alternative to snapshot_step. Returns
- * false if no thread can be created. */
+/* Writes the whole snapshot in a worker thread (worker.h), which calls snapshot_step and flushes the file
+ * at intervals to bound its dirty pages. Returns false if no thread can be created. */
 bool snapshot_write(struct snapshot *snapshot);
 /* Asks the worker thread to stop soon. An unfinished snapshot then counts as failed. */
 void snapshot_stop(struct snapshot *snapshot);

@@ -7,10 +7,12 @@
 #include "coordd/node/wire.h"
 #include "storage/snapshot.h"
 
+#include <stdio.h>
+
 enum {
-    STEP_BYTES = 1024 * 1024, /* How much of the snapshot is written per turn. */
-    KEEP_MS = 10000,          /* How long a snapshot is kept after a member last needed it. */
-    RETRY_MS = 1000,          /* The pause after a failed attempt to create a snapshot. */
+    POLL_MS = 10,    /* How often to check whether the snapshot has been written. */
+    KEEP_MS = 10000, /* How long a snapshot is kept after a member last needed it. */
+    RETRY_MS = 1000, /* The pause after a failed attempt to create a snapshot. */
 };
 
 /* Returns the term in which this node may send snapshots, or 0. An elected leader sends them even before
@@ -44,6 +46,11 @@ static void begin(struct node *node)
     char error[256] = "";
     if (sender->failed_ms && node->now_ms < sender->failed_ms + RETRY_MS) return;
     sender->snapshot = snapshot_sender_begin(node, error, sizeof error);
+    if (sender->snapshot && !snapshot_write(sender->snapshot)) {
+        discard(node);
+        snprintf(error, sizeof error, "cannot create a thread");
+    }
+    sender->writing = sender->snapshot != NULL;
     sender->failed_ms = *error ? node->now_ms : 0;
     if (sender->snapshot)
         LOG(INFO, "writing a snapshot for a member that is far behind",
@@ -58,15 +65,15 @@ static bool is_usable(const struct node *node)
     return snapshot && snapshot_place(snapshot)->index + 1 >= node->view.first_index;
 }
 
-static void continue_writing(struct node *node)
+static void poll_writing(struct node *node)
 {
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
-    if (snapshot_step(sender->snapshot, STEP_BYTES)) return;
     if (snapshot_failed(sender->snapshot)) {
         LOG_FACT(ERROR, "the disk is full: cannot write a snapshot for a lagging member; retrying");
         sender->failed_ms = node->now_ms;
         discard(node);
-    } else {
+    } else if (snapshot_complete(sender->snapshot)) {
+        sender->writing = false;
         node->view.snapshots++;
     }
 }
@@ -114,19 +121,18 @@ void snapshot_sender_send(struct node *node)
     struct raft_peer_status peers[RAFT_MEMBERS_MAX];
     size_t count = sending_term(node) ? raft_peers(node->raft, peers) : 0;
     bool wanted = false;
+    if (sender->snapshot && sender->writing) poll_writing(node);
     for (size_t i = 0; i < count; i++) {
         bool reachable = peers[i].heard_ms && node->now_ms - peers[i].heard_ms < node->settings.election_ms;
         if (peers[i].state != RAFT_PEER_NEEDS_SNAPSHOT || !reachable) continue;
         wanted = true;
-        if (sender->snapshot && snapshot_complete(sender->snapshot) && is_usable(node))
-            send_to(node, peers[i].node);
+        if (is_usable(node) && !sender->writing) send_to(node, peers[i].node);
     }
     if (wanted) sender->wanted_ms = node->now_ms;
     if (wanted && !is_usable(node)) {
         discard(node);
         begin(node);
     }
-    if (sender->snapshot && !snapshot_complete(sender->snapshot)) continue_writing(node);
     if (sender->snapshot && node->now_ms >= sender->wanted_ms + KEEP_MS) discard(node);
 }
 
@@ -157,7 +163,7 @@ uint64_t snapshot_sender_next_ms(const struct node *node)
     const struct snapshot_sender *sender = &node->disk.snapshot_sender;
 
     if (!sender->snapshot) return UINT64_MAX;
-    return snapshot_complete(sender->snapshot) ? node->now_ms + node->settings.heartbeat_ms : 0;
+    return node->now_ms + (sender->writing ? POLL_MS : node->settings.heartbeat_ms);
 }
 
 void snapshot_sender_close(struct node *node)

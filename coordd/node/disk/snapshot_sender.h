@@ -1,6 +1,6 @@
 /* The leader sends a snapshot to members that need entries which its log no longer has.
  *
- * It writes a snapshot of its last committed state, a little in each turn, and sends it in chunks. The
+ * It writes a snapshot of its last committed state, on a separate thread, and sends it in chunks. The
  * receiver acknowledges with the number of the chunk that it wants next, and after a pause without progress
  * the leader resends from there. One snapshot serves all members, as long as the log has the entries that
  * follow it. */
@@ -16,6 +16,7 @@ struct node;
 
 struct snapshot_sender {
     struct snapshot *snapshot; /* The snapshot that is being written or sent, or NULL. */
+    bool writing;              /* The node has not yet seen the thread finish that snapshot. */
     uint64_t wanted_ms;        /* When a member last needed it. */
     uint64_t failed_ms;        /* When the last attempt to create one failed, or 0. */
     struct transfer transfers[RAFT_MEMBERS_MAX];
@@ -25,7 +26,8 @@ struct snapshot_sender {
 /* Starts a snapshot of the last committed state, for a member or for a backup. Returns NULL with the cause in
  * `error`, or with `error` untouched if the caller should try again in a later turn. */
 struct snapshot *snapshot_sender_begin(struct node *node, char *error, size_t error_size);
-/* Writes and sends the next part. Call it before the Raft output is taken. */
+/* Starts a snapshot if a member needs one, and sends the next chunks.
+ * Call it before the Raft output is taken. */
 void snapshot_sender_send(struct node *node);
 void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *ack);
 uint64_t snapshot_sender_next_ms(const struct node *node);

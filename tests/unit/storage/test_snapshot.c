@@ -167,6 +167,44 @@ static void a_thread_writes_it_beside_the_caller(void **state)
     assert_int_equal(state_check(f->to.contents.state), 4000);
 }
 
+static struct {
+    char path[512];
+    off_t flushed, dirty_max;
+} written;
+
+static void measure_dirty_bytes(void)
+{
+    struct stat facts;
+    if (stat(written.path, &facts)) return;
+    if (facts.st_size - written.flushed > written.dirty_max)
+        written.dirty_max = facts.st_size - written.flushed;
+    written.flushed = facts.st_size;
+}
+
+static void its_thread_leaves_few_bytes_for_the_kernel_to_write_back(void **state)
+{
+    enum { MIB = 1024 * 1024 };
+    struct fixture *f = *state;
+    make_rows(&f->from, 10000, 1000);
+    snprintf(written.path, sizeof written.path, "%s/snap/00000000000000000001-1.snap", f->from.path);
+    faults.before_sync = measure_dirty_bytes;
+    assert_true(begin_sending(f) && snapshot_write(f->snapshot));
+    while (!snapshot_complete(f->snapshot)) assert_false(snapshot_failed(f->snapshot));
+    faults.before_sync = NULL;
+    measure_dirty_bytes();
+    assert_in_range(written.dirty_max, 2 * MIB, 3 * MIB);
+}
+
+/* The pages that were not written back may be lost from the cache. */
+static void a_failed_flush_fails_the_snapshot(void **state)
+{
+    struct fixture *f = *state;
+    make_rows(&f->from, 4000, 1000);
+    faults.sync = (struct fault){.countdown = 1, .error = EIO};
+    assert_true(begin_sending(f) && snapshot_write(f->snapshot));
+    while (!snapshot_failed(f->snapshot)) assert_false(snapshot_complete(f->snapshot));
+}
+
 static void its_thread_stops_when_it_is_told(void **state)
 {
     struct fixture *f = *state;
@@ -317,6 +355,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(rows_of_every_size_fit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_step_writes_about_what_it_is_told, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_thread_writes_it_beside_the_caller, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(its_thread_leaves_few_bytes_for_the_kernel_to_write_back, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_failed_flush_fails_the_snapshot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(its_thread_stops_when_it_is_told, set_up, tear_down),
         cmocka_unit_test_setup_teardown(its_file_goes_with_it_or_with_a_start, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_room_of_its_file_is_given_back_by_another_thread, set_up,
