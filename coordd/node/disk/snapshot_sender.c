@@ -27,6 +27,7 @@ static void discard(struct node *node)
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
     if (sender->snapshot) snapshot_end(sender->snapshot);
     sender->snapshot = NULL;
+    sender->canceled = false;
     sender->transfer_count = 0;
 }
 
@@ -69,12 +70,26 @@ static void poll_writing(struct node *node)
 {
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
     if (snapshot_failed(sender->snapshot)) {
-        LOG_FACT(ERROR, "the disk is full: cannot write a snapshot for a lagging member; retrying");
+        if (!sender->canceled)
+            LOG_FACT(ERROR, "the disk is full: cannot write a snapshot for a lagging member; retrying");
         sender->failed_ms = node->now_ms;
         discard(node);
     } else if (snapshot_complete(sender->snapshot)) {
         sender->writing = false;
         node->view.snapshots++;
+    }
+}
+
+/* Does not wait for the thread, whose flush can take longer than an election timeout on a slow disk. */
+void snapshot_sender_cancel(struct node *node)
+{
+    struct snapshot_sender *sender = &node->disk.snapshot_sender;
+    if (!sender->snapshot) return;
+    if (snapshot_complete(sender->snapshot) || snapshot_failed(sender->snapshot)) {
+        discard(node);
+    } else {
+        snapshot_stop(sender->snapshot);
+        sender->canceled = true;
     }
 }
 
@@ -133,7 +148,7 @@ void snapshot_sender_send(struct node *node)
         discard(node);
         begin(node);
     }
-    if (sender->snapshot && node->now_ms >= sender->wanted_ms + KEEP_MS) discard(node);
+    if (node->now_ms >= sender->wanted_ms + KEEP_MS) snapshot_sender_cancel(node);
 }
 
 void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *ack)

@@ -17,6 +17,7 @@ struct node;
 struct snapshot_sender {
     struct snapshot *snapshot; /* The snapshot that is being written or sent, or NULL. */
     bool writing;              /* The node has not yet seen the thread finish that snapshot. */
+    bool canceled;             /* The node has asked that thread to stop. */
     uint64_t wanted_ms;        /* When a member last needed it. */
     uint64_t failed_ms;        /* When the last attempt to create one failed, or 0. */
     struct transfer transfers[RAFT_MEMBERS_MAX];
@@ -29,6 +30,9 @@ struct snapshot *snapshot_sender_begin(struct node *node, char *error, size_t er
 /* Starts a snapshot if a member needs one, and sends the next chunks.
  * Call it before the Raft output is taken. */
 void snapshot_sender_send(struct node *node);
+/* Frees the snapshot and its file. If the snapshot is still being written, this only asks its thread to stop,
+ * and a later call to this function or to snapshot_sender_send frees it. */
+void snapshot_sender_cancel(struct node *node);
 void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *ack);
 uint64_t snapshot_sender_next_ms(const struct node *node);
 /* Lowers `index`, up to which the log is to be trimmed, so that the entries after the snapshot remain. */

@@ -1,0 +1,180 @@
+// links: daemon -Wl,--allow-multiple-definition -Wl,--wrap=raftlog_append
+/* A node gives up a snapshot that it writes for a member. The test controls the clock, and decides when the
+ * snapshot's thread finishes. */
+#include "coord/primitive/lease/lease.h"
+#include "coordd/clock.h"
+#include "coordd/log.h"
+#include "coordd/node/context.h"
+#include "coordd/node/node.h"
+#include "coordd/peers/peers.h"
+#include "storage/raftlog.h"
+#include "storage/snapshot.h"
+#include "tests/unit/storage/storage_test.h"
+
+enum { TURN_MS = 100, FEW_TURNS = 10, MANY_TURNS = 200 };
+
+static uint64_t now_ms = 100000;
+static bool log_full;
+static char *directory;
+static struct mailbox *mailbox;
+static struct node *node;
+static struct snapshot {
+    struct snapshot_place place;
+    bool stopped, complete, failed, ended;
+    bool waited; /* The node thread has waited for the snapshot's thread. */
+} written;
+
+/* --- replacements for the clocks, the API threads, the log and the snapshot --- */
+
+uint64_t boottime_ms(void)
+{
+    return now_ms;
+}
+
+uint64_t steady_us(void)
+{
+    return now_ms * 1000;
+}
+
+void peers_wait(struct peers *peers, uint64_t until_ms)
+{
+    (void)peers, (void)until_ms;
+    now_ms += TURN_MS;
+}
+
+void mailbox_deliver(struct call *calls)
+{
+    if (calls) call_free(calls);
+}
+
+// NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker defines these names
+int __real_raftlog_append(struct raftlog *log, const struct raftlog_write *write);
+int __wrap_raftlog_append(struct raftlog *log, const struct raftlog_write *write);
+int __wrap_raftlog_append(struct raftlog *log, const struct raftlog_write *write)
+{
+    return log_full ? -ENOSPC : __real_raftlog_append(log, write);
+}
+// NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+
+void snapshot_stop(struct snapshot *snapshot)
+{
+    snapshot->stopped = true;
+}
+
+bool snapshot_complete(const struct snapshot *snapshot)
+{
+    return snapshot->complete;
+}
+
+bool snapshot_failed(const struct snapshot *snapshot)
+{
+    return snapshot->failed;
+}
+
+const struct snapshot_place *snapshot_place(const struct snapshot *snapshot)
+{
+    return &snapshot->place;
+}
+
+void snapshot_end(struct snapshot *snapshot)
+{
+    snapshot->waited = !snapshot->complete && !snapshot->failed;
+    snapshot->ended = true;
+}
+
+/* --- tests --- */
+
+static void run(int turns)
+{
+    for (int i = 0; i < turns; i++) node_turn(node);
+}
+
+static int begin_writing(void **state)
+{
+    (void)state;
+    char error[256] = "";
+    directory = temporary_directory();
+    mailbox = mailbox_new();
+    struct node_settings settings = {
+        .data_dir = directory, .heartbeat_ms = TURN_MS, .election_ms = 1000, .mailbox = mailbox};
+    node = node_open(&settings, error, sizeof error);
+    if (!node) return -1;
+    for (int i = 0; i < MANY_TURNS && !mailbox_view(mailbox).ready; i++) node_turn(node);
+    written = (struct snapshot){0};
+    node->disk.snapshot_sender =
+        (struct snapshot_sender){.snapshot = &written, .writing = true, .wanted_ms = now_ms};
+    return 0;
+}
+
+static int close_node(void **state)
+{
+    (void)state;
+    log_full = false;
+    node_close(node);
+    mailbox_free(mailbox);
+    remove_tree(directory);
+    free(directory);
+    return 0;
+}
+
+static void block_the_log(void)
+{
+    struct call *call = call_new();
+    call->operation = operation_lease_create;
+    call->args = arena_alloc(&call->arena, call->operation->args->size);
+    memcpy((char *)call->args + record_field(call->operation->args, SLICE("ttl"))->offset, &(uint64_t){60000},
+           sizeof(uint64_t));
+    call->arrived_ms = now_ms;
+    log_full = true;
+    mailbox_submit(mailbox, call);
+    run(FEW_TURNS);
+    assert_true(node->disk.saving.blocked);
+}
+
+static void assert_freed_after_its_thread_has_stopped(void)
+{
+    assert_false(written.waited);
+    assert_true(written.stopped);
+    written.failed = true;
+    run(1);
+    assert_true(written.ended);
+}
+
+/* On a slow disk, the thread's flush can take longer than an election timeout. */
+static void the_node_does_not_wait_for_a_snapshot_that_no_member_needs(void **state)
+{
+    (void)state;
+    run(MANY_TURNS);
+    assert_freed_after_its_thread_has_stopped();
+}
+
+/* The snapshot's file may be what has filled the disk. */
+static void a_blocked_log_stops_the_writing_of_a_snapshot(void **state)
+{
+    (void)state;
+    block_the_log();
+    assert_freed_after_its_thread_has_stopped();
+}
+
+static void a_blocked_log_frees_a_complete_snapshot(void **state)
+{
+    (void)state;
+    written.complete = true;
+    run(FEW_TURNS);
+    assert_false(written.ended);
+    block_the_log();
+    assert_true(written.ended);
+}
+
+int main(void)
+{
+    log_configure("error", "text");
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_node_does_not_wait_for_a_snapshot_that_no_member_needs,
+                                        begin_writing, close_node),
+        cmocka_unit_test_setup_teardown(a_blocked_log_stops_the_writing_of_a_snapshot, begin_writing,
+                                        close_node),
+        cmocka_unit_test_setup_teardown(a_blocked_log_frees_a_complete_snapshot, begin_writing, close_node),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
