@@ -1,11 +1,12 @@
-// links: daemon -Wl,--allow-multiple-definition -Wl,--wrap=raftlog_append
-/* A node gives up a snapshot that it writes for a member. The test controls the clock, and decides when the
- * snapshot's thread finishes. */
+// links: daemon -Wl,--allow-multiple-definition -Wl,--wrap=raftlog_append,--wrap=raft_peers
+/* When a node sends a snapshot to a member, and when it gives the snapshot up. The test controls the clock,
+ * and decides when the snapshot's thread finishes. */
 #include "coord/primitive/lease/lease.h"
 #include "coordd/clock.h"
 #include "coordd/log.h"
 #include "coordd/node/context.h"
 #include "coordd/node/node.h"
+#include "coordd/node/wire.h"
 #include "coordd/peers/peers.h"
 #include "storage/raftlog.h"
 #include "storage/snapshot.h"
@@ -14,7 +15,8 @@
 enum { TURN_MS = 100, FEW_TURNS = 10, MANY_TURNS = 200 };
 
 static uint64_t now_ms = 100000;
-static bool log_full;
+static bool log_full, member_lags;
+static unsigned chunks_sent;
 static char *directory;
 static struct mailbox *mailbox;
 static struct node *node;
@@ -24,7 +26,7 @@ static struct snapshot {
     bool waited; /* The node thread has waited for the snapshot's thread. */
 } written;
 
-/* --- replacements for the clocks, the API threads, the log and the snapshot --- */
+/* --- replacements for the clocks, the API threads, the network, the log and the snapshot --- */
 
 uint64_t boottime_ms(void)
 {
@@ -54,7 +56,35 @@ int __wrap_raftlog_append(struct raftlog *log, const struct raftlog_write *write
 {
     return log_full ? -ENOSPC : __real_raftlog_append(log, write);
 }
+
+size_t __real_raft_peers(const struct raft *raft, struct raft_peer_status *peers);
+size_t __wrap_raft_peers(const struct raft *raft, struct raft_peer_status *peers);
+size_t __wrap_raft_peers(const struct raft *raft, struct raft_peer_status *peers)
+{
+    if (!member_lags) return __real_raft_peers(raft, peers);
+    peers[0] = (struct raft_peer_status){.node = 2, .state = RAFT_PEER_NEEDS_SNAPSHOT, .heard_ms = now_ms};
+    return 1;
+}
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+
+bool node_send(struct node *sender, uint64_t to, enum wire_kind kind, const void *data)
+{
+    (void)sender, (void)to, (void)data;
+    chunks_sent += kind == WIRE_CHUNK;
+    return true;
+}
+
+uint64_t snapshot_chunks(const struct snapshot *snapshot)
+{
+    return snapshot->complete ? 1 : 0;
+}
+
+bool snapshot_chunk(struct snapshot *snapshot, uint64_t number, struct arena *arena, struct slice *chunk)
+{
+    (void)number, (void)arena;
+    *chunk = SLICE("rows");
+    return snapshot->complete;
+}
 
 void snapshot_stop(struct snapshot *snapshot)
 {
@@ -109,7 +139,7 @@ static int begin_writing(void **state)
 static int close_node(void **state)
 {
     (void)state;
-    log_full = false;
+    log_full = member_lags = false;
     node_close(node);
     mailbox_free(mailbox);
     remove_tree(directory);
@@ -166,6 +196,16 @@ static void a_blocked_log_frees_a_complete_snapshot(void **state)
     assert_true(written.ended);
 }
 
+/* The leader may need the lagging member to commit the first entry of its term. */
+static void an_elected_leader_sends_a_snapshot_before_it_serves(void **state)
+{
+    (void)state;
+    written.complete = member_lags = true;
+    node->leader.term = 0;
+    snapshot_sender_send(node);
+    assert_int_equal(chunks_sent, 1);
+}
+
 int main(void)
 {
     log_configure("error", "text");
@@ -175,6 +215,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_blocked_log_stops_the_writing_of_a_snapshot, begin_writing,
                                         close_node),
         cmocka_unit_test_setup_teardown(a_blocked_log_frees_a_complete_snapshot, begin_writing, close_node),
+        cmocka_unit_test_setup_teardown(an_elected_leader_sends_a_snapshot_before_it_serves, begin_writing,
+                                        close_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
