@@ -44,7 +44,7 @@ target_link_libraries(coordd_next PRIVATE daemon)
 
 # A node that finds its state different from that of the others.
 add_executable(coordd_odd ${programs} odd.c)
-target_link_options(coordd_odd PRIVATE -Wl,--wrap=state_mark)
+target_link_options(coordd_odd PRIVATE -Wl,--wrap=state_mark,--wrap=digests_take)
 target_link_libraries(coordd_odd PRIVATE daemon)
 
 list(TRANSFORM released_versions REPLACE "(.+)" "${released_builds}/\\1/build/coordd" OUTPUT_VARIABLE released)

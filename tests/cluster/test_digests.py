@@ -76,6 +76,8 @@ def test_the_file_that_keeps_it_from_starting_can_be_removed(cluster):
     assert cluster["n3"].wait_exit() == 1
     (cluster["n3"].data / "differs").unlink()
     cluster.restart("n3")
+    write_past_a_digest(cluster, "n1")
+    assert cluster["n3"].request("PUT", "/v1/kv/after", "x")[0] == 201
 
 
 def test_without_a_quorum_that_agrees_all_go_on(tmp_path):
