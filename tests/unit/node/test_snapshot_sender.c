@@ -140,6 +140,7 @@ static int close_node(void **state)
 {
     (void)state;
     log_full = member_lags = false;
+    if (node->disk.saving.blocked) run(FEW_TURNS); /* The waiting request is freed with its response. */
     node_close(node);
     mailbox_free(mailbox);
     remove_tree(directory);
