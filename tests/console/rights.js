@@ -305,7 +305,7 @@ export async function campaignADeadCopyFromAQueueNamedLikeAScheduleIsACopy(t) {
   await see(await t.open(`queues/at-dead/tasks/${await kill("at-dead")}`), "dt", "Copy of");
   await t.api("PUT", `schedules/at%2F${original}?queue=at-dead&every=24h`); // Its tasks have the same origin.
   await t.api("POST", `schedules/at%2F${original}/run`);
-  await see(await t.newTab(`queues/at-dead/tasks/${await kill("at-dead")}`), "dt", "Schedule");
+  await see(await t.newTab(`queues/at-dead/tasks/${await kill("at-dead")}`), "dt", "Origin");
 }
 
 export async function campaignAPrefixCannotBeDeletedIfSomeOfItsKeysAreHidden(t) {

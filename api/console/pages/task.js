@@ -34,9 +34,23 @@ function sourceQueue({ origin, state, dead_reason, history, enqueued_at }) {
   return isCopy ? origin.slice(0, origin.lastIndexOf("/")) : null;
 }
 
+/**
+ * Without that evidence, an origin such as "@a/17" can be a schedule or a task of the queue "@a".
+ * @type {(task: Json) => boolean}
+ */
+const hasAmbiguousOrigin = (task) => !sourceQueue(task) && /\/\d+$/.test(task.origin ?? "");
+
+/** @type {(task: Json) => string} */
+function redriveText(task) {
+  if (sourceQueue(task)) return `This returns the dead-letter copy to its source, ${task.origin}.`;
+  if (!hasAmbiguousOrigin(task)) return "The task becomes ready to run again.";
+  return `The task runs again. If it is a dead-letter copy, it returns to ${task.origin}, and you also need manage on that queue.`;
+}
+
 /** @type {(task: Json) => {[label: string]: Content}} */
 function originFact(task) {
   if (sourceQueue(task)) return { "Copy of": taskLink(task.queue, task.origin) };
+  if (hasAmbiguousOrigin(task)) return { Origin: name(task.origin) };
   const schedule = task.origin?.slice(1);
   return schedule ? { Schedule: name(schedule, href(at`schedules/${schedule}`)) } : {};
 }
@@ -52,7 +66,7 @@ function actions(task) {
   return [
     canRedrive && action("Redrive", lacks("manage", `/queues/${queue}`) || (source !== null && lacks("manage", `/queues/${source}`)), () => ({
       title: `Redrive task ${id} in ${queue}`,
-      text: source ? `This returns the dead-letter copy to its source, ${task.origin}.` : "The task becomes ready to run again.",
+      text: redriveText(task),
       call: () => ({ path: at`queues/${queue}/redrive`, query: { id } }),
       result: ({ redriven }) => (redriven ? "The task has been redriven." : "The task was skipped, because its work may already be done or queued."),
     })),
