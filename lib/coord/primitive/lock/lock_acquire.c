@@ -45,7 +45,8 @@ LOCK_ATTRIBUTES_COME_FIRST(acquire_args);
     FIELD(13, CHOICE, acquire_args, on_conflict, "on_conflict", .level = 3,                                  \
           .choices = object_conflict_choices, .initial = OBJECT_REJECT,                                      \
           .about = "What to do if a holder has the same `owner`. `takeover` assumes that it has crashed "    \
-                   "and replaces it immediately; `reject` treats it like any other holder.")
+                   "and replaces it immediately; `reject` treats it like any other holder. If the owner "    \
+                   "has several holds, `takeover` replaces only the oldest one that has no `delay`.")
 
 static const struct field acquire_fields[] = {
     LOCK,
