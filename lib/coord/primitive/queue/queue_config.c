@@ -41,7 +41,8 @@ enum {
       "How long dead tasks are kept.")                                                                       \
     X(12, UINT, retain_max, "retain_max", 1, 10000000, 10000,                                                \
       "Maximum number of tasks kept in each of the states done, cancelled and expired. Dead tasks are "      \
-      "kept up to `max_len` if that is higher.")                                                             \
+      "kept up to `max_len` if that is higher. Lowering this setting deletes the excess gradually, as more " \
+      "tasks finish.")                                                                                       \
     X(13, UINT, concurrency, "concurrency", 0, 10000000, 0,                                                  \
       "Maximum number of claimed tasks in the queue. 0 means no limit.")                                     \
     X(14, UINT, group_concurrency, "group_concurrency", 0, 1000000, 1,                                       \
@@ -62,12 +63,14 @@ enum {
     X(21, UINT, max_len, "max_len", 1, 100000000, 10000000,                                                  \
       "Maximum number of scheduled, blocked and ready tasks. Further tasks are rejected.")                   \
     X(22, DURATION, aging_ms, "aging", 0, DAY, 30 * SECOND,                                                  \
-      "Waiting time after which a ready task gains one priority level. 0 makes priorities strict.")          \
+      "Waiting time after which a ready task gains one priority level. 0 makes priorities strict. It can "   \
+      "be changed only while at most 1,000 tasks are ready.")                                                \
     X(23, DURATION, ttl_ms, "ttl", 0, QUEUE_DURATION_MAX_MS, 0,                                              \
       "Default for how long a ready task may wait for its first claim before it expires. 0 means no "        \
-      "limit.")                                                                                              \
+      "limit. A change does not affect existing tasks.")                                                     \
     X(24, DURATION, timeout_ms, "timeout", 0, QUEUE_DURATION_MAX_MS, 0,                                      \
-      "Default for the maximum duration of one attempt, even if its lease is renewed. 0 means no limit.")
+      "Default for the maximum duration of one attempt, even if its lease is renewed. 0 means no limit. A "  \
+      "change does not affect existing tasks.")
 
 struct put_args {
     struct slice queue;
@@ -88,7 +91,7 @@ struct put_args {
     "or lets later tasks run (`skip`)."
 #define DEDUP                                                                                                \
     "Default for how long a task holds its deduplication key: until it finishes (`live`), "                  \
-    "until it is claimed (`waiting`), or not at all (`off`)."
+    "until it is claimed (`waiting`), or not at all (`off`). A change does not affect existing tasks."
 #define DEAD_LETTER "Name of the dead-letter queue, which receives a copy of each task that becomes dead."
 
 static const struct field config_fields[] = {

@@ -27,7 +27,9 @@ static const struct field purge_fields[] = {
           .about =
               "Purge only the tasks in this state. If omitted, all tasks except claimed ones are purged."),
     COMMON_FIELDS,
-    FIELD(6, BOOL, many_args, dry_run, "dry_run", .about = "Count the selected tasks without deleting them."),
+    FIELD(6, BOOL, many_args, dry_run, "dry_run",
+          .about = "Count the selected tasks without deleting them. The count is an estimate if tasks have "
+                   "dependencies."),
 };
 const struct record queue_purge_record = RECORD("queue_purge", many_args, purge_fields);
 
