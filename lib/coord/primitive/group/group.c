@@ -85,7 +85,8 @@ static const struct operation operations[] = {
                    .apply = group_delete,
                    .about = "Deletes a group with its members, shards and broadcasts.",
                    .description =
-                       "The request fails if the group has alive or suspect members, unless `force` is set.",
+                       "The request fails if the group has alive or suspect members, unless `force` is set. "
+                       "Even with `force`, it fails if there are more than 1,000 such members.",
                    .outcomes = "nothing group_not_found group_not_empty"},
     [OP_JOIN] =
         {.code = 184,
@@ -138,7 +139,9 @@ static const struct operation operations[] = {
                       .about = "Renews a membership and reports the member's load and health.",
                       .description =
                           "After `group_not_found`, `member_unknown` or `member_gone`, join again. After "
-                          "`member_fenced`, stop, because another process has taken over the ID.",
+                          "`member_fenced`, stop, because another process has taken over the ID. "
+                          "The reported `load`, `inflight`, `capacity` and `metrics` are not persisted. "
+                          "After a change of the Raft leader, they are missing until the next heartbeat.",
                       .outcomes = "ok group_not_found member_unknown member_gone member_fenced"},
     [OP_HEARTBEATS] = {.code = 187,
                        .name = "group.heartbeats",
@@ -205,7 +208,9 @@ static const struct operation operations[] = {
                     .object = "/groups/{group}/members/*",
                     .about = "Lists the members of a group.",
                     .description = "The list includes members that have failed or left. For service "
-                                   "discovery, set `eligible=true`.",
+                                   "discovery, set `eligible=true`. "
+                                   "A page is limited to about 5 MB and can have fewer than `limit` members, "
+                                   "so keep requesting pages until `cursor` is null.",
                     .outcomes = "ok group_not_found"},
     [OP_WAIT] = {.code = 191,
                  .name = "group.wait",
@@ -233,6 +238,8 @@ static const struct operation operations[] = {
                     .refusal = &group_refused_record,
                     .apply = group_history,
                     .about = "Returns availability statistics and state transitions of a group's members.",
+                    .description =
+                        "Uptime before a member's last 64 transitions is estimated from daily totals.",
                     .outcomes = "ok group_not_found member_unknown"},
     [OP_FORCE] = {.code = 193,
                   .name = "group.force",
@@ -388,6 +395,8 @@ static const struct operation operations[] = {
      .apply = group_broadcasts,
      .object = "/groups/{group}/broadcasts/*",
      .about = "Lists the broadcasts of a group, or those that one member has not acknowledged.",
+     .description =
+         "A group keeps its last 100 broadcasts, or fewer if they have more than 30,000 recipients in total.",
      .outcomes = "ok group_not_found"},
     {.code = 205,
      .name = "group.nginx",

@@ -23,11 +23,13 @@ static const char *const detector_choices[] = {"fixed", "phi", NULL};
       "With `detector=phi`, the suspicion threshold in tenths. For example, 85 means a phi of 8.5.")         \
     X(5, DURATION, probation_ms, "probation", 0, DAY, MINUTE,                                                \
       "How long a member that rejoins after a failure is not eligible. The duration doubles with each "      \
-      "further failure within an hour.")                                                                     \
+      "further failure within an hour, up to 30 minutes. A setting above 30 minutes is never doubled.")      \
     X(6, DURATION, reap_failed_ms, "reap_failed", SECOND, YEAR, 72 * HOUR,                                   \
-      "How long failed members stay in the member list.")                                                    \
+      "How long failed members stay in the member list. A change also applies to members that have already " \
+      "failed.")                                                                                             \
     X(7, DURATION, reap_left_ms, "reap_left", SECOND, YEAR, DAY,                                             \
-      "How long members that have left stay in the member list.")                                            \
+      "How long members that have left stay in the member list. A change also applies to members that have " \
+      "already left.")                                                                                       \
     X(8, UINT, guard_percent, "guard", 0, 100, 30,                                                           \
       "Percentage of members that may fail within one TTL before the mass-failure guard keeps further "      \
       "ones suspect. 0 disables the guard.")                                                                 \
@@ -63,7 +65,8 @@ static const char *const detector_choices[] = {"fixed", "phi", NULL};
     X(22, UINT, move_limit, "move_limit", 1, GROUP_SHARDS_MAX, 64,                                           \
       "Maximum number of shards that move at the same time.")                                                \
     X(23, UINT, max_members, "max_members", 1, 1000000, 100000,                                              \
-      "Maximum number of alive and suspect members. Further joins are rejected.")
+      "Maximum number of alive and suspect members. Further joins are rejected. To stay within this "        \
+      "number, coordd also deletes the oldest failed or departed members early.")
 
 struct put_args {
     struct slice group;

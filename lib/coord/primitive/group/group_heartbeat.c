@@ -27,10 +27,11 @@ static const struct field heartbeat_fields[] = {
           .about = "Health that the member reports. A change takes effect after the number of consecutive "
                    "heartbeats set by the group's `rise` or `fall`."),
     FIELD(6, UINT, heartbeat_args, inflight, "inflight", .flags = FIELD_FRACTION, .max = 1000000000,
-          .about = "Number of requests that the member is processing. It may be a fraction."),
+          .about = "Number of requests that the member is processing. It may be a fraction, and is rounded "
+                   "to six decimal places."),
     FIELD(7, UINT, heartbeat_args, capacity, "capacity", .flags = FIELD_FRACTION, .max = 1000000000,
           .about = "Number of requests that the member can process concurrently, or 0 if unknown. It may be "
-                   "a fraction."),
+                   "a fraction, and is rounded to six decimal places."),
     FIELD(8, JSON, heartbeat_args, metrics, "metrics", .max = METRICS_MAX,
           .about = "Any JSON value with further measurements, which is shown with the member."),
 };
