@@ -16,6 +16,7 @@ enum {
     PIECE_BYTES = 512 * 1024, /* The limits of one write to the kernel. */
     PIECE_PARTS = 64,
     STEP_WRITES = 128, /* Scattered pages cost one operation of the device each. */
+    STEPS_PER_FLUSH = 2,
     /* A gentle step has at least this many bytes and spans at least this much of the file. Pages that are
      * close to each other are cheap to write together. */
     GENTLE_BYTES = 8 * 4096,
@@ -31,7 +32,8 @@ struct step {
 static _Thread_local struct {
     enum pacing pacing;
     int64_t gentle_until_ms; /* 0 until the first step has been collected. */
-    struct step dirty, queued;
+    struct step dirty;       /* The writes that have not been queued on the device. */
+    struct step unflushed;   /* The writes since the last flush. */
 } paced;
 static _Thread_local unsigned failed_flushes;
 
@@ -69,11 +71,21 @@ static bool is_unavailable(int file)
 
 /* The kernel reports a failure of the device only once, so the flush that follows would hide it. The error
  * becomes EIO, which no caller retries. */
-static bool sync_step(int file, struct step step, unsigned flags)
+static bool write_back(int file, unsigned flags)
 {
-    if (!step.writes || sync_file_range(file, step.from, step.to - step.from, flags) == 0) return true;
+    struct step step = paced.dirty;
+    paced.dirty = (struct step){0};
+    if (sync_file_range(file, step.from, step.to - step.from, flags) == 0) return true;
     if (is_unavailable(file)) return true;
     failed_flushes++;
+    errno = EIO;
+    return false;
+}
+
+static bool flush(int file)
+{
+    paced.dirty = paced.unflushed = (struct step){0};
+    if (fdatasync(file) == 0) return true;
     errno = EIO;
     return false;
 }
@@ -83,32 +95,32 @@ static bool write_back_gently(int file)
     struct step step = paced.dirty;
     if (step.bytes < GENTLE_BYTES || step.to - step.from < GENTLE_SPAN) return true;
     if (!paced.gentle_until_ms) paced.gentle_until_ms = now_ms() + GENTLE_MS;
-    paced.dirty = (struct step){0};
-    if (!sync_step(file, step, SYNC_FILE_RANGE_WRITE_AND_WAIT)) return false;
+    if (!write_back(file, SYNC_FILE_RANGE_WRITE_AND_WAIT)) return false;
     if (now_ms() >= paced.gentle_until_ms) paced.pacing = PACING_FAST;
     return true;
 }
 
-/* Call this before a write of `size` bytes. Returns false, with errno set, if the device has failed. */
-static bool make_room(int file, size_t size)
+static bool fits(struct step collected, size_t size, size_t steps)
 {
-    if (paced.pacing == PACING_GENTLE && !write_back_gently(file)) return false;
-    if (paced.dirty.bytes + size <= PACING_STEP_BYTES && paced.dirty.writes < STEP_WRITES) return true;
-    struct step previous = paced.queued;
-    paced.queued = paced.dirty;
-    paced.dirty = (struct step){0};
-    return sync_step(file, paced.queued, SYNC_FILE_RANGE_WRITE) &&
-           sync_step(file, previous, SYNC_FILE_RANGE_WAIT_BEFORE);
+    return collected.bytes + size <= steps * PACING_STEP_BYTES && collected.writes < steps * STEP_WRITES;
 }
 
-static void add_write(off_t at, ssize_t written)
+/* Call this before a write of `size` bytes. Returns false, with errno set, if the device has failed. Only the
+ * flush bounds the backlog, because some file systems ignore sync_file_range, and that call never empties
+ * the device's cache. */
+static bool limit_backlog(int file, size_t size)
 {
-    struct step *step = &paced.dirty;
+    if (paced.pacing == PACING_GENTLE && !write_back_gently(file)) return false;
+    if (!fits(paced.unflushed, size, STEPS_PER_FLUSH)) return flush(file);
+    return fits(paced.dirty, size, 1) || write_back(file, SYNC_FILE_RANGE_WRITE);
+}
+
+static void add_write(struct step *step, off_t at, ssize_t written)
+{
     if (!step->writes || at < step->from) step->from = at;
     if (at + written > step->to) step->to = at + written;
     step->bytes += (size_t)written;
     step->writes++;
-    progress_step();
 }
 
 /* --- dividing a write, because LMDB passes up to 64 large values in one call --- */
@@ -144,12 +156,14 @@ static ssize_t write_in_pieces(int file, const struct iovec *parts, int count, o
         struct piece piece;
         take_piece(&piece, parts, count, (size_t)total);
         if (!piece.size) return total;
-        if (!make_room(file, piece.size)) return -1;
+        if (!limit_backlog(file, piece.size)) return -1;
         ssize_t written = pwritev(file, piece.parts, piece.count, at + total);
         if (written < 0 && errno == EINTR) continue;
         if (written < 0) return -1;
         if (written == 0) return total;
-        add_write(at + total, written);
+        add_write(&paced.dirty, at + total, written);
+        add_write(&paced.unflushed, at + total, written);
+        progress_step();
         total += written;
     }
 }
@@ -209,7 +223,6 @@ __attribute__((weak, visibility("default"))) ssize_t writev(int file, const stru
 
 __attribute__((weak, visibility("default"))) int fdatasync(int file)
 {
-    paced.dirty = paced.queued = (struct step){0};
     if (next_fdatasync(file) == 0) return 0;
     failed_flushes++;
     return -1;

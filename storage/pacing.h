@@ -2,11 +2,12 @@
  *
  * A plain flush queues all dirty pages on the device at once. Each flush of the log then waits behind them,
  * and until the call returns, a slow disk cannot be distinguished from one that hangs. With pacing, at most
- * two steps are dirty or in flight, which is 4 MiB or 256 separate writes. Each step is reported (progress.h).
+ * two steps are written between flushes, which is 4 MiB or 256 separate writes. Each step is reported
+ * (progress.h).
  *
  * LMDB has no hook between its writes, so this module defines pwrite, writev and fdatasync for the whole
  * program. They call the C library's functions, and pace only between pacing_begin and pacing_end on the
- * same thread. Durability still comes from fdatasync alone. */
+ * same thread. The caller must still flush after its last write. */
 #ifndef COORDD_STORAGE_PACING_H
 #define COORDD_STORAGE_PACING_H
 
@@ -14,7 +15,7 @@ enum { PACING_STEP_BYTES = 2 * 1024 * 1024 }; /* The largest step. */
 
 enum pacing {
     PACING_OFF,
-    PACING_FAST,  /* The next step is queued while the device writes the previous one. */
+    PACING_FAST,  /* The device writes one step while the caller collects the next. */
     PACING_GENTLE /* The first steps are small and are written one at a time, so that the log hardly waits. */
 };
 

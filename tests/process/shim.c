@@ -6,8 +6,9 @@
  * SHIM_LOCKLESS no file system knows locks. SHIM_MAP is the initial size of LMDB's map in MiB. While the file
  * named by SHIM_NO_ADDRESS_SPACE exists, no address space can be reserved for a larger map. With
  * SHIM_STATE_ONLY, only the flushes of the state fail, hang or are slow.
- * With SHIM_FAIL_WRITEBACK, sync_file_range fails with EIO. The device writes back as many bytes per second
- * as the file named by SHIM_RATE specifies, and the calls that wait for those bytes take that long. */
+ * With SHIM_WRITEBACK_ERRNO, sync_file_range does nothing and fails with that error, or succeeds if it is 0.
+ * The device writes back as many bytes per second as the file named by SHIM_RATE specifies, and the calls
+ * that wait for those bytes take that long. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -189,10 +190,13 @@ int fdatasync(int file)
 
 int sync_file_range(int file, off64_t offset, off64_t size, unsigned flags)
 {
+    const char *error = getenv("SHIM_WRITEBACK_ERRNO");
+    if (error) {
+        errno = (int)strtol(error, NULL, 10);
+        return errno ? -1 : 0;
+    }
     write_back(file, offset, size, flags);
-    if (!getenv("SHIM_FAIL_WRITEBACK")) return (int)syscall(SYS_sync_file_range, file, offset, size, flags);
-    errno = EIO;
-    return -1;
+    return (int)syscall(SYS_sync_file_range, file, offset, size, flags);
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now)

@@ -1,6 +1,7 @@
 """Bad disks: full, failing, hanging."""
 
 import contextlib
+import errno
 import os
 import re
 import shutil
@@ -356,7 +357,7 @@ def test_a_hanging_commit_of_the_state_only_slows_down_writes_that_pile_up(tmp_p
 
 def test_an_error_in_the_paced_writeback_of_the_state_ends_the_process(tmp_path):
     """The kernel reports the error only once, so the flush that follows would succeed."""
-    node = shimmed(tmp_path, fail_writeback=1).start()
+    node = shimmed(tmp_path, writeback_errno=errno.EIO).start()
     with contextlib.suppress(*BROKEN):
         node.request("PUT", "/v1/kv/large", "x" * 1000000)
     assert node.wait_exit(20) != 0
@@ -410,9 +411,9 @@ def begin_long_commit(client, rate):
 
 
 @pytest.fixture
-def long_commit(tmp_path):
+def long_commit(tmp_path, request):
     rate = tmp_path / "rate"
-    with shimmed(tmp_path, rate=rate, hang=tmp_path / "hang", state_only=1) as node:
+    with shimmed(tmp_path, rate=rate, hang=tmp_path / "hang", state_only=1, **getattr(request, "param", {})) as node:
         with node.client() as client:
             begin_long_commit(client, rate)
         yield node
@@ -434,6 +435,8 @@ def longest_turn_during_commit(node):
 
 
 @pytest.mark.campaign
+@pytest.mark.parametrize("long_commit", [{}, {"writeback_errno": errno.ENOSYS}, {"writeback_errno": 0}], indirect=True,
+                         ids=["ordinary", "sync_file_range is rejected", "sync_file_range is ignored"])
 def test_a_node_keeps_serving_during_a_long_commit_on_a_disk_that_suddenly_became_slow(long_commit):
     assert longest_turn_during_commit(long_commit) < 5
     assert long_commit.request("PUT", "/v1/kv/after", "x")[0] == 201

@@ -20,11 +20,13 @@ enum { MIB = 1024 * 1024, PAGE_BYTES = 4096, BACKLOG_MAX = 4 * MIB };
 /* --- a device for files that are written from start to end --- */
 
 static struct {
-    off_t queued, clean; /* The file has been queued and written back up to these offsets. */
-    off_t backlog_max;   /* The most that was dirty or in flight at any call. */
-    unsigned waits, silent_waits, overlapped_waits;
-    int error;            /* Each sync_file_range fails with it, as in a sandbox. */
-    int error_once;       /* The next wait fails with it. The kernel reports a lost write only once. */
+    off_t queued, clean; /* The file has been queued and flushed up to these offsets. */
+    off_t backlog_max;   /* The most that a flush had to make durable. */
+    unsigned flushes, silent_flushes, overlapped_flushes;
+    bool ignores_ranges; /* sync_file_range succeeds and does nothing, as on overlayfs. */
+    int error;           /* Each sync_file_range fails with it, as in a sandbox. */
+    int error_once; /* The next sync_file_range fails with it. The kernel reports a lost write only once. */
+    int flush_error_once; /* The next flush fails with it. */
     int write_error_once; /* The next write that does not start the file fails with it. */
     sem_t *paused, *resumed;
 } device;
@@ -51,17 +53,26 @@ ssize_t pwritev(int file, const struct iovec *parts, int count, off_t at)
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the C library's names are reserved
 int sync_file_range(int file, off64_t from, off64_t size, unsigned flags)
 {
+    (void)file;
     errno = device.error;
     if (device.error) return -1;
     if (!flags) return 0;
-    if (flags != SYNC_FILE_RANGE_WRITE && device.error_once) return fail_once(&device.error_once);
-    measure_backlog(disk_size(file));
-    if (flags & SYNC_FILE_RANGE_WRITE) device.queued = from + size;
-    if (flags == SYNC_FILE_RANGE_WRITE) return 0;
-    device.clean = from + size < device.queued ? from + size : device.queued;
-    device.waits++;
-    device.overlapped_waits += device.queued > device.clean;
-    device.silent_waits += !progress_take().stepped;
+    if (device.error_once) return fail_once(&device.error_once);
+    if (!device.ignores_ranges) device.queued = from + size;
+    return 0;
+}
+
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the C library's names are reserved
+int fdatasync(int file)
+{
+    if (device.flush_error_once) return fail_once(&device.flush_error_once);
+    off_t size = disk_size(file);
+    if (size <= device.clean) return 0;
+    measure_backlog(size);
+    device.flushes++;
+    device.overlapped_flushes += device.queued > device.clean;
+    device.silent_flushes += !progress_take().stepped;
+    device.clean = size;
     if (!device.paused) return 0;
     sem_post(device.paused);
     device.paused = NULL;
@@ -109,6 +120,7 @@ static struct state *state_with_large_rows(void)
     for (uint8_t key = 1; key <= 12; key++)
         rows_put(state_rows(state), slice_of(&key, 1), slice_of(fixture.bytes, MIB));
     state_set_mark(state, 1, 1, 1);
+    memset(&device, 0, sizeof device); /* Creating the state has flushed it. */
     return state;
 }
 
@@ -117,7 +129,7 @@ static void check_steps(int64_t file_size)
     measure_backlog(file_size); /* This is left for the flush. */
     assert_true(file_size >= (int64_t)12 * MIB);
     assert_in_range(device.backlog_max, 1, BACKLOG_MAX + 4 * PAGE_BYTES); /* A new state has a few pages. */
-    assert_int_equal(device.silent_waits, 0);
+    assert_int_equal(device.silent_flushes, 0);
 }
 
 static void a_large_write_keeps_the_device_busy_with_bounded_steps(void **unused)
@@ -125,8 +137,8 @@ static void a_large_write_keeps_the_device_busy_with_bounded_steps(void **unused
     (void)unused;
     assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)12 * MIB)), 0);
     check_steps(disk_size(fixture.file));
-    assert_int_equal(device.waits, 4);
-    assert_int_equal(device.overlapped_waits, 4);
+    assert_int_equal(device.flushes, 2);
+    assert_int_equal(device.overlapped_flushes, 2);
 }
 
 static void a_write_of_one_step_is_left_to_the_flush(void **unused)
@@ -134,6 +146,7 @@ static void a_write_of_one_step_is_left_to_the_flush(void **unused)
     (void)unused;
     assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, PACING_STEP_BYTES)), 0);
     assert_int_equal(device.queued, 0);
+    assert_int_equal(device.flushes, 0);
 }
 
 static void the_steps_of_scattered_pages_depend_on_their_number_and_not_on_the_file_size(void **unused)
@@ -142,7 +155,7 @@ static void the_steps_of_scattered_pages_depend_on_their_number_and_not_on_the_f
     pacing_begin(PACING_FAST);
     for (off_t page = 0; page < 512; page++)
         assert_int_equal(pwrite(fixture.file, fixture.bytes, PAGE_BYTES, page * 16 * MIB), PAGE_BYTES);
-    assert_int_equal(device.waits, 2);
+    assert_int_equal(device.flushes, 1);
     assert_int_equal(device.clean, (off_t)255 * 16 * MIB + PAGE_BYTES);
 }
 
@@ -243,15 +256,36 @@ static void a_divided_write_puts_each_byte_in_its_place(void **unused)
     assert_memory_equal(fixture.bytes, fixture.bytes + size, size);
 }
 
-static void writes_succeed_in_a_sandbox_without_the_system_call(void **unused)
+static void a_failed_flush_between_steps_never_looks_like_a_full_disk(void **unused)
 {
     (void)unused;
-    device.error = ENOSYS;
-    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)7 * MIB)), 0);
-    assert_int_equal(disk_size(fixture.file), 7 * MIB);
-    device.error = EPERM;
-    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)9 * MIB)), 0);
-    assert_int_equal(disk_size(fixture.file), 9 * MIB);
+    device.flush_error_once = ENOSPC;
+    assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)5 * MIB)), -EIO);
+}
+
+static void steps_are_bounded_in_a_sandbox_that_rejects_sync_file_range(void **unused)
+{
+    (void)unused;
+    static const int errors[] = {ENOSYS, EPERM};
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        memset(&device, 0, sizeof device);
+        device.error = errors[i];
+        assert_int_equal(ftruncate(fixture.file, 0), 0);
+        assert_int_equal(disk_write(fixture.file, 0, slice_of(fixture.bytes, (size_t)12 * MIB)), 0);
+        check_steps(disk_size(fixture.file));
+    }
+}
+
+static void steps_are_bounded_on_a_file_system_that_ignores_sync_file_range(void **unused)
+{
+    (void)unused;
+    struct state *state = state_with_large_rows();
+    device.ignores_ranges = true;
+    uint64_t took_us;
+    state_commit_begin(state, ignore, NULL);
+    assert_int_equal(state_commit_end(state, &took_us), 0);
+    check_steps((int64_t)state_space(state).file_bytes);
+    state_close(state);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -269,7 +303,9 @@ int main(void)
         TEST(an_interruption_does_not_shorten_a_divided_write),
         TEST(a_write_back_that_the_file_system_denies_is_not_mistaken_for_a_sandbox),
         TEST(a_divided_write_puts_each_byte_in_its_place),
-        TEST(writes_succeed_in_a_sandbox_without_the_system_call),
+        TEST(a_failed_flush_between_steps_never_looks_like_a_full_disk),
+        TEST(steps_are_bounded_in_a_sandbox_that_rejects_sync_file_range),
+        TEST(steps_are_bounded_on_a_file_system_that_ignores_sync_file_range),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
