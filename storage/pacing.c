@@ -62,11 +62,17 @@ static int64_t now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* Checks errno after sync_file_range has failed. A network file system can also report a lost write as
- * EPERM, but only a sandbox rejects a call without flags, which does nothing. */
-static bool is_unavailable(int file)
+/* Calls sync_file_range, and succeeds if a sandbox rejects the call. A network file system can also report a
+ * lost write as EPERM, but only a sandbox rejects a call without flags, which does nothing. */
+static bool sync_range(int file, off_t from, off_t size, unsigned flags)
 {
+    if (sync_file_range(file, from, size, flags) == 0) return true;
     return errno == ENOSYS || (errno == EPERM && sync_file_range(file, 0, 0, 0) != 0);
+}
+
+bool pacing_write_back(int file)
+{
+    return sync_range(file, 0, 0, SYNC_FILE_RANGE_WRITE_AND_WAIT);
 }
 
 /* The kernel reports a failure of the device only once, so the flush that follows would hide it. The error
@@ -75,8 +81,7 @@ static bool write_back(int file, unsigned flags)
 {
     struct step step = paced.dirty;
     paced.dirty = (struct step){0};
-    if (sync_file_range(file, step.from, step.to - step.from, flags) == 0) return true;
-    if (is_unavailable(file)) return true;
+    if (sync_range(file, step.from, step.to - step.from, flags)) return true;
     failed_flushes++;
     errno = EIO;
     return false;

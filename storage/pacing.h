@@ -11,6 +11,8 @@
 #ifndef COORDD_STORAGE_PACING_H
 #define COORDD_STORAGE_PACING_H
 
+#include <stdbool.h>
+
 enum { PACING_STEP_BYTES = 2 * 1024 * 1024 }; /* The largest step. */
 
 enum pacing {
@@ -26,5 +28,9 @@ void pacing_end(void);
 /* Returns how many flushes and steps have failed on the calling thread. LMDB's errors do not distinguish them
  * from failed writes. */
 unsigned pacing_failed_flushes(void);
+
+/* For callers that pace themselves: sends the file's dirty pages to the device and waits, where the system
+ * allows that. It makes nothing durable. Returns false, with errno set, if the pages could not be written. */
+bool pacing_write_back(int file);
 
 #endif

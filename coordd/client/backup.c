@@ -6,6 +6,7 @@
 
 #include "storage/backup.h"
 #include "storage/disk.h"
+#include "storage/pacing.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -155,7 +156,7 @@ static bool write_chunk(struct backup *backup, struct slice chunk)
     backup->unflushed += chunk.size;
     if (is_stdout(backup) || backup->unflushed < FLUSH_BYTES) return true;
     backup->unflushed = 0;
-    if (sync_file_range(backup->file, 0, 0, SYNC_FILE_RANGE_WRITE_AND_WAIT)) return false;
+    if (!pacing_write_back(backup->file)) return false;
     posix_fadvise(backup->file, 0, 0, POSIX_FADV_DONTNEED);
     return true;
 }

@@ -1,6 +1,7 @@
 """backup, restore and recover as commands: refusals, broken servers, and a kill after any change of the directory."""
 
 import bz2
+import errno
 import gzip
 import http.server
 import itertools
@@ -128,6 +129,22 @@ def test_a_link_stays_one(saved, serve, run, tmp_path):
 
 def test_blanks_between_endpoints(saved, serve, run, tmp_path):
     assert run("backup", tmp_path / "target", "--endpoints", f" http://127.0.0.1:1, {serve(saved.read_bytes())} ") == (0, "")
+
+
+@plain
+def test_a_backup_succeeds_in_a_sandbox_that_rejects_sync_file_range(tmp_path, run):
+    with Node(tmp_path / "node") as node:
+        assert node.request("PUT", "/v1/kv/large", "x" * 1000000)[0] == 201
+
+        def back_up(error):
+            return run("backup", tmp_path / "file", "--endpoints", f"http://127.0.0.1:{node.port}",
+                       environment={**preloading(SHIM), "SHIM_WRITEBACK_ERRNO": str(error)})
+
+        code, message = back_up(errno.EIO)
+        assert code != 0 and "Input/output error" in message and not (tmp_path / "file").exists()
+        for error in errno.ENOSYS, errno.EPERM:
+            assert back_up(error) == (0, "")
+            assert (tmp_path / "file").stat().st_size > 1000000
 
 
 @plain
