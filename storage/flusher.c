@@ -3,11 +3,11 @@
 #include "base/check.h"
 #include "base/memory.h"
 #include "storage/disk.h"
+#include "storage/monotonic.h"
 
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
-#include <time.h>
 
 struct flusher {
     pthread_t thread;
@@ -29,13 +29,6 @@ static void wait_for(sem_t *semaphore)
     } /* Retry if a signal interrupted the wait. */
 }
 
-static uint64_t now_us(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
-}
-
 static void *run(void *argument)
 {
     struct flusher *flusher = argument;
@@ -44,9 +37,9 @@ static void *run(void *argument)
         if (!flusher->flush) return NULL;
         void (*callback)(void *) = flusher->callback;
         void *context = flusher->context;
-        uint64_t began_us = now_us();
+        int64_t began_us = monotonic_us();
         flusher->error = flusher->flush(flusher->subject);
-        flusher->took_us = now_us() - began_us;
+        flusher->took_us = (uint64_t)(monotonic_us() - began_us);
         atomic_store(&flusher->done, true);
         CHECK(sem_post(&flusher->ended) == 0);
         callback(context);

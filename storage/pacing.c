@@ -1,5 +1,6 @@
 #include "storage/pacing.h"
 
+#include "storage/monotonic.h"
 #include "storage/progress.h"
 
 #include <dlfcn.h>
@@ -9,7 +10,6 @@
 #include <string.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
-#include <time.h>
 #include <unistd.h>
 
 enum {
@@ -21,7 +21,7 @@ enum {
      * close to each other are cheap to write together. */
     GENTLE_BYTES = 8 * 4096,
     GENTLE_SPAN = 512 * 1024,
-    GENTLE_MS = 250 /* After this time the steps are fast, so that a slow disk keeps up. */
+    GENTLE_US = 250000 /* After this time the steps are fast, so that a slow disk keeps up. */
 };
 
 struct step {
@@ -31,7 +31,7 @@ struct step {
 
 static _Thread_local struct {
     enum pacing pacing;
-    int64_t gentle_until_ms; /* 0 until the first step has been collected. */
+    int64_t gentle_until_us; /* 0 until the first step has been collected. */
     struct step dirty;       /* The writes that have not been queued on the device. */
     struct step unflushed;   /* The writes since the last flush. */
 } paced;
@@ -54,13 +54,6 @@ unsigned pacing_failed_flushes(void)
 }
 
 /* --- the steps --- */
-
-static int64_t now_ms(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 /* Calls sync_file_range, and succeeds if a sandbox rejects the call. A network file system can also report a
  * lost write as EPERM, but only a sandbox rejects a call without flags, which does nothing. */
@@ -99,9 +92,9 @@ static bool write_back_gently(int file)
 {
     struct step step = paced.dirty;
     if (step.bytes < GENTLE_BYTES || step.to - step.from < GENTLE_SPAN) return true;
-    if (!paced.gentle_until_ms) paced.gentle_until_ms = now_ms() + GENTLE_MS;
+    if (!paced.gentle_until_us) paced.gentle_until_us = monotonic_us() + GENTLE_US;
     if (!write_back(file, SYNC_FILE_RANGE_WRITE_AND_WAIT)) return false;
-    if (now_ms() >= paced.gentle_until_ms) paced.pacing = PACING_FAST;
+    if (monotonic_us() >= paced.gentle_until_us) paced.pacing = PACING_FAST;
     return true;
 }
 

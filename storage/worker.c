@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "storage/monotonic.h"
 
 #include <pthread.h>
 #include <stdint.h>
@@ -14,19 +15,12 @@ struct worker {
     atomic_bool done;
 };
 
-static _Thread_local int64_t resumed_ns;
-
-static int64_t now_ns(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
-}
+static _Thread_local int64_t resumed_us;
 
 static void *run(void *argument)
 {
     struct worker *worker = argument;
-    resumed_ns = now_ns();
+    resumed_us = monotonic_us();
     worker->work(worker->context);
     atomic_store(&worker->done, true);
     return NULL;
@@ -55,11 +49,11 @@ void worker_end(struct worker *worker)
 
 void worker_throttle(const atomic_bool *canceled)
 {
-    enum { POLL_NS = 10000000 };
-    int64_t now = now_ns(), until = now + now - resumed_ns;
-    for (; now < until && !atomic_load(canceled); now = now_ns()) {
+    enum { POLL_US = 10000 };
+    int64_t now = monotonic_us(), until = now + now - resumed_us;
+    for (; now < until && !atomic_load(canceled); now = monotonic_us()) {
         int64_t left = until - now;
-        nanosleep(&(struct timespec){.tv_nsec = left < POLL_NS ? left : POLL_NS}, NULL);
+        nanosleep(&(struct timespec){.tv_nsec = 1000 * (left < POLL_US ? left : POLL_US)}, NULL);
     }
-    resumed_ns = now;
+    resumed_us = now;
 }
