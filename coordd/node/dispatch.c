@@ -166,6 +166,8 @@ static void dispatch_frame(struct node *node, const struct peer_frame *frame)
     } else if (kind == WIRE_JOIN || kind == WIRE_JOIN_OBSERVER) {
         if (members_accept_join(node, frame->from, data))
             cluster_admin_add_joiner(node, frame->from, data, kind == WIRE_JOIN_OBSERVER);
+    } else if (kind == WIRE_FOUNDING) {
+        members_send_configuration(node, frame->from);
     } else if (kind == WIRE_ABOUT) { /* A node that wants to join sends this too. */
         levels_receive(node, frame->from, data);
     } else if (frame->cluster && kind == WIRE_INCARNATION) {

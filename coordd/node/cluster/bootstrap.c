@@ -78,7 +78,7 @@ struct bootstrap {
     bool lists_differ;           /* Another node has reported a different --initial-cluster. */
     char choice[RAFT_NAME_SIZE]; /* This and `no_live_cluster` are what this node last announced. */
     bool no_live_cluster;
-    uint64_t join_sent_ms, announced_ms, logged_ms;
+    uint64_t member_greeted_ms, join_sent_ms, announced_ms, logged_ms;
     size_t join_attempts;
 };
 
@@ -253,6 +253,10 @@ static void announce_choice(struct node *node)
     for (size_t i = 0; i < named->member_count; i++)
         if (bootstrap->founders[i].node)
             node_send(node, bootstrap->founders[i].node, WIRE_FOUNDING, &founding);
+    /* The configuration that follows a member's greeting can be lost. The announcement asks for it again. */
+    if (bootstrap->cluster.member_count || node->now_ms < bootstrap->member_greeted_ms + RESEND_MS) return;
+    for (size_t i = 0; i < RAFT_MEMBERS_MAX && bootstrap->greeters[i]; i++)
+        node_send(node, bootstrap->greeters[i], WIRE_FOUNDING, &founding);
 }
 
 /* --- waiting for a cluster --- */
@@ -464,6 +468,7 @@ static void receive_greeting(struct node *node, const struct peer_frame *frame)
     while (older < RAFT_MEMBERS_MAX - 1 && bootstrap->greeters[older] != frame->from) older++;
     memmove(&bootstrap->greeters[1], bootstrap->greeters, older * sizeof *bootstrap->greeters);
     bootstrap->greeters[0] = bootstrap->config_pending = frame->from;
+    bootstrap->member_greeted_ms = node->now_ms;
     if (is_named_address(node, frame->address)) bootstrap->named_member = frame->from;
     bootstrap->has_legacy |= frame->level == LEVEL_OLDEST;
 }

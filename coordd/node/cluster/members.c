@@ -149,7 +149,7 @@ static void update_links(struct node *node)
 
 /* --- greetings --- */
 
-static void send_configuration(struct node *node, uint64_t to)
+void members_send_configuration(struct node *node, uint64_t to)
 {
     struct buffer config = {0}, bootstrap = {0};
     raft_config_encode(raft_config_in_force(node->raft), &config);
@@ -163,7 +163,7 @@ static void send_configuration(struct node *node, uint64_t to)
 void members_greeted(struct node *node, const struct peer_frame *frame)
 {
     if (frame->cluster == 0)
-        send_configuration(node, frame->from);
+        members_send_configuration(node, frame->from);
     else
         addresses_greeted(node, frame->from, frame->address);
     if (frame->cluster) members_notify_if_removed(node, frame->from);
@@ -247,7 +247,7 @@ void members_tick(struct node *node)
 
 bool members_accept_join(struct node *node, uint64_t from, const struct wire_join *join)
 {
-    send_configuration(node, from);
+    members_send_configuration(node, from);
     return !raft_config_member(raft_config_in_force(node->raft), from) &&
            levels_may_join(node, from, join->name);
 }

@@ -25,6 +25,8 @@ void members_tick(struct node *node);
 /* Called when this process has bootstrapped the cluster. */
 void members_founded(struct node *node);
 void members_greeted(struct node *node, const struct peer_frame *frame);
+/* Tells a node without a cluster about this one. */
+void members_send_configuration(struct node *node, uint64_t to);
 /* Sends the configuration to a node that wants to join. Returns whether that node should now be added. */
 bool members_accept_join(struct node *node, uint64_t from, const struct wire_join *join);
 void members_notify_if_removed(struct node *node, uint64_t to);
