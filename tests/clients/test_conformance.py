@@ -7,7 +7,7 @@ import time
 import pytest
 
 from tests.clients.driver import Driver, together
-from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD, Tunnel, first, response, stream
+from tests.clients.relay import HANG, LOSE, PASS, WITHHOLD, Tunnel, first, response, stream, success
 from tests.support.authority import Authority
 from tests.support.cluster import free_ports
 from tests.support.node import Node, until
@@ -146,6 +146,35 @@ def test_a_lost_response_causes_no_second_effect(everyone):
             assert end.get("kind") == "other" and "response_truncated" in end["message"], end
 
     everyone(lock, release, task, claim_whose_response_was_not_stored, truncated_response_is_no_result)
+
+
+def test_a_truncated_grant_is_released_only_if_it_has_its_token(everyone):
+    def acquire(t, kept_fields, **options):
+        """The node grants the first request, whose response is lost. Every retry gets a truncated response."""
+        def rule(request):
+            if "/acquire" not in request.target:
+                return PASS
+            if len(relay.requests) == 1:
+                return LOSE
+            holder = t.holders()[0]
+            return success({field: holder[field] for field in kept_fields} | {"response_truncated": True})
+
+        relay = t.relay(rule)
+        c = t.client([relay.url])
+        assert "response_truncated" in c.send("lock", ttl=LONG, **options).error("other")["message"]
+        eventually(lambda: len(relay.matching("/acquire")) > 2, "the library undoes the request")
+        return c, relay
+
+    def at_level_5(t):
+        acquire(t, ("token", "lease", "expires_in_ms"), names=[t.name, t.name + "b"])
+        eventually(lambda: not t.holders() and not t.holders("b"), "the locks are free")
+
+    def below_level_5(t):
+        c, relay = acquire(t, (), name=t.name)
+        c.do("close")  # This waits for the cleanup.
+        assert not relay.matching("/release")
+
+    everyone(at_level_5, below_level_5)
 
 
 def test_a_response_without_coord_node_is_not_from_a_node(everyone):

@@ -110,9 +110,12 @@ func (a *acquisition) accept(ctx context.Context, response reply) error {
 
 func (a *acquisition) undo(ctx context.Context) {
 	if a.grant == nil {
-		if response, granted := a.client.repeat(ctx, a.request); !granted || a.accept(ctx, response) != nil {
+		var t terms // A truncated response may lack the token. That grant expires.
+		response, granted := a.client.repeat(ctx, a.request)
+		if !granted || response.decode(&t) != nil || t.Token == 0 {
 			return
 		}
+		a.grant = a.client.newGrant(ctx, a.kind, a.name, a.arguments, t, response.sentAt)
 	}
 	_ = a.grant.sendRelease(ctx)
 }

@@ -34,13 +34,9 @@ def process_name() -> str:
     return _name_of(os.getpid())
 
 
-def is_truncated(reply: Reply) -> bool:
-    return isinstance(reply.value, dict) and "response_truncated" in reply.value
-
-
 def complete_value(reply: Reply) -> Any:
     """Rejects a truncated response, whose missing fields would look like absent values."""
-    if is_truncated(reply):
+    if isinstance(reply.value, dict) and "response_truncated" in reply.value:
         raise Error(f"the request was executed, but only part of its response was stored: {reply.value}")
     return reply.value
 
@@ -185,7 +181,8 @@ class Acquisition:
 
     def undo(self) -> Flow[None]:
         if self.tenure is None and self.request and (reply := (yield from recover(self.nodes, self.request))):
-            self.tenure = None if is_truncated(reply) else self._tenure(reply)  # Such a grant expires, because it is not renewed.
+            if "token" in reply.value:  # A truncated response may lack the token. That grant expires.
+                self.tenure = Tenure(self.kind, self.name, self.arguments, reply.value, reply.sent)
         if self.tenure:
             yield from release(self.nodes, self.tenure)
 

@@ -26,7 +26,7 @@ class Tenure:
         self.data = data  # The response that granted it.
         self.token: int = data["token"]
         self.lease: str = data["lease"]
-        self.names: list[str] = [each["name"] for each in data["locks"]] if kind == "locks" else [name]
+        self.names: list[str] = [each["name"] for each in data["locks"]] if "locks" in data else [name]
         # Renewing the lease proves that the grant exists only if nothing else keeps that lease alive.
         self.owns_lease = kind in ("lock", "election")
         self.heartbeat: Json = {}  # What a member reports with its next heartbeat.

@@ -74,7 +74,7 @@ async function attempt(keeper: Keeper, goal: Goal, request: Request, options: Se
     if (tenure || (request.mayHaveRun && !decided)) {
       keeper.later(async () => {
         const reply = tenure ? undefined : await recover<Granted>(keeper, request);
-        if (reply) tenure = tenureOf(reply);
+        if (reply?.value.token) tenure = tenureOf(reply); // A truncated response may lack the token. That grant expires.
         if (tenure) await keeper.release(tenure);
       });
     }
