@@ -177,6 +177,16 @@ def test_a_truncated_grant_is_released_only_if_it_has_its_token(everyone):
     everyone(at_level_5, below_level_5)
 
 
+def test_a_truncated_response_does_not_fail_a_write_that_returns_nothing(everyone):
+    @everyone
+    def _(t):
+        relay = t.relay(first(success({"response_truncated": True}), "/proclaim"))
+        term = t.client([relay.url]).hold("lead", name=t.name, candidate="me", ttl=LONG)
+        term.tell("proclaim", value="large").result()
+        assert relay.matching("/proclaim")
+        term.cancel()
+
+
 def test_a_response_without_coord_node_is_not_from_a_node(everyone):
     @everyone
     def _(t):

@@ -42,13 +42,15 @@ def complete_value(reply: Reply) -> Any:
 
 
 def call(nodes: Nodes, operation: str, arguments: Mapping[str, Any], timeout: Duration | None = None, key: str | None = None,
-         fence: Fence = None) -> Flow[Any]:
+         fence: Fence = None, discard: bool = False) -> Flow[Any]:
+    """With `discard`, it returns None, so a truncated response is no error."""
     grant = fence if isinstance(fence, BaseGrant) else None
     if grant:
         grant.check()
     request = Request(operation, arguments, key=key, fence=fence.fence if isinstance(fence, BaseGrant) else fence)
     try:
-        return complete_value((yield from nodes.send(request, None if timeout is None else seconds(timeout))))
+        reply = yield from nodes.send(request, None if timeout is None else seconds(timeout))
+        return None if discard else complete_value(reply)
     except Refused as error:
         if grant and error.code == "fenced":
             grant._tenure.lose(str(error), error.code)
@@ -252,11 +254,11 @@ def rejoin(nodes: Nodes, previous: Tenure) -> Flow[Tenure | None]:
     return Tenure("member", previous.name, previous.arguments, previous.data | reply.value, reply.sent)
 
 
-def use(nodes: Nodes, tenure: Tenure, operation: str, arguments: Json) -> Flow[Any]:
+def use(nodes: Nodes, tenure: Tenure, operation: str, arguments: Json, discard: bool = False) -> Flow[Any]:
     """Calls an operation that needs the grant, and raises Lost if the node reports that the grant has ended."""
     tenure.check()
     try:
-        return (yield from call(nodes, operation, arguments))
+        return (yield from call(nodes, operation, arguments, discard=discard))
     except Refused as error:
         if error.code not in ("lease_over", "lease_not_found", "not_leader", "nobody_leads", "claim_lost"):
             raise
@@ -286,9 +288,9 @@ def change_mode(nodes: Nodes, tenure: Tenure, mode: Mode, permits: int | None, w
 
 
 def proclaim(nodes: Nodes, tenure: Tenure, value: Any) -> Flow[Any]:
-    return use(nodes, tenure, "election.proclaim", {"name": tenure.name, "token": tenure.token, "value": value})
+    return use(nodes, tenure, "election.proclaim", {"name": tenure.name, "token": tenure.token, "value": value}, discard=True)
 
 
 def progress(nodes: Nodes, tenure: Tenure, value: Any) -> Flow[Any]:
     arguments = {"queue": tenure.arguments["queue"], "id": tenure.data["id"], "token": tenure.token, "progress": value}
-    return use(nodes, tenure, "queue.progress", arguments)
+    return use(nodes, tenure, "queue.progress", arguments, discard=True)
