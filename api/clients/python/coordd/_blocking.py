@@ -327,7 +327,7 @@ class Client(BlockingCalls):
         engine = self._engine
         tenure = self._acquire(flows.join(self._nodes, dict(
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
-            on_conflict=on_conflict, initial_health=flows.initial_health(health))), None)
+            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))), None)
         member = BaseMember(tenure, threading.Event)
         if not rejoin:
             tenure.listen(member.lost.set)

@@ -133,8 +133,7 @@ class Engine:
         while not self.closed:
             arguments["initial_health"] = None
             with suppress(Exception):  # The heartbeats log a function that fails.
-                health: str = (await sample())["health"]
-                arguments["initial_health"] = flows.initial_health(lambda: health)
+                arguments["initial_health"] = flows.initial_health((await sample())["health"])
             try:
                 return (await self.streams.run(flows.rejoin(self.nodes, previous))
                         or await self.acquire(flows.join(self.nodes, arguments), KEY_RETENTION))

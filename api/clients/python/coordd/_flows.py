@@ -223,11 +223,14 @@ def join(nodes: Nodes, arguments: Json) -> Acquisition:
     return Acquisition(nodes, "member", f"{arguments['group']}/{arguments['id']}", arguments, 0)
 
 
-def initial_health(health: Callable[[], str] | None) -> str | None:
-    """Returns the `initial_health` for a join, or None for the default. If the function fails, the heartbeats log that."""
-    with suppress(Exception):
-        if health and (value := health()) in ("warn", "fail"):
-            return value
+def initial_health(health: str | None) -> str | None:
+    """Returns the `initial_health` for a join, or None for the default."""
+    return health if health in ("warn", "fail") else None
+
+
+def sample_initial_health(health: Callable[[], str] | None) -> str | None:
+    with suppress(Exception):  # The heartbeats log a function that fails.
+        return initial_health(health() if health else None)
     return None
 
 

@@ -252,7 +252,7 @@ class Client(AsyncCalls):
         engine = self._engine
         tenure = await engine.acquire(flows.join(self._nodes, dict(
             group=group, id=id, address=address, zone=zone, version=version, tags=tags, meta=meta, weight=weight, ttl=ttl,
-            on_conflict=on_conflict, initial_health=flows.initial_health(health))))
+            on_conflict=on_conflict, initial_health=flows.sample_initial_health(health))))
         member = BaseMember(tenure, asyncio.Event)
         upkeep = asyncio.create_task(engine.stay_member(member, sample, rejoin))
         try:
