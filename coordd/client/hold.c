@@ -76,7 +76,7 @@ static bool finish(struct run *run, struct client *client, const struct run_resu
                     "%s; the command succeeded, but %s %s may not be recorded as done and may run again",
                     cause, description, name);
     else if (!done && !already_ended)
-        cli_message(run->args, "%s; %s %s will be released when its lease expires", cause, description, name);
+        cli_message(run->args, "%s; %s %s may remain held until its lease expires", cause, description, name);
     else if (!done && !result->lost && !result->error)
         cli_message(run->args,
                     "lost %s %s before the command exited, so another client may have held it while the "

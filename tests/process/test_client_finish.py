@@ -78,3 +78,15 @@ def test_the_other_wrappers_report_a_rejection_and_keep_the_exit_code(node, wrap
                                   ("member web a", "DELETE", 500), ("work jobs --tasks 1", "/complete", 500)]:
         code, said = wrap(command, lambda request, last=last, status=status: last in request and status)
         assert code == 0 and "rejected by the test" in said, command
+
+
+def test_a_release_without_a_definite_response_is_reported_as_uncertain(node, wrap):
+    def release_and_fail(request):
+        if "/release" not in request:
+            return None
+        node.request(*request.split())
+        return 500
+
+    code, said = wrap("lock a", release_and_fail)
+    assert not node.request("GET", "/v1/locks/a")[2]["holders"]
+    assert code == 0 and "the lock a may remain held until its lease expires" in said
