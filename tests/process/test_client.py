@@ -43,9 +43,13 @@ def test_killed(node, client, tmp_path, who):
         os.kill(keeper_of(process), signal.SIGKILL)
         assert ended(process)[0] == 120
     else:
-        for pid in (process.pid, keeper_of(process)):
-            if any("coordd" in Path(f"/proc/{pid}/{name}").read_text() for name in ("comm", "cmdline")):
-                os.kill(pid, signal.SIGKILL)
+        def is_named_coordd(pid):
+            return any("coordd" in Path(f"/proc/{pid}/{name}").read_text() for name in ("comm", "cmdline"))
+
+        keeper = keeper_of(process)
+        until(lambda: not is_named_coordd(keeper), "the keeper has changed its name, which it does after it starts the command")
+        assert is_named_coordd(process.pid)
+        process.kill()
         assert process.wait(60) == -signal.SIGKILL
     until(lambda: not any(alive(pid) for pid in running), "all of it has ended")
     until(lambda: not holders(node), "the lock is given back")

@@ -204,7 +204,7 @@ def test_certificates_are_read_anew(tmp_path):
         assert serial(node) == before
         shutil.copy(key, node.key)
         until(lambda: serial(node) != before, "the new pair is used", pause_s=0.05)
-        assert figure(node, "http_certificate_expiry_timestamp_seconds") > ends
+        until(lambda: figure(node, "http_certificate_expiry_timestamp_seconds") > ends, "the metric shows the new expiry")
         newer = serial(node)
         node.key.write_text("nonsense")
         node.signal(signal.SIGHUP)

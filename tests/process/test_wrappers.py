@@ -215,24 +215,27 @@ def test_a_member_drains_at_sigterm_but_not_at_sighup(node, client, tmp_path):
 
 
 def test_a_member_with_no_drain_leaves_at_sigterm_and_does_not_rejoin(node, client, tmp_path):
-    script = f"trap : TERM; {UNTIL_GO}"
+    script = f"trap 'echo x >>seen' TERM; {UNTIL_GO}"
     wrappers = [client("member", "web", name, "--ttl", "5m", "--no-drain", "--", "sh", "-c", script) for name in "ab"]
     commands = pids(tmp_path, 2)
     node.request("PUT", "/v1/groups/web/members/b?ttl=5m")
     for wrapper in wrappers:
         wrapper.terminate()
     until(lambda: member(node)["state"] == "left", "the member has left")
+    until(lambda: len(lines(tmp_path / "seen")) == 2, "both commands have received SIGTERM")
     assert all(map(alive, commands)) and get(node, "/v1/groups/web/pick")["id"] == "b"
     (tmp_path / "go").touch()
     assert ended(wrappers[0]) == (0, "", "") and ended(wrappers[1])[0] == 0
     assert (member(node)["state"], get(node, "/v1/groups/web/members/b")["state"]) == ("left", "alive")
 
 
-def test_a_member_is_unhealthy_until_its_check_has_passed(node, client):
+def test_a_member_is_unhealthy_until_its_check_has_passed(node, client, tmp_path):
+    """With this TTL, the check does not run during the test. The first heartbeat, which has the load, precedes the command."""
     node.request("PUT", "/v1/groups/web?fall=3")
     client("member", "web", "a", "--ttl", "5m", "--check", "true", "--load", "0.35", *SLEEP)
-    until(lambda: member(node).get("health") == "fail", "the member is unhealthy")
-    assert member(node)["load"] == 0.35
+    assert until(lambda: member(node).get("health"), "the member has joined") == "fail"
+    pids(tmp_path, 1)
+    assert (member(node)["health"], member(node)["load"]) == ("fail", 0.35)
     for option in ("--load=-1", "--load=1.2.3", "--load=", "--check= "):
         code, _, said = ended(client("member", "web", "b", option, "--", "true"))
         assert code == 125 and option.split("=")[0] in said
@@ -288,9 +291,10 @@ def test_a_hanging_check_is_killed_and_reported(node, client, tmp_path):
     """The passing check leaves a background process, and the hanging one starts a new process group."""
     node.request("PUT", "/v1/groups/web?fall=1&rise=1")
     check = "sleep 300 2>&- & echo $! >>strays; [ ! -e hang ] || { timeout 300 sleep 300 2>&- & echo $! >>checks; wait; }"
-    wrapper = client("member", "web", "a", "--ttl", "1s", "--check", check, *SLEEP)
+    wrapper = client("member", "web", "a", "--ttl", "1s", "--check", f"[ -e go ] || exit 1; {check}", *SLEEP)
     pids(tmp_path, 1)
-    until(lambda: member(node)["health"] == "fail", "the member starts unhealthy")
+    assert member(node)["health"] == "fail"
+    (tmp_path / "go").touch()
     until(lambda: member(node)["health"] == "pass", "the check passes")
     until(lambda: not alive(int(lines(tmp_path / "strays")[0])), "the background process has been killed")
     (tmp_path / "hang").touch()
