@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 import subprocess
 import time
 from pathlib import Path
@@ -9,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.conftest import SLOW, Load, acquire
+from tests.cluster.test_members import write_much
 from tests.support.cluster import Cluster
 from tests.support.node import until
 
@@ -20,9 +22,9 @@ def founding(cluster):
 
 
 @contextlib.contextmanager
-def mounted(disk):
+def mounted(disk, size="64m"):
     disk.mkdir()
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "tmpfs", str(disk)], capture_output=True).returncode:
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", str(disk)], capture_output=True).returncode:
         pytest.skip("no right to mount a small tmpfs")
     try:
         yield disk
@@ -80,6 +82,28 @@ def test_a_full_disk_of_one_node_stops_nobody_else(tmp_path, small_disk, whose):
         for name in cluster.nodes:
             for lock, token in list(tokens.items())[::20]:
                 assert cluster[name].request("GET", f"/v1/locks/{lock}/check?token={token}")[0] == 200
+
+
+@pytest.mark.campaign
+@pytest.mark.skipif(SLOW, reason="much to write")
+def test_a_member_without_space_for_a_snapshot_does_not_fill_the_disk_of_the_leader(tmp_path, small_disk):
+    with mounted(tmp_path / "larger", "400m") as larger_disk:
+        cluster = Cluster(tmp_path, 3, "--log-keep-mb", "0")
+        cluster.make("n1", *founding(cluster), data=larger_disk / "data")
+        cluster.make("n2", *founding(cluster), data=small_disk / "data")
+        with cluster:
+            cluster.make_leader("n1")
+            cluster.kill9("n2")
+            until(lambda: not cluster.member("n2", "n1")["healthy"], "no snapshot of the small state is written for n2")
+            (small_disk / "filler").write_bytes(bytes(shutil.disk_usage(small_disk).free - 8 * 2**20))
+            write_much(cluster, ["n1"], 24, "away")
+            cluster.launch("n2")
+            until(lambda: "cannot be received" in cluster["n2"].log_text(), "n2 has no space for the snapshot")
+            for _ in range(400):  # These writes fail their condition, so they enlarge only the log.
+                status, _, answer = cluster["n1"].request("PUT", "/v1/kv/away/1/0?if_none_match=true", "v" * 2**20)
+                assert status == 412, answer
+            assert "the disk is full" not in cluster["n1"].log_text()
+            assert cluster["n1"].log_text().count("writing a snapshot") > 1
 
 
 def times_handed_over(cluster):

@@ -163,13 +163,26 @@ void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct
     struct transfer *transfer = transfer_to(sender, from);
     if (ack->status == WIRE_TAKING) transfer_acknowledged(transfer, ack->next, node->now_ms);
     if (ack->status == WIRE_BAD) transfer_restart(transfer, node->now_ms);
-    /* WIRE_NO_ROOM changes nothing, so the same chunk is resent after the retry interval. */
+}
+
+/* A member may never finish its transfer, for example because its disk is full. The log that waits for it
+ * is limited in proportion to the state, so that writing new snapshots costs less than writing the log. It
+ * may also take only as much disk space as it leaves free. */
+static bool log_is_too_long(const struct node *node)
+{
+    enum { LEAST_BYTES = 256 * 1024 * 1024 };
+    const struct raftlog *log = node->contents.log;
+    struct state_space space = state_space(node->contents.state);
+    uint64_t limit = LEAST_BYTES + 2 * (space.file_bytes - space.free_bytes);
+    if (limit > raftlog_disk_free(log)) limit = raftlog_disk_free(log);
+    return raftlog_short(log) || raftlog_bytes(log) > node->settings.log_keep_bytes + limit;
 }
 
 uint64_t snapshot_sender_keep(const struct node *node, uint64_t index)
 {
-    const struct snapshot *snapshot = node->disk.snapshot_sender.snapshot;
-    uint64_t at = snapshot ? snapshot_place(snapshot)->index : index;
+    const struct snapshot_sender *sender = &node->disk.snapshot_sender;
+    if (!is_usable(node) || (!sender->writing && log_is_too_long(node))) return index;
+    uint64_t at = snapshot_place(sender->snapshot)->index;
     return at < index ? at : index;
 }
 

@@ -1,4 +1,4 @@
-// links: daemon -Wl,--allow-multiple-definition -Wl,--wrap=raftlog_append,--wrap=raft_peers
+// links: daemon -Wl,--allow-multiple-definition -Wl,--wrap=raftlog_append,--wrap=raft_peers,--wrap=raftlog_bytes
 /* When a node sends a snapshot to a member, and when it gives the snapshot up. The test controls the clock,
  * and decides when the snapshot's thread finishes. */
 #include "coord/primitive/lease/lease.h"
@@ -16,6 +16,7 @@ enum { TURN_MS = 100, FEW_TURNS = 10, MANY_TURNS = 200 };
 
 static uint64_t now_ms = 100000;
 static bool log_full, member_lags;
+static uint64_t log_bytes; /* 0 selects the real size. */
 static unsigned chunks_sent;
 static char *directory;
 static struct mailbox *mailbox;
@@ -64,6 +65,13 @@ size_t __wrap_raft_peers(const struct raft *raft, struct raft_peer_status *peers
     if (!member_lags) return __real_raft_peers(raft, peers);
     peers[0] = (struct raft_peer_status){.node = 2, .state = RAFT_PEER_NEEDS_SNAPSHOT, .heard_ms = now_ms};
     return 1;
+}
+
+uint64_t __real_raftlog_bytes(const struct raftlog *log);
+uint64_t __wrap_raftlog_bytes(const struct raftlog *log);
+uint64_t __wrap_raftlog_bytes(const struct raftlog *log)
+{
+    return log_bytes ? log_bytes : __real_raftlog_bytes(log);
 }
 // NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
 
@@ -140,6 +148,8 @@ static int close_node(void **state)
 {
     (void)state;
     log_full = member_lags = false;
+    log_bytes = 0;
+    faults_clear();
     if (node->disk.saving.blocked) run(FEW_TURNS); /* The waiting request is freed with its response. */
     node_close(node);
     mailbox_free(mailbox);
@@ -207,6 +217,63 @@ static void an_elected_leader_sends_a_snapshot_before_it_serves(void **state)
     assert_int_equal(chunks_sent, 1);
 }
 
+/* Returns whether the snapshot prevents the trimming of a log of `log_mib`, on a disk with `free_mib`. */
+static bool holds_the_log(uint64_t log_mib, int64_t free_mib)
+{
+    enum { LATER_INDEX = 1000 };
+    log_bytes = log_mib << 20;
+    faults.free_bytes = free_mib << 20;
+    run(2 * FEW_TURNS); /* The node checks its free space once a second. */
+    return snapshot_sender_keep(node, LATER_INDEX) < LATER_INDEX;
+}
+
+/* A member with a full disk stays reachable, and restarts the transfer indefinitely. */
+static void a_member_that_never_finishes_holds_a_bounded_log(void **state)
+{
+    (void)state;
+    written.complete = member_lags = true;
+    for (int i = 0; i < FEW_TURNS; i++) {
+        assert_true(holds_the_log(250, 10000));
+        snapshot_sender_acknowledged(node, 2, &(struct wire_chunk_taken){node->status.term, 0, 0, WIRE_BAD});
+    }
+    assert_false(holds_the_log(270, 10000));
+    node->settings.log_keep_bytes = 100 << 20;
+    assert_true(holds_the_log(350, 10000));
+    assert_false(holds_the_log(370, 10000));
+}
+
+static void a_larger_state_may_hold_a_longer_log(void **state)
+{
+    static const uint8_t value[1 << 20];
+    (void)state;
+    written.complete = member_lags = true;
+    while (state_committing(node->contents.state)) run(1);
+    for (char i = 0; i < 10; i++)
+        rows_put(state_rows(node->contents.state), slice_of((char[]){'~', i}, 2),
+                 slice_of(value, sizeof value));
+    assert_int_equal(state_commit(node->contents.state), 0);
+    assert_true(holds_the_log(275, 10000));
+    assert_false(holds_the_log(280, 10000));
+}
+
+static void the_held_log_leaves_half_of_the_free_space(void **state)
+{
+    (void)state;
+    written.complete = member_lags = true;
+    assert_true(holds_the_log(90, 110));
+    assert_false(holds_the_log(110, 90));
+    node->settings.log_keep_bytes = 1000 << 20;
+    assert_false(holds_the_log(199, 1));
+}
+
+/* Otherwise the node would replace the snapshot, and would have to wait for its thread. */
+static void a_snapshot_that_is_being_written_always_holds_the_log(void **state)
+{
+    (void)state;
+    member_lags = true;
+    assert_true(holds_the_log(1000, 100));
+}
+
 int main(void)
 {
     log_configure("error", "text");
@@ -217,6 +284,13 @@ int main(void)
                                         close_node),
         cmocka_unit_test_setup_teardown(a_blocked_log_frees_a_complete_snapshot, begin_writing, close_node),
         cmocka_unit_test_setup_teardown(an_elected_leader_sends_a_snapshot_before_it_serves, begin_writing,
+                                        close_node),
+        cmocka_unit_test_setup_teardown(a_member_that_never_finishes_holds_a_bounded_log, begin_writing,
+                                        close_node),
+        cmocka_unit_test_setup_teardown(a_larger_state_may_hold_a_longer_log, begin_writing, close_node),
+        cmocka_unit_test_setup_teardown(the_held_log_leaves_half_of_the_free_space, begin_writing,
+                                        close_node),
+        cmocka_unit_test_setup_teardown(a_snapshot_that_is_being_written_always_holds_the_log, begin_writing,
                                         close_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
