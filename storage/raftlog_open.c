@@ -411,8 +411,7 @@ int raftlog_create(const char *dir, const struct raftlog_creation *creation, cha
     failed = spare < 0 ? spare : segment_begin(dir, spare, &header);
     if (spare >= 0) disk_close(spare);
     if (failed)
-        snprintf(error, error_size,
-                 "cannot create a log in %s: %s; free some space, or use another --data-dir", dir,
-                 strerror(-failed));
+        snprintf(error, error_size, "cannot create a log in %s: %s; %s, or use another --data-dir", dir,
+                 strerror(-failed), failed == -ENOSPC ? "free some space" : "check the disk");
     return failed;
 }

@@ -37,9 +37,19 @@ struct snapshot {
     atomic_bool stopped;
 };
 
+/* As for the log and the state, a full disk is the only error that the node survives. */
+static _Noreturn void disk_failed(const struct snapshot *snapshot, const char *what, int error)
+{
+    fatal("%s cannot be %s: %s; check the disk before you start the node again", snapshot->path, what,
+          strerror(-error));
+}
+
 static void write_on(struct snapshot *snapshot, struct slice bytes)
 {
-    if (!snapshot->failed) snapshot->failed = disk_write(snapshot->file, snapshot->size, bytes) != 0;
+    if (snapshot->failed) return;
+    int error = disk_write(snapshot->file, snapshot->size, bytes);
+    if (error && error != -ENOSPC) disk_failed(snapshot, "written", error);
+    snapshot->failed = error != 0;
     if (!snapshot->failed) snapshot->size += bytes.size;
 }
 
@@ -148,7 +158,8 @@ static void write_all(void *context)
     uint64_t flushed = 0;
     while (!atomic_load(&snapshot->stopped) && snapshot_step(snapshot, STEP_BYTES)) {
         if (snapshot->size - flushed >= PACING_STEP_BYTES) {
-            if (disk_sync(snapshot->file)) break;
+            int error = disk_sync(snapshot->file);
+            if (error) disk_failed(snapshot, "flushed", error);
             flushed = snapshot->size;
         }
         worker_throttle(&snapshot->stopped);

@@ -293,9 +293,9 @@ int state_create(const char *dir, uint64_t cluster, uint64_t node, char *error, 
     if (!failed) failed = -disk_sync_directory(making);
     if (!failed) failed = -disk_rename(making, dir);
     if (!failed) return 0;
-    snprintf(error, error_size,
-             "cannot create the state in %s: %s; free some space, or use another --data-dir", dir,
-             mdb_strerror(failed));
+    snprintf(error, error_size, "cannot create the state in %s: %s; %s, or use another --data-dir", dir,
+             mdb_strerror(failed),
+             failed == ENOSPC || failed == EDQUOT ? "free some space" : "check the disk");
     return failed > 0 ? -failed : -EIO;
 }
 

@@ -8,6 +8,8 @@
 #include "storage/snapshot_chunk.h"
 #include "tests/unit/storage/storage_test.h"
 
+#include <sched.h>
+
 struct side {
     char path[400];
     struct datadir *directory;
@@ -131,10 +133,17 @@ static inline bool begin_sending(struct fixture *f)
     return f->snapshot != NULL;
 }
 
+/* Starts the thread of a snapshot that has begun, and waits until it has completed or failed. */
+static inline void finish_writing(struct fixture *f)
+{
+    assert_true(snapshot_write(f->snapshot));
+    while (!snapshot_complete(f->snapshot) && !snapshot_failed(f->snapshot)) sched_yield();
+}
+
 static inline void write_snapshot(struct fixture *f)
 {
     assert_true(begin_sending(f));
-    while (snapshot_step(f->snapshot, 100000)) assert_false(snapshot_complete(f->snapshot));
+    finish_writing(f);
     assert_true(snapshot_complete(f->snapshot) && !snapshot_failed(f->snapshot));
 }
 

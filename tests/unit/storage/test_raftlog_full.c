@@ -279,6 +279,10 @@ static void making_a_log_on_a_full_disk_leaves_none(void **state)
     assert_int_equal(raftlog_create(dir, &creation, f->error, sizeof f->error), -ENOSPC);
     assert_non_null(strstr(f->error, "No space left on device; free some space"));
     faults_clear();
+    faults.sync = (struct fault){.countdown = 1, .error = EIO};
+    assert_int_equal(raftlog_create(dir, &creation, f->error, sizeof f->error), -EIO);
+    assert_non_null(strstr(f->error, "Input/output error; check the disk"));
+    faults_clear();
     assert_int_equal(raftlog_create(dir, &creation, f->error, sizeof f->error), 0);
 }
 

@@ -104,13 +104,13 @@ static void it_stands_for_the_last_commit(void **state)
     uint64_t digest = state_committed(f->from.contents.state).digest;
     put_row(rows, 7, 5); /* not committed */
     assert_true(begin_sending(f));
-    assert_true(snapshot_step(f->snapshot, 1000));
     put_row(rows, 2999, 5);
     put_row(rows, 5000, 5);
     rows_delete(rows, SLICE("row 00002000"));
     state_set_mark(f->from.contents.state, 2, 1, 2000);
-    assert_int_equal(state_commit(f->from.contents.state), 0); /* while it is being written */
-    while (snapshot_step(f->snapshot, 1000)) put_row(rows, 5001, 5);
+    assert_int_equal(state_commit(f->from.contents.state), 0); /* before the snapshot has read any row */
+    put_row(rows, 5001, 5);
+    finish_writing(f);
     assert_true(snapshot_complete(f->snapshot));
     receive(f);
     assert_int_equal(switch_over(f), 0);
@@ -141,17 +141,6 @@ static void rows_of_every_size_fit(void **state)
 }
 
 /* The file */
-
-static void a_step_writes_about_what_it_is_told(void **state)
-{
-    struct fixture *f = *state;
-    make_rows(&f->from, 4000, 1000);
-    assert_true(begin_sending(f));
-    int steps = 1;
-    while (snapshot_step(f->snapshot, 100 * 1000)) steps++;
-    assert_in_range(steps, 38, 42);
-    assert_false(snapshot_step(f->snapshot, 1000)); /* no more to do */
-}
 
 static void a_thread_writes_it_beside_the_caller(void **state)
 {
@@ -195,14 +184,25 @@ static void its_thread_leaves_few_bytes_for_the_kernel_to_write_back(void **stat
     assert_in_range(written.dirty_max, 2 * MIB, 3 * MIB);
 }
 
-/* The pages that were not written back may be lost from the cache. */
-static void a_failed_flush_fails_the_snapshot(void **state)
+static void try_to_write(void *context)
+{
+    if (begin_sending(context)) finish_writing(context);
+}
+
+/* Callers report a failed snapshot as a full disk, and try again. */
+static void a_failing_device_ends_the_process(void **state)
 {
     struct fixture *f = *state;
     make_rows(&f->from, 4000, 1000);
     faults.sync = (struct fault){.countdown = 1, .error = EIO};
-    assert_true(begin_sending(f) && snapshot_write(f->snapshot));
-    while (!snapshot_failed(f->snapshot)) assert_false(snapshot_complete(f->snapshot));
+    assert_fatal(try_to_write, f, "-1.snap cannot be flushed: Input/output error");
+    faults.sync.error = ENOSPC;
+    assert_fatal(try_to_write, f, "-1.snap cannot be flushed: Input/output error");
+    faults_clear();
+    for (int at = 1; at <= 5; at++) { /* Three writes precede the thread. */
+        faults.write = (struct fault){.countdown = at, .error = EIO};
+        assert_fatal(try_to_write, f, "-1.snap cannot be written: Input/output error");
+    }
 }
 
 static void its_thread_stops_when_it_is_told(void **state)
@@ -285,9 +285,8 @@ static void a_full_disk_fails_the_snapshot_and_nothing_else(void **state)
         faults_clear();
         assert_true(begin_sending(f));
         faults.write = (struct fault){.countdown = at - 1, .error = ENOSPC, .partly = 100};
-        while (snapshot_step(f->snapshot, 100000)) assert_false(snapshot_failed(f->snapshot));
+        finish_writing(f);
         assert_true(snapshot_failed(f->snapshot) && !snapshot_complete(f->snapshot));
-        assert_false(snapshot_step(f->snapshot, 100000));
         stop_sending(f);
         assert_false(exists(f->from.path, "snap/00000000000000000001-1.snap"));
     }
@@ -353,11 +352,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_empty_state_is_a_snapshot_too, set_up, tear_down),
         cmocka_unit_test_setup_teardown(it_stands_for_the_last_commit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(rows_of_every_size_fit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_step_writes_about_what_it_is_told, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_thread_writes_it_beside_the_caller, set_up, tear_down),
         cmocka_unit_test_setup_teardown(its_thread_leaves_few_bytes_for_the_kernel_to_write_back, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_failed_flush_fails_the_snapshot, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_failing_device_ends_the_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(its_thread_stops_when_it_is_told, set_up, tear_down),
         cmocka_unit_test_setup_teardown(its_file_goes_with_it_or_with_a_start, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_room_of_its_file_is_given_back_by_another_thread, set_up,

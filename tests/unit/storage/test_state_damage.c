@@ -94,12 +94,17 @@ static void state_cannot_be_made_where_there_is_none(void **state)
     struct fixture *f = *state;
     assert_int_not_equal(
         state_create(path_in(f->root, "none/state-1"), CLUSTER, NODE, f->error, sizeof f->error), 0);
-    assert_non_null(
-        strstr(f->error, "No such file or directory; free some space, or use another --data-dir"));
+    assert_non_null(strstr(f->error, "No such file or directory; check the disk, or use another --data-dir"));
     faults.write = (struct fault){.countdown = 1, .error = ENOSPC};
     assert_int_equal(state_create(path_in(f->root, "state-2"), CLUSTER, NODE, f->error, sizeof f->error),
                      -ENOSPC);
+    assert_non_null(strstr(f->error, "No space left on device; free some space"));
     assert_false(exists(f->root, "state-2"));
+    faults_clear();
+    faults.sync = (struct fault){.countdown = 1, .error = EIO};
+    assert_int_equal(state_create(path_in(f->root, "state-3"), CLUSTER, NODE, f->error, sizeof f->error),
+                     -EIO);
+    assert_non_null(strstr(f->error, "Input/output error; check the disk"));
 }
 
 /* Damage */
