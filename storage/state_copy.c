@@ -31,6 +31,7 @@ struct state_copy {
     struct worker *worker;
     atomic_bool canceled;
     bool switched;
+    char error[512]; /* why the new state could not be created, or empty */
 };
 
 bool state_copy_is_worth_it(const struct datadir *directory, const struct state *state)
@@ -63,8 +64,8 @@ static bool copy_rows(struct state_copy *copy)
 static void build_copy(void *context)
 {
     struct state_copy *copy = context;
-    char error[256];
-    bool ok = next_state_begin(&copy->next, copy->directory, copy->directory->cluster, error, sizeof error) &&
+    bool ok = next_state_begin(&copy->next, copy->directory, copy->directory->cluster, copy->error,
+                               sizeof copy->error) &&
               copy_rows(copy);
     state_view_close(copy->view);
     if (!ok) next_state_drop(&copy->next);
@@ -100,6 +101,13 @@ enum copy_stage state_copy_stage(const struct state_copy *copy)
     if (copy->worker && !worker_done(copy->worker)) return COPY_RUNNING;
     if (copy->switched) return COPY_FINISHED;
     return copy->next.state ? COPY_READY : COPY_FAILED;
+}
+
+const char *state_copy_error(const struct state_copy *copy)
+{
+    if (*copy->error) return copy->error;
+    return atomic_load(&copy->canceled) ? "it was canceled"
+                                        : "not enough disk space or address space for the copy";
 }
 
 struct state *state_copy_state(struct state_copy *copy)

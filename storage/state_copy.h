@@ -18,10 +18,12 @@ struct state_copy *state_copy_begin(struct datadir *directory, struct state *sta
 enum copy_stage {
     COPY_RUNNING,
     COPY_READY,   /* state_copy_state holds the state as of state_copy_begin */
-    COPY_FAILED,  /* there was not enough space, or the copy was canceled */
+    COPY_FAILED,  /* see state_copy_error */
     COPY_FINISHED /* the copy is in use, and the old state has been removed */
 };
 enum copy_stage state_copy_stage(const struct state_copy *copy);
+/* Returns the cause of COPY_FAILED, for the operator. */
+const char *state_copy_error(const struct state_copy *copy);
 /* Returns the copy. Requires COPY_READY. */
 struct state *state_copy_state(struct state_copy *copy);
 /* Returns the index after which the log must keep all entries for the copy, or UINT64_MAX after the

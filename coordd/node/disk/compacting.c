@@ -111,9 +111,7 @@ void compacting_turn(struct node *node)
         advance(node, state_copy_state(copy));
         break;
     case COPY_FAILED:
-        LOG_FACT(
-            WARN,
-            "compaction failed: not enough disk space to copy the state; keeping the current file for now");
+        LOG(WARN, "compaction failed: keeping the current file for now", {"why", state_copy_error(copy)});
         end(node);
         break;
     case COPY_FINISHED:

@@ -188,6 +188,7 @@ static void without_room_all_stays_as_it_was(void **state)
     faults.write = (struct fault){.countdown = 3, .error = ENOSPC};
     struct state_copy *copy = state_copy_begin(f->directory, state_of(f));
     assert_int_equal(await(copy), COPY_FAILED);
+    assert_non_null(strstr(state_copy_error(copy), "free some space"));
     faults_clear();
     state_copy_end(copy);
     assert_false(exists(f->path, "state-2") || exists(f->path, "state-2.new"));
@@ -202,6 +203,19 @@ static void without_room_all_stays_as_it_was(void **state)
     assert_int_equal(state_copy_switch(copy, &f->contents), 0);
     state_copy_end(copy);
     check_rows(f);
+}
+
+static void a_failed_flush_is_not_reported_as_a_full_disk(void **state)
+{
+    struct fixture *f = *state;
+    for (int at = 1; at <= 4; at++) { /* These flushes create and open the new state. */
+        faults.sync = (struct fault){.countdown = at, .error = EIO};
+        struct state_copy *copy = state_copy_begin(f->directory, state_of(f));
+        assert_int_equal(await(copy), COPY_FAILED);
+        assert_non_null(strstr(state_copy_error(copy), "Input/output error; check the disk"));
+        faults_clear();
+        state_copy_end(copy);
+    }
 }
 
 static void one_that_is_not_wanted_ends_soon(void **state)
@@ -222,6 +236,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_crash_leaves_the_old_one_or_the_copy, set_up, tear_down),
         cmocka_unit_test_setup_teardown(without_room_all_stays_as_it_was, set_up, tear_down),
         cmocka_unit_test_setup_teardown(one_that_is_not_wanted_ends_soon, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_failed_flush_is_not_reported_as_a_full_disk, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
