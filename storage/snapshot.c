@@ -127,11 +127,12 @@ static void write_end(struct snapshot *snapshot)
     buffer_free(&snapshot->chunk);
 }
 
-bool snapshot_step(struct snapshot *snapshot, size_t bytes)
+/* Writes about STEP_BYTES. Returns false when the snapshot is complete or has failed. */
+static bool write_step(struct snapshot *snapshot)
 {
     struct slice key, value;
     size_t done = 0;
-    while (snapshot->view && !snapshot->failed && done < bytes) {
+    while (snapshot->view && !snapshot->failed && done < STEP_BYTES) {
         if (!state_view_next(snapshot->view, &key, &value)) {
             write_end(snapshot);
             break;
@@ -156,7 +157,7 @@ static void write_all(void *context)
 {
     struct snapshot *snapshot = context;
     uint64_t flushed = 0;
-    while (!atomic_load(&snapshot->stopped) && snapshot_step(snapshot, STEP_BYTES)) {
+    while (!atomic_load(&snapshot->stopped) && write_step(snapshot)) {
         if (snapshot->size - flushed >= PACING_STEP_BYTES) {
             int error = disk_sync(snapshot->file);
             if (error) disk_failed(snapshot, "flushed", error);

@@ -33,11 +33,9 @@ struct snapshot;
  * be created or written, for example on a full disk. */
 struct snapshot *snapshot_begin(struct datadir *directory, struct state *state,
                                 const struct snapshot_place *place, char *error, size_t error_size);
-/* Writes about `bytes` more bytes. Returns false when the snapshot has finished and released its read
- * transaction. It is then either complete or, after a write error such as a full disk, failed. */
-bool snapshot_step(struct snapshot *snapshot, size_t bytes);
-/* Writes the whole snapshot in a worker thread (worker.h), which calls snapshot_step and flushes the file
- * at intervals to bound its dirty pages. Returns false if no thread can be created. */
+/* Writes the snapshot in a worker thread (worker.h), which flushes the file at intervals to bound its dirty
+ * pages. A full disk fails the snapshot, and any other write or flush error terminates the process. Returns
+ * false if no thread can be created. */
 bool snapshot_write(struct snapshot *snapshot);
 /* Asks the worker thread to stop soon. An unfinished snapshot then counts as failed. */
 void snapshot_stop(struct snapshot *snapshot);

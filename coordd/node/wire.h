@@ -128,7 +128,7 @@ struct wire_chunk {
     struct slice bytes;
 };
 
-enum wire_intake { WIRE_TAKING = 1, WIRE_HAS, WIRE_BAD, WIRE_NO_ROOM };
+enum wire_intake { WIRE_TAKING = 1, WIRE_HAS, WIRE_BAD };
 
 struct wire_chunk_taken {
     /* `next` is the chunk to send next; `status` is an enum wire_intake. */

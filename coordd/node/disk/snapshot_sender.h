@@ -35,7 +35,8 @@ void snapshot_sender_send(struct node *node);
 void snapshot_sender_cancel(struct node *node);
 void snapshot_sender_acknowledged(struct node *node, uint64_t from, const struct wire_chunk_taken *ack);
 uint64_t snapshot_sender_next_ms(const struct node *node);
-/* Lowers `index`, up to which the log is to be trimmed, so that the entries after the snapshot remain. */
+/* Lowers `index`, up to which the log is to be trimmed, so that the entries after the snapshot remain.
+ * Returns `index` unchanged once those entries take too much disk space. */
 uint64_t snapshot_sender_keep(const struct node *node, uint64_t index);
 /* Discards the snapshot. The sender remains usable. */
 void snapshot_sender_close(struct node *node);
