@@ -147,7 +147,12 @@ def test_each_change_of_leader_says_why(calm):
         until(lambda: any(all(word in line for word in words) for line in calm[node].log_text().splitlines()), f"{node}: {words}")
 
     def counts(node, name, reason):
-        assert f'coordd_{name}{{reason="{reason}"}} 1\n' in calm[node].request("GET", "/metrics")[2]
+        line = f'coordd_{name}{{reason="{reason}"}} 1\n'
+        until(lambda: line in calm[node].request("GET", "/metrics")[2], f"{node}: {line}")
+
+    def journal(node):
+        events = calm[node].request("GET", "/v1/events?kind=leader")[2]["events"]
+        return {(event["path"].rpartition("/")[2], event["reason"]) for event in events}
 
     first = calm.wait_leader()
     second, third = calm.followers()
@@ -156,10 +161,12 @@ def test_each_change_of_leader_says_why(calm):
     says(second, 'fact="starting an election"', "why=handed_over", f"leader={first}")
     counts(first, "leaderships_ended_total", "asked")
     counts(second, "elections_total", "handed_over")
+    until(lambda: (second, "handed_over") in journal(third), "the new leader's journal entry can survive its death")
     calm.wait_ready()
     calm.kill9(second)
     new = calm.wait_leader(but=second)
     says(new, 'fact="starting an election"', "why=leader_gone", f"leader={second}", "silent_for_ms=")
+    calm.wait_ready(new)  # A leader that has not yet committed an entry in its term does not report that it steps down.
     calm.kill9(third if new == first else first)
     says(new, 'fact="stepped down"', "why=no_quorum")
     calm.launch(*[name for name in calm.nodes if name != new])
@@ -168,13 +175,8 @@ def test_each_change_of_leader_says_why(calm):
     calm.stop(last)
     says(last, 'fact="stepped down"', "why=stopping")
     other = calm.wait_leader(but=last)
-
-    def told():
-        events = calm[other].request("GET", "/v1/events?kind=leader")[2]["events"]
-        return {(event["path"].rpartition("/")[2], event["reason"]) for event in events}
-
     reasons = {(first, "asked"), (second, "handed_over"), (new, "leader_gone"), (new, "no_quorum"), (last, "stopping")}
-    until(lambda: told() >= reasons, "the journal says why")
+    until(lambda: journal(other) >= reasons, "the journal says why")
 
 
 def test_a_dead_leader_is_not_waited_for(tmp_path):
