@@ -244,6 +244,8 @@ def test_a_lost_disk_is_replaced(usual, whose):
         load.goes_on(10)
         lose_disk(usual, victim)
         usual.launch(victim)
+        # A leader reports the old member as a healthy voter for an election timeout after its last response.
+        until(lambda: (usual.member(victim) or {"id": old})["id"] != old, "it is replaced", pause_s=0.01)
         all_vote(usual)
         load.goes_on(10)
     usual.wait_ready()
