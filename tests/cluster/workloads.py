@@ -115,7 +115,9 @@ class Workloads:
         assert self.beater.refused == []
         for node in cluster.nodes:
             heartbeats.nobody_was_suspected(cluster, node, self.members)
-            assert all(heartbeats.look(cluster, node, member)["load"] == 9 for member in self.members)
+            # A busy machine can cause an election at any time, and a new leader knows no load before the next heartbeat.
+            until(lambda node=node: all(heartbeats.look(cluster, node, member)["load"] == 9 for member in self.members),
+                  f"{node} shows the load of all members", pause_s=0.05)
 
     def __exit__(self, kind, error, traceback):
         if kind is not None:
