@@ -75,7 +75,7 @@ def test_the_member_list_follows_changes_and_needs_no_leader(upgrading_cluster):
     wait_for_urls(cluster[survivor], expected)
     assert client_urls(cluster[survivor], linearizable=True) == expected
 
-    cluster.kill9(leader, moved)
+    cluster.kill9(moved, leader)  # In this order, the followers cannot elect a leader between the two kills.
     with cluster[survivor].grpc() as client:
         assert [each.name for each in client.call("MemberList").members if each.isLearner] == ["observer"]
         until(lambda: client.call("Status").errors == ["etcdserver: no leader"], "the node has no leader", pause_s=0.02)

@@ -130,7 +130,7 @@ def test_transactions(ctl):
     assert "duplicate key" in ctl.error("txn", txn('create("t") > "0"', "put t 3\nput t 4", "get t"))
 
 
-def test_watch_and_compaction(ctl):
+def test_watch_and_compaction(ctl, shared_cluster):
     first = ctl.put("w/a 1")
     ctl("put w/a 2")
     watch = ctl.start(f"watch --prefix w/ --rev {first} --prev-kv")
@@ -141,6 +141,8 @@ def test_watch_and_compaction(ctl):
     assert ctl(f"compaction {last}") == f"compacted revision {last}"
     assert ctl(f"get w/b --rev {last}") == "w/b 1"
     assert "has been compacted" in ctl.error(f"get w/a --rev {first}")
+    for member in shared_cluster.nodes.values():
+        member.gateway().get(b"w/a")  # A watch starts from its node's state, and this read makes the node catch up.
     ctl.start(f"watch w/a --rev {first}").wait_for("has been compacted")
 
 

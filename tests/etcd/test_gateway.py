@@ -169,8 +169,8 @@ def test_version_and_health(node):
 
 
 def test_a_node_without_a_quorum_is_live_but_not_healthy(cluster):
-    survivor, other = cluster.followers()
-    cluster.kill9(cluster.leader(), other)
+    leader, survivor, other = cluster.roles()
+    cluster.kill9(other, leader)  # In this order, the followers cannot elect a leader between the two kills.
     gateway = cluster[survivor].gateway()
     until(lambda: gateway.request("GET", "/readyz")[0] == 503, "the node is not ready", pause_s=0.05)
     status, health = post(cluster[survivor], "/health", method="GET")
@@ -258,7 +258,7 @@ def check_hang_ups(node, context=None):
     gateway = node.gateway(context=context)
     with RawClient(node, watch_request(b"idle"), context) as watch:
         assert watch.head()[0] == 200 and watch.chunk()["result"]["created"]
-        assert metric(node, "watches") == 1
+        until(lambda: metric(node, "watches") == 1, "the watch is counted")
     until(lambda: metric(node, "watches") == 0, "the watch has ended")
 
     def contenders():

@@ -176,14 +176,20 @@ def test_the_largest_values_arrive_with_prev_kv_and_in_fragments(client, prefix)
 
 def test_an_expired_lease_deletes_its_keys_in_one_response_and_an_idle_watch_gets_progress(client, prefix):
     lease, keys = client.grant(2), [prefix + b"a", prefix + b"b"]
-    client.call("Txn", success=[{"request_put": {"key": key, "lease": lease}} for key in keys])
-    with watch(client, **prefix_range(prefix), prev_kv=True) as stream, watch(client, key=prefix, progress_notify=True) as idle:
+    written = client.call("Txn", success=[{"request_put": {"key": key, "lease": lease}} for key in keys]).header.revision
+    with watch(client, **prefix_range(prefix), prev_kv=True, start_revision=written + 1) as stream, \
+            watch(client, key=prefix, progress_notify=True) as idle:
         response = stream.receive()
         assert [(event.type, event.kv.key, event.prev_kv.lease) for event in response.events] == \
             [(DELETE, key, lease) for key in keys]
-        notification = idle.receive()
-        assert (notification.watch_id, len(notification.events)) == (0, 0)
-        assert notification.header.revision >= response.header.revision
+
+        def reports_the_deletion():
+            """A stall of the node postpones the expiry, so the first notification can precede it."""
+            notification = idle.receive()
+            assert (notification.watch_id, len(notification.events)) == (0, 0)
+            return notification.header.revision >= response.header.revision
+
+        until(reports_the_deletion, "the idle watch has reached the revision of the deletion")
         assert until_progress(stream)[1] == {}  # This watch did not ask for notifications.
 
 
