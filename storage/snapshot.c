@@ -31,26 +31,17 @@ struct snapshot {
     uint64_t size;  /* of the file */
     uint64_t *ends; /* of each chunk in it */
     uint64_t count, capacity, rows;
-    struct buffer chunk; /* the one being filled */
-    bool failed;
+    struct buffer chunk;   /* the one being filled */
+    int error;             /* a negative errno once the snapshot has failed */
     struct worker *worker; /* writes; NULL: the caller does */
     atomic_bool stopped;
 };
 
-/* As for the log and the state, a full disk is the only error that the node survives. */
-static _Noreturn void disk_failed(const struct snapshot *snapshot, const char *what, int error)
-{
-    fatal("%s cannot be %s: %s; check the disk before you start the node again", snapshot->path, what,
-          strerror(-error));
-}
-
 static void write_on(struct snapshot *snapshot, struct slice bytes)
 {
-    if (snapshot->failed) return;
-    int error = disk_write(snapshot->file, snapshot->size, bytes);
-    if (error && error != -ENOSPC) disk_failed(snapshot, "written", error);
-    snapshot->failed = error != 0;
-    if (!snapshot->failed) snapshot->size += bytes.size;
+    if (snapshot->error) return;
+    snapshot->error = disk_write(snapshot->file, snapshot->size, bytes);
+    if (!snapshot->error) snapshot->size += bytes.size;
 }
 
 static void write_head(struct snapshot *snapshot, const struct datadir *directory, struct state *state)
@@ -71,7 +62,7 @@ static void write_chunk(struct snapshot *snapshot)
     write_on(snapshot, buffer_slice(&size));
     write_on(snapshot, buffer_slice(&snapshot->chunk));
     buffer_free(&size);
-    if (snapshot->failed) return;
+    if (snapshot->error) return;
     if (snapshot->count == snapshot->capacity) {
         snapshot->capacity = snapshot->capacity ? snapshot->capacity * 2 : 16;
         snapshot->ends = memory_resize(snapshot->ends, snapshot->capacity * sizeof *snapshot->ends);
@@ -101,8 +92,8 @@ struct snapshot *snapshot_begin(struct datadir *directory, struct state *state,
     chunk_begin(&snapshot->chunk, CHUNK_HEAD);
     chunk_add_head(&snapshot->chunk, place);
     write_chunk(snapshot);
-    if (snapshot->failed) {
-        snprintf(error, error_size, "%s cannot be written: the disk is full", snapshot->path);
+    if (snapshot->error) {
+        snprintf(error, error_size, "%s cannot be written: %s", snapshot->path, snapshot_error(snapshot));
         snapshot_end(snapshot);
         return NULL;
     }
@@ -122,7 +113,7 @@ static void write_end(struct snapshot *snapshot)
     write_chunk(snapshot);
     chunk_begin(&snapshot->chunk, CHUNK_END);
     chunk_add_end(&snapshot->chunk, snapshot->rows, snapshot->place.digest);
-    if (!snapshot->failed) write_chunk(snapshot);
+    if (!snapshot->error) write_chunk(snapshot);
     close_view(snapshot);
     buffer_free(&snapshot->chunk);
 }
@@ -132,7 +123,7 @@ static bool write_step(struct snapshot *snapshot)
 {
     struct slice key, value;
     size_t done = 0;
-    while (snapshot->view && !snapshot->failed && done < STEP_BYTES) {
+    while (snapshot->view && !snapshot->error && done < STEP_BYTES) {
         if (!state_view_next(snapshot->view, &key, &value)) {
             write_end(snapshot);
             break;
@@ -145,7 +136,7 @@ static bool write_step(struct snapshot *snapshot)
         snapshot->rows++;
         done += key.size + value.size;
     }
-    if (snapshot->failed) close_view(snapshot);
+    if (snapshot->error) close_view(snapshot);
     return snapshot->view != NULL;
 }
 
@@ -159,13 +150,13 @@ static void write_all(void *context)
     uint64_t flushed = 0;
     while (!atomic_load(&snapshot->stopped) && write_step(snapshot)) {
         if (snapshot->size - flushed >= PACING_STEP_BYTES) {
-            int error = disk_sync(snapshot->file);
-            if (error) disk_failed(snapshot, "flushed", error);
+            snapshot->error = disk_sync(snapshot->file);
+            if (snapshot->error) break;
             flushed = snapshot->size;
         }
         worker_throttle(&snapshot->stopped);
     }
-    snapshot->failed |= snapshot->view != NULL;
+    if (snapshot->view && !snapshot->error) snapshot->error = -ECANCELED;
     close_view(snapshot);
 }
 
@@ -190,12 +181,17 @@ static bool is_being_written(const struct snapshot *snapshot)
 
 bool snapshot_complete(const struct snapshot *snapshot)
 {
-    return !is_being_written(snapshot) && !snapshot->failed;
+    return !is_being_written(snapshot) && !snapshot->error;
 }
 
 bool snapshot_failed(const struct snapshot *snapshot)
 {
-    return !is_being_written(snapshot) && snapshot->failed;
+    return !is_being_written(snapshot) && snapshot->error;
+}
+
+const char *snapshot_error(const struct snapshot *snapshot)
+{
+    return snapshot->error == -ENOSPC ? "the disk is full" : strerror(-snapshot->error);
 }
 
 const struct snapshot_place *snapshot_place(const struct snapshot *snapshot)

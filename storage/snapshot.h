@@ -34,13 +34,15 @@ struct snapshot;
 struct snapshot *snapshot_begin(struct datadir *directory, struct state *state,
                                 const struct snapshot_place *place, char *error, size_t error_size);
 /* Writes the snapshot in a worker thread (worker.h), which flushes the file at intervals to bound its dirty
- * pages. A full disk fails the snapshot, and any other write or flush error terminates the process. Returns
+ * pages. A write or flush error fails only the snapshot, because no data depends on its file. Returns
  * false if no thread can be created. */
 bool snapshot_write(struct snapshot *snapshot);
 /* Asks the worker thread to stop soon. An unfinished snapshot then counts as failed. */
 void snapshot_stop(struct snapshot *snapshot);
 bool snapshot_complete(const struct snapshot *snapshot);
 bool snapshot_failed(const struct snapshot *snapshot);
+/* Returns why a failed snapshot has failed, for the operator. */
+const char *snapshot_error(const struct snapshot *snapshot);
 const struct snapshot_place *snapshot_place(const struct snapshot *snapshot);
 /* Returns the number of chunks of a complete snapshot. */
 uint64_t snapshot_chunks(const struct snapshot *snapshot);

@@ -71,10 +71,11 @@ static void reject(struct node *node, const char *why, enum outcome outcome, con
     pending_refuse(node->pending, take_first(node), outcome, detail);
 }
 
-static void reject_full(struct node *node, const char *why)
+static void reject_unwritable(struct node *node, const char *why)
 {
     reject(node, why, OUTCOME_STORAGE_FULL,
-           "the node first writes the backup into its data directory; free some space on that disk");
+           "the node could not write the backup into its data directory, usually for lack of free space; its "
+           "log gives the cause");
 }
 
 /* The node must remain able to write, also while the client downloads the backup. */
@@ -98,13 +99,13 @@ static void begin_backup(struct node *node)
     struct state_space space = state_space(node->contents.state);
     if (node->disk.saving.blocked || node->disk.committing.blocked ||
         !has_space(node, space.file_bytes - space.free_bytes))
-        reject_full(node, "not enough disk space for a copy of the state");
+        reject_unwritable(node, "not enough disk space for a copy of the state");
     else if (state_committed(node->contents.state).applied < node->disk.backups.first->revision)
         return; /* Wait for the next commit of the state, which comes soon. */
     else if ((node->disk.backups.snapshot = snapshot_sender_begin(node, error, sizeof error)))
         start_writing(node);
     else if (*error)
-        reject_full(node, error);
+        reject_unwritable(node, error);
 }
 
 static void drop_download(struct backup_download **link)
@@ -159,8 +160,10 @@ static void poll_snapshot(struct node *node)
     bool complete = snapshot_complete(snapshot), failed = snapshot_failed(snapshot);
     if (node->disk.backups.unwanted) {
         if (complete || failed) discard_snapshot(node);
-    } else if (failed || !has_space(node, 0)) {
-        reject_full(node, "the disk became full while the backup was being written");
+    } else if (failed) {
+        reject_unwritable(node, snapshot_error(snapshot));
+    } else if (!has_space(node, 0)) {
+        reject_unwritable(node, "the disk became full while the backup was being written");
     } else if (complete) {
         deliver(node);
     }

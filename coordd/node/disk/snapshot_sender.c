@@ -41,6 +41,11 @@ struct snapshot *snapshot_sender_begin(struct node *node, char *error, size_t er
     return snapshot_begin(node->directory, node->contents.state, &place, error, error_size);
 }
 
+static void log_failure(const char *why)
+{
+    LOG(ERROR, "writing a snapshot failed: a member cannot catch up", {"why", why});
+}
+
 static void begin(struct node *node)
 {
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
@@ -57,7 +62,7 @@ static void begin(struct node *node)
         LOG(INFO, "writing a snapshot for a member that is far behind",
             {"index", log_number(snapshot_place(sender->snapshot)->index)});
     else if (*error)
-        LOG(ERROR, "writing a snapshot failed: a member cannot catch up", {"why", error});
+        log_failure(error);
 }
 
 static bool is_usable(const struct node *node)
@@ -70,8 +75,7 @@ static void poll_writing(struct node *node)
 {
     struct snapshot_sender *sender = &node->disk.snapshot_sender;
     if (snapshot_failed(sender->snapshot)) {
-        if (!sender->canceled)
-            LOG_FACT(ERROR, "the disk is full: cannot write a snapshot for a lagging member; retrying");
+        if (!sender->canceled) log_failure(snapshot_error(sender->snapshot));
         sender->failed_ms = node->now_ms;
         discard(node);
     } else if (snapshot_complete(sender->snapshot)) {

@@ -47,6 +47,12 @@ bool snapshot_complete(const struct snapshot *snapshot)
     return snapshot->complete;
 }
 
+const char *snapshot_error(const struct snapshot *snapshot)
+{
+    (void)snapshot;
+    return "the disk is full";
+}
+
 bool snapshot_failed(const struct snapshot *snapshot)
 {
     return snapshot->failed;

@@ -184,25 +184,24 @@ static void its_thread_leaves_few_bytes_for_the_kernel_to_write_back(void **stat
     assert_in_range(written.dirty_max, 2 * MIB, 3 * MIB);
 }
 
-static void try_to_write(void *context)
-{
-    if (begin_sending(context)) finish_writing(context);
-}
-
-/* Callers report a failed snapshot as a full disk, and try again. */
-static void a_failing_device_ends_the_process(void **state)
+/* After a failed flush, the pages that were not written back may be lost from the cache. */
+static void a_failing_device_fails_the_snapshot_and_is_named_as_the_cause(void **state)
 {
     struct fixture *f = *state;
+    struct fault *const failing[] = {&faults.sync, &faults.write};
     make_rows(&f->from, 4000, 1000);
-    faults.sync = (struct fault){.countdown = 1, .error = EIO};
-    assert_fatal(try_to_write, f, "-1.snap cannot be flushed: Input/output error");
-    faults.sync.error = ENOSPC;
-    assert_fatal(try_to_write, f, "-1.snap cannot be flushed: Input/output error");
-    faults_clear();
-    for (int at = 1; at <= 5; at++) { /* Three writes precede the thread. */
-        faults.write = (struct fault){.countdown = at, .error = EIO};
-        assert_fatal(try_to_write, f, "-1.snap cannot be written: Input/output error");
+    for (size_t i = 0; i < sizeof failing / sizeof *failing; i++) {
+        assert_true(begin_sending(f));
+        *failing[i] = (struct fault){.countdown = 1, .error = EIO};
+        finish_writing(f);
+        faults_clear();
+        assert_true(snapshot_failed(f->snapshot));
+        assert_string_equal(snapshot_error(f->snapshot), "Input/output error");
+        stop_sending(f);
     }
+    faults.write = (struct fault){.countdown = 1, .error = EIO};
+    assert_false(begin_sending(f));
+    assert_non_null(strstr(f->error, "cannot be written: Input/output error"));
 }
 
 static void its_thread_stops_when_it_is_told(void **state)
@@ -355,7 +354,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_thread_writes_it_beside_the_caller, set_up, tear_down),
         cmocka_unit_test_setup_teardown(its_thread_leaves_few_bytes_for_the_kernel_to_write_back, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(a_failing_device_ends_the_process, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_failing_device_fails_the_snapshot_and_is_named_as_the_cause, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(its_thread_stops_when_it_is_told, set_up, tear_down),
         cmocka_unit_test_setup_teardown(its_file_goes_with_it_or_with_a_start, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_room_of_its_file_is_given_back_by_another_thread, set_up,
