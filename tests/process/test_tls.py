@@ -169,7 +169,7 @@ def test_the_rest_of_a_record_never_comes(tmp_path):
         raw.close()
 
 
-def test_the_wrong_language(tmp_path):
+def test_plain_http_on_the_tls_port(tmp_path):
     with Secure(tmp_path) as node:
         port = node.secure_port()
         plain = http.client.HTTPConnection("localhost", port, timeout=60)
@@ -177,13 +177,19 @@ def test_the_wrong_language(tmp_path):
         assert answer[0] == 400 and "https://" in answer[2]["detail"]
         assert ask(plain, path="/readyz")[0] == 200
         assert subprocess.run([binary(), "health"], env={"COORDD_LISTEN": f"https://:{port}"}, check=False).returncode == 0
-        with pytest.raises(ssl.SSLError):
-            there = socket.create_connection(("localhost", node.port))
-            ssl.create_default_context().wrap_socket(there, server_hostname="localhost")
         with socket.create_connection(("localhost", port)) as garbage:
             garbage.sendall(b"\x16\x03\x01\x00\x05hello")
             assert garbage.recv(100)[:1] == b"\x15"  # an alert
-        until(lambda: all(text in node.log_text() for text in ("use https://", "use http://")), "the log says so")
+        until(lambda: "use https://" in node.log_text(), "the log says so")
+
+
+def test_tls_on_the_plain_port(tmp_path):
+    """This needs another node, because a node logs these mistakes at most once a minute."""
+    with Secure(tmp_path) as node:
+        with pytest.raises(ssl.SSLError):
+            there = socket.create_connection(("localhost", node.port))
+            ssl.create_default_context().wrap_socket(there, server_hostname="localhost")
+        until(lambda: "use http://" in node.log_text(), "the log says so")
 
 
 def serial(node):
