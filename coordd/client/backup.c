@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 enum {
-    FLUSH_BYTES = 256 * 1024, /* bytes written between flushes */
+    FLUSH_BYTES = 256 * 1024, /* bytes written between write-backs */
     /* After this long without data, the client probes the node, which then has the same time to respond. */
     STALL_MS = 5000
 };
@@ -148,15 +148,16 @@ static bool write_all(int file, const char *data, size_t size)
 }
 
 /* Writes a chunk. A node may share this disk and page cache, and its fsync calls would wait behind a large
- * backlog of our writes. The data is therefore flushed in small batches and dropped from the cache. Only
- * commit_file makes it durable. */
+ * backlog of our writes. The data is therefore written back in small batches and dropped from the cache.
+ * Some systems skip that write-back, so a flush after each step (storage/pacing.h) bounds the backlog. */
 static bool write_chunk(struct backup *backup, struct slice chunk)
 {
     if (!write_all(backup->file, (const char *)chunk.data, chunk.size)) return false;
     backup->unflushed += chunk.size;
     if (is_stdout(backup) || backup->unflushed < FLUSH_BYTES) return true;
+    bool ends_step = backup->size % PACING_STEP_BYTES < backup->unflushed;
     backup->unflushed = 0;
-    if (!pacing_write_back(backup->file)) return false;
+    if (ends_step ? fdatasync(backup->file) != 0 : !pacing_write_back(backup->file)) return false;
     posix_fadvise(backup->file, 0, 0, POSIX_FADV_DONTNEED);
     return true;
 }

@@ -148,6 +148,19 @@ def test_a_backup_succeeds_in_a_sandbox_that_rejects_sync_file_range(tmp_path, r
 
 
 @plain
+def test_a_large_backup_is_flushed_in_steps_where_sync_file_range_is_ignored(tmp_path, run):
+    """A node on the same disk would wait behind one large flush. The shim fails only the flushes between the steps."""
+    environment = {**preloading(SHIM), "SHIM_WRITEBACK_ERRNO": "0", "SHIM_FAIL": str(tmp_path)}
+    with Node(tmp_path / "node") as node:
+        command = "backup", tmp_path / "file", "--endpoints", f"http://127.0.0.1:{node.port}"
+        assert run(*command, environment=environment) == (0, "")
+        for number in range(3):
+            assert node.request("PUT", f"/v1/kv/large{number}", "x" * 1000000)[0] == 201
+        code, message = run(*command, environment=environment)
+        assert code != 0 and "Input/output error" in message
+
+
+@plain
 def test_a_file_system_without_locks(saved, serve, run, tmp_path):
     """Two at once do not write to the same file."""
     target, url = tmp_path / "target", serve(saved.read_bytes())
