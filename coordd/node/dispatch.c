@@ -1,4 +1,5 @@
-/* See dispatch.h. A sender that belongs to no cluster yet may only request to join and report its version. */
+/* See dispatch.h. A sender that belongs to no cluster yet may only ask for the configuration, request to join
+ * and report its version. */
 #include "coordd/node/dispatch.h"
 
 #include "coordd/log.h"
@@ -170,6 +171,8 @@ static void dispatch_frame(struct node *node, const struct peer_frame *frame)
         members_send_configuration(node, frame->from);
     } else if (kind == WIRE_ABOUT) { /* A node that wants to join sends this too. */
         levels_receive(node, frame->from, data);
+        /* A removed learner or observer requests no votes, but it repeats this frame. */
+        if (frame->cluster && node->leader.term) members_notify_if_removed(node, frame->from);
     } else if (frame->cluster && kind == WIRE_INCARNATION) {
         incarnation_receive(node, frame, data);
     } else if (frame->cluster) {

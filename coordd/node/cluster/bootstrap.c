@@ -240,7 +240,7 @@ static void announce_choice(struct node *node)
     struct bootstrap *bootstrap = node->cluster.bootstrap;
     const struct raft_config *named = &node->cluster.addresses.named;
     char names[NAMES_SIZE];
-    if (!named->member_count || node->settings.level < FOUNDING_LEVEL) return;
+    if (!named->member_count) return;
     const char *current = allowed_founder(node);
     bool no_live_cluster = found_no_live_cluster(node),
          changed = no_live_cluster != bootstrap->no_live_cluster || strcmp(current, bootstrap->choice) != 0;
@@ -251,7 +251,7 @@ static void announce_choice(struct node *node)
     list_names(node, names);
     struct wire_founding founding = {slice_text(names), slice_text(current), no_live_cluster};
     for (size_t i = 0; i < named->member_count; i++)
-        if (bootstrap->founders[i].node)
+        if (bootstrap->founders[i].node && node->settings.level >= FOUNDING_LEVEL)
             node_send(node, bootstrap->founders[i].node, WIRE_FOUNDING, &founding);
     /* The configuration that follows a member's greeting can be lost. The announcement asks for it again. */
     if (bootstrap->cluster.member_count || node->now_ms < bootstrap->member_greeted_ms + RESEND_MS) return;

@@ -1,5 +1,5 @@
 // links: daemon support -Wl,--allow-multiple-definition
-/* An empty node with --initial-cluster finds an existing cluster, although frames can be lost. */
+/* A node outside the cluster learns where it stands, although the frame that follows a greeting can be lost. */
 #include "coord/level.h"
 #include "coordd/node/cluster/addresses.h"
 #include "coordd/node/cluster/bootstrap.h"
@@ -135,11 +135,39 @@ static void a_node_joins_although_the_configuration_after_the_greeting_is_lost(v
     assert_true(slice_is(join->name, "n4"));
 }
 
+static void a_node_that_is_limited_to_the_oldest_level_asks_again_too(void **state)
+{
+    joiner.settings.level = LEVEL_OLDEST;
+    a_node_joins_although_the_configuration_after_the_greeting_is_lost(state);
+}
+
+static void report_level(uint64_t from, uint64_t cluster)
+{
+    struct node sender = {.identity = {.node = from, .cluster = cluster}};
+    node_send(&sender, world.leader.identity.node, WIRE_ABOUT, &(struct wire_about){.level = LEVEL_NEWEST});
+    dispatch_frames(&world.leader, sent_by(&sender, WIRE_ABOUT));
+    buffer_free(&sender.payload);
+}
+
+/* A learner or an observer never requests votes, and may be too far behind to find its removal in the log. */
+static void a_removed_node_is_notified_again_while_its_link_stays_up(void **state)
+{
+    (void)state;
+    report_level(follower_id(), CLUSTER);
+    report_level(JOINER, 0);
+    assert_null(take_frame(WIRE_REMOVED));
+    report_level(JOINER, CLUSTER);
+    assert_non_null(take_frame(WIRE_REMOVED));
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, open_both, close_both)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_node_joins_although_the_configuration_after_the_greeting_is_lost,
-                                        open_both, close_both),
+        TEST(a_node_joins_although_the_configuration_after_the_greeting_is_lost),
+        TEST(a_node_that_is_limited_to_the_oldest_level_asks_again_too),
+        TEST(a_removed_node_is_notified_again_while_its_link_stays_up),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
