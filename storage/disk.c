@@ -79,12 +79,27 @@ void disk_drop(int file)
         pthread_detach(thread);
 }
 
-int disk_allocate(int file, uint64_t size)
+static int allocate_range(int file, uint64_t at, uint64_t size)
 {
     int error;
-    do error = posix_fallocate(file, 0, (off_t)size);
+    do error = posix_fallocate(file, (off_t)at, (off_t)size);
     while (error == EINTR);
     return failed(error);
+}
+
+/* If the file system lacks fallocate, the C library writes to each block. Those writes are flushed in steps,
+ * like any other large write. The file holds no data yet, so a flush may report a full disk. */
+int disk_allocate(int file, uint64_t size)
+{
+    if (size <= PACING_STEP_BYTES || fallocate(file, FALLOC_FL_KEEP_SIZE, 0, 1) == 0 || errno != EOPNOTSUPP)
+        return allocate_range(file, 0, size);
+    for (uint64_t at = 0; at < size; at += PACING_STEP_BYTES) {
+        int error = allocate_range(file, at, size - at < PACING_STEP_BYTES ? size - at : PACING_STEP_BYTES);
+        if (error) return error;
+        if (fdatasync(file)) return failed(errno);
+        progress_step();
+    }
+    return 0;
 }
 
 int64_t disk_size(int file)

@@ -23,8 +23,9 @@ static struct {
     off_t queued, clean; /* The file has been queued and flushed up to these offsets. */
     off_t backlog_max;   /* The most that a flush had to make durable. */
     unsigned flushes, silent_flushes, overlapped_flushes;
-    bool ignores_ranges; /* sync_file_range succeeds and does nothing, as on overlayfs. */
-    int error;           /* Each sync_file_range fails with it, as in a sandbox. */
+    bool ignores_ranges;  /* sync_file_range succeeds and does nothing, as on overlayfs. */
+    bool lacks_fallocate; /* The C library then allocates by writing to each block. */
+    int error;            /* Each sync_file_range fails with it, as in a sandbox. */
     int error_once; /* The next sync_file_range fails with it. The kernel reports a lost write only once. */
     int flush_error_once; /* The next flush fails with it. */
     int write_error_once; /* The next write that does not start the file fails with it. */
@@ -77,6 +78,14 @@ int fdatasync(int file)
     sem_post(device.paused);
     device.paused = NULL;
     return sem_wait(device.resumed);
+}
+
+// NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the C library's names are reserved
+int fallocate(int file, int mode, off_t at, off_t size)
+{
+    (void)file, (void)mode, (void)at, (void)size;
+    errno = EOPNOTSUPP;
+    return device.lacks_fallocate ? -1 : 0;
 }
 
 /* --- the tests --- */
@@ -288,6 +297,18 @@ static void steps_are_bounded_on_a_file_system_that_ignores_sync_file_range(void
     state_close(state);
 }
 
+static void an_allocation_is_flushed_in_steps_only_if_it_has_to_write(void **unused)
+{
+    (void)unused;
+    assert_int_equal(disk_allocate(fixture.file, (uint64_t)12 * MIB), 0);
+    assert_int_equal(device.flushes, 0);
+    assert_int_equal(ftruncate(fixture.file, 0), 0);
+    device.lacks_fallocate = true;
+    assert_int_equal(disk_allocate(fixture.file, (uint64_t)12 * MIB + 1), 0);
+    assert_int_equal(disk_size(fixture.file), 12 * MIB + 1);
+    check_steps(disk_size(fixture.file));
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -306,6 +327,7 @@ int main(void)
         TEST(a_failed_flush_between_steps_never_looks_like_a_full_disk),
         TEST(steps_are_bounded_in_a_sandbox_that_rejects_sync_file_range),
         TEST(steps_are_bounded_on_a_file_system_that_ignores_sync_file_range),
+        TEST(an_allocation_is_flushed_in_steps_only_if_it_has_to_write),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
