@@ -4,8 +4,8 @@
  * same lock from several clusters.
  *
  * The node does not begin to serve while any of those peers belongs to another cluster. Once it serves, it
- * stops only if they make up at least half of the named nodes: a single old member that comes back after a
- * recovery has no quorum, and must not take the recovered cluster down.
+ * stops only if they make up more than half of the other named nodes: a single old member that comes back
+ * after a recovery has no quorum, and must not take the recovered cluster down.
  *
  * A node that has refused goes on refusing until another node joins it or it restarts. A peer that has become
  * unreachable may still be serving.

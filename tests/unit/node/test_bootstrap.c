@@ -73,6 +73,7 @@ static int open_both(void **state)
     char error[256];
     open_world(state);
     world.leader.identity.cluster = CLUSTER;
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): the cores of the test network have no names
     struct raft_config *config = (struct raft_config *)(uintptr_t)raft_config_in_force(world.leader.raft);
     for (size_t i = 0; i < config->member_count; i++)
         snprintf(config->members[i].name, sizeof config->members[i].name, "n%u", (unsigned)i + 1);
