@@ -111,6 +111,7 @@ void node_publish_state(struct node *node)
                                                       .applied = node->apply.index,
                                                       .term = mark.term,
                                                       .time_ms = mark.time_ms,
+                                                      .idle_ms = node_read_time_ms(node) - mark.time_ms,
                                                       .ahead_ms = ahead_ms,
                                                       .now_ms = node->now_ms,
                                                       .latest_ms = node->saved_ms,

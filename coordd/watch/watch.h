@@ -35,6 +35,7 @@ void watches_free(struct watches *watches);
 struct watches_view {
     struct rows *rows;
     uint64_t applied, term, time_ms; /* of the last applied entry */
+    uint64_t idle_ms;                /* the time since that entry, which reads add to time_ms */
     uint64_t ahead_ms;               /* the offset from entry time to wall-clock time */
     uint64_t now_ms;
     uint64_t latest_ms; /* the latest clock reading of this iteration; after now_ms if a flush took long */

@@ -140,7 +140,8 @@ static const struct answer *query(struct watches *watches, const struct watcher 
 {
     struct apply apply;
     const struct watches_view *view = &watches->view;
-    apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term, view->time_ms);
+    apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term,
+                view->time_ms + view->idle_ms);
     apply.caller = &watcher->topic->reader->caller;
     coord_query(&apply, operation, args);
     return apply.answers;

@@ -239,7 +239,8 @@ static void run(struct watches *watches, struct waiter *waiter)
     }
     struct apply apply;
     struct answer answer;
-    apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term, view->time_ms);
+    apply_begin(&apply, view->rows, &watches->arena, view->applied, view->term,
+                view->time_ms + view->idle_ms);
     apply.caller = call->caller;
     coord_query(&apply, call->operation, call->args);
     if (!watches_keep(watches, call, &apply, &answer)) {

@@ -252,6 +252,12 @@ def test_the_present_state_of_locks_elections_and_leases(client, watch, base):
     assert f"/leases/{grant['lease']}" not in events, "no event would tell its end"
 
 
+def test_the_ages_in_the_present_state_advance_while_nothing_is_written(client, watch, base):
+    client.request("POST", f"/v1/queues/{base}/tasks", {"payload": 1})
+    until(lambda: client.request("GET", f"/v1/queues/{base}")[2]["oldest_ready_ms"] >= 50, "the task has aged")
+    assert watch(f"/v1/watch?prefix=/queues/{base}&initial=true").any()["data"]["oldest_ready_ms"] >= 50
+
+
 def test_the_present_state_of_one_object(client, watch, base):
     put(client, base, "v")
     put(client, base + "/below", "v")
