@@ -14,7 +14,8 @@ struct view {
 };
 static const struct field view_fields[] = {
     FIELD(1, NAME, view, group, "group", .about = "Name of the group."),
-    FIELD(2, UINT, view, row.counts[MEMBER_ALIVE], "alive", .about = "Number of alive members."),
+    FIELD(2, UINT, view, row.counts[MEMBER_ALIVE], "alive",
+          .about = "Number of alive members, including those that are recovered or draining."),
     FIELD(3, UINT, view, row.counts[MEMBER_SUSPECT], "suspect", .about = "Number of suspect members."),
     FIELD(4, UINT, view, row.counts[MEMBER_FAILED], "failed",
           .about = "Number of failed members that are still listed."),
