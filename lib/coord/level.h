@@ -18,7 +18,7 @@
  *
  * The branch for an old level must stay for as long as coordd promises to open data of that level.
  *
- * The released levels are 1 (commit 98743c8), 2 (05a0adf), 3 (bf48c12) and 4 (24bcaf0). */
+ * The released levels are 1 (commit 98743c8), 2 (05a0adf), 3 (bf48c12), 4 (24bcaf0) and 5 (985bbc6c). */
 #ifndef COORDD_COORD_LEVEL_H
 #define COORDD_COORD_LEVEL_H
 
