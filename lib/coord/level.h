@@ -25,7 +25,7 @@
 #include "coord/apply.h"
 
 #ifndef COORDD_LEVEL /* Tests override this to build a version with one more level. */
-#define COORDD_LEVEL 5
+#define COORDD_LEVEL 6
 #endif
 enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
 
@@ -135,7 +135,8 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(HOLDS_EXPIRE, 5, "a node's old session that holds a grant expires, and is not ended by the new one")   \
     X(OFFERS_CONFIRMED_EARLY, 5, "an entry can name the sessions whose offers it accepts immediately")       \
     X(RETRY_KEEPS_SMALL_FIELDS, 5, "a response that is too large to store keeps its small fields")           \
-    X(PAYLOAD_IN_TASK_ROW, 5, "a plain task with a small payload has no separate row for its body")
+    X(PAYLOAD_IN_TASK_ROW, 5, "a plain task with a small payload has no separate row for its body")          \
+    X(ENTRY_BYTES, 6, "the bytes that an entry reads and writes are limited, and later entries do the rest")
 
 enum rule {
 #define X(name, since, about) RULE_##name,
