@@ -1,5 +1,6 @@
 #include "coordd/limits.h"
 
+#include "base/memory_share.h"
 #include "coordd/log.h"
 
 #include <stdio.h>
@@ -53,7 +54,7 @@ static void read_cgroup_line(char *line, uint64_t *limit)
 }
 
 /* Returns the smallest of physical memory, RLIMIT_DATA and the cgroup limits of the container or service. */
-static uint64_t memory_limit(void)
+static uint64_t find_memory_limit(void)
 {
     uint64_t limit = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
     struct rlimit data;
@@ -65,11 +66,9 @@ static uint64_t memory_limit(void)
     return limit;
 }
 
-size_t limits_bytes(void)
+void limits_size_memory(void)
 {
-    enum { MIN_BYTES = 32 * 1024 * 1024, MAX_BYTES = 1024 * 1024 * 1024 };
-    uint64_t share = memory_limit() / 8;
-    return share < MIN_BYTES ? MIN_BYTES : share > MAX_BYTES ? MAX_BYTES : (size_t)share;
+    memory_set_limit(find_memory_limit());
 }
 
 /* --- clients --- */

@@ -5,9 +5,9 @@
 #include "api/api.h"
 #include "coordd/config.h"
 
-/* Returns how many bytes of large requests and responses may be in flight. This is one eighth of the
- * memory that the process may use, but at least 32 MiB and at most 1 GiB. */
-size_t limits_bytes(void);
+/* Finds out how much memory the process may use, and sizes the shares of base/memory_share.h from that. Call it
+ * before any thread starts. */
+void limits_size_memory(void);
 
 /* Returns the configured per-client quotas. */
 struct quota_limits limits_of_clients(const struct config *config);

@@ -1,6 +1,7 @@
 /* The program: subcommands, signals, and the life of `coordd serve`. */
 #include "api/api.h"
 #include "api/metrics/figures.h"
+#include "base/memory_share.h"
 #include "coordd/admin_tokens.h"
 #include "coordd/api_tls.h"
 #include "coordd/commands.h"
@@ -105,7 +106,7 @@ static struct api *open_api(const struct config *config, const struct admin_toke
                                     .without_console = !config->ui,
                                     .connections_max = (unsigned)config->connections_max,
                                     .address_max = (unsigned)config->connections_per_address,
-                                    .bytes_max = limits_bytes(),
+                                    .bytes_max = memory_share(MEMORY_IN_FLIGHT),
                                     .streams_max = (unsigned)config->streams_max,
                                     .idle_ms = config->idle_timeout_ms,
                                     .client = limits_of_clients(config),
@@ -273,6 +274,7 @@ static int serve(int argc, char **argv)
     for (const struct config_warning *warning = config.warnings; warning; warning = warning->next)
         LOG(WARN, "a setting is probably a mistake", {"why", warning->text});
     umask(077);
+    limits_size_memory();
     sigset_t signals;
     block_signals(&signals);
     zones_open();
