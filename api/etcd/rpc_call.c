@@ -3,6 +3,7 @@
 
 #include "api/http/route.h"
 #include "base/memory.h"
+#include "coord/codec/record_bounds.h"
 
 enum {
     STARVED_RETRY_MS = 10,
@@ -277,7 +278,7 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
 static bool submit(struct rpc *rpc, struct exchange *exchange, struct call *call)
 {
     struct problem problem = {.outcome = OUTCOME_BAD_FIELD,
-                              .detail = rpc_check_bounds(call->operation->args, call->args, &call->arena)};
+                              .detail = record_check_bounds(call->operation->args, call->args, &call->arena)};
     size_t row = metrics_row_of(rpc->host, call->operation);
     exchange_open_part(exchange, &rpc->admission, &call_protocol);
     if (problem.detail.size || !call_prepare(exchange, call, &rpc->info, &problem)) {

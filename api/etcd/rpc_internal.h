@@ -93,9 +93,4 @@ void rpc_set_holding(struct rpc *rpc, bool holds);
 /* Postpones an expiry barrier that is due while a transport holds renewals that arrived before it. */
 void rpc_check_barrier(struct rpc_host *host);
 
-/* --- rpc_bounds.c --- */
-
-/* Returns an error message if a value is outside the bounds of its field, and otherwise an empty slice. */
-struct slice rpc_check_bounds(const struct record *record, const void *data, struct arena *arena);
-
 #endif

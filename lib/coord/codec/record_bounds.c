@@ -1,8 +1,7 @@
-/* Checks the arguments that a service has set against their field tables. The parsers of the native API do
- * this while they read, and the state machine relies on it. */
-#include "api/etcd/rpc_internal.h"
+#include "coord/codec/record_bounds.h"
 
 #include "coord/codec/record_field.h"
+#include "coord/operation.h"
 
 enum { STRING_MAX_DEFAULT = 255 };
 
@@ -36,12 +35,12 @@ static struct slice check_list(const struct field *field, struct list list, stru
         return arena_printf(arena, "%s may have at most %zu items", field->name, (size_t)field->max);
     for (size_t i = 0; i < list.count && !error.size; i++)
         error = field->type == FIELD_LIST
-                    ? rpc_check_bounds(field->record, item_at(field, list, i), arena)
-                    : rpc_check_bounds(operations[i].operation->args, operations[i].args, arena);
+                    ? record_check_bounds(field->record, item_at(field, list, i), arena)
+                    : record_check_bounds(operations[i].operation->args, operations[i].args, arena);
     return error;
 }
 
-struct slice rpc_check_bounds(const struct record *record, const void *data, struct arena *arena)
+struct slice record_check_bounds(const struct record *record, const void *data, struct arena *arena)
 {
     struct slice error = {0};
     for (size_t i = 0; i < record->field_count && !error.size; i++) {
@@ -54,7 +53,7 @@ struct slice rpc_check_bounds(const struct record *record, const void *data, str
         else if (field->type == FIELD_LIST || field->type == FIELD_OPERATIONS)
             error = check_list(field, list_at(field, data), arena);
         else if (field->type == FIELD_RECORD && pointer_at(field, data))
-            error = rpc_check_bounds(field->record, pointer_at(field, data), arena);
+            error = record_check_bounds(field->record, pointer_at(field, data), arena);
     }
     return error;
 }
