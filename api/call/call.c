@@ -8,7 +8,9 @@
 #include "api/call/call_internal.h"
 
 #include "base/check.h"
+#include "coord/codec/record_bounds.h"
 #include "coord/primitive/backup.h"
+#include "coord/primitive/txn.h"
 #include "coord/wall_time.h"
 
 #include <stdio.h>
@@ -114,12 +116,24 @@ static bool is_within_limits(const struct dispatcher *dispatcher, const struct c
     return false;
 }
 
+/* An entry with an argument outside its bounds could abort every replica. */
+static bool is_within_bounds(struct call *call, struct problem *problem)
+{
+    struct slice error = call->guard ? record_check_bounds(&guarded_record, call->guard, &call->arena)
+                                     : record_check_bounds(call->operation->args, call->args, &call->arena);
+    if (!error.size) return true;
+    problem->outcome = OUTCOME_BAD_FIELD;
+    problem->detail = error;
+    return false;
+}
+
 static bool prepare_operation(struct exchange *exchange, struct call *call, const struct request_info *info,
                               struct problem *problem)
 {
     const struct client_connection *connection = exchange->connection;
     const struct operation *operation = call->operation;
     CHECK(exchange->admitted || call_is_vital(operation));
+    if (!is_within_bounds(call, problem)) return false;
     if (operation->flags & OPERATION_WAITS) call->wait_ms = operation_wait_ms(operation, call->args);
     if (operation_has_audited(operation, call->args)) {
         struct slice address = connection->protocol->address(connection, &call->arena);

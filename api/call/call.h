@@ -10,7 +10,7 @@
  * 3. exchange_admit applies the client's quotas. Skip it if call_is_vital.
  * 4. The protocol sets call->operation (operation_by_name), call->args and the options of the call. It calls
  *    argument_done last, which applies the defaults and checks the required arguments.
- * 5. call_prepare rejects internal operations and applies the node's limits.
+ * 5. call_prepare rejects internal operations, checks the arguments' bounds and applies the node's limits.
  * 6. call_submit passes the call, and its ownership, to the node.
  * 7. Exactly one of the callbacks send_response, send_error and stream_begin runs, unless step 8 comes first.
  * 8. exchange_close, when the response has been written or the client has gone.

@@ -263,12 +263,7 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
 {
     struct call *call = call_new();
     call->operation = operation;
-    call->args = arena_alloc(&call->arena, operation->args->size);
-    for (size_t i = 0; i < operation->args->field_count; i++) {
-        const struct field *field = &operation->args->fields[i];
-        if (field->initial)
-            memcpy((char *)call->args + field->offset, &field->initial, sizeof field->initial);
-    }
+    call->args = record_with_defaults(operation->args, &call->arena);
     call_identify(&rpc->admission, call, &rpc->info);
     if (rpc->address.size) call->address = arena_copy(&call->arena, rpc->address);
     return call;
@@ -277,11 +272,10 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
 /* Returns false, with the error in the call, if it could not be submitted. */
 static bool submit(struct rpc *rpc, struct exchange *exchange, struct call *call)
 {
-    struct problem problem = {.outcome = OUTCOME_BAD_FIELD,
-                              .detail = record_check_bounds(call->operation->args, call->args, &call->arena)};
+    struct problem problem = {0};
     size_t row = metrics_row_of(rpc->host, call->operation);
     exchange_open_part(exchange, &rpc->admission, &call_protocol);
-    if (problem.detail.size || !call_prepare(exchange, call, &rpc->info, &problem)) {
+    if (!call_prepare(exchange, call, &rpc->info, &problem)) {
         call->outcome = problem.outcome;
         call->detail = problem.detail;
         metrics_request(rpc->host->dispatcher->metrics, row, problem.outcome, 0);

@@ -7,5 +7,7 @@
 
 /* Returns an error message if a value is outside the bounds of its field, and otherwise an empty slice. */
 struct slice record_check_bounds(const struct record *record, const void *data, struct arena *arena);
+/* Allocates the struct for a protocol that fills it without a parser, and sets its default values. */
+void *record_with_defaults(const struct record *record, struct arena *arena);
 
 #endif

@@ -4,6 +4,7 @@
 #include "api/call/call.h"
 #include "base/memory.h"
 #include "coord/primitive/backup.h"
+#include "coord/primitive/kv/kv.h"
 #include "tests/unit/api/api_tables.h"
 #include "tests/unit/cmocka_all.h"
 
@@ -84,19 +85,17 @@ static void write_stream(struct exchange *exchange, struct chunk *const *chunks,
 static const struct protocol protocol = {address,    encode_response, send_response,
                                          send_error, begin_stream,    write_stream};
 
-static void start(size_t index, const struct operation *operation, uint64_t wait_ms)
+static void submit(size_t index, const struct operation *operation, const void *args, size_t size)
 {
     struct rpc *rpc = &world.rpcs[index];
     struct request_info info = {.path = SLICE("/rpc")};
     struct problem problem = {0};
     struct call *call = call_new();
-    struct thing_args *args = arena_alloc(&call->arena, sizeof *args);
-    *args = (struct thing_args){.wait_ms = wait_ms, .count = index};
     rpc->outcome = 0;
     exchange_open(&rpc->exchange, &world.connection);
     call_identify(&rpc->exchange, call, &info);
     call->operation = operation;
-    call->args = args;
+    call->args = memcpy(arena_alloc(&call->arena, size), args, size);
     call->form = STREAM_NDJSON;
     if ((call_is_vital(operation) || exchange_admit(&rpc->exchange, call->caller, 0, &problem) == QUOTA_OK) &&
         call_prepare(&rpc->exchange, call, &info, &problem)) {
@@ -105,6 +104,12 @@ static void start(size_t index, const struct operation *operation, uint64_t wait
     }
     finish(&rpc->exchange, problem.outcome);
     call_free(call);
+}
+
+static void start(size_t index, const struct operation *operation, uint64_t wait_ms)
+{
+    struct thing_args args = {.name = SLICE("a"), .wait_ms = wait_ms, .count = index};
+    submit(index, operation, &args, sizeof args);
 }
 
 /* --- the node --- */
@@ -428,6 +433,16 @@ static void an_internal_operation_never_reaches_the_node(void **state)
     assert_int_equal(pass(), 0);
 }
 
+static void an_argument_outside_its_bounds_never_reaches_the_node(void **state)
+{
+    (void)state;
+    static const uint8_t key[600];
+    struct kv_put_args args = {.key = slice_of(key, sizeof key)};
+    submit(0, operation_by_name(SLICE("kv.put")), &args, sizeof args);
+    assert_int_equal(world.rpcs[0].outcome, OUTCOME_BAD_FIELD);
+    assert_int_equal(pass(), 0);
+}
+
 static void the_dispatcher_counts_the_connections_of_every_protocol(void **state)
 {
     (void)state;
@@ -453,6 +468,7 @@ int main(void)
         CASE(the_waiting_quota_counts_calls_until_they_end),
         CASE(the_connection_quota_spares_renewals),
         CASE(an_internal_operation_never_reaches_the_node),
+        CASE(an_argument_outside_its_bounds_never_reaches_the_node),
         CASE(the_dispatcher_counts_the_connections_of_every_protocol),
         CASE(only_two_backups_run_at_a_time),
         CASE(each_stream_has_one_write_in_flight_and_returns_credit),
