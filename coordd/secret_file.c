@@ -10,6 +10,7 @@
 #include <openssl/crypto.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 _Static_assert((int)BEARER_TOKEN_MAX >= (int)HEAD_BYTES_MAX,
                "a client can send every token that a node accepts");
@@ -134,10 +135,19 @@ bool secret_file_is_absent(const char *path)
     return empty;
 }
 
+/* A file of another owner that our group may read is the usual way to give a service a secret that it cannot
+ * change. Kubernetes mounts secrets like this for a pod with an fsGroup. */
+static bool is_provided_to_us(const struct stat *status)
+{
+    return (status->st_mode & 077) == 040 && status->st_uid != geteuid() &&
+           (status->st_gid == getegid() || group_member(status->st_gid));
+}
+
 void secret_file_warn(const char *path)
 {
     struct stat status;
     if (stat(path, &status) || !S_ISREG(status.st_mode) || !(status.st_mode & 077)) return;
+    if (is_provided_to_us(&status)) return;
     char mode[8];
     snprintf(mode, sizeof mode, "%04o", (unsigned)status.st_mode & 07777);
     LOG(WARN, "a secret file is readable by other users", {"file", path}, {"mode", mode});

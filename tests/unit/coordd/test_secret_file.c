@@ -178,19 +178,25 @@ static void test_tokens(void **state)
 static void test_readers_are_told(void **state)
 {
     (void)state;
-    char path[40], said[400] = "";
+    char path[40], said[800] = "";
     int ends[2] = {-1, -1}, before = dup(STDERR_FILENO);
     save(path, "0123456789abcdef", 16);
     assert_true(before >= 0 && pipe(ends) == 0);
     dup2(ends[1], STDERR_FILENO);
     secret_file_warn(path);
-    int changed = chmod(path, 0444);
+    int changed = chmod(path, 0640);
+    secret_file_warn(path);
+    changed |= chmod(path, 0440);
+    if (chown(path, geteuid() + 1, getegid()) == 0) secret_file_warn(path); /* This needs root. */
+    changed |= chmod(path, 0444);
     secret_file_warn(path);
     dup2(before, STDERR_FILENO);
     close(ends[1]);
     assert_true(changed == 0 && read(ends[0], said, sizeof said - 1) > 0);
     assert_non_null(strstr(said, "fact=\"a secret file is readable by other users\""));
     assert_non_null(strstr(said, "mode=0444"));
+    assert_non_null(strstr(said, "mode=0640"));
+    assert_null(strstr(said, "mode=0440"));
     assert_null(strstr(said, "mode=0600"));
     close(ends[0]);
     close(before);
