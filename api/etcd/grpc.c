@@ -5,22 +5,58 @@
 #include "base/check.h"
 #include "base/memory.h"
 
+#include <arpa/inet.h>
+
 enum {
     STREAM_WINDOW = 1024 * 1024,
     CONNECTION_WINDOW = 16 * 1024 * 1024,
     /* Each cancelled call is a reset, and a client may cancel all of its calls at once. */
     RESETS_BURST = 8 * GRPC_STREAMS_MAX,
     RESETS_PER_SECOND = 4 * GRPC_STREAMS_MAX,
+    /* libnghttp2 counts each DATA frame of a closed stream as a glitch, but a client sends those for every request
+     * that is rejected early. They cost no more than other frames, so this turns the limit off in effect. */
+    GLITCHES_MAX = 1 << 30,
     SETTINGS_PER_TICK = 256, /* A SETTINGS frame may have to update every stream. */
     CONTINUATIONS_MAX = 8,
     /* Frames other than DATA that wait for a client that does not read: three for each stream, and some more. */
     QUEUED_FRAMES_MAX = 4 * GRPC_STREAMS_MAX,
 };
 
+/* The library that is loaded may be older or newer than its headers were, so these are NULL where it lacks them.
+ * Each was added after 1.52, together with a default limit that ordinary gRPC clients exceed. */
+/* NOLINTBEGIN(readability-redundant-declaration) */
+__attribute__((weak)) void nghttp2_option_set_stream_reset_rate_limit(nghttp2_option *option, uint64_t burst,
+                                                                      uint64_t rate);
+__attribute__((weak)) void nghttp2_option_set_glitch_rate_limit(nghttp2_option *option, uint64_t burst,
+                                                                uint64_t rate);
+__attribute__((weak)) void nghttp2_option_set_max_outbound_queue_size(nghttp2_option *option, size_t size);
+/* NOLINTEND(readability-redundant-declaration) */
+
+/* Ends the session and cancels its RPCs. After a fatal error, libnghttp2 allows nothing but this. */
+static void end_session(struct grpc *grpc)
+{
+    nghttp2_session_del(grpc->session);
+    grpc->session = NULL;
+    grpc->opening = NULL;
+    for (struct grpc_stream *stream = LIST_FIRST(&grpc->streams), *next; stream; stream = next) {
+        next = LIST_NEXT(stream, link);
+        grpc_stream_free(stream);
+    }
+}
+
 static void terminate(struct grpc *grpc, uint32_t error)
 {
-    if (!grpc->terminated) nghttp2_session_terminate_session(grpc->session, error);
-    grpc->terminated = true;
+    end_session(grpc);
+    grpc->error = error;
+}
+
+static void write_goaway(struct grpc *grpc, struct buffer *out)
+{
+    static const uint8_t header[] = {0, 0, 8, NGHTTP2_GOAWAY, 0, 0, 0, 0, 0};
+    const uint32_t payload[] = {htonl((uint32_t)grpc->last_stream), htonl(grpc->error)};
+    buffer_add(out, header, sizeof header);
+    buffer_add(out, payload, sizeof payload);
+    grpc->error = NGHTTP2_NO_ERROR;
 }
 
 static struct grpc_stream *find_stream(const struct grpc *grpc, int32_t id)
@@ -81,7 +117,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     if (stream == grpc->opening) {
         grpc->opening = NULL;
         grpc_head_finish(&grpc->head);
-        if (!grpc->going_away || stream->id <= grpc->last_stream) grpc_stream_begin(stream);
+        if (!grpc->going_away) grpc->last_stream = stream->id;
+        if (stream->id <= grpc->last_stream) grpc_stream_begin(stream);
         grpc_head_reset(&grpc->head);
     }
     if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) grpc_stream_half_close(stream);
@@ -128,7 +165,12 @@ static nghttp2_session *new_session(struct grpc *grpc)
     nghttp2_option_set_no_http_messaging(option, 1); /* See grpc_head.c. */
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
-    nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);
+    if (nghttp2_option_set_stream_reset_rate_limit)
+        nghttp2_option_set_stream_reset_rate_limit(option, RESETS_BURST, RESETS_PER_SECOND);
+    if (nghttp2_option_set_glitch_rate_limit)
+        nghttp2_option_set_glitch_rate_limit(option, GLITCHES_MAX, GLITCHES_MAX);
+    if (nghttp2_option_set_max_outbound_queue_size)
+        nghttp2_option_set_max_outbound_queue_size(option, SIZE_MAX); /* on_begin_frame has the limit. */
     CHECK(nghttp2_session_server_new2(&session, callbacks, grpc, option) == 0);
     nghttp2_option_del(option);
     nghttp2_session_callbacks_del(callbacks);
@@ -155,11 +197,7 @@ struct grpc *grpc_new(const struct grpc_options *options)
 
 void grpc_free(struct grpc *grpc)
 {
-    nghttp2_session_del(grpc->session);
-    for (struct grpc_stream *stream = LIST_FIRST(&grpc->streams), *next; stream; stream = next) {
-        next = LIST_NEXT(stream, link);
-        grpc_stream_free(stream);
-    }
+    end_session(grpc);
     grpc_head_reset(&grpc->head);
     free(grpc);
 }
@@ -167,7 +205,7 @@ void grpc_free(struct grpc *grpc)
 /* libnghttp2 answers most protocol errors by itself. It returns an error for a wrong preface and for floods. */
 void grpc_input(struct grpc *grpc, struct slice bytes)
 {
-    if (grpc->terminated) return;
+    if (!grpc->session) return;
     ssize_t result = nghttp2_session_mem_recv(grpc->session, bytes.data, bytes.size);
     if (result < 0)
         terminate(grpc, result == NGHTTP2_ERR_BAD_CLIENT_MAGIC ? NGHTTP2_PROTOCOL_ERROR
@@ -176,19 +214,23 @@ void grpc_input(struct grpc *grpc, struct slice bytes)
 
 bool grpc_output(struct grpc *grpc, struct buffer *out, size_t limit)
 {
-    while (out->size < limit) {
+    while (grpc->session) {
         const uint8_t *data = NULL;
-        ssize_t size = grpc->broken ? 0 : nghttp2_session_mem_send(grpc->session, &data);
-        if (size < 0) grpc->broken = grpc->terminated = true;
-        if (size <= 0) return false;
-        buffer_add(out, data, (size_t)size);
+        if (out->size >= limit) return true;
+        ssize_t size = nghttp2_session_mem_send(grpc->session, &data);
+        if (size == 0) return false;
+        if (size < 0)
+            terminate(grpc, NGHTTP2_INTERNAL_ERROR);
+        else
+            buffer_add(out, data, (size_t)size);
     }
-    return true;
+    if (grpc->error != NGHTTP2_NO_ERROR) write_goaway(grpc, out);
+    return false;
 }
 
 bool grpc_is_done(const struct grpc *grpc)
 {
-    return grpc->terminated ||
+    return !grpc->session ||
            (!nghttp2_session_want_read(grpc->session) && !nghttp2_session_want_write(grpc->session));
 }
 
@@ -212,7 +254,7 @@ void grpc_tick(struct grpc *grpc)
  * not reach a service in between (invariant 2), which on_frame ensures. */
 void grpc_go_away(struct grpc *grpc)
 {
-    if (grpc->going_away) return;
+    if (grpc->going_away || !grpc->session) return;
     grpc->going_away = true;
     grpc->last_stream = nghttp2_session_get_last_proc_stream_id(grpc->session);
     nghttp2_submit_goaway(grpc->session, NGHTTP2_FLAG_NONE, grpc->last_stream, NGHTTP2_NO_ERROR, NULL, 0);

@@ -39,6 +39,7 @@ struct grpc_stream {
     bool many_requests, has_request, half_closed, half_close_delivered;
     bool held;       /* The RPC does not want the next message yet. */
     bool rejected;   /* Further input is discarded. */
+    bool compressed; /* The request was rejected because it is compressed. */
     bool responding; /* The response headers have been submitted. */
     bool deferred;   /* libnghttp2 waits for nghttp2_session_resume_data. */
     bool finished;
@@ -47,7 +48,8 @@ struct grpc_stream {
 struct grpc {
     struct grpc_options options;
     struct dispatcher *dispatcher;
-    nghttp2_session *session;
+    nghttp2_session *session; /* NULL after a connection error */
+    uint32_t error;           /* the code of that error, until its GOAWAY has been written */
     LIST_HEAD(, grpc_stream) streams;
     size_t stream_count;
     struct grpc_head head;
@@ -55,10 +57,8 @@ struct grpc {
     size_t bytes;                /* the buffers of all streams */
     unsigned settings_frames;    /* since the last tick */
     unsigned continuations;      /* in the current header block */
-    int32_t last_stream;         /* the ID in the GOAWAY, if `going_away` is set */
+    int32_t last_stream;         /* the ID for a GOAWAY; it stops advancing when `going_away` is set */
     bool going_away;
-    bool broken;     /* libnghttp2 cannot produce output any more. */
-    bool terminated; /* A connection error has occurred, so further input is ignored. */
 };
 
 /* --- grpc_head.c --- */

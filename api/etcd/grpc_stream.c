@@ -87,7 +87,7 @@ static size_t unsent(const void *context)
     return stream->output.size - stream->output_taken;
 }
 
-/* Fills in up to two headers, and returns their number. */
+/* Fills in up to three headers, and returns their number. */
 static size_t status_headers(const struct grpc_stream *stream, nghttp2_nv *headers)
 {
     static const char *const numbers[RPC_CODES] = {"0", "1",  "2",  "3",  "4",  "5",  "6",  "7", "8",
@@ -100,7 +100,9 @@ static size_t status_headers(const struct grpc_stream *stream, nghttp2_nv *heade
     headers[1].value = stream->message.data;
     headers[1].valuelen = stream->message.size;
     headers[1].flags = NGHTTP2_NV_FLAG_NO_COPY_NAME;
-    return 2;
+    if (!stream->compressed) return 2;
+    headers[2] = (nghttp2_nv)HEADER("grpc-accept-encoding", "identity");
+    return 3;
 }
 
 static ssize_t read_output(nghttp2_session *session, int32_t id, uint8_t *space, size_t size, uint32_t *flags,
@@ -118,7 +120,7 @@ static ssize_t read_output(nghttp2_session *session, int32_t id, uint8_t *space,
         if (stream->rpc) rpc_written(stream->rpc);
     }
     if (stream->finished && !unsent(stream)) {
-        nghttp2_nv trailers[2];
+        nghttp2_nv trailers[3];
         *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
         if (nghttp2_submit_trailer(session, id, trailers, status_headers(stream, trailers)))
             return NGHTTP2_ERR_CALLBACK_FAILURE;
@@ -134,7 +136,7 @@ static void announce_output(struct grpc_stream *stream)
 {
     struct grpc *grpc = stream->grpc;
     if (!stream->responding) {
-        nghttp2_nv headers[4] = {HEADER(":status", "200"), HEADER("content-type", "application/grpc")};
+        nghttp2_nv headers[5] = {HEADER(":status", "200"), HEADER("content-type", "application/grpc")};
         nghttp2_data_provider body = {.source.ptr = stream, .read_callback = read_output};
         bool empty = !unsent(stream);
         nghttp2_submit_response(grpc->session, stream->id, headers,
@@ -217,6 +219,7 @@ static struct slice deliver_messages(struct grpc_stream *stream, struct slice by
     while (takes_requests(stream) && bytes.size >= PREFIX_SIZE) {
         size_t size = announced_size(bytes);
         if (bytes.data[0] == 1) {
+            stream->compressed = true;
             reject(stream, RPC_STATUS(UNIMPLEMENTED, "coordd: compressed messages are not supported; turn "
                                                      "compression off in the client"));
         } else if (bytes.data[0]) {

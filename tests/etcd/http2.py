@@ -54,6 +54,7 @@ def header_frames(stream, method, extra=None):
 class Response:
     def __init__(self):
         self.body, self.status, self.reset = bytearray(), None, None
+        self.trailers = {}
         self.credit = 0  # what the server has added to the stream's initial window
 
     def messages(self, method):
@@ -108,6 +109,7 @@ class Connection(Closing):
         if kind == DATA:
             self.responses[stream].body += payload
         elif kind == HEADERS and "grpc-status" in (headers := dict(self.decoder.decode(payload))):
+            self.responses[stream].trailers = headers
             self.responses[stream].status = (CODE_NAMES[int(headers["grpc-status"])],
                                              urllib.parse.unquote(headers.get("grpc-message", "")))
         elif kind == RST_STREAM:

@@ -71,6 +71,27 @@ def test_the_largest_value_fits_and_a_larger_request_gets_the_error_of_etcd(clie
         assert client.error("Put", key=prefix, value=bytes(size)).args == ("INVALID_ARGUMENT", "etcdserver: request is too large")
 
 
+def test_the_refusal_of_a_compressed_message_names_the_accepted_encoding(raw):
+    stream = raw.start("Put", b"\1" + number(3) + b"abc")
+    assert raw.status(stream)[0] == "UNIMPLEMENTED"
+    assert raw.responses[stream].trailers["grpc-accept-encoding"] == "identity"
+
+
+def test_the_rest_of_a_refused_request_does_not_end_the_connection(raw):
+    """By default, libnghttp2 1.67 and later end a connection after 1,000 or 10,000 frames for closed streams."""
+    stream = raw.start("Put", b"\0" + number(2 * MIB), end=False)
+    raw.read_until(lambda: raw.responses[stream].reset is not None)
+    raw.send(frame(h2.DATA, 0, stream, b"x") * 12000)
+    assert raw.call("Range", key=b"a") == OK and not raw.goaway
+
+
+def test_thousands_of_responses_may_be_queued(raw):
+    """By default, the newest libnghttp2 ends a connection that has 5,000 frames queued."""
+    streams = [raw.new_stream() for _ in range(6000)]
+    raw.send(b"".join(frame(h2.HEADERS, h2.END_HEADERS, each, b"\x83") for each in streams))
+    assert raw.call("Range", key=b"a") == OK and not raw.goaway
+
+
 def test_bytes_may_arrive_one_at_a_time(node, client):
     lease = client.grant()
     body = message("LeaseKeepAlive", ID=lease) * 3
