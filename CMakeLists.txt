@@ -34,6 +34,10 @@ endif()
 
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(LMDB REQUIRED IMPORTED_TARGET lmdb)
+if(NOT LMDB_VERSION MATCHES "^0\\.9(\\.|$)")
+  message(FATAL_ERROR "LMDB ${LMDB_VERSION} has a file format that coordd does not support. "
+    "Install LMDB 0.9, and set PKG_CONFIG_PATH to the directory of its lmdb.pc.")
+endif()
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2>=1.52)
 if(COORDD_STATIC)

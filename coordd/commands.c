@@ -1,6 +1,10 @@
 #include "coordd/commands.h"
 
+#include "storage/lmdb_version.h"
+
 #include <signal.h>
+#include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 const struct subcommand commands[] = {
@@ -45,8 +49,19 @@ static void handle_termination_signals(void)
     }
 }
 
+static bool opens_data(const struct subcommand *command, int argc, char **argv)
+{
+    bool help = argc == 1 && strcmp(argv[0], "--help") == 0;
+    return !help && (command->run == restore_command || command->run == recover_command);
+}
+
 int command_run(const struct subcommand *command, int argc, char **argv)
 {
+    char error[256];
+    if (opens_data(command, argc, argv) && !lmdb_version_check(error, sizeof error)) {
+        fprintf(stderr, "coordd %s: %s\n", command->name, error);
+        return 1;
+    }
     if (getpid() == 1) handle_termination_signals();
     return command->run(argc, argv);
 }

@@ -17,6 +17,7 @@
 #include "coordd/reload.h"
 #include "coordd/watchdog.h"
 #include "coordd/zones.h"
+#include "storage/lmdb_version.h"
 
 #include <fcntl.h>
 #include <pthread.h>
@@ -301,8 +302,8 @@ static int serve(int argc, char **argv)
                                      .peer_cert = config.peer_cert,
                                      .peer_key = config.peer_key,
                                      .peer_ca = config.peer_ca};
-    bool can_open =
-        api_tls_open(&config, error, sizeof error) && ports_allow_first_start(&config, error, sizeof error);
+    bool can_open = lmdb_version_check(error, sizeof error) && api_tls_open(&config, error, sizeof error) &&
+                    ports_allow_first_start(&config, error, sizeof error);
     struct node *node = can_open ? node_open(&settings, error, sizeof error) : NULL;
     if (!node) LOG(ERROR, "refused to start", {"why", error});
     int status = node ? serve_node(&config, &admin, node, mailbox, &signals) : misconfigured ? 2 : 1;
