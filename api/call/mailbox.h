@@ -95,6 +95,9 @@ enum notice_kind {
     /* The response in `call` could not be delivered. The node undoes the grant, if the operation has an
      * undo, and frees the call. */
     NOTICE_UNDELIVERED,
+    /* The command in `call` removes what an abandoned request has left behind. The node proposes it as its
+     * own, without an access check, and frees the call. */
+    NOTICE_CLEANUP,
     /* The reply to mailbox_ask_barrier. The API thread has submitted every request that it could have read
      * when it was asked. */
     NOTICE_BARRIER,

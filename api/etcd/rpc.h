@@ -105,8 +105,8 @@ struct rpc_call *rpc_submit(struct rpc *rpc, struct call *call, rpc_done *done, 
 /* Like rpc_submit for an OPERATION_STREAM. Set call->form first. */
 struct rpc_call *rpc_submit_stream(struct rpc *rpc, struct call *call,
                                    const struct rpc_stream_handler *handler, void *context);
-/* Submits a call whose response is not needed, such as the cleanup in `close`. It must not wait. It follows
- * the RPC's earlier calls, and it is dropped if the node is overloaded or shutting down. */
+/* Submits a cleanup command with the server's authority, so NO PERMISSION IS CHECKED. It may only undo what
+ * this RPC has done, must be safe to repeat, and must not wait. It is dropped if the node is shutting down. */
 void rpc_submit_detached(struct rpc *rpc, struct call *call);
 /* Keeps a call that does not wait from being cancelled when the RPC ends. Its `done` still runs, as the one
  * exception to invariant 2, and the method's `close` waits for it. */

@@ -345,6 +345,11 @@ struct notice *requests_notices(struct node *node, struct notice *notices)
             undo_undelivered(node, notice->call);
             call_free(notice->call);
             break;
+        case NOTICE_CLEANUP:
+            if (operation_level(notice->call->operation, notice->call->args) <= level_of(node->rows))
+                proposals_add_own(node, notice->call->operation, notice->call->args);
+            call_free(notice->call);
+            break;
         case NOTICE_BARRIER:
             expiry_barrier_passed(node, notice->number);
             break;
