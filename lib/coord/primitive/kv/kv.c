@@ -422,7 +422,7 @@ static const struct operation operations[] = {
      .description = "Set either `lock` or `election`. A put or delete below the prefix then fails with 428 "
                     "unless its `Coord-Fence` header names that lock or election. If several guards cover a "
                     "key, the one with the longest prefix applies.",
-     .outcomes = "ok created"},
+     .outcomes = "ok created precondition_failed"},
     {.code = 107,
      .name = "guard.get",
      .may = MAY_READ,
