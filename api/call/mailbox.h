@@ -21,6 +21,8 @@ struct call {
     const struct operation *operation;
     void *args;
     const void *guard; /* COMMAND: a struct guarded_args that wraps `operation` and `args`, or NULL */
+    /* COMMAND: a retry with the same idempotency key is not shown a grant, so an undelivered one is undone. */
+    bool hides_replayed_grant;
     const struct caller *caller; /* who sent the request (coord/access.h) */
     uint64_t arrived_ms;         /* the CLOCK_BOOTTIME at which the API thread read the request */
     uint64_t ttls_from_ms;       /* the remaining TTLs in the result count from this time or a later one */

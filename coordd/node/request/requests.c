@@ -274,7 +274,8 @@ static void undo_undelivered(struct node *node, const struct call *call)
     const struct guarded_args *guard = call->guard;
     struct operation_result done = {call->operation, call->outcome, call->shape, call->result, call->detail};
     bool own = record_number(call->operation->args, call->args, "lease") == 0;
-    if (!guard || !guard->retry_key.size) undo(node, &done, own, call->index);
+    if (!guard || !guard->retry_key.size || (call->hides_replayed_grant && !call->replayed))
+        undo(node, &done, own, call->index);
 }
 
 static void begin_shutdown(struct node *node)
