@@ -136,6 +136,8 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(OFFERS_CONFIRMED_EARLY, 5, "an entry can name the sessions whose offers it accepts immediately")       \
     X(RETRY_KEEPS_SMALL_FIELDS, 5, "a response that is too large to store keeps its small fields")           \
     X(PAYLOAD_IN_TASK_ROW, 5, "a plain task with a small payload has no separate row for its body")          \
+    X(HISTORY_GRACE, 6,                                                                                      \
+      "a very large revision stays in the history until watchers have had time to read it")                  \
     X(ENTRY_BYTES, 6, "the bytes that an entry reads and writes are limited, and later entries do the rest")
 
 enum rule {
