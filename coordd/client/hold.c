@@ -148,8 +148,9 @@ static void add_grant_request(struct buffer *target, const struct held *held, co
     const struct hold *hold = held->hold;
     add_action_path(target, held, hold->acquire_action);
     cli_parameters(held->args, target);
-    /* The parameter `preempt` would elect this client while the old leader's command still runs. */
-    if (cli_option(held->args, "preempt")) {
+    /* --preempt is only an alias. The parameter of that name would elect this client while the old leader's
+     * command still runs. */
+    if (cli_option(held->args, "ask-to-yield") || cli_option(held->args, "preempt")) {
         target_parameter(target, "ask_to_yield");
         buffer_add_text(target, "true");
     }

@@ -305,6 +305,19 @@ def test_an_election(everyone):
         eventually(lambda: not t.api("GET", "elections/{}")["leader"], "the leader has resigned")
 
 
+def test_a_candidate_that_asks_the_leader_to_yield_waits_for_it(everyone):
+    @everyone
+    def _(t):
+        token = t.api("POST", "elections/{}/campaign?candidate=backup&ttl=10m")["token"]
+        preferred = t.c.send("lead", name=t.name, candidate="preferred", ttl=LONG, priority=1, ask_to_yield=True)
+        eventually(lambda: t.api("GET", "elections/{}")["candidates"], "the candidate waits")
+        assert t.api("POST", f"elections/{{}}/renew?token={token}")["outranked_by"] == "preferred"
+        assert not preferred.seen("granted")
+        t.api("POST", f"elections/{{}}/resign?token={token}")
+        assert preferred.next("granted")["token"] > token
+        preferred.finish().result()
+
+
 def test_each_end_of_an_attempt(everyone):
     @everyone
     def _(t):

@@ -122,6 +122,20 @@ def batch_of_renewals(t):
     lead.cancel()
 
 
+def leader_that_is_asked_to_yield(t):
+    """The leader keeps its term until its work has returned, and then campaigns again."""
+    backup = t.c.hold("lead", name=t.name, ttl=TTL, candidate="backup")
+    preferred = t.c.send("lead", name=t.name, ttl=60, candidate="preferred", priority=1, ask_to_yield=True)
+    backup.next("yield")
+    backup.tell("check").result()
+    assert not preferred.seen("granted")
+    backup.finish()
+    assert preferred.next("granted")["token"] > backup.token and not backup.seen("lost")
+    eventually(lambda: t.api("GET", "elections/{}")["candidates"], "the former leader campaigns again")
+    backup.cancel()
+    preferred.finish().result()
+
+
 def lease_that_outlives_its_grant(t):
     """After the break, each lease has a single attachment again, which is not the grant."""
     relay = t.relay()
@@ -331,7 +345,7 @@ def test_signals(everyone):
 
 def test_signals_of_batches_and_members(everyone):
     everyone(batch_of_renewals, member_without_rejoin, member_with_invalid_values, lease_that_outlives_its_grant,
-             lock_acquired_again_on_its_lease, batch_at_an_older_node)
+             lock_acquired_again_on_its_lease, batch_at_an_older_node, leader_that_is_asked_to_yield)
 
 
 def test_an_undo_does_not_wait(everyone):

@@ -69,7 +69,7 @@ def test_chained_preemptions_wait_for_the_first_leader(node, client, tmp_path):
     """The test stands in for a leader that is slow to stop."""
     token = node.request("POST", "/v1/elections/db/campaign?candidate=a&ttl=1h")[2]["token"]
     second = candidate(node, client, "b", "--priority", 1, "--preempt", "--ttl", "1m")
-    third = candidate(node, client, "c", "--priority", 2, "--preempt", "--ttl", "1m")
+    third = candidate(node, client, "c", "--priority", 2, "--ask-to-yield", "--ttl", "1m")
     status, _, renewed = node.request("POST", f"/v1/elections/db/renew?token={token}")
     assert status == 200 and renewed["outranked_by"] == "c" and not lines(tmp_path / "ran")
     node.request("POST", f"/v1/elections/db/resign?token={token}")
@@ -92,6 +92,6 @@ def test_a_preempted_wrapper_stops_and_names_its_successor(client, tmp_path):
     script = "trap 'sleep 0.2; exit' TERM; echo $$ >pids; sleep 1000 & wait"
     old = client("elect", "db", "--ttl", "3s", "--", "sh", "-c", script)
     pid = pids(tmp_path, 1)[0]
-    new = client("elect", "db", "--candidate", "primary", "--priority", 1, "--preempt", "--", "sh", "-c", f"! kill -0 {pid}")
+    new = client("elect", "db", "--candidate", "primary", "--priority", 1, "--ask-to-yield", "--", "sh", "-c", f"! kill -0 {pid}")
     code, _, said = ended(old)
     assert code == 120 and "primary" in said and not alive(pid) and ended(new)[0] == 0

@@ -10,14 +10,15 @@ import (
 
 // LeadOptions are the optional settings of a candidate.
 type LeadOptions struct {
-	Value     any           // A JSON value that other clients can read while this candidate leads.
-	Candidate string        // The name of this process (default: HOSTNAME:PID).
-	TTL       time.Duration // How long the term lasts if this process dies (default: 15s).
-	Wait      time.Duration // As in LockOptions. Lead and Campaign fail with ErrHeld when it ends.
-	Priority  int           // Candidates with a higher priority, from 0 to 255, go first.
-	Preempt   bool          // Displace a leader that has a lower priority.
-	MaxHold   time.Duration // The term ends after this time, however often it is renewed.
-	Takeover  bool          // Take over the term of the same Candidate, which must be unique among running processes.
+	Value      any           // A JSON value that other clients can read while this candidate leads.
+	Candidate  string        // The name of this process (default: HOSTNAME:PID).
+	TTL        time.Duration // How long the term lasts if this process dies (default: 15s).
+	Wait       time.Duration // As in LockOptions. Lead and Campaign fail with ErrHeld when it ends.
+	Priority   int           // Candidates with a higher priority, from 0 to 255, go first.
+	AskToYield bool          // Ask a leader that has a lower priority to resign, and wait until its term has ended.
+	Preempt    bool          // Displace a leader that has a lower priority while it is still working. Prefer AskToYield.
+	MaxHold    time.Duration // The term ends after this time, however often it is renewed.
+	Takeover   bool          // Take over the term of the same Candidate, which must be unique among running processes.
 }
 
 // Campaign waits for one leadership term, and renews it until Release is called. The context limits only the wait.
@@ -28,7 +29,7 @@ func (c *Client) Campaign(ctx context.Context, name string, options LeadOptions)
 	arguments := withoutZeros(api.Args{
 		"name": name, "value": optionalDocument(options.Value), "candidate": either(options.Candidate, processName()),
 		"ttl": either(options.TTL, defaultTTL), "priority": options.Priority, "preempt": options.Preempt,
-		"max_hold": options.MaxHold, "on_conflict": onConflict(options.Takeover, "takeover"),
+		"ask_to_yield": options.AskToYield, "max_hold": options.MaxHold, "on_conflict": onConflict(options.Takeover, "takeover"),
 	})
 	return c.acquire(ctx, acquisition{kind: electionKind, name: name, arguments: arguments, wait: waitOf(options.Wait)})
 }

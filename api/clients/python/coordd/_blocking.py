@@ -248,19 +248,23 @@ class Client(BlockingCalls):
 
     @contextmanager
     def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
-                 wait: Duration | None = None, priority: int | None = None, preempt: bool | None = None,
-                 max_hold: Duration | None = None, on_conflict: OnConflict | None = None, on_lost: OnLost | None = None,
-                 stop: threading.Event | None = None) -> Iterator[Term]:
-        """Leads for one term, which is the `with` block."""
+                 wait: Duration | None = None, priority: int | None = None, ask_to_yield: bool | None = None,
+                 preempt: bool | None = None, max_hold: Duration | None = None, on_conflict: OnConflict | None = None,
+                 on_lost: OnLost | None = None, stop: threading.Event | None = None) -> Iterator[Term]:
+        """Leads for one term, which is the `with` block.
+
+        `ask_to_yield` asks a leader of lower priority to resign. `preempt` displaces that leader while it is still working.
+        """
         tenure = self._acquire(flows.campaign(
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-            max_hold=max_hold, on_conflict=on_conflict), stop)
+            ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict), stop)
         with self._holding(tenure, on_lost):
             yield Term(self, tenure)
 
     def lead(self, name: str, run: Callable[[Term], object], *, value: Any = None, candidate: str | None = None,
-             ttl: Duration = 15, priority: int | None = None, preempt: bool | None = None, max_hold: Duration | None = None,
-             on_conflict: OnConflict | None = None, on_lost: OnLost | None = None, stop: threading.Event | None = None) -> None:
+             ttl: Duration = 15, priority: int | None = None, ask_to_yield: bool | None = None, preempt: bool | None = None,
+             max_hold: Duration | None = None, on_conflict: OnConflict | None = None, on_lost: OnLost | None = None,
+             stop: threading.Event | None = None) -> None:
         """Calls `run` in each term. Returns when `stop` is set, or when `run` returns without having been asked to."""
         async def end_at_stop(term: Term) -> None:
             await _until_set(stop)
@@ -271,7 +275,8 @@ class Client(BlockingCalls):
             term = None
             try:
                 with self.campaign(name, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-                                   max_hold=max_hold, on_conflict=on_conflict, on_lost=on_lost, stop=stop) as term:
+                                   ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict, on_lost=on_lost,
+                                   stop=stop) as term:
                     on_conflict = None
                     watcher = self._start(end_at_stop(term))
                     try:

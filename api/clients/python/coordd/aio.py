@@ -190,22 +190,26 @@ class Client(AsyncCalls):
             delay=delay, max_hold=max_hold, meta=meta, on_conflict=on_conflict))
 
     def campaign(self, name: str, *, value: Any = None, candidate: str | None = None, ttl: Duration = 15,
-                 wait: Duration | None = None, priority: int | None = None, preempt: bool | None = None,
-                 max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> _Holding[Term]:
-        """Leads for one term, which is the `async with` block."""
+                 wait: Duration | None = None, priority: int | None = None, ask_to_yield: bool | None = None,
+                 preempt: bool | None = None, max_hold: Duration | None = None,
+                 on_conflict: OnConflict | None = None) -> _Holding[Term]:
+        """Leads for one term, which is the `async with` block.
+
+        `ask_to_yield` asks a leader of lower priority to resign. `preempt` displaces that leader while it is still working.
+        """
         return _Holding(self, Term, lambda: flows.campaign(
             self._nodes, name, wait, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-            max_hold=max_hold, on_conflict=on_conflict))
+            ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict))
 
     async def lead(self, name: str, run: Callable[[Term], Awaitable[object]], *, value: Any = None, candidate: str | None = None,
-                   ttl: Duration = 15, priority: int | None = None, preempt: bool | None = None,
+                   ttl: Duration = 15, priority: int | None = None, ask_to_yield: bool | None = None, preempt: bool | None = None,
                    max_hold: Duration | None = None, on_conflict: OnConflict | None = None) -> None:
         """Awaits `run` in each term, until this task is cancelled or `run` returns without having been asked to."""
         while True:
             term = None
             try:
                 async with self.campaign(name, value=value, candidate=candidate, ttl=ttl, priority=priority, preempt=preempt,
-                                         max_hold=max_hold, on_conflict=on_conflict) as term:
+                                         ask_to_yield=ask_to_yield, max_hold=max_hold, on_conflict=on_conflict) as term:
                     on_conflict = None
                     try:
                         await run(term)

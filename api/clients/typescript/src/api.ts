@@ -81,7 +81,9 @@ export type CampaignOptions = HoldOptions & Options<{
   value: unknown;
   /** The name of this process (default: HOSTNAME:PID). */
   candidate: string;
-  /** Displaces a leader with a lower priority. */
+  /** Asks a leader with a lower priority to resign, and waits until its term has ended. */
+  askToYield: boolean;
+  /** Displaces a leader with a lower priority while it is still working. Prefer `askToYield`. */
   preempt: boolean;
 }>;
 

@@ -33,8 +33,9 @@ struct campaign_args {
                   "What to do if the leader has the same `candidate` name. `takeover` assumes that it has "  \
                   "crashed and replaces it immediately; `reject` treats it like any other leader."),         \
         FIELD(9, BOOL, campaign_args, preempt, "preempt", .level = 3,                                        \
-              .about = "Whether to displace a leader of lower priority immediately. It has no effect if a "  \
-                       "waiting candidate is ahead of this one."),                                           \
+              .about = "Whether to displace a leader of lower priority immediately. That leader keeps "      \
+                       "working until it notices, so prefer `ask_to_yield`. It has no effect if a waiting "  \
+                       "candidate is ahead of this one."),                                                   \
         FIELD(10, DURATION, campaign_args, max_hold_ms, MAX_HOLD_ARGUMENT),                                  \
         FIELD(11, BOOL, campaign_args, ask_to_yield, "ask_to_yield", .level = 5,                             \
               .about = "Whether to ask a leader of lower priority to resign, for as long as this candidate " \

@@ -52,6 +52,7 @@ type command struct {
 	Since                                        *int64
 	IfMatch                                      *int64 `json:"if_match"`
 	Any, Initial, Preempt, Reverse               bool
+	AskToYield                                   bool `json:"ask_to_yield"`
 	Value, Payload                               any
 	Arguments                                    api.Args
 	If, Then, Else                               []api.Args
@@ -219,7 +220,8 @@ func (c *command) useClient(client *coordd.Client) (result any, err error) {
 	case "lock_many":
 		return nil, c.lockMany(client)
 	case "lead":
-		options := coordd.LeadOptions{Candidate: c.Candidate, Value: c.Value, TTL: ttl, Priority: c.Priority, Preempt: c.Preempt}
+		options := coordd.LeadOptions{Candidate: c.Candidate, Value: c.Value, TTL: ttl, Priority: c.Priority,
+			AskToYield: c.AskToYield, Preempt: c.Preempt}
 		return nil, client.Lead(c.ctx, c.Name, options, c.granted)
 	case "member":
 		options := coordd.MemberOptions{Address: c.Address, TTL: ttl, NoRejoin: c.Rejoin != nil && !*c.Rejoin,
