@@ -89,16 +89,38 @@ static void add_edge_facts(struct json *json, const struct problem *problem)
 
 /* Many clients display only the detail, so it names the problem as well as the fix, in the style of the other
  * details. An action that refers to the detail or links to the manual makes sense only in the reference. */
-static void add_default_detail(struct json *json, const struct outcome_facts *facts)
+static void add_default_detail(struct buffer *text, const struct outcome_facts *facts)
 {
     const char *action = actions[problem_outcome_position(facts->outcome)];
-    struct buffer text = {0};
-    buffer_add_text(&text, facts->title);
+    buffer_add_text(text, facts->title);
     if (!strstr(action, "`detail`") && !strstr(action, "](")) {
-        buffer_printf(&text, "; %c", tolower((unsigned char)action[0]));
+        buffer_printf(text, "; %c", tolower((unsigned char)action[0]));
         for (const char *at = action + 1; at[1]; at++)
-            if (*at != '`') buffer_add_byte(&text, (uint8_t)*at);
+            if (*at != '`') buffer_add_byte(text, (uint8_t)*at);
     }
+}
+
+/* These errors have a field `token`, as a grant does, although the token is not the caller's. */
+static bool shows_token_of_holder(const struct problem *problem)
+{
+    static const enum outcome outcomes[] = {
+        OUTCOME_LOCK_HELD,   OUTCOME_DEADLOCK,     OUTCOME_MODE_CONFLICT, OUTCOME_LIMIT_MISMATCH,
+        OUTCOME_PARTLY_HELD, OUTCOME_STALE_TOKEN,  OUTCOME_ELECTION_HELD, OUTCOME_NOT_LEADER,
+        OUTCOME_ONCE_HELD,   OUTCOME_ALREADY_DONE, OUTCOME_MEMBER_ALIVE,  OUTCOME_MEMBER_FENCED};
+    for (size_t i = 0; problem->shape && i < sizeof outcomes / sizeof *outcomes; i++)
+        if (outcomes[i] == problem->outcome)
+            return record_number(problem->shape, problem->facts, "token") != 0;
+    return false;
+}
+
+static void add_detail(struct json *json, const struct problem *problem)
+{
+    struct buffer text = {0};
+    if (problem->detail.size)
+        buffer_add_slice(&text, problem->detail);
+    else
+        add_default_detail(&text, problem_facts(problem->outcome));
+    if (shows_token_of_holder(problem)) buffer_add_text(&text, PROBLEM_TOKEN_OF_HOLDER);
     json_text(json, buffer_slice(&text));
     buffer_free(&text);
 }
@@ -119,10 +141,7 @@ void problem_json(const struct problem *problem, struct buffer *out)
     json_key(&json, "code");
     json_text(&json, slice_text(facts->code));
     json_key(&json, "detail");
-    if (problem->detail.size)
-        json_text(&json, problem->detail);
-    else
-        add_default_detail(&json, facts);
+    add_detail(&json, problem);
     json_key(&json, "retryable");
     json_bool(&json, facts->retryable);
     if (problem->shape) record_json_members(problem->shape, problem->facts, &json);

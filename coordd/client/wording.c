@@ -1,6 +1,6 @@
 #include "coordd/client/wording.h"
 
-#include "coord/outcome.h"
+#include "api/call/problem.h"
 
 #include <stdio.h>
 
@@ -62,6 +62,9 @@ void wording_detail(const struct response *response, char *detail, size_t detail
     /* response_hint explains how a command gets its token. */
     char *header = response->status == 401 ? strstr(detail, "; send the header ") : NULL;
     if (header) *header = 0;
+    /* A command does not print the fields of an error. */
+    char *token = strstr(detail, PROBLEM_TOKEN_OF_HOLDER);
+    if (token) *token = 0;
 }
 
 static bool has_option(const struct usage *usage, const char *name)

@@ -8,7 +8,7 @@ ADVICE(NOTHING, "The request succeeded, and the response has no body.", "Do not 
 ADVICE(LOCK_HELD,
        "Another client holds the lock or is ahead in its queue, and `wait` was not set or timed out. A lock "
        "delay after a lost holder has the same effect.",
-       "Set `wait` to queue for the lock, or try again later. The response describes the current holders.")
+       "Set `wait` to queue for the lock, or try again later.")
 ADVICE(
     STALE_TOKEN, "The grant with this token has expired, was released, or was taken away.",
     "Stop the protected work, because another client may be doing it now. Acquire again to get a new token.")

@@ -40,7 +40,8 @@ static const struct field once_fields[] = {
               "`open` if a client may begin the work, `running` while a client does it, and `done` after "
               "completion. `lost` means that the lease of `at_most_once` work ended before completion."),
     FIELD(3, UINT, once, token, "token", .flags = FIELD_NULL,
-          .about = "Fencing token of the current or latest run."),
+          .about = "Fencing token of the current or latest run. In an error, it belongs to the client that "
+                   "began that run, so do not use it."),
     FIELD(4, LEASE, once, lease, "lease",
           .about = "Lease that the worker must renew; null if the work is not running."),
     FIELD(5, TEXT, once, owner, "owner", .about = "The `owner` of the current or latest run."),

@@ -165,7 +165,9 @@ static const struct field held_fields[] = {
     FIELD(2, RECORD, view, leader, "leader", .record = &leader_record,
           .about = "Current leader, or null if there is none."),
     FIELD(3, UINT, view, row.token, "token", .flags = FIELD_NULL,
-          .about = "Fencing token of the latest term, or null if there has been none."),
+          .about =
+              "Fencing token of the latest leader, or null if there has been none. It was not granted to "
+              "this request, so do not use it."),
     FIELD(4, UINT, view, row.candidates, "candidates", .about = "Number of waiting candidates."),
     FIELD(5, UINT, view, position, "position", .flags = FIELD_NULL,
           .about = "Position of the request's lease in the queue, starting at 1; null if it is not waiting."),

@@ -38,7 +38,8 @@ static const struct field refused_fields[] = {
     FIELD(3, CHOICE, refused, state, "state", .choices = member_shown_choices,
           .about = "Current state of the member."),
     FIELD(4, UINT, refused, token, "token", .flags = FIELD_NULL,
-          .about = "Fencing token of the member's latest membership."),
+          .about = "Fencing token of the process that last joined with this ID. It was not granted to this "
+                   "request, so do not use it."),
     FIELD(5, TIME, refused, since_ms, "since",
           .about = "Time at which the member entered its current state."),
     FIELD(6, UINT, refused, members, "members", .about = "Number of alive and suspect members in the group."),

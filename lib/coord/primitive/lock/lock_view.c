@@ -184,7 +184,8 @@ static const struct field held_fields[] = {
     FIELD(3, RECORD, view, holder, "holder", .record = &by_record,
           .about = "Oldest current hold, or null if the lock has no holder."),
     FIELD(4, UINT, view, row.token, "token", .flags = FIELD_NULL,
-          .about = "Highest fencing token that the lock has granted."),
+          .about = "Fencing token of the lock's latest holder. It was not granted to this request, so do not "
+                   "use it."),
     FIELD(5, UINT, view, row.waiters, "waiters", .about = "Number of waiters."),
     FIELD(6, UINT, view, position, "position", .flags = FIELD_NULL,
           .about = "Position of the request's lease in the queue, starting at 1; null if it is not waiting."),
