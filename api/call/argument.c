@@ -180,9 +180,25 @@ static void warn_of_omissions(struct argument *argument)
                 SLICE("missing or null, so it was read as empty; send an empty string if you mean that"));
 }
 
+/* The revision is not used as a condition, because clients also restore saved responses on purpose. */
+static void warn_of_lost_update(struct argument *argument)
+{
+    const struct record *record = argument->setting.record;
+    const struct field *condition = record_field(record, SLICE("if_match"));
+    if (!argument->revision_ignored ||
+        (condition && record_number(record, argument->setting.data, "if_match")))
+        return;
+    add_warning(argument, "revision",
+                arena_printf(argument->setting.arena,
+                             "not checked, so this request overwrites any changes since that revision; %s",
+                             condition ? "to prevent that, send it as if_match"
+                                       : "send only the settings that you change, with PATCH"));
+}
+
 bool argument_done(struct argument *argument)
 {
     warn_of_omissions(argument);
+    warn_of_lost_update(argument);
     for (struct argument *nested = argument->nested; nested; nested = nested->next_nested)
         if (!argument_done(nested)) return false;
     if (setting_done(&argument->setting)) return true;

@@ -223,6 +223,8 @@ static bool set_array(struct argument *argument, const struct field *field, stru
     struct slice inside = json_inside(value), item;
     if (!inside.size && (field->flags & FIELD_REQUIRED))
         return argument_refuse(argument, slice_text(field->name), "must have at least 1 item");
+    /* An empty list is not an omitted one. */
+    if (!inside.size) argument->setting.given |= (uint64_t)1 << (field - argument->setting.record->fields);
     if (field->type == FIELD_LIST && (field->flags & FIELD_EACH)) return set_each(argument, field, value);
     for (size_t i = 0; json_next(&inside, NULL, &item); i++)
         if (!set_item(argument, field, item, i)) return false;
@@ -345,7 +347,9 @@ static enum taken take_shown(struct argument *argument, struct slice object, str
     if (!field && setting) return set_shown(argument, setting, value) ? TAKEN : TAKEN_REFUSED;
     if (!field && slice_is(name, "config") && record_field(argument->shown, name) && value.data[0] == OBJECT)
         return set_members(argument, value) ? TAKEN : TAKEN_REFUSED;
-    return repeats(argument, field, value) || only_tells(argument, object, name, value) ? TAKEN : TAKEN_NOT;
+    if (!repeats(argument, field, value) && !only_tells(argument, object, name, value)) return TAKEN_NOT;
+    if (slice_is(name, "revision")) argument->revision_ignored = true;
+    return TAKEN;
 }
 
 static bool set_members(struct argument *argument, struct slice object)

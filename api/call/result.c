@@ -1,5 +1,6 @@
 #include "api/call/result.h"
 
+#include "api/call/empty_put.h"
 #include "coord/coord.h"
 
 bool call_is_truncated(const struct call *call)
@@ -36,9 +37,10 @@ void call_result_json(const struct call *call, struct buffer *out)
         write_truncated(call, &json);
     else if (call->shape)
         record_json_members(call->shape, call->result, &json);
-    if (call->warning.size) {
+    struct slice warning = call_warning(call);
+    if (warning.size) {
         json_key(&json, "warning");
-        json_text(&json, call->warning);
+        json_text(&json, warning);
     }
     json_close(&json, '}');
     buffer_add_byte(out, '\n');
@@ -51,5 +53,5 @@ struct problem call_problem(const struct call *call)
                             .shape = call->shape,
                             .facts = call->result,
                             .limit = call->outcome == OUTCOME_BODY_TOO_LARGE ? COMMAND_ARGS_MAX : 0,
-                            .warning = call->warning};
+                            .warning = call_warning(call)};
 }

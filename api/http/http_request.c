@@ -1,6 +1,7 @@
 /* Turns an HTTP request into a call: it checks the head, finds the route and reads the arguments. */
 #include "api/http/http.h"
 
+#include "api/call/empty_put.h"
 #include "api/http/query.h"
 #include "base/check.h"
 #include "coord/metrics_access.h"
@@ -130,6 +131,7 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
         .problem = problem};
     for (size_t i = 0; i < match->route->part_count; i++)
         if (!argument_text(&argument, match->route->parts[i], match->parts[i])) return false;
+    uint64_t path_fields = argument.setting.given;
     struct query_options options = {0};
     if (query.size && !query_parse(query, operation, &argument, &options)) return false;
     if (!query_seen(head->conditions.if_none_match, head->last_event_id, operation, &argument, &options))
@@ -143,6 +145,7 @@ static bool read_arguments(h2o_req_t *req, const struct request_head *head, cons
     call->wait_ms = options.wait_ms;
     if (!argument_done(&argument)) return false;
     call->warning = problem->warning;
+    empty_put_warn(call, &argument, path_fields);
     return true;
 }
 

@@ -1,5 +1,6 @@
 #include "api/http/reply.h"
 
+#include "api/call/empty_put.h"
 #include "api/call/result.h"
 #include "api/http/plain.h"
 #include "coord/access.h"
@@ -226,7 +227,7 @@ struct reply reply_to_call(const struct route *route, const struct call *call, e
         set_result_headers(route, call, &reply);
         reply.tagged = route->tagged;
     }
-    reply.warning = call->warning;
+    reply.warning = call_warning(call);
     if (call->caller) reply.request = call->caller->request;
     reply.replayed = call->replayed;
     reply.has_age = call->stale;

@@ -11,6 +11,7 @@
 #include "coord/primitive/auth_secrets.h"
 #include "coord/primitive/journal.h"
 #include "coord/primitive/issuer/issuer.h"
+#include "coord/primitive/object.h"
 #include "coord/primitive/page.h"
 
 #define TTL_MAX_MS (3660ull * 24 * 3600 * 1000)
@@ -69,13 +70,16 @@ static void who_am_i(struct apply *apply, const void *args)
 struct policy {
     struct slice name;
     struct list rules;
-    uint64_t revision;
+    uint64_t revision; /* In a request, this is the condition `if_match`. */
 };
 static const struct field policy_args_fields[] = {
     FIELD(1, NAME, policy, name, "name", .flags = FIELD_REQUIRED, .max = 255,
           .about = "The name of the policy."),
     FIELD(2, LIST, policy, rules, "rules", .record = &access_rule_record, .max = ACCESS_RULES_MAX,
           .about = "The rules that grant permissions. A request that no rule allows is denied."),
+    FIELD(3, UINT, policy, revision, "if_match", .level = 6,
+          .about = "The `revision` that you read earlier. The request succeeds only if the policy has not "
+                   "changed since then."),
 };
 static const struct record policy_args_record = RECORD("policy_args", policy, policy_args_fields);
 static const struct record policy_name_record = {"policy_name", sizeof(struct policy), policy_args_fields, 1};
@@ -122,6 +126,9 @@ static void policy_put(struct apply *apply, const void *arguments)
         return;
     }
     if (!auth_may_grant_rules(apply, args->rules)) return;
+    struct policy old = {0};
+    if (args->revision) get_policy(apply, args->name, &old);
+    if (!object_settings_match(apply, args->revision, 0, old.revision)) return;
     row_put(apply, key_slice(&key), &policy_row_record, &row);
     access_changed(apply);
     answer_policy(apply, args->name);
@@ -445,7 +452,7 @@ static const struct operation operations[] = {
      .description = "The policy named cert:NAME applies to clients with a certificate of that name, and the "
                     "policy named anonymous applies to requests without a credential. A caller can grant "
                     "only permissions that it has itself.",
-     .outcomes = "ok senseless"},
+     .outcomes = "ok senseless precondition_failed"},
     {.code = 404,
      .name = "policy.get",
      .may = MAY_READ,

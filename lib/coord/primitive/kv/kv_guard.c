@@ -89,6 +89,7 @@ const struct record kv_guard_prefix_record = RECORD("guard_prefix", prefix_args,
 
 struct put_args {
     struct slice prefix, lock, election;
+    uint64_t if_match;
 };
 static const struct field put_fields[] = {
     FIELD(1, BYTES, put_args, prefix, "prefix", .flags = FIELD_REQUIRED, .min = 1, .max = KV_KEY_MAX,
@@ -99,6 +100,9 @@ static const struct field put_fields[] = {
     FIELD(3, NAME, put_args, election, "election", .flags = FIELD_EITHER, .max = 255, .level = 3,
           .about = "Election whose current fencing token every write must send, as `Coord-Fence: "
                    "election/NAME:TOKEN`. Cannot be combined with `lock`."),
+    FIELD(4, UINT, put_args, if_match, "if_match", .level = 6,
+          .about = "The `revision` that you read earlier. The request succeeds only if the guard has not "
+                   "changed since then."),
 };
 const struct record kv_guard_put_record = RECORD("guard_put", put_args, put_fields);
 
@@ -173,6 +177,7 @@ void kv_guard_put(struct apply *apply, const void *arguments)
     struct guard_row row;
     if (!may_change(apply, args->prefix)) return;
     bool there = load(apply, args->prefix, &row);
+    if (!object_settings_match(apply, args->if_match, 0, there ? row.revision : 0)) return;
     if (!there || !slice_equal(row.lock, args->lock) || !slice_equal(row.election, args->election)) {
         row = (struct guard_row){args->lock, args->election, apply->index, apply->time_ms};
         row_put(apply, key_slice(&key), &row_record, &row);
