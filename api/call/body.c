@@ -322,6 +322,9 @@ static bool only_tells(const struct argument *argument, struct slice object, str
     bool answer = slice_is(name, "warning"); /* the answer to a PUT has it beside the object */
     if ((!shown && !answer) || !is_from_there(argument, object)) return false;
     if (!field) return true;
+    /* In a transaction, no path has named the object. */
+    if ((field->flags & FIELD_REQUIRED) && !(argument->setting.given >> (field - record->fields) & 1))
+        return false;
     bool apart = record_field(argument->shown, SLICE("config"));
     return apart && shown_as(record, name) != field && can_show(shown, value);
 }

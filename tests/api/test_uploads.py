@@ -100,7 +100,7 @@ def test_an_outdated_upload_is_applied_with_a_warning(upload):
 
 def test_an_outdated_upload_in_a_transaction_gets_a_warning(client, name):
     queue = client.request("PUT", f"/v1/queues/{name}")[2]
-    status, _, response = client.request("POST", "/v1/txn", {"then": [queue | {"op": "queue.put", "queue": name}]})
+    status, _, response = client.request("POST", "/v1/txn", {"then": [queue | {"op": "queue.put"}]})
     assert status == 200 and response["warning"].startswith("then[0].revision: not checked")
 
 
