@@ -1,7 +1,7 @@
 """Every shell example that acquires something stops if another client has it.
 
-An example is a command that acquires an object without showing the whole response, and the later commands of its page that use the
-result. It is typed into an interactive shell, which continues after errors, and rival_curl.sh lets another client go first.
+An example is a command that acquires an object without showing the whole response, and the later commands of its page that use
+the result. It is typed into an interactive shell, which continues after errors, and rival_curl.sh lets another client go first.
 """
 
 import os
@@ -49,7 +49,7 @@ def examples_of(text):
                 results |= assigned(later)
             else:
                 results -= assigned(later)
-        setup = [earlier for earlier in commands[:number] if re.match(r"\w+=", earlier) and not re.search("curl|coordd|jq", earlier)]
+        setup = [each for each in commands[:number] if re.match(r"\w+=", each) and not re.search("curl|coordd|jq", each)]
         yield Example(setup, command, uses)
 
 
@@ -64,14 +64,14 @@ def run_with_rival(node, directory, script, *options):
     (directory / "curl").symlink_to(Path(__file__).with_name("rival_curl.sh"))
     requests = directory / "requests"
     environment = os.environ | {
-        "PATH": f"{directory}:{os.environ['PATH']}", "CURL": shutil.which("curl"), "REQUESTS": str(requests), "HISTFILE": os.devnull,
-        "COORDD": f"http://127.0.0.1:{node.port}", "TMPDIR": str(directory)}
+        "PATH": f"{directory}:{os.environ['PATH']}", "CURL": shutil.which("curl"), "REQUESTS": str(requests),
+        "HISTFILE": os.devnull, "COORDD": f"http://127.0.0.1:{node.port}", "TMPDIR": str(directory)}
     script = "export EXAMPLE_PID=$$; set +m; coordd() { curl coordd \"$@\"; }\n" + re.sub(r":74\d\d\b", f":{node.port}", script)
     done = subprocess.run(["bash", "--norc", *options], input=script + "\n", cwd=directory, env=environment, text=True,
                           capture_output=True, start_new_session=True, timeout=120)
     first, *later = requests.read_text().splitlines()
     status = Path(f"{requests}.head").read_text().split()[1]
-    assert status in ("409", "423", "503") or (status == "200" and "/claim" in first), f"the rival has no effect: {status} {first}"
+    assert status in ("409", "423", "503") or (status == "200" and "/claim" in first), f"not a conflict: {status} {first}"
     return done.stdout, later
 
 
@@ -105,7 +105,8 @@ def test_each_kind_of_example_is_found():
     ("token=$(curl -fs -X POST $lock/acquire | jq .token)", "${token:?}", "its exit status"),
     ("token=$(curl -fs -X POST $lock/acquire) || exit", "$token", "it ends")])
 def test_an_unsafe_example_is_detected(node, tmp_path, acquire, token, fault):
-    example, = examples_of(f'```sh\nlock=localhost:7400/v1/locks/unsafe\n{acquire}\ncurl -X POST "$lock/release?token={token}"\n```\n')
+    release = f'curl -X POST "$lock/release?token={token}"'
+    example, = examples_of(f"```sh\nlock=localhost:7400/v1/locks/unsafe\n{acquire}\n{release}\n```\n")
     assert faults_of(example, node, tmp_path)[0].startswith(fault)
 
 

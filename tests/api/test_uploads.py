@@ -70,8 +70,8 @@ def test_a_put_that_only_changes_the_state_gets_a_warning(client, name, kind, qu
 def test_creating_with_the_defaults_is_no_mistake_but_losing_the_config_is(client, name, kind):
     status, headers, created = client.request("PUT", f"/v1/{kind}/{name}")
     assert status == 201 and "warning" not in created and "coord-warning" not in headers
-    emptied = created | {"config": None}
-    assert "no settings or rules" in client.request("PUT", f"/v1/{kind}/{name}?if_match={created['revision']}", emptied)[2]["warning"]
+    emptied = created | {"config": None, "if_match": created["revision"]}
+    assert "no settings or rules" in client.request("PUT", f"/v1/{kind}/{name}", emptied)[2]["warning"]
 
 
 def test_a_policy_can_be_emptied_on_purpose(client, name):
