@@ -58,6 +58,7 @@ struct apply {
     bool storage_full;           /* The leader's disk is full, so schedules must not pile up tasks. */
     bool node_stops;             /* This entry cancels a wait because the client's node is stopping. */
     bool in_txn;                 /* A transaction is running, so no operation may wait. */
+    bool reads_only; /* It runs without an entry, so the entry `index` is complete (txn_read.h). */
     /* The blocked request that is being run again, or NULL for a new request. */
     const struct blocked_request *blocked_request;
     /* Where blocked_request.c queues its next passes; if NULL, they run immediately. */

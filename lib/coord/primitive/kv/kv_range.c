@@ -245,7 +245,8 @@ static bool is_readable(struct apply *apply, const struct kv_range_args *args)
 {
     if (!args->at) return true;
     uint64_t floor = events_floor(apply->rows), mark = args->continued ? 0 : kv_compaction_mark(apply->rows);
-    return kv_revision_within(apply, args->at, mark > floor ? mark : floor, apply->index - apply->in_txn);
+    bool in_entry = apply->in_txn && !apply->reads_only;
+    return kv_revision_within(apply, args->at, mark > floor ? mark : floor, apply->index - in_entry);
 }
 
 void kv_range(struct apply *apply, const void *arguments)
