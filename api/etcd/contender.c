@@ -2,6 +2,7 @@
 
 #include "api/etcd/kv.h"
 #include "api/etcd/watch.h"
+#include "coord/apply.h"
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/txn.h"
 #include "coord/primitive/watch_keys.h"
@@ -31,9 +32,91 @@ static struct slice predecessor_of(const struct contender *contender)
     return slice_of(contender->predecessor, contender->predecessor_size);
 }
 
-/* --- waiting --- */
+static bool created_its_key(const struct contender *contender)
+{
+    return contender->create_revision == contender->put_revision;
+}
+
+static void finish_lost(struct rpc *rpc, const struct contender *contender)
+{
+    rpc_finish(rpc, (struct rpc_status){RPC_UNKNOWN, slice_text(contender->lost)});
+}
+
+/* --- checking access --- */
 
 static void read_queue(struct rpc *rpc);
+
+static void answer_ok(struct apply *apply, const void *args)
+{
+    (void)args;
+    apply_answer(apply, OUTCOME_OK, NULL, NULL);
+}
+
+/* Waiting needs only the permission to read. This query checks the permission to write, without a log entry. */
+static const struct field key_fields[] = {FIELD(1, BYTES, kv_delete_args, key, "key")};
+static const struct record key_record = RECORD("contender_key", kv_delete_args, key_fields);
+static const struct operation check_use = {.name = "kv.put",
+                                           .may = MAY_USE,
+                                           .on = "/kv/{key}",
+                                           .kind = OPERATION_QUERY,
+                                           .args = &key_record,
+                                           .apply = answer_ok};
+
+static void win(struct rpc *rpc, struct contender *contender)
+{
+    contender->has_won = true;
+    contender->won(rpc, contender, contender->won_revision);
+}
+
+static void access_checked(struct rpc *rpc, const struct call *call, void *context)
+{
+    struct contender *contender = context;
+    contender->denied = call->outcome == OUTCOME_UNAUTHENTICATED || call->outcome == OUTCOME_FORBIDDEN;
+    if (call->outcome != OUTCOME_OK)
+        rpc_fail_call(rpc, call);
+    else if (contender->won_revision)
+        win(rpc, contender);
+    else
+        read_queue(rpc);
+}
+
+static void check_access(struct rpc *rpc, struct contender *contender)
+{
+    struct call *call = rpc_call_new(rpc, &check_use);
+    struct kv_delete_args *args = call->args;
+    args->key = arena_copy(&call->arena, contender->key);
+    rpc_submit(rpc, call, access_checked, contender);
+}
+
+static void key_touched(struct rpc *rpc, const struct call *call, void *context)
+{
+    struct contender *contender = context;
+    const struct kv_put_result *result = call->result;
+    if (call->outcome != OUTCOME_OK && call->outcome != OUTCOME_KEY_NOT_FOUND)
+        rpc_fail_call(rpc, call);
+    else if (call->outcome != OUTCOME_OK || result->create_revision != contender->create_revision)
+        finish_lost(rpc, contender);
+    else
+        win(rpc, contender);
+}
+
+/* A later request has put the same key, and would delete it if that request were denied. A new revision of the
+ * key prevents that. */
+static void touch_key(struct rpc *rpc, struct contender *contender)
+{
+    struct call *call = rpc_call_new(rpc, kv_operation(KV_OP_PUT));
+    struct kv_put_args *args = call->args;
+    args->key = arena_copy(&call->arena, contender->key);
+    args->ignore_value = args->ignore_lease = true;
+    rpc_submit(rpc, call, key_touched, contender);
+}
+
+static bool is_access_on(struct rpc *rpc)
+{
+    return dispatcher_view(rpc_dispatcher(rpc))->access_on;
+}
+
+/* --- waiting --- */
 
 /* `ended` is the place of a watch that has ended by itself, or NULL. */
 static void wake_up(struct rpc *rpc, struct rpc_call **ended)
@@ -41,7 +124,10 @@ static void wake_up(struct rpc *rpc, struct rpc_call **ended)
     struct contender *contender = rpc_state(rpc);
     for (size_t i = 0; i < 2; i++)
         if (&contender->watches[i] != ended) rpc_cancel(contender->watches[i]);
-    read_queue(rpc);
+    if (is_access_on(rpc) && !created_its_key(contender))
+        check_access(rpc, contender); /* The cleanup of such a key depends on `denied`. */
+    else
+        read_queue(rpc);
 }
 
 static void watch_began(struct rpc *rpc, const struct call *call, void *place)
@@ -80,21 +166,25 @@ static void queue_read(struct rpc *rpc, void *message, void *context)
 {
     const struct etcd_range_response *response = message;
     struct contender *contender = context;
-    const struct etcd_key_value *predecessor = NULL;
+    const struct etcd_key_value *own = NULL, *predecessor = NULL;
     uint64_t revision = (uint64_t)response->header.revision;
-    bool present = false;
     for (size_t i = 0; i < response->kvs.count; i++) {
         const struct etcd_key_value *kv = &response->kvs.items[i];
         if (slice_equal(kv->key, contender->key))
-            present = true;
+            own = kv;
         else
             predecessor = kv;
     }
-    if (!present) {
-        rpc_finish(rpc, (struct rpc_status){RPC_UNKNOWN, slice_text(contender->lost)});
+    if (!own) {
+        finish_lost(rpc, contender);
     } else if (!predecessor) {
-        contender->has_won = true;
-        contender->won(rpc, contender, revision);
+        contender->won_revision = revision;
+        if (is_access_on(rpc) && (uint64_t)own->mod_revision != contender->put_revision)
+            touch_key(rpc, contender);
+        else if (is_access_on(rpc) && contender->predecessor_created)
+            check_access(rpc, contender);
+        else
+            win(rpc, contender);
     } else {
         memcpy(contender->predecessor, predecessor->key.data, predecessor->key.size);
         contender->predecessor_size = predecessor->key.size;
@@ -191,11 +281,11 @@ static struct operation_item item_of(struct arena *arena, enum kv_operation whic
 }
 
 /* If the key existed before this request, the client may hold the lock through an earlier one. Such a key is
- * deleted only while it still has a predecessor. */
+ * deleted only while it still has a predecessor, or if this request had to wait and was then denied. */
 void contender_close(struct rpc *rpc)
 {
     const struct contender *contender = rpc_state(rpc);
-    bool created = contender->create_revision == contender->put_revision;
+    bool created = created_its_key(contender);
     if (contender->has_won || !contender->put_revision || (!created && !contender->predecessor_created))
         return;
     struct call *call = rpc_call_new(rpc, operation_txn);
@@ -213,6 +303,6 @@ void contender_close(struct rpc *rpc)
                                                  .result = KV_EQUAL,
                                                  .create_revision = contender->predecessor_created});
     txn->then = (struct list){items, 1};
-    txn->conditions = (struct list){items + 1, created ? 1 : 2};
+    txn->conditions = (struct list){items + 1, created || contender->denied ? 1 : 2};
     rpc_submit_detached(rpc, call);
 }

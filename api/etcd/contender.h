@@ -5,7 +5,9 @@
  * Invariants:
  * 1. A contender wins only if one linearizable read shows its key and no older one. The key of an expired
  *    lease is gone, so its contender cannot win.
- * 2. A contender that gives up deletes its key, unless a different request may have won with that key. */
+ * 2. A contender that gives up deletes its key, unless a different request may have won with that key. The
+ *    deletion has the server's authority, because the client may have lost its own.
+ * 3. A contender that has waited wins only if its client may still write the key. */
 #ifndef COORDD_API_ETCD_CONTENDER_H
 #define COORDD_API_ETCD_CONTENDER_H
 
@@ -23,6 +25,8 @@ struct contender {
     struct slice prefix, key;
     uint64_t create_revision, put_revision; /* 0 until the put has succeeded */
     bool has_won;
+    bool denied;           /* Its client may no longer write the key. */
+    uint64_t won_revision; /* the revision at which its key was the oldest, or 0 */
     /* The key that it waits for. `predecessor_created` is 0 until it has seen one. */
     uint8_t predecessor[KV_KEY_MAX];
     size_t predecessor_size;

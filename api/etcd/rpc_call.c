@@ -312,18 +312,27 @@ struct rpc_call *rpc_submit_stream(struct rpc *rpc, struct call *call,
 
 void rpc_submit_detached(struct rpc *rpc, struct call *call)
 {
-    struct exchange exchange;
-    if (submit(rpc, &exchange, call))
-        exchange_close(&exchange);
-    else
+    struct dispatcher *dispatcher = rpc->host->dispatcher;
+    if (dispatcher->draining) {
         call_free(call);
+        return;
+    }
+    struct notice *notice = memory_new(sizeof *notice);
+    *notice = (struct notice){.kind = NOTICE_CLEANUP, .call = call};
+    mailbox_notify(dispatcher->shared->mailbox, notice);
 }
 
 void rpc_fail_call(struct rpc *rpc, const struct call *call)
 {
     bool anonymous = !rpc->info.authorization.data && !rpc->info.certificate.size;
     bool unauthenticated = call->outcome == OUTCOME_UNAUTHENTICATED;
-    if (rpc->commands && (unauthenticated || problem_facts(call->outcome)->retryable))
+    /* clientv3 repeats a request after etcd's own errors for a missing or invalid token. That is safe for a
+     * method whose `close` undoes its commands. */
+    if (unauthenticated && rpc->commands && !rpc->method->close)
+        rpc_finish(rpc,
+                   RPC_STATUS(UNAUTHENTICATED, "coordd: unauthenticated: the credential has expired or was "
+                                               "revoked; the request may have been applied"));
+    else if (rpc->commands && problem_facts(call->outcome)->retryable)
         rpc_finish(rpc, ETCD_TIMED_OUT);
     else if (unauthenticated && anonymous)
         rpc_finish(rpc, ETCD_USER_EMPTY);

@@ -1,0 +1,144 @@
+"""A client that loses access while it waits in Lock or Campaign neither wins nor blocks the clients behind it."""
+
+import itertools
+import time
+
+import pytest
+
+from tests.etcd.client import EtcdError
+from tests.etcd.servers import EtcdNode, metric
+from tests.etcd.test_auth import ADMIN, DENIED, INVALID_TOKEN, as_admin, create_token
+from tests.etcd.test_lock import contenders, key_of, start
+from tests.support.issuer import Issuer
+from tests.support.node import until
+
+FULL = {"/kv/jobs/": ["read", "use"]}
+numbers = itertools.count(1)
+
+
+@pytest.fixture(scope="module")
+def guarded(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("guarded")
+    (directory / "admin").write_text(ADMIN)
+    (directory / "admin").chmod(0o600)
+    with EtcdNode(directory, "--admin-token-file", str(directory / "admin")) as node:
+        yield node
+
+
+@pytest.fixture
+def admin(guarded):
+    with guarded.grpc(token=ADMIN) as client:
+        yield client
+
+
+@pytest.fixture
+def name():
+    return b"jobs/%d" % next(numbers)
+
+
+def hold(client, name):
+    return client.call("Lock", name=name, lease=client.grant()).key
+
+
+def start_waiting(node, client, method, name, lease):
+    """Returns when the request watches its own key and the one before it."""
+    before = watch_count(node)
+    stream = start(client, method, name=name, lease=lease)
+    until(lambda: watch_count(node) == before + 2, "the request waits")
+    return stream
+
+
+def wait_for_cleanups(admin, name):
+    other = name + b"-other"
+    hold(admin, other)
+    start(admin, "Lock", name=other, lease=admin.grant()).close()
+    until(lambda: len(contenders(admin, other)) == 1, "a later cleanup has run")
+
+
+def watch_count(node):
+    return metric(node, "watches")
+
+
+@pytest.fixture(autouse=True)
+def no_earlier_waiters(guarded):
+    until(lambda: watch_count(guarded) == 0, "the requests of earlier tests have ended")
+
+
+def policy_with(*may):
+    return {"op": "policy.put", "name": "waiter", "rules": [{"path": "/kv/jobs/", "may": may}]}
+
+
+LOSSES = {"token": ({"op": "token.delete", "name": "waiter"}, INVALID_TOKEN),
+          "read": (policy_with("use"), DENIED), "use": (policy_with("read"), DENIED)}
+
+
+@pytest.mark.parametrize("transport, method", [("grpc", "Lock"), ("gateway", "Lock"), ("grpc", "Campaign"), ("gateway", "Campaign")])
+@pytest.mark.parametrize("lost", LOSSES)
+def test_the_next_client_gets_the_lock(guarded, admin, name, transport, method, lost):
+    change, error = LOSSES[lost]
+    held, last = hold(admin, name), admin.grant()
+    with (getattr(guarded, transport)(token=create_token(guarded, "waiter", FULL)) as client,
+          start_waiting(guarded, client, method, name, client.grant()) as waiter,
+          start(admin, "Lock", name=name, lease=last) as successor):
+        as_admin(guarded, "POST", "/v1/txn", {"then": [change]})
+        admin.call("Unlock", key=held)
+        assert waiter.error().args == error
+        assert successor.receive().key == key_of(name, last)
+
+
+@pytest.mark.parametrize("lost", ["token", "use"])
+def test_a_retry_that_is_denied_when_its_turn_comes_loses_its_key(guarded, admin, name, lost):
+    change, error = LOSSES[lost]
+    held = hold(admin, name)
+    with guarded.grpc(token=create_token(guarded, "waiter", FULL)) as client:
+        lease = client.grant()
+        client.put(key_of(name, lease), lease=lease)  # An earlier attempt has left this key.
+        with start_waiting(guarded, client, "Lock", name, lease) as waiter:
+            as_admin(guarded, "POST", "/v1/txn", {"then": [change, {"op": "kv.delete", "key": held.decode()}]})
+            assert waiter.error().args == error
+    until(lambda: not contenders(admin, name), "the waiter's key is deleted")
+
+
+def test_a_denied_request_does_not_delete_the_key_with_which_another_has_won(guarded, admin, name):
+    held = hold(admin, name)
+    with guarded.grpc(token=create_token(guarded, "waiter", FULL)) as client:
+        lease = client.grant()
+        with (start_waiting(guarded, admin, "Campaign", name, lease) as allowed,
+              start_waiting(guarded, client, "Campaign", name, lease) as denied):
+            as_admin(guarded, "POST", "/v1/txn", {"then": [policy_with("read")]})
+            admin.call("Unlock", key=held)
+            assert denied.error().args == DENIED
+            try:
+                won = [allowed.receive().leader.key]
+            except EtcdError as error:  # The cleanup came first.
+                assert error.message == "election: session is expired"
+                won = []
+    wait_for_cleanups(admin, name)
+    assert contenders(admin, name) == won
+
+
+def test_a_client_that_may_not_read_leaves_no_key(guarded, admin, name):
+    with guarded.grpc(token=create_token(guarded, "waiter", {"/kv/jobs/": ["use"]})) as client:
+        assert client.error("Lock", name=name, lease=client.grant()).args == DENIED
+    until(lambda: not contenders(admin, name), "the key is deleted")
+
+
+def test_a_client_that_may_not_write_deletes_no_key(guarded, admin, name):
+    lease = admin.grant()
+    held = admin.call("Lock", name=name, lease=lease).key
+    for rules in ({"/kv/jobs/": ["read"]}, FULL):  # With FULL, the lease is still not the client's own.
+        with guarded.grpc(token=create_token(guarded, "waiter", rules)) as client:
+            assert client.error("Lock", name=name, lease=lease).args == DENIED
+    wait_for_cleanups(admin, name)
+    assert contenders(admin, name) == [held]
+
+
+@pytest.mark.timing
+def test_a_waiter_whose_jwt_expires_loses_its_key(guarded, admin, name, tmp_path):
+    create_token(guarded, "waiter", FULL)
+    issuer, held = Issuer(tmp_path), hold(admin, name)
+    as_admin(guarded, "PUT", "/v1/auth/issuers/ci", issuer.settings("waiter"))
+    with (guarded.grpc(token=issuer.sign(exp=time.time() + 4)) as client,
+          start(client, "Lock", name=name, lease=client.grant()) as waiter):
+        assert waiter.error().args == INVALID_TOKEN
+    until(lambda: contenders(admin, name) == [held], "the waiter's key is deleted")
