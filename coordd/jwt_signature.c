@@ -5,8 +5,26 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/param_build.h>
+#include <openssl/rsa.h>
 
-enum { ES256_HALF = 32, ES256_SIZE = 64, ES256_DER_MAX = 72 };
+enum { ECDSA_DER_MAX = 141 }; /* two integers of up to 67 bytes, with their headers */
+
+static const struct scheme {
+    const char *digest;
+    const char *curve; /* ECDSA only */
+    bool pss;
+} schemes[] = {
+    [JWT_RS256] = {.digest = "SHA256"},
+    [JWT_RS384] = {.digest = "SHA384"},
+    [JWT_RS512] = {.digest = "SHA512"},
+    [JWT_PS256] = {.digest = "SHA256", .pss = true},
+    [JWT_PS384] = {.digest = "SHA384", .pss = true},
+    [JWT_PS512] = {.digest = "SHA512", .pss = true},
+    [JWT_ES256] = {.digest = "SHA256", .curve = "P-256"},
+    [JWT_ES384] = {.digest = "SHA384", .curve = "P-384"},
+    [JWT_ES512] = {.digest = "SHA512", .curve = "P-521"},
+    [JWT_EDDSA] = {.digest = NULL},
+};
 
 static EVP_PKEY *key_from(const char *type, OSSL_PARAM_BLD *builder)
 {
@@ -33,11 +51,10 @@ static EVP_PKEY *rsa_key(const struct jwk *jwk)
 }
 
 /* OpenSSL rejects a point that is not on the curve. */
-static EVP_PKEY *p256_key(const struct jwk *jwk)
+static EVP_PKEY *ec_key(const struct jwk *jwk, const char *curve)
 {
     OSSL_PARAM_BLD *builder = OSSL_PARAM_BLD_new();
-    bool built = builder &&
-                 OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, "P-256", 0) &&
+    bool built = builder && OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, curve, 0) &&
                  OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, jwk->material.data,
                                                   jwk->material.size);
     EVP_PKEY *key = built ? key_from("EC", builder) : NULL;
@@ -47,12 +64,12 @@ static EVP_PKEY *p256_key(const struct jwk *jwk)
 
 /* A JWT signature is r followed by s, but OpenSSL expects DER. Returns an empty slice if the signature is
  * malformed. */
-static struct slice es256_to_der(struct slice signature, uint8_t der[ES256_DER_MAX])
+static struct slice ecdsa_to_der(struct slice signature, size_t half, uint8_t der[ECDSA_DER_MAX])
 {
-    if (signature.size != ES256_SIZE) return (struct slice){0};
+    if (signature.size != 2 * half) return (struct slice){0};
     ECDSA_SIG *pair = ECDSA_SIG_new();
-    BIGNUM *r = BN_bin2bn(signature.data, ES256_HALF, NULL);
-    BIGNUM *s = BN_bin2bn(signature.data + ES256_HALF, ES256_HALF, NULL);
+    BIGNUM *r = BN_bin2bn(signature.data, (int)half, NULL);
+    BIGNUM *s = BN_bin2bn(signature.data + half, (int)half, NULL);
     uint8_t *end = der;
     if (pair && r && s && ECDSA_SIG_set0(pair, r, s)) {
         i2d_ECDSA_SIG(pair, &end);
@@ -64,24 +81,32 @@ static struct slice es256_to_der(struct slice signature, uint8_t der[ES256_DER_M
     return slice_of(der, (size_t)(end - der));
 }
 
+/* The salt is as long as the digest (RFC 7518, 3.5). */
+static bool use_pss(EVP_PKEY_CTX *context)
+{
+    return EVP_PKEY_CTX_set_rsa_padding(context, RSA_PKCS1_PSS_PADDING) == 1 &&
+           EVP_PKEY_CTX_set_rsa_pss_saltlen(context, RSA_PSS_SALTLEN_DIGEST) == 1;
+}
+
 bool jwt_signature_is_valid(const struct jwk *jwk, struct slice signed_part, struct slice signature)
 {
-    uint8_t der[ES256_DER_MAX];
-    const char *digest = "SHA256";
+    const struct scheme *scheme = &schemes[jwk->algorithm];
+    uint8_t der[ECDSA_DER_MAX];
     EVP_PKEY *key = NULL;
-    if (jwk->algorithm == JWT_RS256) {
-        key = rsa_key(jwk);
-    } else if (jwk->algorithm == JWT_ES256) {
-        key = p256_key(jwk);
-        signature = es256_to_der(signature, der);
-    } else if (jwk->algorithm == JWT_EDDSA) {
+    if (jwt_is_rsa(jwk->algorithm)) {
+        if (signature.size == jwk->material.size) key = rsa_key(jwk);
+    } else if (scheme->curve) {
+        key = ec_key(jwk, scheme->curve);
+        signature = ecdsa_to_der(signature, jwk->material.size / 2, der);
+    } else {
         key = EVP_PKEY_new_raw_public_key(EVP_PKEY_ED25519, NULL, jwk->material.data, jwk->material.size);
-        digest = NULL;
     }
     EVP_MD_CTX *context = EVP_MD_CTX_new();
+    EVP_PKEY_CTX *options = NULL;
     bool valid =
         key && context && signature.size &&
-        EVP_DigestVerifyInit_ex(context, NULL, digest, NULL, NULL, key, NULL) == 1 &&
+        EVP_DigestVerifyInit_ex(context, &options, scheme->digest, NULL, NULL, key, NULL) == 1 &&
+        (!scheme->pss || use_pss(options)) &&
         EVP_DigestVerify(context, signature.data, signature.size, signed_part.data, signed_part.size) == 1;
     EVP_MD_CTX_free(context);
     EVP_PKEY_free(key);

@@ -4,7 +4,7 @@
 
 #include "base/jwt.h"
 
-/* The key alone determines the algorithm. */
+/* The algorithm is jwk->algorithm. */
 bool jwt_signature_is_valid(const struct jwk *jwk, struct slice signed_part, struct slice signature);
 
 #endif

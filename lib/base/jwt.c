@@ -5,7 +5,15 @@
 
 #define SECONDS_MAX UINT64_C(253402300799) /* the end of the year 9999 */
 
-const char *const jwt_algorithm_names[] = {"RS256", "ES256", "EdDSA", NULL};
+const char *const jwt_algorithm_names[] = {"RS256", "ES256", "EdDSA", "RS384", "RS512", "PS256",
+                                           "PS384", "PS512", "ES384", "ES512", NULL};
+
+enum jwt_algorithm jwt_algorithm_named(struct slice name)
+{
+    for (unsigned i = 0; jwt_algorithm_names[i]; i++)
+        if (slice_is(name, jwt_algorithm_names[i])) return (enum jwt_algorithm)(i + 1);
+    return slice_is(name, "Ed25519") ? JWT_EDDSA : (enum jwt_algorithm)0;
+}
 
 static int base64url_digit(uint8_t byte)
 {
@@ -66,9 +74,9 @@ static const char *parse_header(struct slice header, struct arena *arena, struct
 {
     struct slice algorithm;
     jwt_string_field(header, "alg", arena, &algorithm);
-    for (unsigned i = 0; jwt_algorithm_names[i]; i++)
-        if (slice_is(algorithm, jwt_algorithm_names[i])) jwt->algorithm = (enum jwt_algorithm)(i + 1);
-    if (!jwt->algorithm) return "the JWT's algorithm (alg) is not supported; use RS256, ES256 or EdDSA";
+    jwt->algorithm = jwt_algorithm_named(algorithm);
+    if (!jwt->algorithm)
+        return "the JWT's algorithm (alg) is not supported; use EdDSA, or RS, PS or ES with 256, 384 or 512";
     if (json_member(header, "crit", arena).size)
         return "the JWT's header requires extensions (crit), which are not supported";
     if (!jwt_string_field(header, "kid", arena, &jwt->key_id) && json_member(header, "kid", arena).size)
@@ -113,6 +121,8 @@ static const char *parse_claims(struct arena *arena, struct jwt *jwt)
     struct slice not_before = json_member(jwt->claims, "nbf", arena);
     jwt_string_field(jwt->claims, "iss", arena, &jwt->issuer);
     jwt_string_field(jwt->claims, "sub", arena, &jwt->subject);
+    if (!jwt->issuer.size && slice_starts_with(jwt->subject, SLICE("spiffe://")))
+        return "the JWT-SVID has no issuer (iss); configure one, in SPIRE with jwt_issuer";
     if (!jwt->issuer.size) return "the JWT has no issuer (iss)";
     if (!jwt->subject.size) return "the JWT has no subject (sub)";
     if (jwt->subject.size > JWT_SUBJECT_MAX) return "the JWT's subject (sub) is longer than 255 bytes";

@@ -5,7 +5,7 @@
 #include "base/json_read.h"
 
 /* The upper limits bound the time that one signature check takes. */
-enum { MODULUS_MIN = 2048 / 8, MODULUS_MAX = 8192 / 8, EXPONENT_MAX = 4, COORDINATE_SIZE = 32 };
+enum { MODULUS_MIN = 2048 / 8, MODULUS_MAX = 8192 / 8, EXPONENT_MAX = 4, ED25519_SIZE = 32 };
 
 static bool field_is(struct slice object, const char *name, const char *wanted, struct arena *arena)
 {
@@ -48,21 +48,40 @@ static const char *parse_rsa(struct slice object, struct arena *arena, struct jw
     return NULL;
 }
 
-static const char *parse_p256(struct slice object, struct arena *arena, struct jwk *key)
+static const struct curve {
+    const char *name;
+    enum jwt_algorithm algorithm;
+    size_t size; /* of one coordinate */
+    const char *wrong_size;
+} curves[] = {{"P-256", JWT_ES256, 32, "x and y must each be 32 bytes in base64url"},
+              {"P-384", JWT_ES384, 48, "x and y must each be 48 bytes in base64url"},
+              {"P-521", JWT_ES512, 66, "x and y must each be 66 bytes in base64url"}};
+
+static const char *parse_point(struct slice object, const struct curve *curve, struct arena *arena,
+                               struct jwk *key)
 {
     struct slice x = bytes_field(object, "x", arena), y = bytes_field(object, "y", arena);
-    if (!field_is(object, "crv", "P-256", arena)) return "the curve (crv) of an EC key must be P-256";
-    if (!x.size || !y.size || x.size > COORDINATE_SIZE || y.size > COORDINATE_SIZE)
-        return "x and y must each be 32 bytes in base64url";
+    if (!x.size || !y.size || x.size > curve->size || y.size > curve->size) return curve->wrong_size;
     /* Some issuers omit the leading zeros of a coordinate. */
-    size_t size = 1 + 2 * COORDINATE_SIZE;
+    size_t size = 1 + 2 * curve->size;
     uint8_t *point = arena_alloc(arena, size);
     point[0] = 4; /* the uncompressed form */
-    memcpy(point + 1 + COORDINATE_SIZE - x.size, x.data, x.size);
+    memcpy(point + 1 + curve->size - x.size, x.data, x.size);
     memcpy(point + size - y.size, y.data, y.size);
-    key->algorithm = JWT_ES256;
+    key->algorithm = curve->algorithm;
     key->material = slice_of(point, size);
     return NULL;
+}
+
+static const char *parse_ec(struct slice object, enum jwks_support support, struct arena *arena,
+                            struct jwk *key)
+{
+    size_t count = support == JWKS_BASIC ? 1 : sizeof curves / sizeof *curves;
+    for (size_t i = 0; i < count; i++)
+        if (field_is(object, "crv", curves[i].name, arena))
+            return parse_point(object, &curves[i], arena, key);
+    return support == JWKS_BASIC ? "the curve (crv) of an EC key must be P-256"
+                                 : "the curve (crv) of an EC key must be P-256, P-384 or P-521";
 }
 
 static const char *parse_ed25519(struct slice object, struct arena *arena, struct jwk *key)
@@ -70,31 +89,49 @@ static const char *parse_ed25519(struct slice object, struct arena *arena, struc
     if (!field_is(object, "crv", "Ed25519", arena)) return "the curve (crv) of an OKP key must be Ed25519";
     key->algorithm = JWT_EDDSA;
     key->material = bytes_field(object, "x", arena);
-    return key->material.size == COORDINATE_SIZE ? NULL : "x must be 32 bytes in base64url";
+    return key->material.size == ED25519_SIZE ? NULL : "x must be 32 bytes in base64url";
 }
 
-static bool is_for_verifying(struct slice object, struct arena *arena)
+/* A SPIFFE bundle marks the keys for its JWTs with jwt-svid. */
+static bool is_for_verifying(struct slice object, enum jwks_support support, struct arena *arena)
 {
     struct slice operations = json_member(object, "key_ops", arena);
-    return field_is_absent_or(object, "use", "sig", arena) &&
-           (!operations.size || jwt_pattern_matches(SLICE("{\"key_ops\":\"verify\"}"), object, arena));
+    bool spiffe = support == JWKS_ALL && field_is(object, "use", "jwt-svid", arena);
+    return (spiffe || field_is_absent_or(object, "use", "sig", arena)) &&
+           (!operations.size || jwt_pattern_matches(SLICE("{\"key_ops\":\"verify\"}"), object, false, arena));
 }
 
-/* Returns why the key must be ignored, or NULL if it is usable. */
-static const char *parse_key(struct slice object, struct arena *arena, struct jwk *key)
+static const char *parse_algorithm(struct slice object, enum jwks_support support, struct arena *arena,
+                                   struct jwk *key)
 {
-    const char *error = "the key type (kty) must be RSA, EC or OKP";
-    if (!is_for_verifying(object, arena)) return "use or key_ops excludes verifying signatures";
-    if (field_is(object, "kty", "RSA", arena)) error = parse_rsa(object, arena, key);
-    if (field_is(object, "kty", "EC", arena)) error = parse_p256(object, arena, key);
-    if (field_is(object, "kty", "OKP", arena)) error = parse_ed25519(object, arena, key);
-    if (error) return error;
-    if (!field_is_absent_or(object, "alg", jwt_algorithm_names[key->algorithm - 1], arena))
+    struct slice name;
+    bool rsa = jwt_is_rsa(key->algorithm);
+    key->any_rsa = support == JWKS_ALL && rsa && !json_member(object, "alg", arena).size;
+    if (field_is_absent_or(object, "alg", jwt_algorithm_names[key->algorithm - 1], arena)) return NULL;
+    if (support == JWKS_BASIC)
         return "alg must be RS256 for an RSA key, ES256 for an EC key, or EdDSA for an OKP key";
+    jwt_string_field(object, "alg", arena, &name);
+    enum jwt_algorithm named = jwt_algorithm_named(name);
+    if (rsa ? !jwt_is_rsa(named) : named != key->algorithm)
+        return "alg must be a signature algorithm for the key's type (kty) and curve (crv)";
+    key->algorithm = named;
     return NULL;
 }
 
-static const char *add_key(struct slice object, struct arena *arena, struct jwks *jwks)
+/* Returns why the key must be ignored, or NULL if it is usable. */
+static const char *parse_key(struct slice object, enum jwks_support support, struct arena *arena,
+                             struct jwk *key)
+{
+    const char *error = "the key type (kty) must be RSA, EC or OKP";
+    if (!is_for_verifying(object, support, arena)) return "use or key_ops excludes verifying signatures";
+    if (field_is(object, "kty", "RSA", arena)) error = parse_rsa(object, arena, key);
+    if (field_is(object, "kty", "EC", arena)) error = parse_ec(object, support, arena, key);
+    if (field_is(object, "kty", "OKP", arena)) error = parse_ed25519(object, arena, key);
+    return error ? error : parse_algorithm(object, support, arena, key);
+}
+
+static const char *add_key(struct slice object, enum jwks_support support, struct arena *arena,
+                           struct jwks *jwks)
 {
     struct jwk key = {0};
     if (object.data[0] != '{') return "keys must contain only JSON objects";
@@ -104,7 +141,7 @@ static const char *add_key(struct slice object, struct arena *arena, struct jwks
     jwt_string_field(object, "kid", arena, &key.id);
     if (key.id.size > JWK_ID_MAX || !jwt_is_printable(key.id))
         return "keys contains a key ID (kid) that is longer than 255 bytes or has a control character";
-    const char *ignored = parse_key(object, arena, &key);
+    const char *ignored = parse_key(object, support, arena, &key);
     jwks->keys[jwks->count++] = ignored ? (struct jwk){.id = key.id, .ignored = slice_text(ignored)} : key;
     return NULL;
 }
@@ -125,7 +162,7 @@ static struct slice find_array(struct slice text, struct arena *arena)
     return text.size && text.data[0] == '[' ? text : (struct slice){0};
 }
 
-const char *jwks_parse(struct slice text, struct arena *arena, struct jwks *jwks)
+const char *jwks_parse(struct slice text, enum jwks_support support, struct arena *arena, struct jwks *jwks)
 {
     struct slice array = find_array(text, arena), item;
     *jwks = (struct jwks){arena_alloc(arena, JWKS_KEYS_MAX * sizeof *jwks->keys), 0};
@@ -133,7 +170,7 @@ const char *jwks_parse(struct slice text, struct arena *arena, struct jwks *jwks
         return "keys must be a JWKS, {\"keys\":[...]}, as the issuer publishes it at its jwks_uri; coordd "
                "does not fetch URLs or read PEM";
     for (struct slice items = json_inside(array); json_next(&items, NULL, &item);) {
-        const char *error = add_key(item, arena, jwks);
+        const char *error = add_key(item, support, arena, jwks);
         if (error) return error;
     }
     return jwks->count ? NULL : "keys must contain at least one key";

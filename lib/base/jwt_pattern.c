@@ -64,7 +64,55 @@ static bool value_matches(struct slice pattern, struct slice claim, struct arena
     return true;
 }
 
-bool jwt_pattern_matches(struct slice pattern, struct slice claims, struct arena *arena)
+/* --- scopes --- */
+
+static bool is_scope(struct slice name, struct slice pattern)
 {
-    return value_matches(json_trim(pattern), claims, arena);
+    return (slice_is(name, "scope") || slice_is(name, "scp")) && pattern.data[0] == '"';
+}
+
+static bool has_scope(struct slice word, struct slice claim, struct arena *arena)
+{
+    struct slice item;
+    if (claim.data[0] == '[') { /* An item of an array is one scope, even if it has a space. */
+        for (struct slice items = json_inside(claim); json_next(&items, NULL, &item);)
+            if (item.data[0] == '"' && string_matches(word, json_unquote(item, arena))) return true;
+    } else if (claim.data[0] == '"') {
+        for (struct slice rest = json_unquote(claim, arena); rest.size;)
+            if ((item = slice_take_until(&rest, ' ')).size && string_matches(word, item)) return true;
+    }
+    return false;
+}
+
+/* A pattern without a word must not match every JWT. */
+static bool has_scopes(struct slice words, struct slice claim, struct arena *arena)
+{
+    bool any = false;
+    while (claim.size && words.size) {
+        struct slice word = slice_take_until(&words, ' ');
+        if (word.size && !has_scope(word, claim, arena)) return false;
+        any |= word.size > 0;
+    }
+    return any;
+}
+
+bool jwt_pattern_has_scope(struct slice pattern, struct arena *arena)
+{
+    struct slice name, value;
+    for (struct slice fields = json_inside(json_trim(pattern)); json_next(&fields, &name, &value);)
+        if (is_scope(json_unquote(name, arena), value)) return true;
+    return false;
+}
+
+bool jwt_pattern_matches(struct slice pattern, struct slice claims, bool split_scope, struct arena *arena)
+{
+    struct slice name, value;
+    for (struct slice fields = json_inside(json_trim(pattern)); json_next(&fields, &name, &value);) {
+        name = json_unquote(name, arena);
+        if (field_matches(name, value, claims, arena)) continue;
+        if (!split_scope || !is_scope(name, value)) return false;
+        struct slice claim = json_member(claims, slice_is(name, "scp") ? "scp" : "scope", arena);
+        if (!has_scopes(json_unquote(value, arena), claim, arena)) return false;
+    }
+    return true;
 }

@@ -1,5 +1,6 @@
 #include "coord/access.h"
 
+#include "base/blake2b.h"
 #include "base/check.h"
 #include "base/hash.h"
 #include "coord/access_admins.h"
@@ -190,6 +191,8 @@ const struct identity *access_identity(struct apply *apply)
         break;
     case CALLER_CERTIFICATE:
         identity->name = arena_printf(apply->arena, "cert:%.*s", SLICE_ARGS(apply->caller->key));
+        /* A client may be able to choose this name, and must not find one that shares another's account. */
+        if (rule_holds(apply, RULE_CERTIFICATE_ACCOUNTS)) identity->account = blake2b_number(identity->name);
         add_own_policy(apply, identity);
         break;
     }

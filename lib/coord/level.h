@@ -138,6 +138,9 @@ enum { LEVEL_OLDEST = 1, LEVEL_NEWEST = COORDD_LEVEL };
     X(PAYLOAD_IN_TASK_ROW, 5, "a plain task with a small payload has no separate row for its body")          \
     X(HISTORY_GRACE, 6,                                                                                      \
       "a very large revision stays in the history until watchers have had time to read it")                  \
+    X(ALL_JWT_KEYS, 6, "an issuer can have SPIFFE keys, and keys for RS, PS and ES in all sizes")            \
+    X(JWT_SCOPES_SPLIT, 6, "a new binding matches a scope among the others in a JWT's list")                 \
+    X(CERTIFICATE_ACCOUNTS, 6, "the audit account of a certificate is a cryptographic hash of its name")     \
     X(ENTRY_BYTES, 6, "the bytes that an entry reads and writes are limited, and later entries do the rest")
 
 enum rule {

@@ -20,7 +20,7 @@ static void add_base64url(struct slice bytes, struct buffer *out)
 static void try_keys(struct slice text, const struct jwt *jwt, struct arena *arena)
 {
     struct jwks jwks;
-    if (jwks_parse(text, arena, &jwks)) return;
+    if (jwks_parse(text, JWKS_ALL, arena, &jwks)) return;
     CHECK(jwks.count && jwks.count <= JWKS_KEYS_MAX);
     for (size_t i = 0; i < jwks.count; i++) {
         const struct jwk *key = &jwks.keys[i];
@@ -33,11 +33,12 @@ static void try_keys(struct slice text, const struct jwt *jwt, struct arena *are
 static bool try_jwt(struct slice text, struct arena *arena, struct jwt *jwt)
 {
     if (jwt_parse(text, arena, jwt)) return false;
-    CHECK(jwt->algorithm >= JWT_RS256 && jwt->algorithm <= JWT_EDDSA);
+    CHECK(jwt->algorithm >= JWT_RS256 && jwt->algorithm <= JWT_ES512);
     CHECK(jwt->subject.size && jwt->subject.size <= JWT_SUBJECT_MAX && utf8_valid(jwt->subject));
     CHECK(jwt->issuer.size && jwt->audience_count && jwt->signed_part.size < text.size);
-    CHECK(jwt_pattern_matches(SLICE("{\"sub\":\"*\"}"), jwt->claims, arena));
-    if (!jwt_pattern_check(jwt->claims, arena)) CHECK(jwt_pattern_matches(jwt->claims, jwt->claims, arena));
+    CHECK(jwt_pattern_matches(SLICE("{\"sub\":\"*\"}"), jwt->claims, true, arena));
+    if (!jwt_pattern_check(jwt->claims, arena))
+        CHECK(jwt_pattern_matches(jwt->claims, jwt->claims, true, arena));
     return true;
 }
 
@@ -58,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     add_base64url(input, &token);
     bool parsed = try_jwt(buffer_slice(&token), &arena, &jwt);
     if (parsed) CHECK(slice_equal(jwt.signature, input));
-    if (!jwt_pattern_check(pattern, &arena) && parsed) jwt_pattern_matches(pattern, jwt.claims, &arena);
+    if (!jwt_pattern_check(pattern, &arena) && parsed) jwt_pattern_matches(pattern, jwt.claims, true, &arena);
     try_keys(keys, parsed ? &jwt : NULL, &arena);
     buffer_free(&token);
     arena_free(&arena);

@@ -2,10 +2,11 @@
  * applies the entry. The node itself checks the calls that have no log entry. */
 #include "coordd/node/request/authorize.h"
 
-#include "coord/access.h"
+#include "coord/access_later.h"
 #include "coord/metrics_access.h"
 #include "coord/primitive/auth.h"
 #include "coord/primitive/backup.h"
+#include "coord/primitive/issuer/issuer.h"
 #include "coordd/log.h"
 #include "coordd/node/cluster/foreign_peers.h"
 #include "coordd/node/cluster/levels.h"
@@ -23,6 +24,29 @@ void authorize_identify(struct node *node, struct call *call)
     apply_begin(&apply, node->rows, &call->arena, node->apply.index, 0, 0);
     apply.caller = call->caller;
     call->by = access_identity(&apply)->name;
+}
+
+void authorize_prepare(struct node *node, struct call *call)
+{
+    if (call->operation->kind != OPERATION_COMMAND) return;
+    bool can_check = node->cluster.levels.cluster >= ISSUER_REVISION_LEVEL;
+    const char *warning = issuer_prepare(call->operation, call->args, can_check);
+    if (warning) call->warning = slice_text(warning);
+}
+
+void authorize_explain(struct node *node, const struct apply *apply)
+{
+    for (struct answer *answer = apply->answers; answer; answer = answer->next) {
+        bool denied = answer->outcome == OUTCOME_UNAUTHENTICATED || answer->outcome == OUTCOME_FORBIDDEN;
+        struct call *call =
+            denied && !answer->detail.size ? pending_call_at(node->pending, answer->to_index) : NULL;
+        if (!call) continue;
+        struct apply check;
+        apply_begin(&check, node->rows, &call->arena, apply->index, apply->term, apply->time_ms);
+        check.caller = access_stored_caller(&call->arena, call->caller);
+        if (!access_admits(&check, call->operation, call->args) && check.answers->outcome == answer->outcome)
+            answer->detail = check.answers->detail;
+    }
 }
 
 /* Whether this node has an admin token and is about to turn access control on. It serves no client until

@@ -17,6 +17,11 @@ struct authorization {
 
 /* Looks up the caller's name for the audit log, if the operation is audited. */
 void authorize_identify(struct node *node, struct call *call);
+/* Adapts a request that changes issuers to the cluster feature level, and sets its warning. */
+void authorize_prepare(struct node *node, struct call *call);
+/* Called before the responses of an entry are sent. It adds the cause to the error of each waiting client that
+ * has lost access. */
+void authorize_explain(struct node *node, const struct apply *apply);
 /* Returns true if the call was postponed or rejected, because access control is about to be turned on or the
  * node may not serve (cluster/foreign_peers.h). */
 bool authorize_holds(struct node *node, struct call *call);

@@ -19,7 +19,7 @@ enum { GENERATION_MAX = 32768, QUEUE_MAX = 4096, TURN_BUDGET_US = 2000 };
 struct cached {
     uint8_t digest[ACCESS_DIGEST_SIZE];
     uint64_t revision; /* The value of issuers_revision when the proof was created. */
-    uint64_t key_id;
+    struct blake2b signer;
     size_t proof_size;
     uint8_t proof[];
 };
@@ -90,13 +90,13 @@ static void verify(struct node *node, struct call *call)
     struct apply apply;
     apply_begin(&apply, node->rows, &node->arena, node->apply.index, 0, node_read_time_ms(node));
     struct issuer_verdict verdict =
-        issuer_verify(&apply, call->bearer->jwt, outdated ? outdated->key_id : 0, jwt_signature_is_valid);
+        issuer_verify(&apply, call->bearer->jwt, outdated ? &outdated->signer : NULL, jwt_signature_is_valid);
     set_caller(node, call, verdict.proof, verdict.refusal);
     if (!verdict.refusal) {
         struct cached *entry = memory_new(sizeof *entry + verdict.proof.size);
         memcpy(entry->digest, call->bearer->key.data, sizeof entry->digest);
         entry->revision = call->issuers_revision;
-        entry->key_id = verdict.key_id;
+        entry->signer = verdict.signer;
         entry->proof_size = verdict.proof.size;
         memcpy(entry->proof, verdict.proof.data, verdict.proof.size);
         cache_put(&node->request.jwt_callers, entry);

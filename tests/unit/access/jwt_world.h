@@ -65,4 +65,27 @@ static inline enum outcome run_as(struct coord_world *world, const struct caller
     return (reads ? coord_world_ask : coord_world_do)(world, name, double_quoted(json));
 }
 
+/* Returns the row key of an issuer's first key or binding. */
+static inline struct key first_part(struct coord_world *world, const char *name, enum issuer_part part)
+{
+    struct key from = issuer_parts_key(slice_text(name), part), found = {.size = 0};
+    struct slice key, value;
+    CHECK(rows_next(world->rows, &from, from.size, &key, &value));
+    key_bytes(&found, key);
+    return found;
+}
+
+/* Gives an issuer's first key or binding the ID of `other`, as a collision of their hashes would. */
+static inline void move_first_part(struct coord_world *world, const char *name, enum issuer_part part,
+                                   struct key other)
+{
+    struct key from = first_part(world, name, part), to = from;
+    struct slice value;
+    memcpy(to.bytes + to.size - 8, other.bytes + other.size - 8, 8);
+    CHECK(rows_get(world->rows, key_slice(&from), &value));
+    value = arena_copy(&world->arena, value);
+    rows_delete(world->rows, key_slice(&from));
+    rows_put(world->rows, key_slice(&to), value);
+}
+
 #endif

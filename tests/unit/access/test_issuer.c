@@ -32,7 +32,7 @@ static const char *present(struct coord_world *world, const char *header, const 
     struct apply apply;
     apply_begin(&apply, world->rows, &world->arena, world->index, 1, world->time_ms);
     struct issuer_verdict verdict =
-        issuer_verify(&apply, make_jwt(header, claims, signature), 0, jwt_signature_is_valid);
+        issuer_verify(&apply, make_jwt(header, claims, signature), NULL, jwt_signature_is_valid);
     if (verdict.refusal) return verdict.refusal;
     memcpy(proof, verdict.proof.data, verdict.proof.size);
     client = (struct caller){.kind = CALLER_JWT, .key = {proof, verdict.proof.size}};
@@ -277,6 +277,68 @@ static void a_group_member_needs_the_bindings_of_its_jwt(void **state)
     assert_false(member_takes_over(*state, ISSUER("ci", "coordd", KEY("one"), EVERYONE("keys"))));
 }
 
+#define READERS BINDING("{'scope':'read'}", "locks")
+#define SPIFFE_KEY "{'kty':'OKP','crv':'Ed25519','x':'" BYTES_32 "','kid':'two','use':'jwt-svid'}"
+
+static void assert_policies_of_scopes(struct coord_world *world, const char *policies)
+{
+    assert_string_equal(present(world, HEADER, CLAIMS(",'scope':'read write'"), "one"), "");
+    assert_me(world, policies);
+}
+
+static void a_binding_from_level_5_matches_a_list_of_scopes_only_on_request(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, ISSUER_LEVEL);
+    begin(world);
+    put(world, ISSUER("ci", "coordd", KEY("one"), READERS));
+    assert_policies_of_scopes(world, "'policies':[]");
+    level_begin(world->rows, ISSUER_LEVEL + 1);
+    assert_policies_of_scopes(world, "'policies':[]");
+    run_as(world, &admin, "issuer.get", "{'name':'ci'}");
+    assert_true(coord_world_says(world, "\"scope_match\":\"exact\""));
+    for (int i = 0; i < 2; i++) {
+        put(world, ISSUER("ci", "coordd", KEY("one"), BINDING("{'scope':'write'}", "keys") "," READERS));
+        assert_policies_of_scopes(world, "'policies':['keys']");
+    }
+    put(world, ISSUER("ci", "coordd", KEY("one"), BINDING("{'scope':'read'},'scope_match':'list'", "locks")));
+    assert_policies_of_scopes(world, "'policies':['locks']");
+    put(world,
+        ISSUER("ci", "coordd", KEY("one"), BINDING("{'scope':'read'},'scope_match':'exact'", "locks")));
+    assert_me(world, "'policies':[]"); /* The earlier proof has lost the binding too. */
+}
+
+static void a_key_that_level_5_ignored_is_used_after_the_next_put(void **state)
+{
+    struct coord_world *world = *state;
+    const char *issuer = ISSUER("ci", "coordd", KEY("one") "," SPIFFE_KEY, EVERYONE("locks"));
+    level_begin(world->rows, ISSUER_LEVEL);
+    begin(world);
+    put(world, issuer);
+    present(world, HEADER, CLAIMS(""), "one");
+    level_begin(world->rows, ISSUER_LEVEL + 1);
+    run_as(world, &admin, "issuer.get", "{'name':'ci'}");
+    assert_true(coord_world_says(world, "excludes verifying"));
+    assert_non_null(strstr(present(world, "{'alg':'EdDSA','kid':'two'}", CLAIMS(""), "two"), "(kid)"));
+    put(world, issuer);
+    assert_me(world, "'policies':['locks']"); /* A proof from level 5 stays valid. */
+    assert_string_equal(present(world, "{'alg':'EdDSA','kid':'two'}", CLAIMS(""), "two"), "");
+}
+
+static void a_proof_is_not_valid_for_another_key_or_binding_with_the_same_id(void **state)
+{
+    struct coord_world *world = *state;
+    begin(world);
+    present(world, HEADER, CLAIMS(""), "one");
+    struct key binding = first_part(world, "ci", ISSUER_BINDING), key = first_part(world, "ci", ISSUER_KEY);
+    put(world, ISSUER("ci", "coordd", KEY("one"), BINDING("{'sub':'root'}", "keys")));
+    move_first_part(world, "ci", ISSUER_BINDING, binding);
+    assert_me(world, "'policies':[]");
+    put(world, ISSUER("ci", "coordd", KEY("two"), ));
+    move_first_part(world, "ci", ISSUER_KEY, key);
+    assert_int_equal(run_as(world, &client, "auth.me", "{}"), OUTCOME_UNAUTHENTICATED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -292,6 +354,9 @@ int main(void)
         COORD_TEST(a_group_member_outlives_its_jwt_and_the_signing_key),
         COORD_TEST(a_group_member_needs_the_bindings_of_its_jwt),
         COORD_TEST(later_work_needs_a_jwt_that_is_still_valid),
+        COORD_TEST(a_binding_from_level_5_matches_a_list_of_scopes_only_on_request),
+        COORD_TEST(a_key_that_level_5_ignored_is_used_after_the_next_put),
+        COORD_TEST(a_proof_is_not_valid_for_another_key_or_binding_with_the_same_id),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -95,7 +95,7 @@ static void a_key_set_must_hold_public_keys(void **state)
                                            {"[" KEY("a\\n") "]", "(kid)"}};
     struct jwks jwks;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        assert_error(cases[i][0], jwks_parse(slice_text(double_quoted(cases[i][0])), ARENA, &jwks),
+        assert_error(cases[i][0], jwks_parse(slice_text(double_quoted(cases[i][0])), JWKS_ALL, ARENA, &jwks),
                      cases[i][1]);
 }
 
@@ -108,12 +108,15 @@ static void unusable_keys_are_ignored_with_the_cause(void **state)
         {"'kty':'RSA','e':'AQ','n':'%s'", "odd number"},
         {"'kty':'RSA','e':'AQAAAAE','n':'%s'", "odd number"},
         {"'kty':'RSA','e':'AQAB','n':'%.172s'", "2048"},
-        {"'kty':'RSA','e':'AQAB','alg':'PS256','n':'%s'", "alg must"},
+        {"'kty':'RSA','e':'AQAB','alg':'PS256','n':'%s'", NULL},
+        {"'kty':'RSA','e':'AQAB','alg':'ES256','n':'%s'", "alg must"},
+        {"'kty':'RSA','e':'AQAB','alg':'RSA-OAEP','n':'%s'", "alg must"},
+        {"'kty':'EC','crv':'P-384','alg':'ES256','x':'AQ','y':'AQ'", "alg must"},
         {"'kty':'RSA','e':'AQAB','use':'enc','n':'%s'", "use or key_ops"},
         {"'kty':'RSA','e':'AQAB','key_ops':['encrypt'],'n':'%s'", "use or key_ops"},
         {"'kty':'EC','crv':'P-256','x':'AQ','y':'" BYTES_32 "'", NULL},
         {"'kty':'EC','crv':'P-256','x':'AQ','y':'%s'", "32 bytes"},
-        {"'kty':'EC','crv':'P-384'", "P-256"},
+        {"'kty':'EC','crv':'secp256k1'", "P-256"},
         {"'kty':'OKP','crv':'X25519'", "Ed25519"},
         {"'kty':'OKP','crv':'Ed25519','x':'AQ'", "32 bytes"},
         {"'kty':'AKP'", "(kty)"}};
@@ -123,7 +126,7 @@ static void unusable_keys_are_ignored_with_the_cause(void **state)
         struct jwks jwks;
         snprintf(fields, sizeof fields, cases[i][0], modulus);
         snprintf(text, sizeof text, "[{%s}]", fields);
-        assert_null(jwks_parse(slice_text(double_quoted(text)), ARENA, &jwks));
+        assert_null(jwks_parse(slice_text(double_quoted(text)), JWKS_ALL, ARENA, &jwks));
         assert_error(text, (const char *)jwks.keys[0].ignored.data, cases[i][1]);
         assert_int_equal(jwks.keys[0].algorithm == 0, cases[i][1] != NULL);
     }
@@ -154,15 +157,43 @@ static void patterns_match_by_value_prefix_and_membership(void **state)
         slice_text(double_quoted(CLAIMS(",'groups':['dev','ops'],'ok':true,'id':7,'k.io':{'ns':'ci'}"))));
     for (size_t i = 0; i < sizeof matching / sizeof *matching; i++) {
         struct slice pattern = slice_text(double_quoted(matching[i]));
-        if (jwt_pattern_check(pattern, ARENA) || !jwt_pattern_matches(pattern, claims, ARENA))
+        if (jwt_pattern_check(pattern, ARENA) || !jwt_pattern_matches(pattern, claims, true, ARENA))
             fail_msg("%s does not match", matching[i]);
     }
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        if (jwt_pattern_matches(slice_text(double_quoted(others[i])), claims, ARENA))
+        if (jwt_pattern_matches(slice_text(double_quoted(others[i])), claims, true, ARENA))
             fail_msg("%s matches", others[i]);
     for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++)
         if (!jwt_pattern_check(slice_text(double_quoted(invalid[i])), ARENA))
             fail_msg("%s is accepted", invalid[i]);
+}
+
+static void a_scope_matches_within_a_list_only_if_the_list_is_split(void **state)
+{
+    static const struct {
+        const char *pattern, *claims;
+        bool whole, split;
+    } cases[] = {{"{'scope':'a'}", "{'scope':'a'}", true, true},
+                 {"{'scope':'b'}", "{'scope':' a  b c'}", false, true},
+                 {"{'scp':'c a'}", "{'scp':'a b c'}", false, true},
+                 {"{'scp':'c a'}", "{'scp':['a',1,'c']}", false, true},
+                 {"{'scope':'b:*'}", "{'scope':'a b:use'}", false, true},
+                 {"{'scope':'a d'}", "{'scope':'a b c'}", false, false},
+                 {"{'scope':'b'}", "{'scope':'a bb ab'}", false, false},
+                 {"{'scope':'b'}", "{'scope':['a b']}", false, false},
+                 {"{'scope':'b'}", "{'scp':'a b'}", false, false},
+                 {"{'scope':' '}", "{'scope':'a  b'}", false, false},
+                 {"{'scope':''}", "{'scope':'a  b'}", false, false},
+                 {"{'scope':'b','sub':'x'}", "{'scope':'a b','sub':'y'}", false, false},
+                 {"{'name':'b'}", "{'name':'a b'}", false, false},
+                 {"{'o':{'scope':'b'}}", "{'o':{'scope':'a b'}}", false, false}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct slice claims = arena_copy(ARENA, slice_text(double_quoted(cases[i].claims)));
+        struct slice pattern = slice_text(double_quoted(cases[i].pattern));
+        if (jwt_pattern_matches(pattern, claims, false, ARENA) != cases[i].whole ||
+            jwt_pattern_matches(pattern, claims, true, ARENA) != cases[i].split)
+            fail_msg("%s with %s", cases[i].pattern, cases[i].claims);
+    }
 }
 
 int main(void)
@@ -174,6 +205,7 @@ int main(void)
         COORD_TEST(a_key_set_must_hold_public_keys),
         COORD_TEST(unusable_keys_are_ignored_with_the_cause),
         COORD_TEST(patterns_match_by_value_prefix_and_membership),
+        COORD_TEST(a_scope_matches_within_a_list_only_if_the_list_is_split),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

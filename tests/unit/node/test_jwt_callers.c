@@ -111,6 +111,25 @@ static void a_signature_is_checked_once_while_its_key_is_trusted(void **state)
     assert_int_equal(turn(call_with("one", 1, NULL)), 0);
 }
 
+static void a_signature_is_checked_again_for_another_issuer(void **state)
+{
+    assert_int_equal(turn(call_with("one", 1, NULL)), 1);
+    run_as(*state, NULL, "issuer.delete", "{'name':'ci'}");
+    run_as(*state, NULL, "issuer.put", ISSUER("other", "coordd", KEY("one"), ));
+    assert_int_equal(turn(call_with("one", 1, NULL)), 1);
+    assert_int_equal(signature_checks, 2);
+}
+
+static void a_signature_is_checked_again_for_another_key_with_the_same_id(void **state)
+{
+    assert_int_equal(turn(call_with("one", 1, NULL)), 1);
+    struct key signer = first_part(*state, "ci", ISSUER_KEY);
+    run_as(*state, NULL, "issuer.put", ISSUER("ci", "coordd", KEY(""), ));
+    move_first_part(*state, "ci", ISSUER_KEY, signer);
+    assert_int_equal(turn(call_with("one", 1, NULL)), 0);
+    assert_int_equal(signature_checks, 2);
+}
+
 static void forged_jwts_delay_neither_the_turn_nor_known_clients(void **state)
 {
     (void)state;
@@ -152,6 +171,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_signature_is_checked_once_while_its_key_is_trusted, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_signature_is_checked_again_for_another_issuer, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_signature_is_checked_again_for_another_key_with_the_same_id, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(forged_jwts_delay_neither_the_turn_nor_known_clients, set_up,
                                         tear_down),

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/map.h"
 #include "coord/budget.h"
+#include "coord/level.h"
 #include "coord/primitive/auth_delegation.h"
 #include "coord/primitive/page.h"
 
@@ -27,14 +28,24 @@ enum { ADDRESS_MAX = 1000, JWKS_BYTES_MAX = 256 * 1024, BUDGET_JSON_BYTES = 32 }
 #define REVISION_FIELD                                                                                       \
     FIELD(7, UINT, issuer, revision, "revision", .about = "The revision of the issuer's latest change.")
 
-static const struct field args_fields[] = {NAME_FIELD, ADDRESS_FIELDS, TRUST_FIELDS};
+static const struct field args_fields[] = {
+    NAME_FIELD,
+    ADDRESS_FIELDS,
+    TRUST_FIELDS,
+    FIELD(6, UINT, issuer, revision, "revision", .level = ISSUER_REVISION_LEVEL,
+          .about = "The `revision` that you read earlier. The request succeeds only if the issuer has not "
+                   "been changed or deleted since then."),
+    FIELD(7, UINT, issuer, if_match, "if_match", .level = ISSUER_REVISION_LEVEL,
+          .about = "The same condition as `revision`. The header `If-Match` sets it."),
+};
 static const struct record args_record = RECORD("issuer_args", issuer, args_fields);
 static const struct record name_record = {"issuer_name", sizeof(struct issuer), args_fields, 1};
 
 static const struct field status_fields[] = {
     FIELD(1, TEXT, jwk, id, "kid", .flags = FIELD_NULL, .about = "The key's ID."),
     FIELD(2, CHOICE, jwk, algorithm, "algorithm", .choices = jwt_algorithm_names,
-          .about = "The algorithm that the key verifies, or null if the key is ignored."),
+          .about = "The algorithm that the key verifies, or null if the key is ignored. An RSA key without "
+                   "`alg` is listed as RS256, and verifies all RS and PS algorithms."),
     FIELD(3, TEXT, jwk, ignored, "ignored", .flags = FIELD_NULL,
           .about = "Why the key is ignored, or null if it is used."),
 };
@@ -95,9 +106,9 @@ static bool check_address(struct apply *apply, const struct issuer *issuer)
                         "the bindings to that issuer"));
 }
 
-static bool check_keys(struct apply *apply, struct slice text, struct jwks *jwks)
+static bool check_keys(struct apply *apply, const struct issuer *issuer, struct jwks *jwks)
 {
-    const char *error = jwks_parse(text, apply->arena, jwks);
+    const char *error = jwks_parse(issuer->keys, (enum jwks_support)issuer->support, apply->arena, jwks);
     if (error) return reject(apply, OUTCOME_SENSELESS, slice_text(error));
     for (size_t i = 0; i < jwks->count; i++)
         if (jwks->keys[i].algorithm) return true;
@@ -166,6 +177,42 @@ static bool check_policies(struct apply *apply, const struct issuer *issuer)
     return allowed;
 }
 
+/* `revision` is that of the stored issuer, or 0 if there is none. */
+static bool check_revision(struct apply *apply, const struct issuer *args, uint64_t revision)
+{
+    if ((!args->revision || args->revision == revision) && (!args->if_match || args->if_match == revision))
+        return true;
+    return reject(apply, OUTCOME_PRECONDITION_FAILED,
+                  revision ? SLICE("the issuer has changed since the revision in the request; read it again "
+                                   "and repeat your change, or omit the revision to overwrite it")
+                           : SLICE("the request has a revision, but the issuer does not exist; omit the "
+                                   "revision to create it"));
+}
+
+/* --- scopes --- */
+
+/* Returns the bindings, with `scope_match` set in those that have a scope and do not set it. A binding in `old`
+ * keeps its meaning, so that neither an upgrade nor a key rotation makes it match more JWTs. */
+static struct list with_scope_settings(struct apply *apply, const struct issuer *issuer,
+                                       const struct issuer *old)
+{
+    const struct issuer_binding *given = issuer->bindings.items;
+    struct issuer_binding *bindings = arena_alloc(apply->arena, issuer->bindings.count * sizeof *bindings);
+    struct issuer_binding *stored = old->bindings.items;
+    struct map by_id = {0};
+    for (size_t i = 0; i < old->bindings.count; i++)
+        map_put(&by_id, issuer_binding_id(issuer, &stored[i]), &stored[i]);
+    for (size_t i = 0; i < issuer->bindings.count; i++) {
+        bindings[i] = given[i];
+        if (given[i].scope_match || !jwt_pattern_has_scope(given[i].claims, apply->arena)) continue;
+        const struct issuer_binding *same = map_get(&by_id, issuer_binding_id(issuer, &given[i]));
+        bindings[i].scope_match =
+            !same || same->scope_match == ISSUER_SCOPE_LIST ? ISSUER_SCOPE_LIST : ISSUER_SCOPE_EXACT;
+    }
+    map_free(&by_id);
+    return (struct list){bindings, issuer->bindings.count};
+}
+
 /* --- operations --- */
 
 static void issuer_get(struct apply *apply, const void *args)
@@ -176,7 +223,10 @@ static void issuer_get(struct apply *apply, const void *args)
         apply_answer(apply, OUTCOME_ISSUER_NOT_FOUND, NULL, NULL);
         return;
     }
-    CHECK(!jwks_parse(issuer->keys, apply->arena, &jwks));
+    if (issuer->support == JWKS_BASIC && rule_holds(apply, RULE_JWT_SCOPES_SPLIT))
+        issuer->bindings =
+            with_scope_settings(apply, issuer, issuer); /* It was stored before the level rose. */
+    CHECK(!jwks_parse(issuer->keys, (enum jwks_support)issuer->support, apply->arena, &jwks));
     issuer->key_status = (struct list){jwks.keys, jwks.count};
     budget_spend(apply, BUDGET_PAGE + issuer->keys.size / BUDGET_JSON_BYTES);
     apply_answer(apply, OUTCOME_OK, &issuer_record, issuer);
@@ -184,12 +234,16 @@ static void issuer_get(struct apply *apply, const void *args)
 
 static void issuer_put(struct apply *apply, const void *args)
 {
-    const struct issuer *issuer = args;
+    struct issuer issuer = *(const struct issuer *)args, old;
     struct jwks jwks;
-    if (!check_caller(apply) || !check_name(apply, issuer->name) || !check_keys(apply, issuer->keys, &jwks) ||
-        !check_patterns(apply, issuer) || !check_policies(apply, issuer) || !check_address(apply, issuer))
+    issuer.support = rule_holds(apply, RULE_ALL_JWT_KEYS) ? JWKS_ALL : JWKS_BASIC;
+    if (!issuer_load(apply, issuer.name, &old)) old = (struct issuer){0};
+    if (!check_caller(apply) || !check_revision(apply, &issuer, old.revision) ||
+        !check_name(apply, issuer.name) || !check_keys(apply, &issuer, &jwks) ||
+        !check_patterns(apply, &issuer) || !check_policies(apply, &issuer) || !check_address(apply, &issuer))
         return;
-    issuer_store(apply, issuer, &jwks);
+    if (rule_holds(apply, RULE_JWT_SCOPES_SPLIT)) issuer.bindings = with_scope_settings(apply, &issuer, &old);
+    issuer_store(apply, &issuer, &jwks);
     issuer_get(apply, args);
 }
 
@@ -200,12 +254,35 @@ const char *issuer_keys_error(const struct operation *operation, const void *arg
     if (operation->apply == issuer_put) {
         struct arena scratch = {0};
         struct jwks jwks;
-        error = jwks_parse(((const struct issuer *)args)->keys, &scratch, &jwks);
+        error = jwks_parse(((const struct issuer *)args)->keys, JWKS_ALL, &scratch, &jwks);
         arena_free(&scratch);
     }
     for (size_t i = 0; !error && (part = operation_part(operation, args, i)); i++)
         error = issuer_keys_error(part->operation, part->args);
     return error;
+}
+
+static const char *prepare_put(struct issuer *issuer, bool can_check_revision)
+{
+    bool unchecked = issuer->revision && !can_check_revision;
+    if (unchecked) issuer->revision = 0;
+    if (!issuer->bindings.count)
+        return "bindings: missing or empty, so this request removes any earlier bindings, and the issuer's "
+               "JWTs get no permissions";
+    return unchecked ? "revision: not checked until all nodes are upgraded, so this request overwrites any "
+                       "changes since that revision"
+                     : NULL;
+}
+
+const char *issuer_prepare(const struct operation *operation, void *args, bool can_check_revision)
+{
+    const char *warning = operation->apply == issuer_put ? prepare_put(args, can_check_revision) : NULL;
+    const struct operation_item *part;
+    for (size_t i = 0; (part = operation_part(operation, args, i)); i++) {
+        const char *of_part = issuer_prepare(part->operation, (void *)part->args, can_check_revision);
+        if (!warning) warning = of_part;
+    }
+    return warning;
 }
 
 static void issuer_delete(struct apply *apply, const void *args)
@@ -248,10 +325,11 @@ static const struct operation operations[] = {
      .shown = &issuer_record,
      .apply = issuer_put,
      .about = "Creates or replaces a trusted issuer of JWTs.",
-     .description = "coordd does not fetch keys, so repeat this request when the issuer rotates them. The "
+     .description = "coordd does not fetch keys, so repeat this request when the issuer rotates them. "
+                    "Include the `revision` that you read, so that you do not undo a concurrent change. The "
                     "caller's own credential must not expire, and the caller must have, or be allowed to "
                     "manage, every policy in the bindings.",
-     .outcomes = "ok issuer_conflict policy_not_found senseless"},
+     .outcomes = "ok issuer_conflict policy_not_found precondition_failed senseless"},
     {.code = 416,
      .name = "issuer.get",
      .may = MAY_READ,

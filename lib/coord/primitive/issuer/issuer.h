@@ -4,11 +4,12 @@
  *   'r'                         -> the revision of the latest change to any issuer
  *   'a', hash of iss, of aud    -> struct issuer_address
  *   'o', name                   -> the audit account of its JWTs (struct identity)
- *   'p', name 0, 'k', key ID     -> struct jwk
+ *   'p', name 0, 'k', key ID     -> struct issuer_key
  *   'p', name 0, 'b', binding ID -> struct issuer_binding, without its claims */
 #ifndef COORDD_COORD_PRIMITIVE_ISSUER_H
 #define COORDD_COORD_PRIMITIVE_ISSUER_H
 
+#include "base/blake2b.h"
 #include "base/jwt.h"
 #include "coord/apply.h"
 #include "coord/store/key.h"
@@ -16,13 +17,22 @@
 /* The identity of a JWT is "jwt:NAME:SUBJECT". The name of an issuer has no colon. */
 #define ISSUER_IDENTITY_PREFIX "jwt:"
 
-enum { ISSUER_CODE = 15, ISSUER_LEVEL = 5, ISSUER_NAME_MAX = 64, ISSUER_BINDINGS_MAX = 1000 };
+enum {
+    ISSUER_CODE = 15,
+    ISSUER_LEVEL = 5,
+    ISSUER_REVISION_LEVEL = 6,
+    ISSUER_NAME_MAX = 64,
+    ISSUER_BINDINGS_MAX = 1000
+};
 
 extern const struct primitive issuer_primitive;
 
 /* Returns why the keys of an issuer.put cannot be parsed, or NULL. It also inspects the operations inside a
  * transaction or an on_expire. Such keys may be private, so a node must not propose the command. */
 const char *issuer_keys_error(const struct operation *operation, const void *args);
+/* Prepares each issuer.put in a new request, and returns a warning for the client or NULL. Unless
+ * `can_check_revision` is set, it removes `revision`, so that key rotation works during an upgrade. */
+const char *issuer_prepare(const struct operation *operation, void *args, bool can_check_revision);
 
 /* --- issuer_verify.c --- */
 
@@ -33,12 +43,14 @@ typedef bool issuer_signature_check(const struct jwk *key, struct slice signed_p
 struct issuer_verdict {
     const char *refusal; /* why the JWT is not accepted; NULL if it is */
     struct slice proof;
-    uint64_t key_id;
+    struct blake2b signer; /* identifies the issuer and the key that verified the signature */
 };
 
-/* Checks a JWT against the rows and apply->time_ms, and writes nothing. `known_key_id` is the key_id of an
- * earlier verdict on the same JWT, or 0. If that key is still trusted, the signature is not checked again. */
-struct issuer_verdict issuer_verify(struct apply *apply, struct slice text, uint64_t known_key_id,
+/* Checks a JWT against the rows and apply->time_ms, and writes nothing. `known_signer` is the signer of an
+ * earlier verdict on the same JWT, or NULL. If the JWT still selects that issuer and that key, the signature is
+ * not checked again. */
+struct issuer_verdict issuer_verify(struct apply *apply, struct slice text,
+                                    const struct blake2b *known_signer,
                                     issuer_signature_check *check_signature);
 
 struct issuer_identity {
@@ -62,6 +74,14 @@ uint64_t issuers_revision(struct rows *rows);
 struct issuer_binding {
     struct slice claims;  /* a claim pattern (base/jwt.h) */
     struct list policies; /* struct slice */
+    uint64_t scope_match; /* enum issuer_scope_match, or 0 */
+    struct slice digest;  /* in the index only; empty if the issuer was stored below level 6 */
+};
+enum issuer_scope_match { ISSUER_SCOPE_EXACT = 1, ISSUER_SCOPE_LIST };
+
+struct issuer_key {
+    struct jwk jwk;
+    struct slice digest; /* as in struct issuer_binding */
 };
 
 struct issuer {
@@ -70,6 +90,8 @@ struct issuer {
     struct list bindings;   /* struct issuer_binding */
     struct list key_status; /* struct jwk; in responses only */
     uint64_t revision;
+    uint64_t if_match; /* in requests only */
+    uint64_t support;  /* enum jwks_support: how `keys` was parsed when it was stored */
 };
 
 /* An address is a pair of iss and aud values. No two issuers have the same address. */
@@ -80,7 +102,8 @@ struct issuer_address {
 
 enum issuer_part { ISSUER_KEY = 'k', ISSUER_BINDING = 'b' };
 
-extern const struct record issuer_binding_record, issuer_key_record, issuer_address_record;
+extern const struct record issuer_binding_record, issuer_binding_row_record, issuer_key_record,
+    issuer_address_record;
 
 bool issuer_load(struct apply *apply, struct slice name, struct issuer *issuer);
 /* Replaces the issuer of that name. Its keys and bindings must be valid, and its address free. */
@@ -91,6 +114,9 @@ uint64_t issuer_account(struct rows *rows, struct slice name);
 void issuers_check(struct rows *rows, struct arena *arena);
 
 uint64_t issuer_binding_id(const struct issuer *issuer, const struct issuer_binding *binding);
+/* These identify a key or a binding together with its issuer's name, iss and audience. */
+struct blake2b issuer_key_hash(const struct issuer *issuer, const struct jwk *key);
+struct blake2b issuer_binding_hash(const struct issuer *issuer, const struct issuer_binding *binding);
 /* These return the common prefix of the row keys of all addresses with this iss, and the row key of one
  * address. */
 struct key issuer_addresses_key(struct slice issuer);

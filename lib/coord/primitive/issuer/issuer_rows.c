@@ -9,22 +9,36 @@
 
 enum { CLAIMS_MAX = 4096, BUDGET_INDEX_ROW = 10 };
 
+static const char *const scope_matches[] = {"exact", "list", NULL};
 static const struct field binding_fields[] = {
     FIELD(1, JSON, issuer_binding, claims, "claims", .flags = FIELD_REQUIRED, .max = CLAIMS_MAX,
           .about =
               "An object with the claims that a JWT must have. A string that ends in * matches by prefix."),
     FIELD(2, TEXTS, issuer_binding, policies, "policies", .flags = FIELD_REQUIRED, .min = 1,
           .max = ACCESS_POLICIES_MAX, .about = "The policies that a matching JWT receives."),
+    FIELD(3, CHOICE, issuer_binding, scope_match, "scope_match", .choices = scope_matches, .level = 6,
+          .about = "How the claims `scope` and `scp` match. `list` splits them at spaces, so that the JWT "
+                   "may have further scopes, and `exact` compares the whole string. If omitted, it is `list` "
+                   "for a new binding, and an existing binding with the same `claims` keeps its value."),
 };
 const struct record issuer_binding_record = RECORD("issuer_binding", issuer_binding, binding_fields);
 
-static const struct field key_fields[] = {
-    FIELD(1, TEXT, jwk, id, "kid"),
-    FIELD(2, UINT, jwk, algorithm, "algorithm"),
-    FIELD(3, BYTES, jwk, material, "material"),
-    FIELD(4, UINT, jwk, exponent, "exponent"),
+static const struct field binding_row_fields[] = {
+    FIELD(2, TEXTS, issuer_binding, policies, "policies"),
+    FIELD(3, BYTES, issuer_binding, digest, "digest", .level = 6),
 };
-const struct record issuer_key_record = RECORD("issuer_key", jwk, key_fields);
+const struct record issuer_binding_row_record =
+    RECORD("issuer_binding_row", issuer_binding, binding_row_fields);
+
+static const struct field key_fields[] = {
+    FIELD(1, TEXT, issuer_key, jwk.id, "kid"),
+    FIELD(2, UINT, issuer_key, jwk.algorithm, "algorithm"),
+    FIELD(3, BYTES, issuer_key, jwk.material, "material"),
+    FIELD(4, UINT, issuer_key, jwk.exponent, "exponent"),
+    FIELD(5, BOOL, issuer_key, jwk.any_rsa, "any_rsa", .level = 6),
+    FIELD(6, BYTES, issuer_key, digest, "digest", .level = 6),
+};
+const struct record issuer_key_record = RECORD("issuer_key", issuer_key, key_fields);
 
 static const struct field address_fields[] = {
     FIELD(1, TEXT, issuer_address, name, "name"),
@@ -40,6 +54,7 @@ static const struct field row_fields[] = {
     FIELD(3, JSON, issuer, keys, "keys"),
     FIELD(4, LIST, issuer, bindings, "bindings", .record = &issuer_binding_record),
     FIELD(5, UINT, issuer, revision, "revision"),
+    FIELD(6, UINT, issuer, support, "support", .level = 6),
 };
 static const struct record row_record = RECORD("issuer_row", issuer, row_fields);
 
@@ -55,10 +70,16 @@ static uint64_t hash_address(const struct issuer *issuer)
     return hash_field(hash_field(HASH_BEGIN, issuer->issuer), issuer->audience);
 }
 
+/* Later fields are left out, so that a key keeps its ID and its hash when it is stored again. */
+static void encode_key(const struct jwk *key, struct buffer *out)
+{
+    record_encode_at(&issuer_key_record, &(struct issuer_key){.jwk = *key}, ISSUER_LEVEL, out);
+}
+
 static uint64_t key_id(const struct issuer *issuer, const struct jwk *key)
 {
     struct buffer bytes = {0};
-    record_encode(&issuer_key_record, key, &bytes);
+    encode_key(key, &bytes);
     uint64_t id = hash_bytes(hash_address(issuer), buffer_slice(&bytes));
     buffer_free(&bytes);
     return id | 1;
@@ -70,6 +91,35 @@ uint64_t issuer_binding_id(const struct issuer *issuer, const struct issuer_bind
     uint64_t id = hash_bytes(hash_address(issuer), json_shortest(binding->claims, &text));
     buffer_free(&text);
     return id | 1;
+}
+
+/* Frees `part`. The appended strings contain no zero byte, so different inputs cannot give the same bytes. */
+static struct blake2b hash_with_issuer(const struct issuer *issuer, struct buffer *part)
+{
+    const struct slice fields[] = {issuer->name, issuer->issuer, issuer->audience};
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        buffer_add_byte(part, 0);
+        buffer_add_slice(part, fields[i]);
+    }
+    struct blake2b hash = blake2b(buffer_slice(part));
+    buffer_free(part);
+    return hash;
+}
+
+struct blake2b issuer_key_hash(const struct issuer *issuer, const struct jwk *key)
+{
+    struct buffer bytes = {0};
+    encode_key(key, &bytes);
+    return hash_with_issuer(issuer, &bytes);
+}
+
+struct blake2b issuer_binding_hash(const struct issuer *issuer, const struct issuer_binding *binding)
+{
+    struct buffer text = {0}, bytes = {0};
+    buffer_add_byte(&bytes, binding->scope_match == ISSUER_SCOPE_LIST);
+    buffer_add_slice(&bytes, json_shortest(binding->claims, &text));
+    buffer_free(&text);
+    return hash_with_issuer(issuer, &bytes);
 }
 
 static struct key index_key(uint8_t kind)
@@ -195,12 +245,16 @@ void issuer_store(struct apply *apply, const struct issuer *issuer, const struct
     for (size_t i = 0; i < jwks->count; i++) {
         if (!jwks->keys[i].algorithm) continue;
         key = issuer_part_key(issuer->name, ISSUER_KEY, key_id(issuer, &jwks->keys[i]));
-        row_put(apply, key_slice(&key), &issuer_key_record, &jwks->keys[i]);
+        struct blake2b hash = issuer_key_hash(issuer, &jwks->keys[i]);
+        row_put(apply, key_slice(&key), &issuer_key_record,
+                &(struct issuer_key){jwks->keys[i], slice_of(hash.bytes, BLAKE2B_SHORT_SIZE)});
     }
     for (size_t i = 0; i < issuer->bindings.count; i++) {
         key = issuer_part_key(issuer->name, ISSUER_BINDING, issuer_binding_id(issuer, &bindings[i]));
-        row_put(apply, key_slice(&key), &issuer_binding_record,
-                &(struct issuer_binding){.policies = bindings[i].policies});
+        struct blake2b hash = issuer_binding_hash(issuer, &bindings[i]);
+        row_put(apply, key_slice(&key), &issuer_binding_row_record,
+                &(struct issuer_binding){.policies = bindings[i].policies,
+                                         .digest = slice_of(hash.bytes, BLAKE2B_SHORT_SIZE)});
     }
     budget_spend(apply, BUDGET_OPERATION + BUDGET_INDEX_ROW * (jwks->count + issuer->bindings.count));
     note_change(apply);
