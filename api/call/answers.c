@@ -1,11 +1,13 @@
-/* Counts the memory of large responses that have not been sent yet, so that the node can pause reads. */
+/* Counts the memory of the responses that have not been sent yet, so that the node can pause reads. */
 #include "api/call/mailbox.h"
+
+#include "base/memory_share.h"
 
 #include <stdatomic.h>
 
 enum {
-    SMALL_BYTES = 128 * 1024, /* Arenas up to this size are not counted. */
-    BACKLOG_BYTES_MAX = 32 * 1024 * 1024,
+    SMALL_BYTES = 16 * 1024, /* Arenas up to this size are not counted. */
+    LARGE_BYTES = 128 * 1024,
 };
 
 static _Atomic size_t backlog_bytes;
@@ -28,7 +30,12 @@ void response_backlog_remove(struct call *call)
     set_weight(call, 0);
 }
 
+bool response_is_large(const struct call *call)
+{
+    return call->weight > LARGE_BYTES;
+}
+
 bool response_backlog_is_full(void)
 {
-    return atomic_load_explicit(&backlog_bytes, memory_order_relaxed) > BACKLOG_BYTES_MAX;
+    return atomic_load_explicit(&backlog_bytes, memory_order_relaxed) > memory_share(MEMORY_RESULTS);
 }

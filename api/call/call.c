@@ -7,10 +7,12 @@
  * 4. A grant is either passed to send_response or returned to the node. */
 #include "api/call/call_internal.h"
 
+#include "api/call/release.h"
 #include "base/check.h"
 #include "coord/codec/record_bounds.h"
 #include "coord/primitive/backup.h"
 #include "coord/primitive/txn.h"
+#include "coord/primitive/txn_read.h"
 #include "coord/wall_time.h"
 
 #include <stdio.h>
@@ -94,6 +96,14 @@ void call_identify(struct exchange *exchange, struct call *call, const struct re
     call->path = arena_copy(&call->arena, info->path);
 }
 
+/* Renewals and releases may exceed the limit by a quarter, so that other requests cannot crowd them out. */
+static bool has_too_many_calls(const struct dispatcher *dispatcher, const struct call *call)
+{
+    if (dispatcher->call_count < dispatcher->calls_max) return false;
+    bool vital = call_is_vital(call->operation) || command_releases(call->operation, call->args);
+    return !vital || dispatcher->call_count >= dispatcher->calls_max + dispatcher->calls_max / 4;
+}
+
 static bool is_within_limits(const struct dispatcher *dispatcher, const struct call *call,
                              struct problem *problem)
 {
@@ -101,7 +111,7 @@ static bool is_within_limits(const struct dispatcher *dispatcher, const struct c
         problem->limit = dispatcher->streams_max;
         problem->detail =
             SLICE("too many streams are open on this node; use another node, or raise --streams-max");
-    } else if (dispatcher->call_count >= dispatcher->calls_max) {
+    } else if (has_too_many_calls(dispatcher, call)) {
         problem->limit = CALLS_MAX;
         problem->detail =
             SLICE("too many requests are in progress on this node; retry later or use another node");
@@ -142,6 +152,10 @@ static bool prepare_operation(struct exchange *exchange, struct call *call, cons
     }
     if (operation->kind == OPERATION_COMMAND && info->body_size > LARGE_BODY_BYTES && !call->wait_ms)
         call->large = info->body_size;
+    call->size = info->body_size;
+    call->read_only = txn_is_read_only(operation, call->args, call->guard);
+    bool identified = call->caller->key.size && dispatcher_view(connection->dispatcher)->access_on;
+    call->client = identified ? quota_client(call->caller->key) : connection->address;
     if (!is_within_limits(connection->dispatcher, call, problem)) return false;
     if (operation == operation_backup) {
         call->wait_ms = BACKUP_WAIT_MS;
@@ -216,6 +230,7 @@ void call_cancel(struct exchange *exchange)
 {
     struct notice gone = {.kind = NOTICE_GONE, .number = exchange->call->number};
     bool waits = call_is_long_lived(exchange);
+    exchange->call->abandoned = true;
     unlink_call(exchange);
     if (waits) notify_node(dispatcher_of(exchange), &gone);
 }
@@ -230,7 +245,8 @@ void call_fail(struct exchange *exchange, const struct problem *problem)
 /* A read can simply be retried, but a write may still take effect. */
 void call_time_out(struct exchange *exchange)
 {
-    bool read = exchange->operation->kind == OPERATION_QUERY || exchange->operation->kind == OPERATION_STREAM;
+    enum operation_kind kind = exchange->operation->kind;
+    bool read = kind == OPERATION_QUERY || kind == OPERATION_STREAM || exchange->call->read_only;
     call_fail(exchange, &(struct problem){.outcome = read ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
                                           .detail = SLICE("the node did not respond in time")});
 }
@@ -254,7 +270,7 @@ static void discard(struct dispatcher *dispatcher, struct call *call)
 {
     /* The node may have got NOTICE_GONE before it opened the stream, so stream_detach repeats the notice. */
     if (call->stream) stream_detach(call->stream);
-    if (call_may_grant(call->operation) && problem_facts(call->outcome)->status < 300) {
+    if (!call->read_only && call_may_grant(call->operation) && problem_facts(call->outcome)->status < 300) {
         metric_add(&dispatcher->metrics->undelivered, 1);
         notify_node(dispatcher,
                     &(struct notice){.kind = NOTICE_UNDELIVERED, .number = call->number, .call = call});
@@ -267,7 +283,7 @@ static void discard(struct dispatcher *dispatcher, struct call *call)
 static void withhold(struct exchange *exchange, struct call *call)
 {
     struct dispatcher *dispatcher = dispatcher_of(exchange);
-    bool query = call->operation->kind == OPERATION_QUERY;
+    bool query = call_is_read(call);
     struct problem problem = {
         .outcome = query ? OUTCOME_OVERLOADED : OUTCOME_OUTCOME_UNKNOWN,
         .detail = SLICE("this node is sending too many large responses and has no memory left for this one")};
@@ -295,6 +311,8 @@ static void respond(struct exchange *exchange, struct call *call)
 {
     const struct protocol *protocol = exchange->protocol;
     convert_response(call);
+    if (call->outcome == OUTCOME_OVERLOADED)
+        metric_add(&dispatcher_of(exchange)->metrics->refused[REFUSED_BACKLOG], 1);
     size_t size = protocol->encode_response(exchange, call);
     if (call->operation->kind != OPERATION_RENEWAL &&
         !capacity_has_bytes(dispatcher_of(exchange)->shared->capacity, size)) {

@@ -68,7 +68,7 @@ static void finish_calls(struct dispatcher *dispatcher, struct call *calls)
 {
     for (struct call *call = calls, *next; call; call = next) {
         next = call->next;
-        if (!call->weight || call->stream) {
+        if (!response_is_large(call) || call->stream) {
             call_finish(dispatcher, call);
             continue;
         }

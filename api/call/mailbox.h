@@ -31,6 +31,11 @@ struct call {
     /* COMMAND: the size of a body above 64 KiB if the call does not wait, else 0. Other calls may overtake
      * a large one. */
     size_t large;
+    size_t size;     /* the size of the request's body */
+    uint64_t client; /* An overloaded node shares its time equally between these numbers. */
+    /* COMMAND: it is a read-only transaction (coord/primitive/txn_read.h), so it is treated as a QUERY. */
+    bool read_only;
+    bool continues;        /* QUERY: it reads a later part of a result, so it precedes new reads. */
     bool stale;            /* QUERY: respond immediately from the local state. */
     uint64_t min_revision; /* QUERY: respond only after this node has applied this revision; 0: none. */
     /* If this is set, a QUERY of an object waits or returns UNCHANGED unless the object has changed after
@@ -75,7 +80,13 @@ struct call {
     const struct page *page; /* the page to serve if the node allows the call; NULL for an ordinary call */
     struct api_loop *home;   /* the inbox to which the response goes */
     void *request;           /* the exchange that waits for the response (call.h), or NULL */
+    _Atomic bool abandoned;  /* No client waits for the response any more. The node reads this too. */
 };
+
+static inline bool call_is_read(const struct call *call)
+{
+    return call->operation->kind == OPERATION_QUERY || call->read_only;
+}
 
 /* Returns when the call's wait ends. The arrival time and the clock are truncated to milliseconds, so one
  * is added to keep the wait from ending early. */
@@ -122,10 +133,12 @@ struct notice {
 struct call *call_new(void);
 void call_free(struct call *call);
 
-/* Large responses are counted for the whole process (answers.c), from when the node has built them until
+/* All but small responses are counted for the whole process (answers.c), from when the node has built them until
  * their calls are freed. */
 void response_backlog_add(struct call *call);
 void response_backlog_remove(struct call *call);
+/* Returns true if a counted response takes a millisecond or more to encode. */
+bool response_is_large(const struct call *call);
 /* Returns true if so many bytes of large responses are unsent that the node should pause reads. */
 bool response_backlog_is_full(void);
 

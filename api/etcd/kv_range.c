@@ -26,6 +26,7 @@ static void submit(struct rpc *rpc, struct reading *reading, bool stale, rpc_don
     args->from = arena_copy(&call->arena, args->from);
     args->to = arena_copy(&call->arena, args->to);
     call->stale = stale;
+    call->continues = args->continued;
     rpc_submit(rpc, call, done, reading);
 }
 

@@ -1,4 +1,4 @@
-/* The KV service. Each write is one command, and kv_range.c implements reads. */
+/* The KV service. Each write or transaction is one call, and kv_range.c implements Range. */
 #include "api/etcd/kv_internal.h"
 
 #include "coord/operation.h"
@@ -19,6 +19,21 @@ static void applied(struct rpc *rpc, const struct call *call, void *context)
     next->done(rpc, etcd_response_of(rpc_arena(rpc), call->operation, call->result, header), next->context);
 }
 
+static bool are_serializable(const struct etcd_request_op *requests, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!requests[i].range || !requests[i].range->serializable) return false;
+    return true;
+}
+
+/* A transaction is served from the local state if it has operations and all are serializable ranges. */
+static bool is_serializable(const struct etcd_txn_request *txn)
+{
+    return txn && txn->success.count + txn->failure.count &&
+           are_serializable(txn->success.items, txn->success.count) &&
+           are_serializable(txn->failure.items, txn->failure.count);
+}
+
 static void submit_command(struct rpc *rpc, const struct etcd_request_op *request, etcd_kv_done *done,
                            void *context)
 {
@@ -31,6 +46,7 @@ static void submit_command(struct rpc *rpc, const struct etcd_request_op *reques
     *next = (struct continuation){done, context};
     struct call *call = rpc_call_new(rpc, etcd_operation_of(request));
     etcd_set_args(&call->arena, request, call->args);
+    call->stale = is_serializable(request->txn);
     rpc_submit(rpc, call, applied, next);
 }
 

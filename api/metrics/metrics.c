@@ -206,6 +206,7 @@ const char *metrics_limit(enum metrics_refusal refusal)
         [REFUSED_CLIENT_REQUESTS] = "client_requests_per_second",
         [REFUSED_CLIENT_BYTES] = "client_bytes_per_second",
         [REFUSED_REFUSALS] = "refusals_per_address",
+        [REFUSED_BACKLOG] = "backlog",
     };
     return limits[refusal];
 }

@@ -23,6 +23,7 @@ enum metrics_refusal {
     REFUSED_CLIENT_REQUESTS,
     REFUSED_CLIENT_BYTES,
     REFUSED_REFUSALS, /* an error response was delayed, because its address causes too many of them */
+    REFUSED_BACKLOG,  /* more work was waiting than the node could do in time */
     METRICS_REFUSALS
 };
 

@@ -1,14 +1,16 @@
-/* A turn stops applying after about 50 ms and continues in the next turn, so that a backlog of expensive
- * entries does not delay heartbeats, votes and the requests of other nodes. While the node is behind, it
- * serves no read that must see every committed entry. It also expires no lease and no group member,
- * because an unapplied entry may renew them. */
+/* A turn stops applying after about 25 ms and continues in the next turn, so that a backlog of expensive
+ * entries does not delay heartbeats, votes and the requests of other nodes. Reads, renewals and expiries wait
+ * for the entries that were committed when their read round was confirmed. Admission control keeps that backlog
+ * short (request/admission.h). */
 #include "coordd/node/applying.h"
 
 #include "api/metrics/figures.h"
 #include "base/check.h"
+#include "base/memory_share.h"
 #include "coord/coord.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/lease/lease_clock.h"
+#include "coordd/clock.h"
 #include "coordd/node/cluster/cluster_admin.h"
 #include "coordd/node/context.h"
 #include "coordd/node/digests.h"
@@ -29,10 +31,8 @@
 #endif
 
 enum {
-    APPLY_MS = 50,
-    /* The backlog is held in memory, so a larger backlog is applied without a time limit. */
-    BACKLOG_BYTES_MAX = 64 * 1024 * 1024,
-    ENTRY_BYTES = 4096, /* Added to the payload size of each entry in the backlog. */
+    APPLY_MS = 25,
+    ENTRY_BYTES = 1024, /* Added to the payload size of each entry in the backlog. */
     /* A small entry can rewrite a large value, and the write buffer's limit is enforced only between turns. One
      * call therefore stops after adding this many pages (8 MiB) to the buffer, however large the backlog is. */
     APPLY_PAGES = 2048,
@@ -86,11 +86,13 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
                   (unsigned long long)entry->index);
         time_ms = command.time_ms;
         apply_begin(&apply, state_rows(state), &node->arena, entry->index, entry->term, time_ms);
-        bool timed = notify && command.operation == operation_deferred;
-        uint64_t began_ms = timed ? boottime_ms() : 0;
+        uint64_t began_us = notify ? steady_us() : 0;
         coord_apply(&apply, &command);
-        if (timed) deferred_work_took(node, boottime_ms() - began_ms);
         if (notify) {
+            uint64_t ended_us = steady_us();
+            if (command.operation == operation_deferred)
+                deferred_work_took(node, ended_us / 1000 - began_us / 1000);
+            proposals_measured(node, command.origin, command.request, ended_us - began_us);
             notify_modules(node, &apply, &command);
             watches_expire(node->watches, time_ms);
             watches_applied(node->watches, &node->arena, entry->index, apply.events, apply.lease_changes);
@@ -108,10 +110,10 @@ void applying_entry(struct node *node, struct state *state, const struct raft_en
 
 static bool backlog_is_too_large(const struct node *node, uint64_t committed)
 {
-    size_t bytes = 0;
-    for (uint64_t index = node->apply.index + 1; index <= committed && bytes <= BACKLOG_BYTES_MAX; index++)
+    size_t bytes = 0, bytes_max = memory_share(MEMORY_RAFT_ENTRIES) / 2;
+    for (uint64_t index = node->apply.index + 1; index <= committed && bytes <= bytes_max; index++)
         bytes += ENTRY_BYTES + raft_entry_at(node->raft, index)->payload.size;
-    return bytes > BACKLOG_BYTES_MAX;
+    return bytes > bytes_max;
 }
 
 /* The budget grows with the time that the node has been behind, so that an overloaded node does not stay
@@ -131,6 +133,19 @@ static bool budget_is_spent(const struct node *node, uint64_t spent_ms, size_t c
     return spent_ms >= budget_ms(node) || (count >= APPLY_ENTRIES && !was_behind);
 }
 
+/* Adds the newest applied entry to those that stay in memory, and drops older ones that no longer fit. */
+static void keep_entry(struct node *node, const struct raft_entry *entry)
+{
+    struct applying *apply = &node->apply;
+    size_t bytes_max = memory_share(MEMORY_RAFT_ENTRIES) / 4;
+    while (apply->kept_count == KEPT_ENTRIES ||
+           (apply->kept_count && apply->kept_bytes + entry->payload.size > bytes_max))
+        apply->kept_bytes -= apply->kept_sizes[(entry->index - apply->kept_count--) % KEPT_ENTRIES];
+    apply->kept_sizes[entry->index % KEPT_ENTRIES] = entry->payload.size;
+    apply->kept_bytes += entry->payload.size;
+    apply->kept_count++;
+}
+
 void applying_committed(struct node *node)
 {
     uint64_t committed = raft_committed(node->raft), began_ms = boottime_ms(),
@@ -138,19 +153,21 @@ void applying_committed(struct node *node)
     size_t pages_max = state_pages(node->contents.state) + APPLY_PAGES;
     for (size_t count = 0; node->apply.index < committed; count++) {
         if (state_pages(node->contents.state) >= pages_max) break;
-        if (budget_is_spent(node, spent_ms, count) && !backlog_is_too_large(node, committed)) break;
+        if (budget_is_spent(node, spent_ms, count)) break;
         const struct raft_entry *entry = raft_entry_at(node->raft, node->apply.index + 1);
         CHECK(entry);
         if (entry->term > node->apply.term) proposals_term_applied(node, entry->term);
         applying_entry(node, node->contents.state, entry, true);
         node->apply.index = entry->index;
         node->apply.term = entry->term;
+        keep_entry(node, entry);
         digests_take(node, entry->index);
         cluster_admin_applied(node, entry);
         journal_writer_members(node, entry);
         spent_ms = node->apply.spent_ms + boottime_ms() - began_ms;
     }
     node->apply.spent_ms = spent_ms;
+    node->apply.overfull = backlog_is_too_large(node, committed);
     if (node->apply.index == committed)
         node->apply.behind_since_ms = 0;
     else if (!node->apply.behind_since_ms)
@@ -179,6 +196,7 @@ void applying_open(struct node *node)
 void applying_start_at(struct node *node, uint64_t index, uint64_t term)
 {
     node->apply.index = index;
+    node->apply.kept_count = node->apply.kept_bytes = 0;
     node->apply.term = term;
 }
 

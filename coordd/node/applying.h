@@ -5,6 +5,10 @@
 #include "coordd/node/digests.h"
 #include "storage/state.h"
 
+#ifndef KEPT_ENTRIES /* The simulator defines a smaller value, so that its short runs reach this limit. */
+#define KEPT_ENTRIES 1024 /* Applied entries that stay in memory for members that are a little behind. */
+#endif
+
 struct node;
 
 struct applying {
@@ -13,6 +17,9 @@ struct applying {
     uint64_t behind_since_ms; /* Since when committed entries have been waiting; 0 if none is. */
     uint64_t current_ms;      /* As far as this node knows, every entry committed by this time is applied. */
     uint64_t next_index, next_current_ms; /* current_ms advances to this time when this entry is applied. */
+    bool overfull; /* The committed entries that wait take so much memory that no more are accepted. */
+    /* The newest applied entries, which stay in memory, and the sizes of their payloads by index. */
+    size_t kept_count, kept_bytes, kept_sizes[KEPT_ENTRIES];
     struct digests digests;
 };
 

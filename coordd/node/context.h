@@ -19,9 +19,7 @@
 #include "coordd/node/wire.h"
 #include "storage/datadir.h"
 
-/* The simulator defines smaller values, so that its short runs reach these limits. */
-#ifndef KEPT_ENTRIES
-#define KEPT_ENTRIES 1024 /* Applied entries that stay in memory for members that are a little behind. */
+#ifndef APPEND_BYTES_MAX /* The simulator defines a smaller value, so that its short runs reach this limit. */
 #define APPEND_BYTES_MAX ((size_t)1024 * 1024) /* The size of the entries in one Raft message. */
 #endif
 

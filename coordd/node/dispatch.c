@@ -30,6 +30,7 @@ static void dispatch_raft(struct node *node, const struct peer_frame *frame, str
 {
     struct raft_message message;
     if (!raft_message_decode(body, &node->turn, &message) || message.from != frame->from) return;
+    if (message.entry_count && node->apply.overfull) return; /* The leader repeats the entries. */
     if (message.kind == RAFT_PRE_VOTE) members_notify_if_removed(node, frame->from);
     contacts_receive_message(node, &message);
     bool full = space_of(node) != SPACE_AVAILABLE;

@@ -28,6 +28,7 @@
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
+#include "coordd/node/request/reads.h"
 #include "coordd/node/request/requests.h"
 #include "coordd/node/time/entry_time.h"
 #include "coordd/node/time/wall_clocks.h"
@@ -61,6 +62,7 @@ static struct mail collect_input(struct node *node)
     uint64_t last_ms = node->now_ms;
     node_begin_turn(node, boottime_ms());
     applying_begin_turn(node);
+    reads_begin_turn(node);
     wall_clocks_refresh(node);
     if (node->now_ms - last_ms > node->settings.heartbeat_ms) {
         lease_clock_gap(node->leases, node->now_ms - last_ms);
@@ -176,12 +178,16 @@ static void stop_when_idle(struct node *node)
     node_mark_stopped(node);
 }
 
-/* A leader serves reads from its applied state, so it must first have applied every committed entry. */
+/* Renewals are served first, and their responses do not wait for slow reads. */
 static void serve_read_rounds(struct node *node)
 {
-    if (node->leader.term && node->apply.behind_since_ms) return;
     read_index_respond(node);
     leader_tasks_confirmed(node);
+    if (reads_are_slow(node)) {
+        pending_deliver(node->pending);
+        peers_flush(node->peers);
+    }
+    reads_serve(node);
 }
 
 /* On the leader, entries that are already committed and persisted do not wait for the flush of newer
@@ -215,7 +221,7 @@ bool node_turn(struct node *node)
     if (saved) {
         send(node, node->disk.saving.output.after, node->disk.saving.output.after_count);
         applying_committed(node);
-        raft_applied(node->raft, node->apply.index, KEPT_ENTRIES);
+        raft_applied(node->raft, node->apply.index, node->apply.kept_count);
         leadership_refresh(node);
         applying_note_current(node);
     }
@@ -229,6 +235,7 @@ bool node_turn(struct node *node)
     watches_expire(node->watches, node_read_time_ms(node));
     watches_turn(node->watches);
     requests_rerun_reads(node, watches_due(node->watches));
+    reads_serve(node);
     backups_write(node);
     pending_deliver(node->pending);
     watches_post(node->watches);

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_share.h"
 #include "coord/level.h"
 #include "coord/primitive/group/heartbeats.h"
 #include "coord/primitive/lease/lease_clock.h"
@@ -68,7 +69,8 @@ static void start_raft(struct node *node, const struct raftlog_found *found)
                                      .heartbeat_ms = node->settings.heartbeat_ms,
                                      .election_ms = node->settings.election_ms,
                                      .batch_bytes_max = APPEND_BYTES_MAX,
-                                     .inflight_max = 64};
+                                     .inflight_max =
+                                         memory_share(MEMORY_RAFT_ENTRIES) >> 20 /* messages of 1 MiB */};
     struct raft_restored restored = {.hard = found->hard,
                                      .config = found->config,
                                      .base_index = found->base_index,
@@ -228,7 +230,6 @@ struct node *node_open(const struct node_settings *settings, char *error, size_t
     node->heartbeats = heartbeats_new();
     node->watches = watches_new(node->pending, node->leases);
     proposals_open(node);
-    requests_open(node);
     /* Request numbers start at a random value, so that a late reply to the previous process does not match
      * a request of this one. */
     uint64_t last_number = random_number() >> 16;
@@ -266,6 +267,7 @@ void node_close(struct node *node)
     incarnation_close(node);
     if (node->directory) datadir_close(node->directory);
     read_index_free(node);
+    reads_free(node);
     jwt_callers_free(node);
     arena_free(&node->arena);
     arena_free(&node->turn);

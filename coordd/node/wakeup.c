@@ -10,6 +10,7 @@
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/leader/expiry.h"
 #include "coordd/node/leader/observations.h"
+#include "coordd/node/request/admission.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
@@ -32,6 +33,7 @@ static bool has_immediate_work(struct node *node)
 uint64_t wakeup_next_ms(struct node *node)
 {
     uint64_t now_ms = node->now_ms, until_ms = now_ms + 1000;
+    if (node->request.reads.queue.count && !response_backlog_is_full()) return 0;
     if (node->disk.saving.blocked) return now_ms + 100;
     if (has_immediate_work(node)) return 0;
     if (node->crowded || response_backlog_is_full()) return now_ms + 1;
@@ -40,6 +42,7 @@ uint64_t wakeup_next_ms(struct node *node)
     earliest(&until_ms, pending_next_ms(node->pending));
     earliest(&until_ms, watches_next_ms(node->watches));
     earliest(&until_ms, proposals_next_ms(node));
+    earliest(&until_ms, admission_next_ms(node));
     earliest(&until_ms, read_index_next_ms(node));
     bool installs = node->disk.snapshot_receiver.complete;
     earliest(&until_ms, installs ? now_ms + INSTALL_RETRY_MS : snapshot_sender_next_ms(node));

@@ -22,9 +22,19 @@ void leader_tasks_propose(struct node *node)
     zone_updates_propose(node);
 }
 
+/* An unapplied entry may renew a lease, so a round counts only when the entries that were committed at its
+ * confirmation are applied. The second iteration covers a leader that has also applied the newest ones. */
 void leader_tasks_confirmed(struct node *node)
 {
-    uint64_t round = raft_round_confirmed(node->raft);
+    struct leader_tasks *tasks = &node->leader.tasks;
+    uint64_t round = 0;
+    if (tasks->term != node->leader.term) *tasks = (struct leader_tasks){.term = node->leader.term};
+    for (int i = 0; i < 2 && node->apply.index >= tasks->index; i++) {
+        round = tasks->round;
+        tasks->round = raft_round_confirmed(node->raft);
+        tasks->index = raft_committed(node->raft);
+    }
+    if (!round) return;
     observations_round_confirmed(node, round);
     expiry_round_confirmed(node, round);
 }

@@ -2,7 +2,13 @@
 #ifndef COORDD_NODE_LEADER_LEADER_TASKS_H
 #define COORDD_NODE_LEADER_LEADER_TASKS_H
 
+#include <stdint.h>
+
 struct node;
+
+struct leader_tasks {
+    uint64_t term, round, index; /* The tasks receive this confirmed round once this entry is applied. */
+};
 
 /* Call this in each turn. It does nothing on a follower. */
 void leader_tasks_propose(struct node *node);

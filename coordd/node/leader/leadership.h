@@ -5,6 +5,7 @@
 #include "coordd/node/leader/contacts.h"
 #include "coordd/node/leader/deferred_work.h"
 #include "coordd/node/leader/expiry.h"
+#include "coordd/node/leader/leader_tasks.h"
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/leader/observations.h"
 #include "coordd/node/leader/succession.h"
@@ -30,6 +31,7 @@ struct leadership {
     struct last_election last_election;
 
     struct succession succession;
+    struct leader_tasks tasks;
     struct expiry expiry;
     struct observations observations;
     struct deferred_work deferred;

@@ -2,14 +2,17 @@
 #ifndef COORDD_NODE_REQUEST_MODULE_H
 #define COORDD_NODE_REQUEST_MODULE_H
 
+#include "coordd/node/request/admission.h"
 #include "coordd/node/request/authorize.h"
 #include "coordd/node/request/batching.h"
+#include "coordd/node/request/costs.h"
 #include "coordd/node/request/journal_writer.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/postponed.h"
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
+#include "coordd/node/request/reads.h"
 #include "coordd/node/request/requests.h"
 #include "coordd/node/request/session.h"
 
@@ -19,7 +22,9 @@ struct request_module {
     struct batching batching;
     struct presence presence;
     struct read_index read_index;
-    struct stale_reads stale_reads;
+    struct reads reads;
+    struct admission admission;
+    struct costs costs;
     struct postponed postponed;
     struct authorization authorization;
     struct jwt_callers jwt_callers;

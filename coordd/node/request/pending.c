@@ -158,6 +158,7 @@ static void set_aside(struct pending *pending, struct call *call, const struct l
 {
     struct unresolved *unresolved = arena_alloc(&call->arena, sizeof *unresolved);
     *unresolved = (struct unresolved){.call = call, .leases = walk->leases, .count = walk->count};
+    response_backlog_add(call);
     *pending->unresolved_end = unresolved;
     pending->unresolved_end = &unresolved->next;
 }

@@ -1,8 +1,8 @@
 /* See struct proposal in proposals.h for the protocol.
  *
  * Invariants:
- * 1. A proposal is either in `queued` or in `sent`. It is in `sent` exactly when its term is not 0 and it
- *    is in by_number.
+ * 1. A proposal awaits admission (admission.h), or is either in `queued` or in `sent`. It is in `sent`
+ *    exactly when its term is not 0 and it is in by_number.
  * 2. Terms never decrease along `sent`.
  * 3. The numbers of the node's own commands are higher than the numbers of calls.
  *
@@ -71,10 +71,12 @@ void proposals_open(struct node *node)
     proposals->own_number = COMMAND_OWN;
 }
 
-static void add(struct node *node, struct proposal *proposal)
+/* A proposal that awaits admission is a ring by itself. */
+static void add(struct node *node, struct proposal *proposal, bool admitted)
 {
     node->request.proposals.count++;
-    ring_add(&node->request.proposals.queued, proposal);
+    ring_open(proposal);
+    if (admitted) ring_add(&node->request.proposals.queued, proposal);
 }
 
 /* Returns the call's guard, with the caller added if access control or the journal needs it. Returns NULL
@@ -108,7 +110,7 @@ void proposals_add_call(struct node *node, struct call *call)
         return;
     }
     pending_add(node->pending, call);
-    add(node, proposal);
+    add(node, proposal, admission_request(node, &proposal->ticket, call));
 }
 
 void proposals_add_own(struct node *node, const struct operation *operation, const void *args)
@@ -117,13 +119,14 @@ void proposals_add_own(struct node *node, const struct operation *operation, con
     proposal->operation = operation;
     proposal->args = record_copy(operation->args, args, &proposal->arena, NULL, NULL);
     proposal->number = ++node->request.proposals.own_number;
-    add(node, proposal);
+    add(node, proposal, true);
 }
 
 /* Removes the proposal from its ring. The proposal of a call is freed later, with the call. */
 static void drop(struct node *node, struct proposal *proposal)
 {
     ring_remove(proposal);
+    admission_end(node, &proposal->ticket);
     node->request.proposals.count--;
     node->request.proposals.stream_bytes -= proposal->bytes;
     if (proposal->term) map_remove(&node->request.proposals.by_number, proposal->number);
@@ -155,6 +158,29 @@ static void fail_proposal(struct node *node, struct proposal *proposal, enum out
     CHECK(pending_end(node->pending, number, outcome, detail));
 }
 
+/* --- admission --- */
+
+static struct proposal *proposal_of(struct ticket *ticket)
+{
+    return CONTAINER_OF(ticket, struct proposal, ticket);
+}
+
+static void queue_admitted(struct node *node)
+{
+    for (struct ticket *ticket; (ticket = admission_next(node));)
+        ring_add(&node->request.proposals.queued, proposal_of(ticket));
+    for (struct ticket *ticket; (ticket = admission_excess(node));)
+        fail_proposal(node, proposal_of(ticket), OUTCOME_OVERLOADED,
+                      "more writes are waiting than the cluster can apply in time; retry later");
+}
+
+/* Queues the commands that await admission, when all queued commands are about to be discarded. */
+static void queue_waiting(struct node *node)
+{
+    for (struct ticket *ticket; (ticket = admission_take_any(node));)
+        ring_add(&node->request.proposals.queued, proposal_of(ticket));
+}
+
 /* --- sending --- */
 
 static void mark_sent(struct node *node, struct proposal *proposal, uint64_t term, uint64_t position)
@@ -168,22 +194,10 @@ static void mark_sent(struct node *node, struct proposal *proposal, uint64_t ter
     if (proposal->call) pending_sent(node->pending, proposal->number, node->request.session.id);
 }
 
-static uint64_t rewritten_bytes(struct rows *rows, const struct operation *operation, const void *args)
-{
-    uint64_t bytes = operation->rewrites ? operation->rewrites(rows, args) : 0;
-    const struct operation_item *part;
-    if (operation == operation_txn || operation == operation_guarded)
-        for (size_t i = 0; (part = operation_part(operation, args, i)); i++)
-            bytes += rewritten_bytes(rows, part->operation, part->args);
-    return bytes;
-}
-
-/* A small command can make every node rewrite large values. These bytes count as well, on the leader too, so
- * that such commands cannot pile up in the log. */
 static void count_in_stream(struct node *node, struct proposal *proposal, size_t sent_bytes)
 {
-    proposal->bytes = sent_bytes + rewritten_bytes(node->rows, proposal->operation, proposal->args);
-    node->request.proposals.stream_bytes += proposal->bytes;
+    proposal->bytes = sent_bytes;
+    node->request.proposals.stream_bytes += sent_bytes;
 }
 
 /* The node's own commands may enter a full stream, because a marker may be needed to empty it. */
@@ -216,7 +230,6 @@ static void propose_here(struct node *node)
         CHECK(node_propose(node, proposal->operation, proposal->args, node->request.session.id,
                            proposal->number));
         proposals->proposed_bytes += node->payload.size + PROPOSAL_OVERHEAD;
-        count_in_stream(node, proposal, 0);
     }
 }
 
@@ -325,6 +338,7 @@ static void fail_old_sessions(struct node *node)
 
 void proposals_send(struct node *node)
 {
+    queue_admitted(node);
     if (batching_postpones(node)) return;
     if (!node_open_term(node)) return;
     if (!node->request.session.id) {
@@ -342,6 +356,7 @@ void proposals_send(struct node *node)
 
 bool proposals_idle(const struct node *node)
 {
+    if (admission_has_next(node)) return false;
     bool has_next = stream_takes_next(&node->request.proposals);
     return !has_next || !node->request.session.id || !node_open_term(node) || raft_transferring(node->raft) ||
            batching_until_ms(node) || batch_is_full(node);
@@ -366,6 +381,13 @@ static void fail_rejected_before(struct node *node, const struct proposal *appli
     }
 }
 
+void proposals_measured(struct node *node, uint64_t origin, uint64_t number, uint64_t took_us)
+{
+    struct proposal *proposal = number ? map_get(&node->request.proposals.by_number, number) : NULL;
+    if (proposal && proposal->call && proposal->session == origin)
+        admission_measured(node, &proposal->ticket, took_us);
+}
+
 void proposals_applied(struct node *node, uint64_t origin, uint64_t number)
 {
     struct proposal *proposal = number ? map_get(&node->request.proposals.by_number, number) : NULL;
@@ -387,6 +409,7 @@ void proposals_term_applied(struct node *node, uint64_t term)
 
 void proposals_refuse(struct node *node, enum outcome outcome, const char *detail, bool all)
 {
+    if (all) queue_waiting(node);
     struct proposal *head = &node->request.proposals.queued;
     for (struct proposal *at = head->next, *next; at != head; at = next) {
         next = at->next;
@@ -404,10 +427,12 @@ void proposals_forget_sent(struct node *node)
 void proposals_free(struct node *node)
 {
     struct proposal *heads[] = {&node->request.proposals.queued, &node->request.proposals.sent};
+    queue_waiting(node);
     for (size_t i = 0; i < 2; i++)
         // NOLINTNEXTLINE(clang-analyzer-unix.Malloc): drop unlinks a proposal before it frees it
         while (heads[i]->next && heads[i]->next != heads[i]) drop(node, heads[i]->next);
     map_free(&node->request.proposals.by_number);
+    admission_free(node);
     batching_free(node);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/map.h"
 #include "coordd/node/node.h"
+#include "coordd/node/request/admission.h"
 #include "coordd/node/wire.h"
 #include "raft/raft.h"
 
@@ -24,12 +25,13 @@ struct proposal {
     struct proposal *previous, *next;
     const struct operation *operation;
     const void *args;
-    struct call *call; /* The call whose arena holds this struct; NULL for the node's own commands. */
-    uint64_t number;   /* The request number. */
-    uint64_t session;  /* The session under which it was sent. */
-    uint64_t term;     /* The term in which it was sent; 0 if it is still queued. */
-    uint64_t position; /* The position in the stream; 0 if this node was the leader. */
-    size_t bytes;      /* Its share of stream_bytes. */
+    struct call *call;    /* The call whose arena holds this struct; NULL for the node's own commands. */
+    uint64_t number;      /* The request number. */
+    uint64_t session;     /* The session under which it was sent. */
+    uint64_t term;        /* The term in which it was sent; 0 if it is still queued. */
+    uint64_t position;    /* The position in the stream; 0 if this node was the leader. */
+    size_t bytes;         /* Its share of stream_bytes. */
+    struct ticket ticket; /* Only a client's command needs admission. */
     struct arena arena;
 };
 
@@ -42,13 +44,12 @@ struct follower_stream { /* The leader's view of the command stream of another n
 struct proposals {
     struct proposal queued, sent; /* The heads of two circular lists, both in sending order. */
     struct map by_number;         /* The proposals in `sent`. */
-    size_t count;                 /* The number of proposals in both lists. */
+    size_t count;                 /* The proposals in both lists, and those that await admission. */
     uint64_t own_number;          /* The number of the node's newest own command. */
     uint64_t term, session, next; /* This node's stream, and the next position in it. */
-    size_t
-        stream_bytes; /* What the proposals in `sent` took on the link, and the values that they rewrite. */
-    uint64_t activity_ms;    /* When the stream last made progress, was sent or was probed. */
-    uint64_t proposed_bytes; /* The total that this node has appended to the log for its own clients. */
+    size_t stream_bytes;          /* What the proposals in `sent` took on the link. */
+    uint64_t activity_ms;         /* When the stream last made progress, was sent or was probed. */
+    uint64_t proposed_bytes;      /* The total that this node has appended to the log for its own clients. */
     struct follower_stream streams[RAFT_MEMBERS_MAX];
     size_t stream_count;
 };
@@ -58,6 +59,8 @@ void proposals_add_call(struct node *node, struct call *call);
 void proposals_add_own(struct node *node, const struct operation *operation, const void *args);
 /* Appends the queued commands to the log or sends them to the leader, as far as that is possible now. */
 void proposals_send(struct node *node);
+/* Reports how long the entry of a command took to apply. Call it before proposals_applied. */
+void proposals_measured(struct node *node, uint64_t origin, uint64_t number, uint64_t took_us);
 void proposals_applied(struct node *node, uint64_t origin, uint64_t number);
 void proposals_term_applied(struct node *node, uint64_t term);
 /* Called when this node has become the leader. Requests that the other members resend their commands. */

@@ -14,11 +14,11 @@
 #include "coord/primitive/lease/lease.h"
 #include "coord/primitive/lease/lease_clock.h"
 #include "coordd/node/context.h"
-#include "coordd/node/disk/backups.h"
 #include "coordd/node/leader/lease_handoff.h"
 #include "coordd/node/request/jwt_callers.h"
 #include "coordd/node/request/pending.h"
 #include "coordd/node/request/postponed.h"
+#include "coordd/node/request/reads.h"
 #include "coordd/node/request/renewals.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/time/entry_time.h"
@@ -90,13 +90,6 @@ static void begin_apply(struct node *node, struct apply *apply)
 {
     struct state_mark mark = state_mark(node->contents.state);
     apply_begin(apply, node->rows, &node->arena, node->apply.index, mark.term, node_read_time_ms(node));
-}
-
-static void query(struct node *node, struct apply *apply, const struct operation *operation, const void *args)
-{
-    if ((operation->flags & OPERATION_AT_LEADER) && node->leader.term)
-        apply->heartbeats = apply->writable_heartbeats = node->heartbeats;
-    coord_query(apply, operation, args);
 }
 
 /* Whether only the leader can run the query, regardless of which node has the client. */
@@ -201,16 +194,28 @@ static void open_round(struct node *node, struct read_request *request)
 {
     bool renewal = request->kind == READ_CALL && request->call->operation->kind == OPERATION_RENEWAL;
     request->round = raft_read(node->raft);
+    request->confirmed = false;
     if ((renewal || request->kind == READ_SESSION) && !node_is_alone(node)) prepare(node, request);
     if (request->renews) renewals_announce(node, request);
 }
 
+/* Returns how many forwarded queries may be outstanding, so that their responses fit into the link's queue. */
+static size_t forwarded_max(struct node *node)
+{
+    size_t bytes = node->request.read_index.response_bytes;
+    return node_is_crowded(node) ? 0 : 1 + FORWARDED_RESULT_MAX / (bytes ? bytes : FORWARDED_RESULT_MAX / 4);
+}
+
 void read_index_send(struct node *node)
 {
+    size_t forwarded = 0;
+    node->request.read_index.holds_back = false;
     if (!node_open_term(node)) return;
     for (struct read_request *request = node->request.read_index.first; request; request = request->next) {
         if (node->leader.term) {
             if (!request->round) open_round(node, request);
+        } else if (is_for_leader(request) && forwarded++ >= forwarded_max(node) && !request->sent_ms) {
+            node->request.read_index.holds_back = true;
         } else if (!request->confirmed && request->kind != READ_REMOTE && request->kind != READ_REMOTE_CALL) {
             if (!request->sent_ms) prepare(node, request);
             if (!request->sent_ms || node->now_ms >= request->sent_ms + resend_ms(node))
@@ -272,6 +277,8 @@ bool read_index_receive_response(struct node *node, const struct wire_answer *wi
                                        .detail = arena_copy(&call->arena, wire->detail)};
     request->confirmed = true;
     request->index = wire->revision;
+    size_t decayed = node->request.read_index.response_bytes * 7 / 8, size = wire->data.size + 8192;
+    node->request.read_index.response_bytes = size > decayed ? size : decayed;
     return true;
 }
 
@@ -305,6 +312,7 @@ void read_index_receive_call(struct node *node, uint64_t from, const struct oper
                              const struct wire_call *wire)
 {
     if (!node->leader.term || operation->kind != OPERATION_QUERY) return;
+    if (reads_has_remote(node, from, wire->number)) return;
     for (const struct read_request *request = node->request.read_index.first; request;
          request = request->next)
         if (request->kind == READ_REMOTE_CALL && request->from == from &&
@@ -320,37 +328,15 @@ void read_index_receive_call(struct node *node, uint64_t from, const struct oper
         request->operation = NULL;
 }
 
-static void serve_remote_call(struct node *node, struct read_request *request)
-{
-    struct apply apply;
-    struct buffer data = {0};
-    begin_apply(node, &apply);
-    if (!request->operation) return;
-    query(node, &apply, request->operation, request->args);
-    const struct answer *answer = apply.answers;
-    struct wire_answer wire = {.number = request->remote_number,
-                               .outcome = answer->outcome,
-                               .revision = node->apply.index,
-                               .detail = answer->detail};
-    if (answer->shape) {
-        wire.shape = answer->shape == request->operation->result ? WIRE_RESULT : WIRE_REFUSAL;
-        CHECK(wire.shape == WIRE_RESULT || answer->shape == request->operation->refusal);
-        record_encode_at(answer->shape, answer->data, level_of(node->rows), &data);
-        wire.data = buffer_slice(&data);
-    }
-    node_send(node, request->from, WIRE_ANSWER, &wire);
-    buffer_free(&data);
-    arena_reset(&node->arena);
-}
-
 /* --- responding to clients --- */
 
 /* Rejects a min_revision that the leader has not reached either, instead of waiting for it. */
-static bool refuse_revision(const struct node *node, const struct read_request *request, struct apply *apply)
+static bool refuse_revision(struct node *node, const struct read_request *request)
 {
     uint64_t reached = node->leader.term ? node->status.last_index : request->index;
+    struct answer answer = {.outcome = OUTCOME_MIN_REVISION_AHEAD};
     if (request->call->min_revision <= reached) return false;
-    apply_answer(apply, OUTCOME_MIN_REVISION_AHEAD, NULL, NULL);
+    pending_reply(node->pending, request->call, &answer, node->apply.index);
     return true;
 }
 
@@ -369,6 +355,24 @@ static void recheck_permission(struct node *node, struct call *call)
     postponed_add(node, call); /* The call is submitted again in the next turn. */
 }
 
+static bool serve_renewal(struct node *node, struct read_request *request)
+{
+    struct apply apply;
+    begin_apply(node, &apply);
+    bool done = renewals_done(node, request, &apply);
+    CHECK(!done || apply.answers);
+    if (done && node->leader.term) {
+        pending_reply(node->pending, request->call, apply.answers, node->apply.index);
+    } else if (done) {
+        renewals_reply(node, request, apply.answers);
+    } else if (!node->leader.term) {
+        reset_request(&node->request.read_index, request);
+        node_run_again(node);
+    }
+    arena_reset(&node->arena);
+    return done;
+}
+
 static bool serve_call(struct node *node, struct read_request *request)
 {
     struct call *call = request->call;
@@ -377,37 +381,10 @@ static bool serve_call(struct node *node, struct read_request *request)
         recheck_permission(node, call);
         return true;
     }
-    if (backups_take(node, call)) return true;
-    struct apply apply;
-    begin_apply(node, &apply);
-    apply.caller = call->caller;
-    struct answer answer;
-    bool renewal = call->operation->kind == OPERATION_RENEWAL;
-    bool done = true, kept = false;
-    if (renewal) {
-        done = renewals_done(node, request, &apply);
-        if (!done && !node->leader.term) {
-            reset_request(&node->request.read_index, request);
-            node_run_again(node);
-        }
-    } else if (call->min_revision > node->apply.index)
-        done = refuse_revision(node, request, &apply);
-    else
-        query(node, &apply, call->operation, call->args);
-    if (done) {
-        CHECK(apply.answers);
-        answer = *apply.answers;
-        bool read = !renewal && call->min_revision <= node->apply.index;
-        kept = read && watches_keep(node->watches, call, &apply, &answer);
-    }
-    if (done && !kept) {
-        if (renewal && !node->leader.term)
-            renewals_reply(node, request, &answer);
-        else
-            pending_reply(node->pending, call, &answer, node->apply.index);
-    }
-    arena_reset(&node->arena);
-    return done;
+    if (call->operation->kind == OPERATION_RENEWAL) return serve_renewal(node, request);
+    if (call->min_revision > node->apply.index) return refuse_revision(node, request);
+    reads_add(node, call, true);
+    return true;
 }
 
 static void deliver_forwarded_response(struct node *node, struct read_request *request)
@@ -435,6 +412,7 @@ static bool serve_request(struct node *node, struct read_request *request)
     if (!node->leader.term && request->confirmed) age_remaining_ttls(node, request);
     if (request->answer) {
         deliver_forwarded_response(node, request);
+        if (node->request.read_index.holds_back) node_run_again(node);
         return true;
     }
     switch (request->kind) {
@@ -443,7 +421,9 @@ static bool serve_request(struct node *node, struct read_request *request)
     case READ_REMOTE:
         return renewals_serve_remote(node, request);
     case READ_REMOTE_CALL:
-        serve_remote_call(node, request);
+        if (request->operation)
+            reads_add_remote(node, request->from, request->remote_number, request->operation, request->args,
+                             &request->arena);
         return true;
     case READ_SESSION:
         if (node->leader.term && !renewals_may_renew(node, request, 0, node->request.session.id))
@@ -467,15 +447,22 @@ static bool serve_request(struct node *node, struct read_request *request)
     return true;
 }
 
-static bool is_ready(struct node *node, const struct read_request *request)
+/* The leader waits only for the entries that were committed when the round was confirmed. Later entries are
+ * concurrent with the request, so a steady stream of writes cannot delay it. */
+static void note_confirmed(struct node *node, struct read_request *request)
 {
-    bool reads = request->kind == READ_CALL && request->call->operation->kind == OPERATION_QUERY;
-    if (reads && node_is_crowded(node)) return false; /* The response could be another large one. */
+    if (request->confirmed || !request->round || request->round > raft_round_confirmed(node->raft)) return;
+    request->confirmed = true;
+    request->index = raft_committed(node->raft);
+}
+
+static bool is_ready(struct node *node, struct read_request *request)
+{
     /* The leader's response need not wait for the local state, unless access control or `since` depends on
      * it. This node's own events will show whether anything changes later. */
     if (request->answer && !node->request.authorization.on && !request->call->since_given) return true;
     if (node->leader.term && is_for_leader(request) && !heartbeats_ready(node->heartbeats)) return false;
-    if (node->leader.term) return request->round && request->round <= raft_round_confirmed(node->raft);
+    if (node->leader.term) note_confirmed(node, request);
     return request->confirmed && node->apply.index >= request->index;
 }
 
@@ -499,7 +486,9 @@ void read_index_respond(struct node *node)
     node->request.read_index.end = &node->request.read_index.first;
     for (struct read_request *next; request; request = next) {
         next = request->next;
-        if (is_ready(node, request) && serve_request(node, request))
+        bool reads = request->kind == READ_CALL && call_is_read(request->call);
+        bool dropped = reads && reads_drop_abandoned(node, request->call);
+        if (dropped || (is_ready(node, request) && serve_request(node, request)))
             discard(node, request);
         else
             append(&node->request.read_index, request);

@@ -3,7 +3,7 @@
  *
  * A request is served after a quorum has confirmed a read round that began after the request arrived. The
  * leader opens that round itself. A follower sends the request to the leader, and repeats it until it has
- * a reply. */
+ * a reply. A read whose round is confirmed continues in reads.h. */
 #ifndef COORDD_NODE_REQUEST_READ_INDEX_H
 #define COORDD_NODE_REQUEST_READ_INDEX_H
 
@@ -42,8 +42,8 @@ struct read_request {
     struct slice *notes;    /* The heartbeat notes that go with the leases, or NULL. */
     bool *announced;        /* On the leader, whether the round announces the lease (contacts.h). */
     struct answer *answer;  /* The leader's response to a forwarded query. */
-    bool confirmed;         /* The leader has replied. */
-    uint64_t index;         /* The read index of that reply, or the revision of `answer`. */
+    bool confirmed;         /* The leader has replied, or a quorum has confirmed the leader's round. */
+    uint64_t index;         /* The read index at that time, or the revision of `answer`. */
     uint64_t time_ms;       /* The leader's entry time in that reply, or 0. */
     struct arena arena;
 };
@@ -52,6 +52,8 @@ struct read_index {
     struct read_request *first, **end;
     struct map by_number; /* The requests that were sent to the leader. */
     uint64_t last_number;
+    size_t response_bytes; /* The size of the leader's recent responses to forwarded queries; 0 if unknown. */
+    bool holds_back;       /* A query was not forwarded, because too many responses are outstanding. */
 };
 
 /* Requests are numbered from last_number + 1. */
@@ -62,7 +64,7 @@ void read_index_add_call(struct node *node, struct call *call);
 void read_index_renew_session(struct node *node);
 /* Opens read rounds, or sends requests to the leader. Call it before the Raft output is taken. */
 void read_index_send(struct node *node);
-/* Serves every request that is ready. Call it after applying entries. */
+/* Serves or queues every request that is ready. Call it after applying entries. */
 void read_index_respond(struct node *node);
 /* Starts this node's requests again and drops those of followers, because the leader has changed. */
 void read_index_restart(struct node *node);

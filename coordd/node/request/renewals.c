@@ -36,6 +36,7 @@ bool renewals_may_renew(struct node *node, struct read_request *request, size_t 
     if (lease_clock_state(node->leases, lease) == LEASE_GONE) return true; /* The renewal will fail. */
     if (node_is_alone(node)) return contacts_add_renewal(node, lease);
     request->round = 0;
+    request->confirmed = false;
     node_run_again(node);
     return false;
 }

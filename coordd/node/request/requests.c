@@ -1,7 +1,8 @@
-/* Commands go to proposals.c, and linearizable reads and renewals go to read_index.c. Stale reads and
- * notices are handled here. */
+/* Commands go to proposals.c, linearizable reads and renewals to read_index.c, and stale reads to reads.c.
+ * Notices are handled here. */
 #include "coordd/node/request/requests.h"
 
+#include "api/call/release.h"
 #include "base/check.h"
 #include "coord/coord.h"
 #include "coord/level.h"
@@ -25,61 +26,12 @@
 #include "coordd/node/request/presence.h"
 #include "coordd/node/request/proposals.h"
 #include "coordd/node/request/read_index.h"
+#include "coordd/node/request/reads.h"
 #include "coordd/node/request/session.h"
 #include "coordd/node/wire.h"
 #include "coordd/watch/watch.h"
 
 #include <stdlib.h>
-
-/* --- stale reads --- */
-
-/* Returns an upper bound on how stale the local state is. */
-static uint64_t age_ms(const struct node *node)
-{
-    if (node->leader.term && raft_config_in_force(node->raft)->member_count == 1) return 0;
-    return node->now_ms > node->apply.current_ms ? node->now_ms - node->apply.current_ms : 0;
-}
-
-static void serve_stale_read(struct node *node, struct call *call)
-{
-    if (backups_take(node, call)) return;
-    struct apply apply;
-    struct state_mark mark = state_mark(node->contents.state);
-    call->age_ms = age_ms(node);
-    apply_begin(&apply, node->rows, &node->arena, node->apply.index, mark.term, node_read_time_ms(node));
-    apply.caller = call->caller;
-    coord_query(&apply, call->operation, call->args);
-    struct answer answer;
-    if (!watches_keep(node->watches, call, &apply, &answer))
-        pending_reply_stale(node->pending, call, &answer, node->apply.index);
-    arena_reset(&node->arena);
-}
-
-static void serve_stale_reads(struct node *node)
-{
-    while (node->request.stale_reads.first && !node_is_crowded(node)) {
-        struct call *call = node->request.stale_reads.first;
-        node->request.stale_reads.first = call->next;
-        if (!node->request.stale_reads.first)
-            node->request.stale_reads.end = &node->request.stale_reads.first;
-        serve_stale_read(node, call);
-    }
-}
-
-static void reject_stale_reads(struct node *node, enum outcome outcome, const char *detail)
-{
-    for (struct call *call = node->request.stale_reads.first, *next; call; call = next) {
-        next = call->next;
-        pending_refuse(node->pending, call, outcome, detail);
-    }
-    requests_open(node);
-}
-
-void requests_open(struct node *node)
-{
-    node->request.stale_reads.first = NULL;
-    node->request.stale_reads.end = &node->request.stale_reads.first;
-}
 
 /* --- calls --- */
 
@@ -96,21 +48,19 @@ static void submit_command(struct node *node, struct call *call)
         pending_refuse(node->pending, call, OUTCOME_SENSELESS, keys_error);
     else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
-    else if (node->request.proposals.count >= PROPOSALS_MAX)
+    else if (node->request.proposals.count >= PROPOSALS_MAX && !command_releases(call->operation, call->args))
         pending_refuse(node->pending, call, OUTCOME_OVERLOADED,
                        "too many requests are waiting to be committed; retry later");
     else
         proposals_add_call(node, call);
 }
 
+/* A stale read needs the leader too if this node has not reached its min_revision. */
 static void submit_read(struct node *node, struct call *call)
 {
-    if (call->stale && call->min_revision <= node->apply.index) {
-        call->next = NULL;
-        *node->request.stale_reads.end = call;
-        node->request.stale_reads.end = &call->next;
-        /* A stale read gets here too if it needs a revision that only the leader can supply. */
-    } else if (is_held_too_long(node))
+    if (call->stale && call->min_revision <= node->apply.index)
+        reads_add(node, call, false);
+    else if (is_held_too_long(node))
         pending_refuse(node->pending, call, OUTCOME_NO_LEADER, members_missing(node));
     else
         read_index_add_call(node, call);
@@ -118,7 +68,7 @@ static void submit_read(struct node *node, struct call *call)
 
 static bool is_blocked(const struct node *node, const struct call *call)
 {
-    bool command = call->operation->kind == OPERATION_COMMAND;
+    bool command = call->operation->kind == OPERATION_COMMAND && !call->read_only;
     /* Streams are served from the applied state. */
     if (call->operation->kind == OPERATION_STREAM) return false;
     return node->disk.saving.blocked &&
@@ -141,7 +91,7 @@ void requests_calls(struct node *node, struct call *calls)
             continue;
         else if ((call->needs_fresh_check = authorize_needs_read_index(node, call)))
             read_index_add_call(node, call);
-        else if (call->operation->kind == OPERATION_COMMAND)
+        else if (call->operation->kind == OPERATION_COMMAND && !call->read_only)
             submit_command(node, call);
         else if (call->operation->kind == OPERATION_CLUSTER)
             cluster_admin_take(node, call);
@@ -150,7 +100,6 @@ void requests_calls(struct node *node, struct call *calls)
         else
             submit_read(node, call);
     }
-    serve_stale_reads(node);
 }
 
 /* A client whose wait has ended gets the newest state, and the time that it has waited does not count
@@ -163,7 +112,6 @@ void requests_rerun_reads(struct node *node, struct call *calls)
         call->arrived_ms = node->now_ms;
         submit_read(node, call);
     }
-    serve_stale_reads(node);
 }
 
 void requests_refuse_all(struct node *node, enum outcome outcome, const char *detail)
@@ -172,7 +120,7 @@ void requests_refuse_all(struct node *node, enum outcome outcome, const char *de
     read_index_reject(node, outcome, detail, true);
     cluster_admin_end(node, outcome);
     backups_refuse(node, outcome);
-    reject_stale_reads(node, outcome, detail);
+    reads_reject_all(node, outcome, detail);
     jwt_callers_refuse(node, outcome, detail);
 }
 
@@ -317,8 +265,6 @@ void requests_gone(struct node *node, struct notice *gone)
         levels_client_gone(node, notice->number);
         jwt_callers_gone(node, notice->number);
         backups_client_gone(node, notice->number);
-        for (struct call *call = node->request.stale_reads.first; call; call = call->next)
-            call->wait_expired |= call->number == notice->number;
         free(notice);
     }
     release_stream_grants(node);

@@ -7,12 +7,6 @@
 
 struct node;
 
-/* Reads of this node's own state. They wait here while node_is_crowded is true. */
-struct stale_reads {
-    struct call *first, **end;
-};
-
-void requests_open(struct node *node);
 /* Handles the notices, except those about disconnected clients. It returns those, and the caller passes them
  * to requests_gone after the calls, because a client may disconnect in the turn in which its call arrives. */
 struct notice *requests_notices(struct node *node, struct notice *notices);

@@ -124,6 +124,7 @@ static inline void open_node(struct node *node, uint64_t id)
 static inline void close_node(struct node *node)
 {
     read_index_free(node);
+    reads_free(node);
     proposals_free(node);
     watches_free(node->watches);
     heartbeats_free(node->heartbeats);
@@ -172,6 +173,8 @@ static inline void turn(void)
     apply_committed(node);
     read_index_respond(node);
     leader_tasks_confirmed(node);
+    reads_begin_turn(node);
+    reads_serve(node);
     pending_deliver(node->pending);
     arena_reset(&node->turn);
 }

@@ -15,7 +15,7 @@
 #include "tests/unit/cmocka_all.h"
 
 static uint64_t backlog;
-static size_t buffered_pages, entry_pages;
+static size_t buffered_pages, entry_pages, entry_bytes;
 
 uint64_t boottime_ms(void)
 {
@@ -48,6 +48,7 @@ const struct raft_entry *raft_entry_at(const struct raft *raft, uint64_t index)
     static struct raft_entry entry = {.kind = RAFT_NOOP};
     (void)raft;
     entry.index = index;
+    entry.payload.size = entry_bytes;
     return &entry;
 }
 
@@ -90,7 +91,7 @@ static uint64_t most_per_turn(uint64_t entries, size_t pages)
 
 static void a_turn_adds_a_bounded_amount_to_the_write_buffer(void **state)
 {
-    enum { LARGEST_VALUE_PAGES = 384, TOO_LARGE_BACKLOG = BACKLOG_BYTES_MAX / ENTRY_BYTES + 100 };
+    enum { LARGEST_VALUE_PAGES = 384, TOO_LARGE_BACKLOG = 16384 };
     (void)state;
     assert_int_equal(most_per_turn(1000, 1), 1000);
     assert_int_equal(most_per_turn(1000, LARGEST_VALUE_PAGES), 6);
@@ -98,8 +99,28 @@ static void a_turn_adds_a_bounded_amount_to_the_write_buffer(void **state)
     assert_int_equal(most_per_turn(3, 100000), 1);
 }
 
+static void the_entries_in_memory_are_bounded_in_bytes(void **state)
+{
+    struct node *node = memory_new(sizeof *node);
+    (void)state;
+    memory_set_limit(384 << 20);
+    node->now_ms = node->settings.election_ms = 1000;
+    backlog = 100, entry_pages = APPLY_PAGES, buffered_pages = 0, entry_bytes = 1 << 20;
+    applying_committed(node);
+    assert_true(node->apply.overfull);
+    while (node->apply.index < backlog) applying_committed(node);
+    assert_false(node->apply.overfull);
+    assert_int_equal(node->apply.kept_count, memory_share(MEMORY_RAFT_ENTRIES) / 4 / entry_bytes);
+    backlog = 3000, entry_bytes = 100;
+    while (node->apply.index < backlog) applying_committed(node);
+    assert_int_equal(node->apply.kept_count, KEPT_ENTRIES);
+    assert_int_equal(node->apply.kept_bytes, KEPT_ENTRIES * entry_bytes);
+    free(node);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_turn_adds_a_bounded_amount_to_the_write_buffer)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_turn_adds_a_bounded_amount_to_the_write_buffer),
+                                       cmocka_unit_test(the_entries_in_memory_are_bounded_in_bytes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

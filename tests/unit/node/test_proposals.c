@@ -197,10 +197,11 @@ static void puts_that_keep_a_large_value_are_paced_like_large_commands(void **st
     for (size_t n = 0; n < 2; n++) {
         for (int i = 0; i < BACKLOG; i++)
             submit_put(nodes[n], (struct kv_put_args){.key = SLICE("k"), .ignore_value = true});
-        for (int i = 0; i < BACKLOG / 4; i++) {
+        for (size_t done = 0, count; done < BACKLOG; done += count) {
             turn(&world->leader);
             go_on(world, 100, 0);
-            assert_int_equal(take_answers(nodes[n], OUTCOME_OK), 4);
+            count = take_answers(nodes[n], OUTCOME_OK);
+            assert_in_range(count, 1, 4);
         }
     }
 }

@@ -15,7 +15,6 @@ static void the_last_look_is_in_a_turn_that_comes_at_once(void **state)
         .operation = operation_by_name(SLICE("kv.get")), .arrived_ms = 3000, .wait_expired = true};
     (void)state;
     read_index_open(&node, 0);
-    requests_open(&node);
     requests_rerun_reads(&node, &call);
     assert_ptr_equal(node.request.read_index.first->call, &call);
     assert_int_equal(call.arrived_ms, 10000);

@@ -1,0 +1,57 @@
+/* Admission control for the commands of this node's clients.
+ *
+ * A command in the log must be applied by every node, and renewals wait for the entries before them. Each node
+ * therefore keeps only ADMISSION_WINDOW_US of estimated work in flight in each of two lanes, one for light and
+ * one for heavy commands. The others wait here, where they can still be rejected. The node's own commands do
+ * not pass through this file. */
+#ifndef COORDD_NODE_REQUEST_ADMISSION_H
+#define COORDD_NODE_REQUEST_ADMISSION_H
+
+#include "api/call/mailbox.h"
+#include "coordd/node/request/costs.h"
+#include "coordd/node/request/fair_queue.h"
+
+#ifndef ADMISSION_WINDOW_US /* The simulator defines a smaller value, so that its few clients fill it. */
+#define ADMISSION_WINDOW_US 20000
+#endif
+
+enum { ADMISSION_WAIT_MS = 4000 }; /* A waiting command is rejected before its client would get a 504. */
+
+/* The state of one command, from admission_request to admission_end. */
+struct ticket {
+    struct fair_item item;
+    TAILQ_ENTRY(ticket) by_age;
+    struct cost_class class;
+    uint64_t since_ms;
+    uint64_t charged_us; /* Its share of the lane's window; 0 until it is admitted. */
+    size_t bytes;        /* Its share of the lane's waiting bytes. */
+};
+
+/* A struct of zeroes is idle. */
+struct admission {
+    struct admission_lane {
+        struct fair_queue waiting;
+        uint64_t in_flight_us;
+        size_t bytes;
+    } lanes[2];                      /* Indexed by cost_class.heavy. */
+    TAILQ_HEAD(, ticket) rejectable; /* The waiting commands that are not vital, oldest first. */
+};
+
+/* Returns true if the command may be proposed now. Otherwise it waits. */
+bool admission_request(struct node *node, struct ticket *ticket, const struct call *call);
+bool admission_has_next(const struct node *node);
+/* Returns a waiting command that may be proposed now, or NULL. */
+struct ticket *admission_next(struct node *node);
+/* Returns a waiting command that must be rejected, or NULL. It waits until admission_end is called. */
+struct ticket *admission_excess(const struct node *node);
+/* Ends the wait of any command and returns it, or returns NULL if none waits. */
+struct ticket *admission_take_any(struct node *node);
+/* Reports how long the entry of an admitted command took to apply. */
+void admission_measured(struct node *node, const struct ticket *ticket, uint64_t took_us);
+/* Call this when the command was applied or has failed. It does nothing for a ticket of zeroes. */
+void admission_end(struct node *node, struct ticket *ticket);
+uint64_t admission_next_ms(const struct node *node);
+/* No command may be waiting. */
+void admission_free(struct node *node);
+
+#endif

@@ -1,0 +1,42 @@
+/* Runs the reads that the local state may serve: stale reads, and linearizable reads whose read round is
+ * confirmed. The state only advances, so such a read stays linearizable however long it waits here.
+ *
+ * Each turn runs reads for about READS_BUDGET_US, in fair order, and none while the API threads hold too many
+ * unsent responses. Renewals do not wait here. */
+#ifndef COORDD_NODE_REQUEST_READS_H
+#define COORDD_NODE_REQUEST_READS_H
+
+#include "api/call/mailbox.h"
+#include "coordd/node/request/fair_queue.h"
+#include "coordd/node/wire.h"
+
+struct node;
+
+enum { READS_BUDGET_US = 10000 };
+
+/* A struct of zeroes is idle. */
+struct reads {
+    struct fair_queue queue;
+    struct map remote; /* The queued queries of followers. */
+    uint64_t spent_us; /* The time spent on reads in this turn. */
+    size_t served;     /* The number of reads in this turn. */
+};
+
+/* `confirmed` is false for a stale read. */
+void reads_add(struct node *node, struct call *call, bool confirmed);
+/* The leader queues a follower's query whose round is confirmed. This takes over the arena of `args`. */
+void reads_add_remote(struct node *node, uint64_t from, uint64_t number, const struct operation *operation,
+                      const void *args, struct arena *arena);
+bool reads_has_remote(const struct node *node, uint64_t from, uint64_t number);
+
+void reads_begin_turn(struct node *node);
+/* Whether the queued reads will probably take long enough that finished responses should be sent first. */
+bool reads_are_slow(const struct node *node);
+/* Runs reads until the turn's budget is spent, and rejects the excess. Call it after node_publish_state. */
+void reads_serve(struct node *node);
+/* Responds to a read whose client has gone, without running it. Returns false if the client still waits. */
+bool reads_drop_abandoned(struct node *node, struct call *call);
+void reads_reject_all(struct node *node, enum outcome outcome, const char *detail);
+void reads_free(struct node *node);
+
+#endif

@@ -1,0 +1,249 @@
+// links: daemon support -Wl,--allow-multiple-definition
+/* Fair queuing, admission control and the time budget of reads, with a clock that the tests control. */
+#include "api/call/release.h"
+#include "coord/primitive/txn.h"
+#include "coordd/clock.h"
+#include "tests/unit/node/leader_world.h"
+
+enum { AMPLE_MS = 20 * TURN_MS, MANY = 400, EXPENSIVE_US = 20000 };
+
+static uint64_t clock_us, step_us; /* Each reading advances the clock by step_us. */
+
+uint64_t steady_us(void)
+{
+    return clock_us += step_us;
+}
+
+/* --- the fair queue --- */
+
+static void drain(struct fair_queue *queue)
+{
+    while (fair_take(queue)) continue;
+    fair_free(queue);
+}
+
+static void flows_get_equal_time_whatever_their_items_cost(void **state)
+{
+    static struct fair_item cheap[MANY], expensive[MANY];
+    struct fair_queue queue = {0};
+    size_t cheap_count = 0, expensive_count = 0;
+    (void)state;
+    for (size_t i = 0; i < MANY; i++) expensive[i].cost_us = 1000, fair_add(&queue, 1, &expensive[i]);
+    for (size_t i = 0; i < MANY; i++) cheap[i].cost_us = 100, fair_add(&queue, 2, &cheap[i]);
+    while (cheap_count < MANY) {
+        const struct fair_item *item = fair_take(&queue);
+        assert_ptr_equal(item, item->cost_us == 100 ? &cheap[cheap_count++] : &expensive[expensive_count++]);
+    }
+    assert_in_range(expensive_count, MANY / 10 - 1, MANY / 10);
+    drain(&queue);
+}
+
+static void only_measured_work_makes_an_excess_and_the_largest_flow_loses_it(void **state)
+{
+    static struct fair_item items[MANY];
+    struct fair_item modest = {.cost_us = 1000}, vital = {.cost_us = 5000, .vital = true};
+    struct fair_queue queue = {0};
+    (void)state;
+    for (size_t i = 0; i < MANY; i++) items[i].cost_us = 1000, fair_add(&queue, 1, &items[i]);
+    fair_measured(&queue, fair_take(&queue), 10 * (uint64_t)FAIR_BACKLOG_US); /* The process was paused. */
+    assert_false(fair_has_excess(&queue));
+    for (size_t i = 0; i < 9; i++) fair_measured(&queue, fair_take(&queue), EXPENSIVE_US);
+    fair_add(&queue, 2, &modest);
+    fair_add(&queue, 3, &vital);
+    assert_ptr_equal(fair_victim(&queue), &items[MANY - 1]);
+    while (fair_has_excess(&queue)) fair_remove(&queue, fair_victim(&queue));
+    assert_in_range(queue.count, 40, FAIR_BACKLOG_US / EXPENSIVE_US);
+    assert_true(modest.flow && vital.flow);
+    while (fair_victim(&queue)) fair_remove(&queue, fair_victim(&queue));
+    assert_ptr_equal(fair_take(&queue), &vital);
+    for (size_t i = 0; i < MANY; i++) fair_add(&queue, 1, &items[i]);
+    assert_false(fair_has_excess(&queue)); /* A new burst is judged by its own measurements. */
+    drain(&queue);
+}
+
+/* --- admission --- */
+
+static struct ticket tickets[10000];
+
+/* Requests admission for the command `count` times, and returns how many are admitted immediately. */
+static size_t request_many(const struct call *call, size_t first, size_t count)
+{
+    size_t admitted = 0;
+    for (size_t i = first; i < first + count; i++)
+        admitted += admission_request(&world.leader, &tickets[i], call);
+    return admitted;
+}
+
+static void end_all(size_t count)
+{
+    for (size_t i = 0; i < count; i++) admission_end(&world.leader, &tickets[i]);
+}
+
+static void put_keys(size_t count)
+{
+    const struct operation *put = operation_by_name(SLICE("kv.put"));
+    for (size_t i = 0; i < count; i++) {
+        struct apply apply;
+        char words[48];
+        snprintf(words, sizeof words, "key=a/%zu value=x", i);
+        apply_begin(&apply, world.leader.rows, &world.arena, 1, 1, 1);
+        put->apply(&apply, words_args(&world.arena, put, words));
+    }
+}
+
+static void a_small_command_over_many_keys_enters_the_log_alone(void **state)
+{
+    (void)state;
+    const struct call *sweep = new_call(&world.leader, "kv.delete_prefix", "prefix=a/");
+    assert_int_equal(request_many(sweep, 0, 50), 50);
+    end_all(50);
+    put_keys(300);
+    assert_int_equal(request_many(sweep, 0, 50), 1);
+    assert_int_equal(request_many(new_call(&world.leader, "kv.put", "key=b value=x"), 50, 1), 1);
+    assert_null(admission_next(&world.leader));
+    admission_measured(&world.leader, &tickets[0], 2 * (uint64_t)EXPENSIVE_US);
+    admission_end(&world.leader, &tickets[0]);
+    assert_ptr_equal(admission_next(&world.leader), &tickets[1]);
+    assert_null(admission_next(&world.leader));
+    end_all(51);
+}
+
+static void a_burst_of_cheap_commands_speeds_up_and_loses_none(void **state)
+{
+    enum { COUNT = sizeof tickets / sizeof *tickets };
+    size_t admitted = request_many(new_call(&world.leader, "kv.put", "key=b value=x"), 0, COUNT), commits = 0;
+    (void)state;
+    assert_in_range(admitted, 64, 100);
+    for (size_t applied = 0; applied < COUNT; commits++) {
+        for (; applied < admitted; applied++) {
+            admission_measured(&world.leader, &tickets[applied], 20);
+            admission_end(&world.leader, &tickets[applied]);
+        }
+        while (admission_next(&world.leader)) admitted++;
+        assert_null(admission_excess(&world.leader));
+    }
+    assert_in_range(commits, 1, 12);
+}
+
+static void a_release_overtakes_the_writes_of_its_client_and_is_never_rejected(void **state)
+{
+    (void)state;
+    size_t admitted = request_many(new_call(&world.leader, "kv.put", "key=b value=x"), 0, MANY);
+    assert_int_equal(request_many(new_call(&world.leader, "lock.release", "name=a token=1"), MANY, 2), 0);
+    end_all(2);
+    const struct ticket *first = admission_next(&world.leader), *second = admission_next(&world.leader);
+    assert_true(first == &tickets[MANY] || second == &tickets[MANY]);
+    world.leader.now_ms += ADMISSION_WAIT_MS;
+    size_t rejected = 0;
+    for (struct ticket *ticket; (ticket = admission_excess(&world.leader)); rejected++)
+        admission_end(&world.leader, ticket);
+    assert_int_equal(rejected, MANY - admitted - 1);
+    assert_ptr_equal(admission_take_any(&world.leader), &tickets[MANY + 1]);
+    end_all(MANY + 2);
+}
+
+static void every_grant_can_be_released_under_overload(void **state)
+{
+    (void)state;
+    for (const struct primitive *const *primitive = primitives; *primitive; primitive++)
+        for (size_t i = 0; i < (*primitive)->operation_count; i++) {
+            const char *undo = (*primitive)->operations[i].undo;
+            if (undo) assert_true(command_releases(operation_by_name(slice_text(undo)), NULL));
+        }
+    struct operation_item items[] = {{operation_by_name(SLICE("kv.get")), NULL},
+                                     {operation_by_name(SLICE("kv.delete")), NULL},
+                                     {operation_by_name(SLICE("kv.put")), NULL}};
+    for (size_t count = 1; count <= 3; count++)
+        assert_int_equal(command_releases(operation_txn, &(struct txn_args){.then = {items, count}}),
+                         count == 2);
+}
+
+/* --- reads and renewals --- */
+
+static struct call *send_renewal(uint64_t lease)
+{
+    char arguments[32];
+    snprintf(arguments, sizeof arguments, "id=L%llx", (unsigned long long)lease);
+    struct call *call = new_call(&world.leader, "lease.renew", arguments);
+    read_index_add_call(&world.leader, call);
+    return call;
+}
+
+static uint64_t create_lease(void)
+{
+    const struct operation *create = operation_by_name(SLICE("lease.create"));
+    return commit(create, words_args(&world.arena, create, "ttl=1m"));
+}
+
+static void slow_reads_take_turns_and_those_of_departed_clients_never_run(void **state)
+{
+    struct call *reads[4];
+    uint64_t lease = create_lease();
+    (void)state;
+    step_us = READS_BUDGET_US;
+    for (size_t i = 0; i < 4; i++)
+        read_index_add_call(&world.leader, reads[i] = new_call(&world.leader, "lock.list", ""));
+    const struct call *renewal = send_renewal(lease);
+    for (uint64_t ms = 0; ms < AMPLE_MS && !renewal->outcome; ms += TURN_MS) run_connected(TURN_MS);
+    assert_int_equal(renewal->outcome, OUTCOME_OK);
+    assert_int_equal(reads[0]->outcome, OUTCOME_OK);
+    assert_int_equal(reads[1]->outcome, 0);
+    reads[1]->abandoned = true;
+    turn();
+    assert_int_equal(reads[1]->outcome, OUTCOME_OVERLOADED);
+    assert_int_equal(reads[2]->outcome, OUTCOME_OK);
+    assert_int_equal(reads[3]->outcome, 0);
+}
+
+/* Commits an entry, and confirms the open read rounds, without applying anything. */
+static void commit_unapplied(const struct operation *operation, const void *args)
+{
+    uint64_t index = node_propose(&world.leader, operation, args, 0, 0);
+    read_index_send(&world.leader);
+    for (int i = 0; i < 4; i++) net_turn(world.net, world.leader.identity.node), net_deliver_all(world.net);
+    assert_true(raft_committed(world.leader.raft) >= index);
+    read_index_respond(&world.leader);
+}
+
+static void a_renewal_waits_for_a_committed_revocation(void **state)
+{
+    char words[48];
+    uint64_t lease = create_lease();
+    (void)state;
+    snprintf(words, sizeof words, "id=L%llx", (unsigned long long)lease);
+    commit_unapplied(operation_lease_revoke, words_args(&world.arena, operation_lease_revoke, words));
+    const struct call *renewal = send_renewal(lease);
+    commit_unapplied(operation_deferred, &(struct deferred_args){0});
+    assert_int_equal(renewal->outcome, 0);
+    run_connected(AMPLE_MS);
+    assert_int_equal(renewal->outcome, OUTCOME_LEASE_OVER);
+}
+
+static void a_renewal_does_not_wait_for_entries_after_its_round(void **state)
+{
+    const struct call *renewal = send_renewal(create_lease());
+    (void)state;
+    commit_unapplied(operation_deferred, &(struct deferred_args){0});
+    apply_committed(&world.leader);
+    commit_unapplied(operation_deferred, &(struct deferred_args){0});
+    assert_true(world.leader.apply.index < raft_committed(world.leader.raft));
+    assert_int_equal(renewal->outcome, OUTCOME_OK);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, open_world, close_world)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(flows_get_equal_time_whatever_their_items_cost),
+        cmocka_unit_test(only_measured_work_makes_an_excess_and_the_largest_flow_loses_it),
+        cmocka_unit_test(every_grant_can_be_released_under_overload),
+        TEST(a_small_command_over_many_keys_enters_the_log_alone),
+        TEST(a_burst_of_cheap_commands_speeds_up_and_loses_none),
+        TEST(a_release_overtakes_the_writes_of_its_client_and_is_never_rejected),
+        TEST(slow_reads_take_turns_and_those_of_departed_clients_never_run),
+        TEST(a_renewal_waits_for_a_committed_revocation),
+        TEST(a_renewal_does_not_wait_for_entries_after_its_round),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
