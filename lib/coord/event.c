@@ -1,6 +1,7 @@
 #include "coord/event.h"
 
 #include "base/check.h"
+#include "coord/event_row.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/primitive/watch.h"
@@ -16,11 +17,6 @@ enum {
     ROW_BYTES = 256 * 1024
 };
 
-struct row {
-    uint64_t index, part, total, before, time_ms;
-    struct slice events; /* in the rows: until the next put or delete */
-};
-
 static struct key event_key(uint64_t index, uint64_t part)
 {
     struct key key = key_of(KEY_EVENT);
@@ -29,24 +25,24 @@ static struct key event_key(uint64_t index, uint64_t part)
     return key;
 }
 
-static void damaged(void)
+void event_row_damaged(void)
 {
     fatal("the state is damaged: a record of the event history cannot be decoded; restore this node from the "
           "others");
 }
 
-static void read_row(struct slice key, struct slice value, struct row *row)
+static void read_row(struct slice key, struct slice value, struct event_row *row)
 {
     key = slice_skip(key, 1);
     CHECK(take_u64be(&key, &row->index) && take_u64be(&key, &row->part));
     row->events = value;
     if (!take_varint(&row->events, &row->total) || !take_varint(&row->events, &row->before) ||
         !take_varint(&row->events, &row->time_ms))
-        damaged();
+        event_row_damaged();
 }
 
 /* The row at (index, part) or after it. */
-static bool row_from(struct rows *rows, uint64_t index, uint64_t part, struct row *row)
+bool event_row_from(struct rows *rows, uint64_t index, uint64_t part, struct event_row *row)
 {
     struct key from = event_key(index, part);
     struct slice key, value;
@@ -55,9 +51,9 @@ static bool row_from(struct rows *rows, uint64_t index, uint64_t part, struct ro
     return true;
 }
 
-static bool newest_row(struct rows *rows, struct row *row)
+bool event_row_last(struct rows *rows, uint64_t index, struct event_row *row)
 {
-    struct key end = event_key(UINT64_MAX, UINT64_MAX);
+    struct key end = event_key(index, UINT64_MAX);
     struct slice key, value;
     if (!rows_seek_back(rows, key_slice(&end), &key, &value)) return false;
     read_row(key, value, row);
@@ -97,30 +93,30 @@ static void encode(const struct event *event, uint64_t level, struct buffer *out
 
 /* --- reading --- */
 
-static struct event *decode_one(struct arena *arena, struct slice *from)
+struct event *event_decode(struct arena *arena, struct slice *from)
 {
     struct event *event = arena_alloc(arena, sizeof *event);
     struct slice codes, record;
     uint64_t size;
     if (!take_bytes(from, 2, &codes) || !take_varint(from, &size) || !take_bytes(from, size, &event->path) ||
         !take_varint(from, &size) || !take_bytes(from, size, &record))
-        damaged();
+        event_row_damaged();
     event->primitive = primitive_by_code(codes.data[0]);
     for (size_t i = 0; event->primitive && i < event->primitive->event_count; i++)
         if (event->primitive->events[i].code == codes.data[1]) event->kind = &event->primitive->events[i];
-    if (!event->kind) damaged();
+    if (!event->kind) event_row_damaged();
     void *data = arena_alloc(arena, event->kind->kept->size);
-    if (!record_decode(event->kind->kept, data, record, arena)) damaged();
+    if (!record_decode(event->kind->kept, data, record, arena)) event_row_damaged();
     event->shape = event->kind->kept;
     event->data = data;
     return event;
 }
 
-static struct event **decode(struct arena *arena, const struct row *row, struct event **end)
+static struct event **decode(struct arena *arena, const struct event_row *row, struct event **end)
 {
     struct slice from = arena_copy(arena, row->events);
     while (from.size) {
-        struct event *event = decode_one(arena, &from);
+        struct event *event = event_decode(arena, &from);
         event->revision = row->index;
         event->time_ms = row->time_ms;
         *end = event;
@@ -137,12 +133,12 @@ void events_complete(struct rows *rows, struct arena *arena, struct event *event
 
 struct event *events_next(struct rows *rows, struct arena *arena, uint64_t after)
 {
-    struct row row;
+    struct event_row row;
     struct event *events = NULL, **end = &events;
-    if (after == UINT64_MAX || !row_from(rows, after + 1, 0, &row)) return NULL;
+    if (after == UINT64_MAX || !event_row_from(rows, after + 1, 0, &row)) return NULL;
     for (uint64_t index = row.index; row.index == index;) {
         end = decode(arena, &row, end);
-        if (!row_from(rows, index, row.part + 1, &row)) break;
+        if (!event_row_from(rows, index, row.part + 1, &row)) break;
     }
     events_complete(rows, arena, events);
     return events;
@@ -150,8 +146,8 @@ struct event *events_next(struct rows *rows, struct arena *arena, uint64_t after
 
 uint64_t events_floor(struct rows *rows)
 {
-    struct row row;
-    return row_from(rows, 0, 0, &row) ? row.before : 0;
+    struct event_row row;
+    return event_row_from(rows, 0, 0, &row) ? row.before : 0;
 }
 
 /* --- keeping --- */
@@ -165,14 +161,14 @@ static bool leaves_something(struct slice events)
         if (!take_bytes(&events, 2, &codes) || !take_varint(&events, &size) ||
             !take_bytes(&events, size, &skipped) || !take_varint(&events, &size) ||
             !take_bytes(&events, size, &skipped))
-            damaged();
+            event_row_damaged();
         const struct primitive *primitive = primitive_by_code(codes.data[0]);
         if (primitive && primitive->event_gone) return true;
     }
     return false;
 }
 
-static void drop_row(struct apply *apply, const struct row *row)
+void event_row_drop(struct apply *apply, const struct event_row *row)
 {
     struct event *events = NULL;
     if (leaves_something(row->events)) decode(apply->arena, row, &events);
@@ -185,18 +181,19 @@ static void drop_row(struct apply *apply, const struct row *row)
 /* True when there is still too much, and enough was trimmed for one entry. Of the newest entry with events
  * only a later one trims, and leaves its last part: it may be larger than all that is kept, when many values
  * were deleted. */
-static bool trim(struct apply *apply, const struct row *newest, uint64_t rows_max)
+static bool trim(struct apply *apply, const struct event_row *newest, uint64_t rows_max)
 {
     bool budget = rule_holds(apply, RULE_HISTORY_TRIM_DEFERRED),
          later = budget && newest->index < apply->index;
     uint64_t most = budget ? TRIM_SLICE : TRIM_MOST, first_total = 0;
-    struct row row;
-    while (rows_max-- && row_from(apply->rows, 0, 0, &row)) {
+    struct event_row row;
+    while (rows_max-- && event_row_from(apply->rows, 0, 0, &row)) {
         if (newest->total - row.total <= EVENT_BYTES_KEPT) return false;
         if (row.index == newest->index && !later) return budget;
+        if (event_grace_keeps(apply, &row, newest)) return false;
         if (!first_total) first_total = row.total;
         if (row.total - first_total > most) return true;
-        drop_row(apply, &row);
+        event_row_drop(apply, &row);
     }
     return false;
 }
@@ -208,12 +205,13 @@ static void go_on_later(struct apply *apply)
 
 void events_deferred(struct apply *apply, struct slice tag)
 {
-    struct row newest;
+    struct event_row newest;
     (void)tag;
-    if (newest_row(apply->rows, &newest) && trim(apply, &newest, UINT64_MAX)) go_on_later(apply);
+    if (event_row_last(apply->rows, UINT64_MAX, &newest) && trim(apply, &newest, UINT64_MAX))
+        go_on_later(apply);
 }
 
-static void put_row(struct apply *apply, const struct row *row, struct slice events)
+static void put_row(struct apply *apply, const struct event_row *row, struct slice events)
 {
     struct key key = event_key(row->index, row->part);
     uint8_t room[1024];
@@ -229,12 +227,12 @@ static void put_row(struct apply *apply, const struct row *row, struct slice eve
 void events_keep(struct apply *apply)
 {
     if (!apply->events) return;
-    struct row row, newest = {0};
+    struct event_row row, newest = {0};
     uint8_t room[1024];
     struct buffer events = BUFFER_ON(room);
     uint64_t extra_bytes = 0;
-    newest_row(apply->rows, &newest);
-    row = (struct row){
+    event_row_last(apply->rows, UINT64_MAX, &newest);
+    row = (struct event_row){
         .index = apply->index, .total = newest.total, .before = newest.index, .time_ms = apply->time_ms};
     for (const struct event *event = apply->events; event; event = event->next) {
         size_t before = events.size;
@@ -255,16 +253,16 @@ void events_keep(struct apply *apply)
 
 void events_reset(struct apply *apply, uint64_t last)
 {
-    struct row row, newest = {0};
+    struct event_row row, newest = {0};
     struct key lost = key_of(KEY_LOST);
     key_number(&lost, apply->index);
     rows_set_number(apply->rows, key_slice(&lost), last);
-    newest_row(apply->rows, &newest);
-    while (row_from(apply->rows, 0, 0, &row)) {
-        drop_row(apply, &row);
+    event_row_last(apply->rows, UINT64_MAX, &newest);
+    while (event_row_from(apply->rows, 0, 0, &row)) {
+        event_row_drop(apply, &row);
         arena_reset(apply->arena);
     }
-    row = (struct row){
+    row = (struct event_row){
         .index = apply->index, .total = newest.total + 1, .before = apply->index, .time_ms = apply->time_ms};
     put_row(apply, &row, (struct slice){0});
 }
@@ -288,9 +286,9 @@ bool events_lost(struct rows *rows, uint64_t revision)
 
 void events_check(struct rows *rows, struct arena *arena)
 {
-    struct row row, last = {0};
+    struct event_row row, last = {0};
     bool first = true;
-    while (row_from(rows, last.index, first ? 0 : last.part + 1, &row)) {
+    while (event_row_from(rows, last.index, first ? 0 : last.part + 1, &row)) {
         CHECK(row.total > last.total && row.before <= row.index);
         if (!first) CHECK(row.before == last.index && (row.index > last.index || row.part == last.part + 1));
         struct event *events = NULL;

@@ -47,6 +47,8 @@ struct event {
     const void *data;
     /* Bytes kept elsewhere for this event, such as a value. They count toward the size of the history. */
     uint64_t extra_bytes;
+    /* If the event was read on its own (event_cursor.h), this leads to the later events in place of `next`. */
+    const struct event_cursor *cursor;
 };
 
 /* Emits an event in this entry. `data` is a struct of the kind's `kept` record and must live as long as
@@ -59,6 +61,9 @@ void event_add(struct apply *apply, const struct primitive *primitive, uint8_t k
 void events_keep(struct apply *apply);
 /* Continues trimming when there was too much to trim in one entry. */
 void events_deferred(struct apply *apply, struct slice tag);
+
+/* The `timer` hook that continues trimming when the grace period of a very large entry ends (event_grace.c). */
+void events_grace_ended(struct apply *apply, uint64_t at_ms, struct slice tag);
 
 /* Returns the events of the first entry after `after` that has any, or NULL if there is no such entry. The
  * list is allocated in the arena, and event_read has completed its events. */

@@ -441,4 +441,5 @@ const struct primitive watch_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .deferred = events_deferred,
+    .timer = events_grace_ended,
 };

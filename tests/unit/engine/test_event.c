@@ -236,8 +236,35 @@ static void the_newest_entry_is_trimmed_by_deferred_work(void **state)
     tell_many(world, 300, MIB);
     uint64_t newest = world->index;
     while (coord_has_deferred(world->rows)) coord_world_do(world, "pulse", "{}");
+    assert_int_equal(count(next(world, newest - 1)), 300); /* Watchers get time to read it. */
+    assert_in_range(coord_timer_ms(world->rows) - world->time_ms, 25000, 30000);
+    world->time_ms = coord_timer_ms(world->rows);
+    coord_world_do(world, "due", "{}");
+    while (coord_has_deferred(world->rows)) coord_world_do(world, "pulse", "{}");
     assert_int_equal(rows_memory_count(world->rows), KEPT_MIB);
     assert_int_equal(events_floor(world->rows), newest); /* who lacks a part lacks all of it */
+}
+
+static void a_very_large_entry_has_no_grace_period_below_level_6(void **state)
+{
+    struct coord_world *world = *state;
+    level_begin(world->rows, 5);
+    tell_many(world, 300, MIB);
+    uint64_t large = world->index;
+    while (coord_has_deferred(world->rows)) coord_world_do(world, "pulse", "{}");
+    assert_int_equal(events_floor(world->rows), large);
+    assert_int_equal(coord_timer_ms(world->rows), UINT64_MAX);
+}
+
+static void the_grace_period_ends_when_a_whole_history_follows(void **state)
+{
+    struct coord_world *world = *state;
+    tell_many(world, 300, MIB);
+    uint64_t large = world->index;
+    for (uint64_t i = 1; i < KEPT_MIB; i++) tell_one(world, "/guards/a", "x", MIB);
+    assert_true(events_floor(world->rows) < large);
+    tell_one(world, "/guards/a", "x", MIB);
+    assert_int_equal(events_floor(world->rows), large);
 }
 
 /* There later changes pay for it. */
@@ -460,6 +487,8 @@ int main(void)
         COORD_TEST(the_history_is_trimmed_by_size),
         COORD_TEST(what_is_far_too_much_is_deferred),
         COORD_TEST(the_newest_entry_is_trimmed_by_deferred_work),
+        COORD_TEST(a_very_large_entry_has_no_grace_period_below_level_6),
+        COORD_TEST(the_grace_period_ends_when_a_whole_history_follows),
         COORD_TEST(at_level_1_it_goes_by_and_by),
         COORD_TEST(the_floor_is_the_last_that_went),
         COORD_TEST(the_newest_entry_stays),

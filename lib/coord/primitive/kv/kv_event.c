@@ -4,6 +4,7 @@
 #include "coord/primitive/kv/kv.h"
 
 #include "base/check.h"
+#include "coord/event_cursor.h"
 
 const char *const kv_end_choices[] = {"deleted",     "released",    "expired", "revoked",    "broken",
                                       "transferred", "client_gone", "timeout", "downgraded", NULL};
@@ -168,6 +169,10 @@ static const void *read_put(struct apply *apply, struct slice key, uint64_t revi
 
 static bool is_put_later(const struct event *event, struct slice key)
 {
+    if (event->cursor) {
+        for (struct event_cursor later = *event->cursor; event_cursor_next(&later);)
+            if (is_of(&later.event, KV_PUT, key)) return true;
+    }
     while ((event = event->next))
         if (is_of(event, KV_PUT, key)) return true;
     return false;
