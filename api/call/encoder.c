@@ -119,8 +119,12 @@ const struct stream_encoder stream_encoders[STREAM_FORMS] = {
                        .event = ndjson_event,
                        .control = ndjson_control,
                        .keepalive = ndjson_keepalive},
-    [STREAM_ETCD] = {.event = etcd_frame_event, .control = etcd_frame_control},
-    [STREAM_ETCD_PREV] = {.event = etcd_frame_event_with_prev, .control = etcd_frame_control},
+    [STREAM_ETCD] = {.event = etcd_frame_event,
+                     .control = etcd_frame_control,
+                     .header_size = ETCD_FRAME_HEADER_SIZE},
+    [STREAM_ETCD_PREV] = {.event = etcd_frame_event_with_prev,
+                          .control = etcd_frame_control,
+                          .header_size = ETCD_FRAME_HEADER_SIZE},
 };
 
 void stream_heartbeat(uint64_t revision, enum stream_form form, struct buffer *out)

@@ -28,11 +28,15 @@ struct stream_encoder {
     /* A message that applications do not see, and that makes a client resume from revision 0 after a
      * disconnect. It is NULL if the clients of this form do not reconnect automatically. */
     const char *resume_from_zero;
+    /* One chunk may hold several events of a revision, except for the last one. Each event after the first is
+     * appended without this many leading bytes. */
+    size_t header_size;
 };
 
 extern const struct stream_encoder stream_encoders[STREAM_FORMS];
 
 /* api/etcd/watch_frame.c defines the encoders of etcd's forms. */
+enum { ETCD_FRAME_HEADER_SIZE = 2 + sizeof(uint64_t) }; /* kind, more, revision */
 void etcd_frame_event(const struct event *event, const char *type, bool more, struct buffer *out);
 void etcd_frame_event_with_prev(const struct event *event, const char *type, bool more, struct buffer *out);
 void etcd_frame_control(const char *type, uint64_t revision, bool resumable, struct slice detail,

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_share.h"
 
 /* --- chunks --- */
 
@@ -33,6 +34,25 @@ void chunk_release(struct chunk *chunk)
 uint64_t chunk_bytes_alive(void)
 {
     return atomic_load_explicit(&bytes_alive, memory_order_relaxed);
+}
+
+uint64_t chunk_bytes_budget(void)
+{
+    return memory_share(MEMORY_EVENTS);
+}
+
+/* The message is built from a copy of the chunks, and it may be larger than they are. */
+uint64_t chunk_bytes_per_revision(void)
+{
+    enum { MOST = 128 * 1024 * 1024, SHARE = 12 };
+    return memory_limit() / SHARE < MOST ? memory_limit() / SHARE : MOST;
+}
+
+/* One watcher can finish the largest revision although the last chunk of the others has exceeded the budget. */
+uint64_t chunk_bytes_ceiling(void)
+{
+    enum { LARGE_CHUNK = 8 * 1024 * 1024 };
+    return chunk_bytes_budget() + LARGE_CHUNK + chunk_bytes_per_revision();
 }
 
 /* --- batches --- */

@@ -15,6 +15,7 @@
 
 struct api_loop;
 struct dispatcher;
+struct exchange;
 struct stream; /* the API thread's end of a stream (stream_queue.c) */
 struct stream_batch;
 
@@ -31,6 +32,12 @@ void chunk_hold(struct chunk *chunk);
 void chunk_release(struct chunk *chunk);
 /* Returns the size of all chunks in this process. */
 uint64_t chunk_bytes_alive(void);
+/* Above this size, the node creates large chunks for only one watcher at a time. */
+uint64_t chunk_bytes_budget(void);
+/* The most that one stream may collect, because it must send a revision in a single message. */
+uint64_t chunk_bytes_per_revision(void);
+/* At this size, the node creates no large chunks, and streams that do not take their chunks are ended. */
+uint64_t chunk_bytes_ceiling(void);
 
 struct stream_batch {
     struct stream_batch *next;
@@ -50,5 +57,15 @@ void stream_batch_free(struct stream_batch *batch);
 /* Asks the node for a "progress" message on the accepted stream of the call `number`. The message is exempt from flow control, so
  * do not ask again before it has arrived. Only the stream's API thread may call this. */
 void stream_ask_progress(struct dispatcher *dispatcher, uint64_t number);
+
+/* Returns the bytes of a chunk that belong to the current write of an SSE or NDJSON stream. A large chunk takes
+ * several writes. */
+struct slice stream_bytes_to_write(const struct exchange *exchange, const struct chunk *chunk);
+
+/* An API thread copies or writes only a limited amount of large events in each pass, so that it serves other
+ * clients in between (stream_pace.c). Smaller amounts than this never wait. */
+enum { STREAM_PACED_BYTES = 16 * 1024 };
+/* Counts the bytes and returns true, unless the current pass has reached its limit. */
+bool stream_pace_take(struct dispatcher *dispatcher, size_t bytes);
 
 #endif

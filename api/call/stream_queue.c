@@ -18,6 +18,10 @@ enum {
     CREDIT_BYTES = 16 * 1024,     /* Credit is returned in units of at least this size... */
     CREDIT_BYTES_IDLE = 4 * 1024, /* ...or of this size when the queue is empty. */
     TRIM_STREAMS_MIN = 1024,
+    /* TLS keeps an encrypted copy of a write until the client has read it, so writes are small. */
+    WRITE_BYTES = 64 * 1024,
+    WRITE_BYTES_CROWDED = 16 * 1024,
+    CROWDED_STREAMS = 256, /* on one thread */
 };
 
 struct stream {
@@ -35,7 +39,14 @@ struct stream {
     size_t first, count, capacity;
     size_t in_flight;    /* chunks at the front of the queue that the protocol is writing */
     uint64_t uncredited; /* bytes that were written but not yet reported to the node */
+    size_t offset;       /* the bytes of the first chunk that have been written */
+    size_t writing;      /* the bytes of the write in flight */
+    TAILQ_ENTRY(stream) paced_link;
+    bool paced; /* It is in `paced_streams`. */
 };
+
+/* The streams of this thread whose next write waits for a later pass, oldest first. */
+static __thread TAILQ_HEAD(, stream) paced_streams;
 
 /* --- the queue --- */
 
@@ -66,28 +77,92 @@ static void pop(struct stream *stream, size_t count)
     stream->queue = NULL;
 }
 
-static size_t front_bytes(const struct stream *stream, size_t count)
+/* --- pacing --- */
+
+static void postpone(struct stream *stream)
 {
-    size_t size = 0;
-    for (size_t i = 0; i < count; i++) size += stream->queue[stream->first + i]->size;
-    return size;
+    if (TAILQ_EMPTY(&paced_streams)) {
+        TAILQ_INIT(&paced_streams);
+        dispatcher_wake(stream->dispatcher);
+    }
+    TAILQ_INSERT_TAIL(&paced_streams, stream, paced_link);
+    stream->paced = true;
+}
+
+static void stop_pacing(struct stream *stream)
+{
+    if (stream->paced) TAILQ_REMOVE(&paced_streams, stream, paced_link);
+    stream->paced = false;
 }
 
 /* --- writing --- */
+
+/* The chunks of the other forms are frames, which their services take whole and pace themselves. */
+static bool is_text(const struct stream *stream)
+{
+    return stream_encoders[stream->form].content_type;
+}
+
+struct write {
+    size_t count, bytes;
+    bool last;
+};
+
+/* A write has whole chunks, or one piece of a large chunk. A cancelled stream finishes the chunk that it has
+ * begun, so that it does not end in the middle of an event. */
+static struct write next_write(const struct stream *stream)
+{
+    size_t count = stream->cancelled ? stream->offset > 0 : stream->count;
+    size_t most = stream->dispatcher->stream_count > CROWDED_STREAMS ? WRITE_BYTES_CROWDED : WRITE_BYTES;
+    struct write write = {0};
+    for (; write.count < count && write.count < STREAM_CHUNKS_PER_WRITE; write.count++) {
+        size_t size = stream->queue[stream->first + write.count]->size - stream->offset;
+        if (is_text(stream) && write.count && (stream->offset || write.bytes + size > most)) break;
+        if (is_text(stream) && size > most) return (struct write){.count = 1, .bytes = most};
+        write.bytes += size;
+    }
+    write.last = (stream->cancelled || stream->ended || stream->lost) && write.count == count;
+    return write;
+}
+
+struct slice stream_bytes_to_write(const struct exchange *exchange, const struct chunk *chunk)
+{
+    const struct stream *stream = exchange->stream;
+    return slice_of(chunk->bytes + stream->offset, stream->in_flight == 1 ? stream->writing : chunk->size);
+}
+
+static void start_write(struct stream *stream, struct write write)
+{
+    struct exchange *exchange = stream->exchange;
+    stream->in_flight = write.count;
+    stream->writing = write.bytes;
+    stream->finished = write.last;
+    exchange_count_sent(exchange, write.bytes);
+    exchange->protocol->stream_write(exchange, write.count ? stream->queue + stream->first : NULL,
+                                     write.count, write.last);
+}
 
 /* Starts the next write if possible. The protocol may close the exchange during the write, so the caller must
  * not use the stream afterwards. */
 static void flush(struct stream *stream)
 {
-    struct exchange *exchange = stream->exchange;
-    size_t count = stream->cancelled ? 0 : stream->count;
-    bool last = stream->cancelled || ((stream->ended || stream->lost) && count <= STREAM_CHUNKS_PER_WRITE);
-    if (stream->in_flight || stream->finished || (!count && !last)) return;
-    if (count > STREAM_CHUNKS_PER_WRITE) count = STREAM_CHUNKS_PER_WRITE;
-    stream->in_flight = count;
-    stream->finished = last;
-    exchange_count_sent(exchange, front_bytes(stream, count));
-    exchange->protocol->stream_write(exchange, count ? stream->queue + stream->first : NULL, count, last);
+    if (stream->in_flight || stream->finished || stream->paced) return;
+    struct write write = next_write(stream);
+    bool large = is_text(stream) && write.bytes >= STREAM_PACED_BYTES && !stream->cancelled;
+    if (large && (!TAILQ_EMPTY(&paced_streams) || !stream_pace_take(stream->dispatcher, write.bytes)))
+        postpone(stream);
+    else if (write.count || write.last)
+        start_write(stream, write);
+}
+
+static void write_paced(struct dispatcher *dispatcher)
+{
+    for (struct stream *stream; (stream = TAILQ_FIRST(&paced_streams));) {
+        struct write write = next_write(stream);
+        if (!stream_pace_take(dispatcher, write.bytes)) return;
+        stop_pacing(stream);
+        start_write(stream, write);
+    }
 }
 
 static void return_credit(struct stream *stream)
@@ -102,9 +177,13 @@ static void return_credit(struct stream *stream)
 void stream_written(struct exchange *exchange)
 {
     struct stream *stream = exchange->stream;
-    stream->uncredited += front_bytes(stream, stream->in_flight);
-    pop(stream, stream->in_flight);
-    stream->in_flight = 0;
+    stream->uncredited += stream->writing;
+    stream->offset += stream->writing;
+    if (stream->in_flight != 1 || stream->offset == stream->queue[stream->first]->size) {
+        pop(stream, stream->in_flight);
+        stream->offset = 0;
+    }
+    stream->in_flight = stream->writing = 0;
     return_credit(stream);
     flush(stream);
 }
@@ -175,6 +254,7 @@ void stream_detach(struct stream *stream)
 {
     stream->exchange = NULL;
     unlist(stream);
+    stop_pacing(stream);
     pop(stream, stream->count);
     if (stream->ended)
         stream_free(stream);
@@ -185,6 +265,7 @@ void stream_detach(struct stream *stream)
 void stream_cancel(struct stream *stream)
 {
     unlist(stream);
+    stop_pacing(stream);
     stream->cancelled = true;
     flush(stream);
 }
@@ -229,7 +310,8 @@ void streams_receive(struct dispatcher *dispatcher, struct stream_batch *batches
             receive(batch->streams[dispatcher->batch_position++], batch->chunk, batch->last);
         if (dispatcher->batch_position == batch->count) drop_first_batch(dispatcher);
     }
-    if (dispatcher->batches) dispatcher_wake(dispatcher);
+    write_paced(dispatcher);
+    if (dispatcher->batches || !TAILQ_EMPTY(&paced_streams)) dispatcher_wake(dispatcher);
 }
 
 void streams_discard_batches(struct dispatcher *dispatcher)

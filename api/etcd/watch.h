@@ -3,7 +3,8 @@
  * watch_deliver.c turns their chunks into responses, and watch_progress.c answers progress requests.
  *
  * Invariants:
- * 1. The client has been sent exactly those events of a watch whose revision is at most `complete`.
+ * 1. Apart from unfinished fragments, the client has been sent exactly those events of a watch whose revision
+ *    is at most `complete`.
  * 2. Clients resume from the last revision that they received. A progress report therefore has a revision
  *    that equals the `complete` of every watch that it applies to: a higher one would cause a gap, and a lower
  *    one a repeat.
@@ -50,6 +51,9 @@ struct watch_rpc {
     struct watch_list ready; /* They wait for the RPC to drain, or for capacity. */
     struct watch_list held;  /* Their next chunk is above `target`. */
     struct watch *creating;  /* The node has not responded yet, and further requests wait. */
+    /* It has sent the first fragments of a revision. Clients join only consecutive responses, so requests and
+     * all other watches wait for the last fragment. */
+    struct watch *fragmenting;
     int64_t next_id;
     bool has_token; /* The client has sent an access token or a JWT. */
 

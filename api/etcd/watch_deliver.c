@@ -1,17 +1,18 @@
-/* Turns the chunks of watches into responses. A response has whole revisions, and the revision in its header
+/* Turns the chunks of watches into responses. A response has whole revisions unless it is a fragment, and the revision in its header
  * is that of its last event, because some clients resume from the header. */
 #include "api/etcd/watch.h"
 
 #include "base/memory.h"
 
+#include <stdio.h>
+
 enum {
     BATCH_BYTES = 256 * 1024,     /* Events are sent as soon as their complete revisions have this size. */
     FRAGMENT_BYTES = 1536 * 1024, /* A client that accepts fragments gets at most this much, or one event. */
-    REVISION_BYTES_MAX = 128 * 1024 * 1024, /* the events of one revision for one watch */
     /* The node sends a bookmark every 5 s. It is passed on if the watch has been idle for most of that time. */
     NOTIFY_IDLE_MS = 4000,
-    CAPACITY_NEEDED_MAX = 4 * 1024 * 1024,
     CAPACITY_RETRY_MS = 10,
+    NEXT_PASS_MS = 1,
 };
 
 void watch_enqueue(struct watch *watch, struct watch_list *queue)
@@ -30,7 +31,7 @@ void watch_release_chunks(struct watch *watch)
 
 /* --- events --- */
 
-static void add_event(struct watch *watch, struct chunk *chunk, bool more)
+static void add_events(struct watch *watch, struct chunk *chunk)
 {
     if (watch->count == watch->capacity) {
         watch->capacity = watch->capacity ? 2 * watch->capacity : STREAM_CHUNKS_PER_WRITE;
@@ -39,7 +40,10 @@ static void add_event(struct watch *watch, struct chunk *chunk, bool more)
     chunk_hold(chunk);
     watch->events[watch->count++] = chunk;
     watch->partial_bytes += chunk->size;
-    if (more) return;
+}
+
+static void mark_whole(struct watch *watch)
+{
     watch->whole = watch->count;
     watch->whole_bytes += watch->partial_bytes;
     watch->partial_bytes = 0;
@@ -49,7 +53,8 @@ static void forget_sent(struct watch *watch)
 {
     for (size_t i = 0; i < watch->whole; i++) chunk_release(watch->events[i]);
     watch->count -= watch->whole;
-    memmove(watch->events, watch->events + watch->whole, watch->count * sizeof(struct chunk *));
+    if (watch->count)
+        memmove(watch->events, watch->events + watch->whole, watch->count * sizeof(struct chunk *));
     watch->whole = watch->whole_bytes = 0;
     if (watch->count || watch->capacity <= STREAM_CHUNKS_PER_WRITE) return;
     free(watch->events);
@@ -57,35 +62,105 @@ static void forget_sent(struct watch *watch)
     watch->capacity = 0;
 }
 
-/* Returns the position after the last event of the response that begins at `first`. */
-static size_t response_end(const struct watch *watch, size_t first)
+static void respond(struct watch_rpc *state, const struct watch *watch, uint64_t revision,
+                    struct slice events, bool fragment)
 {
-    if (!watch->fragment) return watch->whole;
-    size_t end = first + 1, bytes = watch->events[first]->size;
-    while (end < watch->whole && (bytes += watch->events[end]->size) <= FRAGMENT_BYTES) end++;
-    return end;
+    rpc_send(state->rpc, &(struct etcd_watch_response){.header = rpc_header(state->rpc, revision),
+                                                       .watch_id = watch->id,
+                                                       .fragment = fragment,
+                                                       .events.encoded = events});
 }
 
-/* Sends the complete revisions. Clients join only consecutive fragments, so all are sent together. */
+/* Sends the first `whole` chunks. If `unfinished` is set, the last response is a fragment too. */
+static void send_chunks(struct watch_rpc *state, struct watch *watch, uint64_t revision, bool unfinished)
+{
+    bool splits = watch->fragment && watch->whole_bytes > FRAGMENT_BYTES,
+         single = watch->whole == 1 && !splits;
+    struct buffer joined = {0};
+    if (!single) {
+        joined.capacity = splits ? FRAGMENT_BYTES : watch->whole_bytes + 1;
+        joined.data = memory_resize(NULL, joined.capacity);
+    }
+    for (size_t i = 0; i < watch->whole && !single; i++) {
+        struct slice body = watch_frame_of(watch->events[i]).body;
+        if (!splits) buffer_add_slice(&joined, body);
+        while (splits && body.size) {
+            struct slice event = watch_frame_take_event(&body);
+            if (joined.size && joined.size + event.size > FRAGMENT_BYTES) {
+                respond(state, watch, revision, buffer_slice(&joined), true);
+                joined.size = 0;
+            }
+            buffer_add_slice(&joined, event);
+        }
+    }
+    respond(state, watch, revision, single ? watch_frame_of(watch->events[0]).body : buffer_slice(&joined),
+            unfinished);
+    buffer_free(&joined);
+    forget_sent(watch);
+    watch->sent_ms = dispatcher_now_ms(rpc_dispatcher(state->rpc));
+}
+
+static void set_fragmenting(struct watch_rpc *state, struct watch *watch)
+{
+    if (state->fragmenting != watch) rpc_pause(state->rpc, watch != NULL);
+    state->fragmenting = watch;
+}
+
+/* Sends the complete revisions. */
 static void send_events(struct watch_rpc *state, struct watch *watch)
 {
     if (!watch->whole) return;
     uint64_t revision = watch_frame_of(watch->events[watch->whole - 1]).revision;
-    struct etcd_watch_response response = {.header = rpc_header(state->rpc, revision), .watch_id = watch->id};
-    for (size_t first = 0, end; first < watch->whole; first = end) {
-        struct buffer joined = {0};
-        end = response_end(watch, first);
-        for (size_t i = first; i < end && end > first + 1; i++)
-            buffer_add_slice(&joined, watch_frame_of(watch->events[i]).body);
-        response.events.encoded =
-            joined.size ? buffer_slice(&joined) : watch_frame_of(watch->events[first]).body;
-        response.fragment = end < watch->whole;
-        rpc_send(state->rpc, &response);
-        buffer_free(&joined);
-    }
-    forget_sent(watch);
-    watch->sent_ms = dispatcher_now_ms(rpc_dispatcher(state->rpc));
+    send_chunks(state, watch, revision, false);
     watch_progress_reached(state, watch, revision);
+}
+
+/* Sends what has arrived of an incomplete revision, so that a revision of any size needs little memory. */
+static void send_fragments(struct watch_rpc *state, struct watch *watch, uint64_t revision)
+{
+    send_events(state, watch);
+    set_fragmenting(state, watch);
+    mark_whole(watch);
+    send_chunks(state, watch, revision, true);
+}
+
+static void end_revision(struct watch_rpc *state, struct watch *watch, uint64_t revision)
+{
+    mark_whole(watch);
+    if (state->fragmenting) {
+        send_chunks(state, watch, revision, false);
+        set_fragmenting(state, NULL);
+        watch_progress_reached(state, watch, revision);
+    } else if (watch->whole_bytes >= BATCH_BYTES) {
+        send_events(state, watch);
+    }
+}
+
+static void end_compacted(struct watch_rpc *state, struct watch *watch, uint64_t first, struct slice reason)
+{
+    send_events(state, watch);
+    set_fragmenting(state, NULL);
+    watch_end_compacted(state, watch, first, reason);
+}
+
+/* Returns false if the watch has ended. */
+static bool take_events(struct watch_rpc *state, struct watch *watch, struct chunk *chunk)
+{
+    struct watch_frame frame = watch_frame_of(chunk);
+    if (watch->partial_bytes + chunk->size > chunk_bytes_per_revision() && !watch->fragment) {
+        char reason[128];
+        snprintf(reason, sizeof reason,
+                 "the events of one revision exceed %llu MiB; watch with fragment=true",
+                 (unsigned long long)chunk_bytes_per_revision() >> 20);
+        end_compacted(state, watch, frame.revision + 1, slice_text(reason));
+        return false;
+    }
+    add_events(watch, chunk);
+    if (!frame.more)
+        end_revision(state, watch, frame.revision);
+    else if (watch->fragment && watch->partial_bytes >= FRAGMENT_BYTES && !state->creating)
+        send_fragments(state, watch, frame.revision);
+    return true;
 }
 
 /* --- frames --- */
@@ -111,20 +186,14 @@ static void end_rpc(struct watch_rpc *state, struct slice reason)
 static bool process(struct watch_rpc *state, struct watch *watch, struct chunk *chunk)
 {
     struct watch_frame frame = watch_frame_of(chunk);
-    if (frame.kind == WATCH_FRAME_EVENT) {
-        bool too_large = watch->partial_bytes + chunk->size > REVISION_BYTES_MAX;
-        if (!too_large) add_event(watch, chunk, frame.more);
-        if (too_large || watch->whole_bytes >= BATCH_BYTES) send_events(state, watch);
-        if (too_large)
-            watch_end_compacted(state, watch, frame.revision + 1,
-                                SLICE("the events of one revision exceed 128 MiB"));
-        return !too_large;
-    }
-    send_events(state, watch);
+    if (frame.kind == WATCH_FRAME_EVENT) return take_events(state, watch, chunk);
     if (frame.kind == WATCH_FRAME_RESET) {
-        watch_end_compacted(state, watch, frame.revision + 1, (struct slice){0});
+        end_compacted(state, watch, frame.revision + 1, (struct slice){0});
         return false;
     }
+    /* A bookmark ends a revision if the client has lost the permission for the rest of it. */
+    if (frame.kind == WATCH_FRAME_BOOKMARK) end_revision(state, watch, frame.revision);
+    send_events(state, watch);
     if (frame.kind == WATCH_FRAME_END) {
         end_rpc(state, frame.body);
         return false;
@@ -160,28 +229,49 @@ static void process_delivery(struct watch_rpc *state, struct watch *watch)
         chunk_release(chunk);
         if (!continues) return;
     }
-    if (!watch->replaying) send_events(state, watch);
+    if (!watch->replaying || chunk_bytes_alive() >= chunk_bytes_budget()) send_events(state, watch);
     if (watch->call)
         rpc_stream_written(watch->call);
     else
         end_rpc(state, SLICE("the node is shutting down"));
 }
 
-/* The events of a large revision are shared until the last one arrives, and then each watch makes a copy. */
-static bool has_capacity(const struct watch_rpc *state, const struct watch *watch)
+/* Returns the bytes that processing the watch's delivery may copy into responses. The chunks of an incomplete
+ * revision are shared with other watches, so collecting them costs nothing. */
+static size_t bytes_to_copy(const struct watch *watch)
 {
-    size_t bytes = watch->partial_bytes < CAPACITY_NEEDED_MAX ? watch->partial_bytes : CAPACITY_NEEDED_MAX;
-    return bytes < BATCH_BYTES || capacity_has_bytes(rpc_dispatcher(state->rpc)->shared->capacity, bytes);
+    size_t bytes = watch->whole_bytes, partial = watch->partial_bytes;
+    for (size_t i = watch->next; i < watch->delivered; i++) {
+        partial += watch->delivery[i]->size;
+        if (watch_frame_of(watch->delivery[i]).more && !(watch->fragment && partial >= FRAGMENT_BYTES))
+            continue;
+        bytes += partial;
+        partial = 0;
+    }
+    return bytes;
+}
+
+/* Returns how long the delivery must wait, or 0. Large responses leave a quarter of the node's capacity to
+ * requests. */
+static uint64_t delay_ms(const struct watch_rpc *state, const struct watch *watch)
+{
+    struct dispatcher *dispatcher = rpc_dispatcher(state->rpc);
+    size_t bytes = bytes_to_copy(watch);
+    if (bytes < STREAM_PACED_BYTES) return 0;
+    const struct capacity *capacity = dispatcher->shared->capacity;
+    if (capacity_bytes_free(capacity) <= capacity_bytes_used(capacity) / 3) return CAPACITY_RETRY_MS;
+    return stream_pace_take(dispatcher, bytes) ? 0 : NEXT_PASS_MS;
 }
 
 void watch_deliver(struct watch_rpc *state)
 {
     for (;;) {
-        watch_progress_step(state);
-        struct watch *watch = TAILQ_FIRST(&state->ready);
-        if (!watch || rpc_is_congested(state->rpc)) return;
-        if (!has_capacity(state, watch)) {
-            rpc_set_timer(state->rpc, CAPACITY_RETRY_MS);
+        if (!state->fragmenting) watch_progress_step(state);
+        struct watch *watch = state->fragmenting ? state->fragmenting : TAILQ_FIRST(&state->ready);
+        if (!watch || watch->queue != &state->ready || rpc_is_congested(state->rpc)) return;
+        uint64_t delay = delay_ms(state, watch);
+        if (delay) {
+            rpc_set_timer(state->rpc, delay);
             return;
         }
         watch_enqueue(watch, NULL);

@@ -3,8 +3,6 @@
 #include "base/check.h"
 #include "coord/primitive/kv/kv.h"
 
-enum { HEADER_SIZE = 2 + sizeof(uint64_t) }; /* kind, more, revision */
-
 static void add_header(enum watch_frame_kind kind, bool more, uint64_t revision, struct buffer *out)
 {
     buffer_add_byte(out, (uint8_t)kind);
@@ -14,18 +12,30 @@ static void add_header(enum watch_frame_kind kind, bool more, uint64_t revision,
 
 struct watch_frame watch_frame_of(const struct chunk *chunk)
 {
-    struct watch_frame frame = {.kind = chunk->bytes[0],
-                                .more = chunk->bytes[1],
-                                .body = slice_of(chunk->bytes + HEADER_SIZE, chunk->size - HEADER_SIZE)};
+    struct watch_frame frame = {
+        .kind = chunk->bytes[0],
+        .more = chunk->bytes[1],
+        .body = slice_of(chunk->bytes + ETCD_FRAME_HEADER_SIZE, chunk->size - ETCD_FRAME_HEADER_SIZE)};
     memcpy(&frame.revision, chunk->bytes + 2, sizeof frame.revision);
     return frame;
+}
+
+struct slice watch_frame_take_event(struct slice *body)
+{
+    struct slice rest = *body, event = *body;
+    uint64_t tag, size;
+    CHECK(take_varint(&rest, &tag) && take_varint(&rest, &size) && size <= rest.size);
+    *body = slice_skip(rest, size);
+    event.size -= body->size;
+    return event;
 }
 
 const struct etcd_event *watch_frame_event(const struct watch_frame *frame, struct arena *arena)
 {
     struct etcd_decode_error error;
+    struct slice body = frame->body;
     const struct etcd_watch_response *response =
-        etcd_decode_protobuf(&etcd_watch_response_type, frame->body, arena, &error);
+        etcd_decode_protobuf(&etcd_watch_response_type, watch_frame_take_event(&body), arena, &error);
     CHECK(response && response->events.count == 1);
     return response->events.items;
 }

@@ -18,12 +18,14 @@ enum watch_frame_kind {
 struct watch_frame {
     enum watch_frame_kind kind;
     uint64_t revision;
-    bool more;         /* Further events of this revision follow. */
-    struct slice body; /* the encoded event, or why the stream ends; it points into the chunk */
+    bool more;         /* Further frames of this revision follow. It is set if there are several events. */
+    struct slice body; /* one or more encoded events, or why the stream ends; it points into the chunk */
 };
 
 struct watch_frame watch_frame_of(const struct chunk *chunk);
-/* Decodes the event of a WATCH_FRAME_EVENT. Its slices point into the chunk. */
+/* Removes the first encoded event from the body of a WATCH_FRAME_EVENT, and returns it. */
+struct slice watch_frame_take_event(struct slice *body);
+/* Decodes the first event of a WATCH_FRAME_EVENT. Its slices point into the chunk. */
 const struct etcd_event *watch_frame_event(const struct watch_frame *frame, struct arena *arena);
 
 #endif

@@ -34,7 +34,10 @@ void send_stream_chunks(struct exchange *exchange, struct chunk *const *chunks, 
 {
     struct request *request = request_of(exchange);
     h2o_iovec_t parts[STREAM_CHUNKS_PER_WRITE];
-    for (size_t i = 0; i < count; i++) parts[i] = h2o_iovec_init(chunks[i]->bytes, chunks[i]->size);
+    for (size_t i = 0; i < count; i++) {
+        struct slice bytes = stream_bytes_to_write(exchange, chunks[i]);
+        parts[i] = h2o_iovec_init(bytes.data, bytes.size);
+    }
     if (!request->generator.proceed) start_response(request);
     if (last && request->connection->loop->draining) request->req->http1_is_persistent = 0;
     flight_send(request->connection, request->req, parts, count,

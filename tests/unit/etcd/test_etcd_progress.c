@@ -93,10 +93,16 @@ void rpc_set_timer(struct rpc *rpc, uint64_t delay_ms)
     timer_is_set = true;
 }
 
+void rpc_pause(struct rpc *rpc, bool pause)
+{
+    (void)rpc, (void)pause;
+}
+
 uint64_t dispatcher_now_ns(struct dispatcher *dispatcher)
 {
+    static uint64_t now_ns;
     (void)dispatcher;
-    return 0;
+    return ++now_ns;
 }
 
 const struct node_view *dispatcher_view(struct dispatcher *dispatcher)
