@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "base/memory.h"
 
-enum { SLOT_MS = WATCH_HEARTBEAT_MS / WATCH_SLOTS };
+enum { SLOT_MS = WATCH_HEARTBEAT_MS / WATCH_SLOTS, ROUNDS_PER_TURN = 16 };
 
 struct watches *watches_new(struct pending *pending, const struct lease_clock *leases)
 {
@@ -13,6 +13,7 @@ struct watches *watches_new(struct pending *pending, const struct lease_clock *l
     watches->leases = leases;
     for (size_t i = 0; i < WATCHER_STATES; i++) link_open(&watches->states[i]);
     for (size_t i = 0; i < WATCH_SLOTS; i++) link_open(&watches->slots[i]);
+    link_open(&watches->shared.all);
     link_open(&watches->woken);
     link_open(&watches->holders);
     link_open(&watches->over);
@@ -24,6 +25,7 @@ struct watches *watches_new(struct pending *pending, const struct lease_clock *l
 static void free_watcher(struct watches *watches, struct watcher *watcher)
 {
     hold_let_go(watches, watcher);
+    watch_memory_done(watches, watcher);
     link_remove(&watcher->of_state);
     link_remove(&watcher->of_topic);
     link_remove(&watcher->of_slot);
@@ -51,6 +53,7 @@ void watches_free(struct watches *watches)
         next = held->next;
         held_free(held);
     }
+    shared_free(watches);
     topics_free(&watches->topics);
     map_free(&watches->readers);
     map_free(&watches->watchers);
@@ -82,7 +85,13 @@ void watcher_enter(struct watches *watches, struct watcher *watcher, enum watche
 bool watcher_has_room(const struct watcher *watcher)
 {
     if (watcher->unsent < WATCH_NARROW_WINDOW) return true;
-    return watcher->unsent < WATCH_WINDOW && chunk_bytes_alive() < WATCH_BUDGET;
+    return watcher->unsent < WATCH_WINDOW && chunk_bytes_alive() < chunk_bytes_budget();
+}
+
+void watcher_resume(struct watches *watches, struct watcher *watcher)
+{
+    enum watcher_state behind = watcher->place.revision ? WATCHER_IN_PARTS : WATCHER_WAITING;
+    watcher_enter(watches, watcher, watcher->initial ? WATCHER_INITIAL : behind);
 }
 
 void watcher_end(struct watches *watches, struct watcher *watcher, struct chunk *last)
@@ -112,7 +121,7 @@ void watcher_reset(struct watches *watches, struct watcher *watcher, uint64_t fl
     chunk_release(chunk);
 }
 
-static void send_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision)
+void watcher_send_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision)
 {
     struct chunk **place = &watches->bookmarks[watcher->form];
     if (*place && watches->bookmarked[watcher->form] != revision) {
@@ -128,7 +137,7 @@ static void send_bookmark(struct watches *watches, struct watcher *watcher, uint
 void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision)
 {
     if (watcher->resume_revision < revision && watcher->unsent < WATCH_NARROW_WINDOW)
-        send_bookmark(watches, watcher, revision);
+        watcher_send_bookmark(watches, watcher, revision);
 }
 
 static void send_progress(struct watches *watches, struct watcher *watcher)
@@ -233,7 +242,7 @@ static void add(struct watches *watches, struct call *call, const struct watch_r
         return;
     }
     if (watcher->seen < watches->view.applied) watcher_enter(watches, watcher, WATCHER_WAITING);
-    send_bookmark(watches, watcher, watcher->seen); /* so that the answer begins at once */
+    watcher_send_bookmark(watches, watcher, watcher->seen); /* so that the answer begins at once */
 }
 
 void watches_open_anew(struct watches *watches, struct call *call)
@@ -329,8 +338,7 @@ void watches_credit(struct watches *watches, uint64_t number, uint64_t bytes)
     CHECK(bytes <= watcher->unsent);
     watcher->unsent -= bytes;
     if (watcher->state != WATCHER_BLOCKED || watcher->unsent > WATCH_WINDOW / 2) return;
-    if (watcher_has_room(watcher))
-        watcher_enter(watches, watcher, watcher->initial ? WATCHER_INITIAL : WATCHER_WAITING);
+    if (watcher_has_room(watcher)) watcher_resume(watches, watcher);
 }
 
 void watches_progress(struct watches *watches, uint64_t number)
@@ -347,7 +355,7 @@ void watches_applied(struct watches *watches, struct arena *arena, uint64_t inde
                      const struct lease_change *leases)
 {
     watches->view.applied = index;
-    if (events && watches->topics.count) send_revision(watches, arena, events, WATCHER_LIVE, true);
+    if (events && watches->topics.count) revision_send_live(watches, arena, events);
     if (watches->waiters.count) polls_leases_ended(watches, arena, leases);
 }
 
@@ -377,8 +385,8 @@ static void give_sign(struct watches *watches, struct watcher *watcher, struct c
     if (known > watches->view.applied) known = watches->view.applied; /* It starts in the future. */
     if (watcher->unsent >= WATCH_NARROW_WINDOW || hold_heartbeat(watches, watcher)) return;
     if (ping) send_chunk(watches, watcher, ping, false);
-    if (watcher->initial) return;
-    if (!ping || watcher->resume_revision < known) send_bookmark(watches, watcher, known);
+    if (watcher->initial || watcher_is_within_revision(watcher)) return;
+    if (!ping || watcher->resume_revision < known) watcher_send_bookmark(watches, watcher, known);
 }
 
 static void give_signs(struct watches *watches)
@@ -398,8 +406,15 @@ static void give_signs(struct watches *watches)
 
 void watches_turn(struct watches *watches)
 {
+    watches->live_spent_ms = 0;
+    watch_memory_step(watches);
     initial_step(watches);
-    watch_catchup_step(watches);
+    /* A watcher that has finished one large revision may need the next one. */
+    uint64_t until_ms = boottime_ms() + WATCH_STEP_MS;
+    for (size_t round = 0; round < ROUNDS_PER_TURN; round++) {
+        watch_catchup_step(watches);
+        if (!parts_step(watches) || boottime_ms() >= until_ms) break;
+    }
     polls_step(watches);
     holds_step(watches);
     uint64_t now_ms = watches->view.now_ms;
@@ -428,11 +443,15 @@ void watches_post(struct watches *watches)
 
 uint64_t watches_next_ms(const struct watches *watches)
 {
+    bool woken = !link_is_empty(&watches->woken);
     bool busy = watch_catchup_pending(watches) || watches->state_counts[WATCHER_INITIAL] ||
-                !link_is_empty(&watches->woken) || watches->due || !link_is_empty(&watches->over) ||
-                watches->ended || pending_has_granted(watches->pending);
+                watches->state_counts[WATCHER_IN_PARTS] || (woken && !response_backlog_is_full()) ||
+                watches->due || !link_is_empty(&watches->over) || watches->ended ||
+                pending_has_granted(watches->pending);
     if (busy) return 0;
     uint64_t until_ms = watches->watchers.count ? watches->slot_ms : UINT64_MAX;
+    uint64_t retry_ms = watches->view.now_ms + (woken ? 1 : WATCH_RETRY_MS);
+    if ((woken || watches->state_counts[WATCHER_STARVED]) && retry_ms < until_ms) until_ms = retry_ms;
     if (!link_is_empty(&watches->holders) && watches->session_until_ms < until_ms)
         until_ms = watches->session_until_ms;
     const struct timer *first = heap_first(&watches->deadlines);

@@ -3,7 +3,7 @@
  * can serve them. README.md describes the design.
  *
  * Invariants:
- * 1. A watcher gets whole revisions, each once and in order.
+ * 1. A watcher gets each event once and in order, and no bookmark between two events of one revision.
  * 2. A stream is known here from the successful response to its call until the batch with `last`.
  * 3. A call that is kept here gets exactly one response. */
 #ifndef COORDD_WATCH_H
@@ -18,8 +18,7 @@ enum {
     WATCH_HEARTBEAT_MS = 5000,
     WATCH_KEEPALIVE_LEVEL = 5, /* Hold streams carry keepalive events from this cluster feature level. */
     WATCH_WINDOW = 256 * 1024, /* A watcher with this many unsent bytes is paused. */
-    WATCH_NARROW_WINDOW = 16 * 1024, /* the window while all chunks together exceed WATCH_BUDGET */
-    WATCH_BUDGET = 64 * 1024 * 1024,
+    WATCH_NARROW_WINDOW = 16 * 1024, /* the window while all chunks together exceed their budget */
     WATCH_NO_LEADER_MS =
         10000,            /* Streams end after this long without a leader, because they would be stale. */
     WATCH_AHEAD_MS = 2000 /* how long a watch waits for a revision that this node has not reached */
@@ -78,8 +77,8 @@ void watches_credit(struct watches *watches, uint64_t number, uint64_t bytes);
 /* Sends the stream a "progress" message with the applied revision, now or as soon as the stream is live. */
 void watches_progress(struct watches *watches, uint64_t number);
 
-/* Does a bounded amount of work: catching up from the history, sending initial states, running long polls
- * and sending heartbeats. */
+/* Does a bounded amount of work: catching up from the history, sending large revisions and initial states,
+ * running long polls and sending heartbeats. */
 void watches_turn(struct watches *watches);
 /* Returns a list of the calls that the node must run again like new ones. If a call's wait has ended,
  * `last_look` is set. */

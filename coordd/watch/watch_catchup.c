@@ -67,34 +67,24 @@ static void arrive(struct watches *watches)
     watches->catchup_revision = watches->view.applied;
 }
 
-static size_t size_of(const struct event *events)
-{
-    size_t size = 0;
-    for (; events; events = events->next) size += events->path.size + events->extra_bytes + 100;
-    return size;
-}
-
 void watch_catchup_step(struct watches *watches)
 {
     if (!watch_catchup_pending(watches)) return;
     if (!watches->state_counts[WATCHER_CATCHING_UP]) begin(watches);
     join(watches);
     drop_overtaken(watches);
-    uint64_t made = chunk_bytes_alive();
+    uint64_t until_ms = boottime_ms() + WATCH_STEP_MS;
     size_t read = 0;
     for (size_t rows = 0; rows < ROWS_PER_TURN && read < BYTES_PER_TURN; rows++) {
+        struct event_cursor cursor;
         if (!watches->state_counts[WATCHER_CATCHING_UP]) return;
-        struct event *events = events_next(watches->view.rows, &watches->arena, watches->catchup_revision);
-        if (!events) {
+        if (!event_cursor_after(&cursor, watches->view.rows, watches->catchup_revision)) {
             arrive(watches);
             return;
         }
-        send_revision(watches, &watches->arena, events, WATCHER_CATCHING_UP, false);
-        watches->catchup_revision = events->revision;
-        read += size_of(events);
-        uint64_t alive = chunk_bytes_alive();
-        if (alive > made) read += alive - made; /* values that the rows hold elsewhere */
-        made = alive;
+        watches->catchup_revision = cursor.event.revision;
+        read += revision_send_stored(watches, &cursor);
         arena_reset(&watches->arena);
+        if (boottime_ms() >= until_ms) return;
     }
 }

@@ -11,7 +11,7 @@
 #include "base/memory.h"
 #include "coordd/watch/watch_internal.h"
 
-enum { PAGE = 32, ROWS = 64, STEPS_PER_TURN = 64 };
+enum { PAGE = 32, STEPS_PER_TURN = 64 };
 
 struct list_of_objects {
     const struct operation *list, *get;
@@ -117,6 +117,7 @@ struct initial *initial_new(const struct watch_scope *scope, uint64_t revision)
     memcpy(path, scope->path.data, scope->path.size);
     initial->scope = (struct watch_scope){.path = slice_of(path, scope->path.size), .prefix = scope->prefix};
     initial->seen = revision;
+    initial->page_size = PAGE;
     return initial;
 }
 
@@ -155,7 +156,8 @@ static bool set_owner(struct setting *setting, const struct list_of_objects *lis
                         list->owner);
 }
 
-static void show(struct watches *watches, struct watcher *watcher, struct slice path,
+/* Returns false if the object must wait for credit or for memory. */
+static bool show(struct watches *watches, struct watcher *watcher, struct slice path,
                  const struct list_of_objects *list, struct slice name)
 {
     const struct operation *get = list->get;
@@ -164,23 +166,18 @@ static void show(struct watches *watches, struct watcher *watcher, struct slice 
     const struct field *field = record_field(get->args, list->part);
     if (!field || !set_owner(&setting, list) || !setting_text(&setting, field, name) ||
         !setting_done(&setting))
-        return;
+        return true;
     const struct answer *answer = query(watches, watcher, get, setting.data);
-    if (answer->outcome != OUTCOME_OK || !answer->shape) return;
+    if (answer->outcome != OUTCOME_OK || !answer->shape) return true;
     bool untold =
         get == operation_lease_get && !lease_emits_events(answer->data); /* no event tells its end */
-    if (untold) return;
+    if (untold) return true;
     struct event event = {.revision = watches->view.applied,
                           .time_ms = watches->view.time_ms,
                           .path = path,
                           .shape = answer->shape};
     event.data = record_copy(answer->shape, answer->data, &watches->arena, remaining, watches);
-    struct buffer text = {0};
-    send_text(watches, &watches->arena, &event, "present", true, watcher->form, &text);
-    struct chunk *chunk = chunk_new(buffer_slice(&text));
-    send_chunk(watches, watcher, chunk, false);
-    chunk_release(chunk);
-    buffer_free(&text);
+    return initial_send(watches, watcher, &event, "present");
 }
 
 /* --- a page --- */
@@ -204,7 +201,7 @@ static const void *page_arguments(struct watches *watches, const struct initial 
     const struct field *limit = record_field(record, SLICE("limit"));
     bool done = set_owner(&setting, list) && (!prefixed || set_if_there(&setting, "prefix", prefix)) &&
                 set_if_there(&setting, "cursor", buffer_slice(&initial->cursor)) &&
-                (!limit || setting_uint(&setting, limit, PAGE)) && setting_done(&setting);
+                (!limit || setting_uint(&setting, limit, initial->page_size)) && setting_done(&setting);
     return done ? setting.data : NULL;
 }
 
@@ -235,7 +232,8 @@ static void put_buffer(struct buffer *buffer, struct slice text)
     buffer_add_slice(buffer, text);
 }
 
-static void show_items(struct watches *watches, struct watcher *watcher, const struct list_of_objects *list,
+/* Returns false if it stopped early. The cursor is then at the last item that it has shown. */
+static bool show_items(struct watches *watches, struct watcher *watcher, const struct list_of_objects *list,
                        const struct field *items, struct list all)
 {
     struct initial *initial = watcher->initial;
@@ -247,10 +245,19 @@ static void show_items(struct watches *watches, struct watcher *watcher, const s
         struct buffer path = {0};
         buffer_add_slice(&path, list->parent);
         buffer_add_slice(&path, text);
-        if (watch_scope_holds(&initial->scope, buffer_slice(&path)))
-            show(watches, watcher, buffer_slice(&path), list, text);
+        bool shown = !watch_scope_holds(&initial->scope, buffer_slice(&path)) ||
+                     show(watches, watcher, buffer_slice(&path), list, text);
         buffer_free(&path);
+        if (!shown) {
+            initial->page_size = i + 1;
+            return false;
+        }
+        initial->begun = true;
+        put_buffer(&initial->cursor, text);
+        initial->number = name->type == FIELD_LEASE ? lease_from_text(text) : 0;
     }
+    initial->page_size = initial->page_size < PAGE ? initial->page_size + 1 : PAGE;
+    return true;
 }
 
 /* True when the list goes on. */
@@ -266,7 +273,8 @@ static bool show_page(struct watches *watches, struct watcher *watcher, const st
     memcpy(&all, (const char *)answer->data + items->offset, sizeof all);
     const struct field *cursor = record_field(answer->shape, SLICE("cursor"));
     struct slice next = cursor ? text_of(cursor, answer->data, &watches->arena) : (struct slice){0};
-    show_items(watches, watcher, list, items, all);
+    if (!show_items(watches, watcher, list, items, all)) return true;
+    initial->begun = true;
     put_buffer(&initial->cursor, next);
     initial->number = next.size && cursor->type == FIELD_LEASE ? lease_from_text(next) : 0;
     return next.size != 0;
@@ -282,7 +290,7 @@ static bool is_below(const struct operation *get, struct slice name, struct slic
            name.data[shown.size] == '/';
 }
 
-static bool is_shown(const struct initial *initial, struct slice path)
+bool initial_has_shown(const struct initial *initial, struct slice path)
 {
     struct list_of_objects list = {0};
     size_t position;
@@ -295,40 +303,6 @@ static bool is_shown(const struct initial *initial, struct slice path)
     if (initial->number) return number && number <= initial->number;
     struct slice shown = buffer_slice(&initial->cursor);
     return slice_compare(name, shown) <= 0 || is_below(list.get, name, shown);
-}
-
-static void send_shown(struct watches *watches, struct watcher *watcher, const struct event *events)
-{
-    for (const struct event *event = events; event; event = event->next) {
-        if (!watch_scope_holds(&watcher->initial->scope, event->path)) continue;
-        if (!topic_wants(watcher->topic, event)) continue;
-        if (!is_shown(watcher->initial, event->path)) continue;
-        struct buffer text = {0};
-        send_text(watches, &watches->arena, event, event->kind->name, true, watcher->form, &text);
-        struct chunk *chunk = chunk_new(buffer_slice(&text));
-        send_chunk(watches, watcher, chunk, false);
-        chunk_release(chunk);
-        buffer_free(&text);
-    }
-}
-
-/* True when nothing is left of the history. */
-static bool catch_up(struct watches *watches, struct watcher *watcher)
-{
-    struct initial *initial = watcher->initial;
-    for (size_t i = 0; i < ROWS; i++) {
-        struct event *events = initial->seen == watches->view.applied
-                                   ? NULL
-                                   : events_next(watches->view.rows, &watches->arena, initial->seen);
-        if (!events) {
-            initial->seen = watches->view.applied;
-            return true;
-        }
-        send_shown(watches, watcher, events);
-        initial->seen = events->revision;
-        arena_reset(&watches->arena);
-    }
-    return false;
 }
 
 /* --- steps --- */
@@ -345,16 +319,17 @@ static void finish(struct watches *watches, struct watcher *watcher)
     watcher->resume_revision = applied;
     initial_free(watcher->initial);
     watcher->initial = NULL;
+    watch_memory_done(watches, watcher);
     watcher_enter(watches, watcher, WATCHER_LIVE);
 }
 
-static void show_alone(struct watches *watches, struct watcher *watcher)
+static bool show_alone(struct watches *watches, struct watcher *watcher)
 {
     struct slice path = watcher->initial->scope.path;
     struct list_of_objects list;
     size_t position;
-    if (list_of(&watcher->initial->scope, path, &list, &position))
-        show(watches, watcher, path, &list, slice_skip(path, list.parent.size));
+    return !list_of(&watcher->initial->scope, path, &list, &position) ||
+           show(watches, watcher, path, &list, slice_skip(path, list.parent.size));
 }
 
 static bool is_wanted(const struct initial *initial, struct slice parent)
@@ -371,10 +346,9 @@ static void step(struct watches *watches, struct watcher *watcher)
         watcher_reset(watches, watcher, floor);
         return;
     }
-    if (!catch_up(watches, watcher)) return;
+    if (!initial_catch_up(watches, watcher)) return;
     if (!initial->scope.prefix) {
-        show_alone(watches, watcher);
-        finish(watches, watcher);
+        if (show_alone(watches, watcher)) finish(watches, watcher);
         return;
     }
     struct list_of_objects list;
@@ -384,7 +358,6 @@ static void step(struct watches *watches, struct watcher *watcher)
         return;
     }
     bool goes_on = is_wanted(initial, list.parent) && show_page(watches, watcher, &list);
-    initial->begun = true;
     if (goes_on) return;
     initial->position++;
     initial->begun = false;
@@ -395,6 +368,7 @@ static void step(struct watches *watches, struct watcher *watcher)
 void initial_step(struct watches *watches)
 {
     struct link *head = &watches->states[WATCHER_INITIAL];
+    uint64_t until_ms = boottime_ms() + WATCH_STEP_MS;
     for (size_t i = 0; i < STEPS_PER_TURN && !link_is_empty(head); i++) {
         struct watcher *watcher = CONTAINER_OF(head->next, struct watcher, of_state);
         bool room = watcher_has_room(watcher);
@@ -402,5 +376,6 @@ void initial_step(struct watches *watches)
                       room ? WATCHER_INITIAL : WATCHER_BLOCKED); /* to the end of the line */
         if (room) step(watches, watcher);
         arena_reset(&watches->arena);
+        if (boottime_ms() >= until_ms) break;
     }
 }

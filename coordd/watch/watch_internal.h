@@ -6,10 +6,17 @@
 #include "base/heap.h"
 #include "base/map.h"
 #include "coord/access.h"
+#include "coord/event_cursor.h"
 #include "coord/primitive/watch.h"
 #include "coordd/watch/watch.h"
 
-enum { WATCH_SLOTS = 20 };
+enum {
+    WATCH_SLOTS = 20,
+    WATCH_LIVE_MS = 20, /* the time for live deliveries in one iteration of the node's loop */
+    WATCH_STEP_MS = 5,  /* the time for each other kind of work */
+    WATCH_SMALL_BYTES = WATCH_NARROW_WINDOW, /* A chunk up to this size does not wait for memory. */
+    WATCH_RETRY_MS = 10,                     /* the interval at which work that waits for memory is retried */
+};
 
 /* A node of a circular doubly linked list. The head of a list is also such a node. */
 struct link {
@@ -92,6 +99,13 @@ struct topic {
     struct slice *types;
     struct slice path;
     struct range range; /* If `to` is set, the topic is found by this range instead of its prefix. */
+    /* What the survey of one revision (watch_revision.c) has found so far. */
+    struct topic_survey {
+        uint64_t serial; /* of that survey */
+        size_t events, first_ordinal, recipients;
+        bool has_holds;
+        struct topic *next_hidden;
+    } survey;
 };
 
 struct topics {
@@ -107,6 +121,9 @@ struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope
                           struct reader *reader);
 /* Frees the topic if it has no watchers or long polls left. */
 void topics_drop(struct topics *topics, struct topic *topic);
+/* Removes a topic from the index, and adds it again. Neither topics_hold nor topics_drop may run in between. */
+void topics_hide(struct topics *topics, struct topic *topic);
+void topics_show(struct topics *topics, struct topic *topic);
 void topics_free(struct topics *topics);
 /* Returns the topics that match `path`, as an array in the arena. */
 struct topic **topics_of(const struct topics *topics, struct slice path, struct arena *arena, size_t *count);
@@ -120,6 +137,8 @@ enum watcher_state {
     WATCHER_CATCHING_UP, /* It has everything up to the later of `seen` and `catchup_revision`. */
     WATCHER_BLOCKED,     /* It has too many unsent bytes, and has been sent everything up to `seen`. */
     WATCHER_INITIAL,     /* It is being sent the initial state. */
+    WATCHER_IN_PARTS,    /* It is being sent the revision after `seen` from the history, part by part. */
+    WATCHER_STARVED,     /* Its next part or object waits for memory. */
     WATCHER_STATES
 };
 
@@ -137,8 +156,13 @@ struct watcher {
     uint64_t resume_revision; /* the newest revision from which its client can resume */
     uint64_t unsent;          /* bytes for which the API thread has not yet returned credit */
     uint64_t sequence;        /* of the newest batch that names it */
-    uint64_t sent_revision, matched_revision;
-    size_t matched_last; /* the position of its last event within matched_revision */
+    uint64_t sent_revision;
+    size_t matched_last; /* the ordinal of its last event in the revision that is being sent */
+    /* Where it continues within a revision; `place.revision` is 0 between revisions. It also skips the
+     * events before `first_ordinal`. */
+    struct event_place place;
+    size_t first_ordinal;
+    uint64_t starved_ms; /* since when it has been denied memory; 0: it has not */
     struct initial *initial;
     struct held *held;   /* the grant of a hold stream, or NULL */
     bool keys;           /* It follows the rules of watch.keys (coord/primitive/watch_keys.h). */
@@ -156,6 +180,24 @@ struct initial {
      * one. */
     struct buffer cursor;
     uint64_t number;
+    size_t page_size; /* It shrinks if the objects are too large to send a whole page. */
+};
+
+/* --- shared chunks (watch_memory.c) --- */
+
+enum { PART_EVENTS = 256 };
+
+/* The contents of a chunk: some events of one revision in one form. It has no padding. */
+struct part {
+    uint64_t revision, first_ordinal;
+    uint64_t events[PART_EVENTS / 64]; /* a bit for each event from `first_ordinal` on */
+    uint32_t form, more;
+};
+
+struct shared_chunks {
+    struct map by_hash;
+    struct link all;
+    uint64_t sweep_ms;
 };
 
 /* --- long polls (watch_poll.c) --- */
@@ -190,7 +232,11 @@ struct watches {
     unsigned slot;
     uint64_t slot_ms; /* when the next slot is due */
     struct stream_batch *batches, **batches_end;
-    uint64_t sequence;
+    uint64_t sequence, surveys;
+    uint64_t live_spent_ms; /* the time that live deliveries have taken in this iteration */
+    struct shared_chunks shared;
+    struct watcher *favored; /* It may exceed the budget, and no other may until `favored_until_ms`. */
+    uint64_t favored_until_ms, starved_retry_ms;
     struct chunk *bookmarks[STREAM_FORMS]; /* the cached bookmark for the revision in `bookmarked` */
     uint64_t bookmarked[STREAM_FORMS];
     struct map waiters; /* by call number */
@@ -218,8 +264,16 @@ void watcher_reset(struct watches *watches, struct watcher *watcher, uint64_t fl
 struct chunk *watch_control(const char *type, uint64_t revision, bool resumable, const char *detail,
                             enum stream_form form);
 bool watcher_has_room(const struct watcher *watcher);
+/* Continues to feed a watcher that was blocked or starved. */
+void watcher_resume(struct watches *watches, struct watcher *watcher);
+/* Returns true if the watcher has been sent some of its events of a revision, but not the last one. */
+static inline bool watcher_is_within_revision(const struct watcher *watcher)
+{
+    return watcher->place.revision && watcher->sent_revision == watcher->place.revision;
+}
 /* Makes a watcher live that has been sent everything that was applied, and tells its client. */
 void watcher_caught_up(struct watches *watches, struct watcher *watcher);
+void watcher_send_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision);
 /* Sends a bookmark for `revision`, unless the client already knows that revision or is not reading. */
 void watcher_bookmark(struct watches *watches, struct watcher *watcher, uint64_t revision);
 
@@ -228,10 +282,36 @@ void send_chunk(struct watches *watches, struct watcher *watcher, struct chunk *
 /* Encodes an event, with its times converted to wall-clock time. */
 void send_text(const struct watches *watches, struct arena *arena, const struct event *event,
                const char *type, bool more, enum stream_form form, struct buffer *text);
-/* Sends the events of one revision to all watchers in the state `whom`. `complete` means that their data
- * must still be filled in. */
-void send_revision(struct watches *watches, struct arena *arena, struct event *events,
-                   enum watcher_state whom, bool complete);
+/* Like send_text, for an event whose data must still be filled in. */
+void send_event_text(const struct watches *watches, struct arena *arena, const struct event *event, bool more,
+                     enum stream_form form, struct buffer *text);
+
+/* watch_revision.c */
+/* Sends the events of an entry that has just been applied to the live watchers, and wakes the long polls. */
+void revision_send_live(struct watches *watches, struct arena *arena, const struct event *events);
+/* Sends the cursor's revision to the watchers that are catching up. Returns an estimate of the bytes that it
+ * has read and encoded. */
+size_t revision_send_stored(struct watches *watches, struct event_cursor *cursor);
+
+/* watch_parts.c */
+/* Sends the watcher its events of this revision from the history, beginning with the one at `ordinal`. */
+void parts_begin(struct watches *watches, struct watcher *watcher, uint64_t revision, size_t ordinal);
+/* Returns true if a watcher has reached the end of its revision. */
+bool parts_step(struct watches *watches);
+
+/* watch_memory.c */
+/* Returns true if a new chunk of any size may be created for this watcher. */
+bool watch_memory_admits(struct watches *watches, struct watcher *watcher);
+/* Makes a watcher wait that watch_memory_admits has rejected. */
+void watch_memory_await(struct watches *watches, struct watcher *watcher);
+/* Call this when a watcher has been sent a whole revision or its initial state, and before it is freed. */
+void watch_memory_done(struct watches *watches, struct watcher *watcher);
+/* Frees unused chunks, and resumes the watchers for which there is memory. */
+void watch_memory_step(struct watches *watches);
+/* Returns the chunk with these contents, or NULL. The caller gets a reference. */
+struct chunk *shared_find(struct watches *watches, const struct part *part);
+void shared_add(struct watches *watches, const struct part *part, struct chunk *chunk);
+void shared_free(struct watches *watches);
 
 /* watch_catchup.c */
 void watch_catchup_step(struct watches *watches);
@@ -261,7 +341,15 @@ void hold_let_go(struct watches *watches, struct watcher *watcher);
 /* watch_initial.c */
 struct initial *initial_new(const struct watch_scope *scope, uint64_t revision);
 void initial_free(struct initial *initial);
+bool initial_has_shown(const struct initial *initial, struct slice path);
 void initial_step(struct watches *watches);
+
+/* watch_initial_events.c */
+/* Sends an object as an event of this `type`, or an event from the history if `type` is NULL. Returns false if it must wait for credit or for memory. */
+bool initial_send(struct watches *watches, struct watcher *watcher, const struct event *event,
+                  const char *type);
+/* Sends events that have changed the objects that were already sent. Returns true if none is left. */
+bool initial_catch_up(struct watches *watches, struct watcher *watcher);
 
 /* watch_poll.c */
 void polls_wake(struct watches *watches, struct topic *topic);

@@ -5,7 +5,12 @@
 #include "coord/access_later.h"
 #include "coordd/watch/watch_internal.h"
 
-enum { RUNS_PER_TURN = 256, ROWS_LOOKED_AT = 256, LOOKS_MAX = 100 /* pages passed over for one call */ };
+enum {
+    RUNS_PER_TURN = 256,
+    ROWS_LOOKED_AT = 256,
+    EVENTS_LOOKED_AT = 100000,
+    LOOKS_MAX = 100 /* pages passed over for one call */
+};
 
 /* --- has it changed? --- */
 
@@ -17,13 +22,13 @@ static bool is_touched(struct watches *watches, const struct call *call)
     uint64_t at = call->since > call->unchanged_through ? call->since : call->unchanged_through;
     bool touched = at < events_floor(watches->view.rows);
     watch_object(&request, &arena, call->operation, call->args);
-    for (size_t rows = 0; !touched && at < watches->view.applied; rows++) {
-        struct event *events = events_next(watches->view.rows, &arena, at);
-        if (!events) break;
-        touched = rows == ROWS_LOOKED_AT;
-        for (struct event *event = events; event && !touched; event = event->next)
-            touched = watch_scope_holds(&request.scopes[0], event->path);
-        at = events->revision;
+    for (size_t rows = 0, events = 0; !touched && at < watches->view.applied; rows++) {
+        struct event_cursor cursor;
+        if (!event_cursor_after(&cursor, watches->view.rows, at)) break;
+        touched = rows == ROWS_LOOKED_AT || events >= EVENTS_LOOKED_AT;
+        for (; !touched && event_cursor_next(&cursor); events++)
+            touched = watch_scope_holds(&request.scopes[0], cursor.event.path);
+        at = cursor.event.revision;
     }
     arena_free(&arena);
     return touched;
@@ -276,9 +281,12 @@ static void end_wait(struct watches *watches, struct waiter *waiter)
 
 void polls_step(struct watches *watches)
 {
+    uint64_t until_ms = boottime_ms() + WATCH_STEP_MS;
     for (size_t i = 0; i < RUNS_PER_TURN && !link_is_empty(&watches->woken) && !response_backlog_is_full();
-         i++)
+         i++) {
         run(watches, CONTAINER_OF(watches->woken.next, struct waiter, of_woken));
+        if (boottime_ms() >= until_ms) break;
+    }
     for (struct timer *first;
          (first = heap_first(&watches->deadlines)) && first->at_ms <= watches->view.now_ms;)
         end_wait(watches, CONTAINER_OF(first, struct waiter, deadline));

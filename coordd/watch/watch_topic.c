@@ -66,29 +66,18 @@ static struct topic *topic_new(const struct watch_scope *scope, struct list type
     return topic;
 }
 
-struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope, struct list types,
-                          struct reader *reader)
+void topics_show(struct topics *topics, struct topic *topic)
 {
-    uint64_t hash = hash_of(scope);
-    struct topic *first = map_get(&topics->by_hash, hash), *topic = first;
-    while (topic && !(topic->reader == reader && same_scope(topic, scope) && same_types(topic, types)))
-        topic = topic->next;
-    if (topic) return topic;
-    topic = topic_new(scope, types, reader);
-    topic->hash = hash;
-    topic->next = first;
-    map_put(&topics->by_hash, hash, topic);
-    topics->count++;
-    if (scope->to.size)
+    topic->next = map_get(&topics->by_hash, topic->hash);
+    map_put(&topics->by_hash, topic->hash, topic);
+    if (topic->range.to.size)
         ranges_add(&topics->ranges, &topic->range);
-    else if (scope->prefix)
-        count_length(topics, scope->path.size, 1);
-    return topic;
+    else if (topic->prefix)
+        count_length(topics, topic->path.size, 1);
 }
 
-void topics_drop(struct topics *topics, struct topic *topic)
+void topics_hide(struct topics *topics, struct topic *topic)
 {
-    if (!link_is_empty(&topic->watchers) || !link_is_empty(&topic->polls)) return;
     struct topic *first = map_get(&topics->by_hash, topic->hash), **place = &first;
     while (*place != topic) place = &(*place)->next;
     *place = topic->next;
@@ -96,11 +85,32 @@ void topics_drop(struct topics *topics, struct topic *topic)
         map_put(&topics->by_hash, topic->hash, first);
     else
         map_remove(&topics->by_hash, topic->hash);
-    topics->count--;
     if (topic->range.to.size)
         ranges_remove(&topics->ranges, &topic->range);
     else if (topic->prefix)
         count_length(topics, topic->path.size, -1);
+}
+
+struct topic *topics_hold(struct topics *topics, const struct watch_scope *scope, struct list types,
+                          struct reader *reader)
+{
+    uint64_t hash = hash_of(scope);
+    struct topic *topic = map_get(&topics->by_hash, hash);
+    while (topic && !(topic->reader == reader && same_scope(topic, scope) && same_types(topic, types)))
+        topic = topic->next;
+    if (topic) return topic;
+    topic = topic_new(scope, types, reader);
+    topic->hash = hash;
+    topics->count++;
+    topics_show(topics, topic);
+    return topic;
+}
+
+void topics_drop(struct topics *topics, struct topic *topic)
+{
+    if (!link_is_empty(&topic->watchers) || !link_is_empty(&topic->polls)) return;
+    topics_hide(topics, topic);
+    topics->count--;
     free(topic);
 }
 

@@ -32,6 +32,11 @@ void mailbox_post(struct stream_batch *parcels)
     }
 }
 
+uint64_t boottime_ms(void)
+{
+    return 0;
+}
+
 struct call *call_new(void)
 {
     static uint64_t number;

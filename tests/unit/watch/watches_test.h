@@ -203,6 +203,14 @@ void mailbox_post(struct stream_batch *parcels)
     }
 }
 
+/* The clock advances by `clock_step_ms` at each reading. */
+static uint64_t clock_ms, clock_step_ms;
+
+uint64_t boottime_ms(void)
+{
+    return clock_ms += clock_step_ms;
+}
+
 struct call *call_new(void)
 {
     static uint64_t number;
@@ -242,6 +250,7 @@ static inline int open_world(void **state)
     watches_see(world->watches, &world->view);
     delivered_count = parcel_count = 0;
     closing = false;
+    clock_step_ms = 0;
     *state = world;
     return 0;
 }

@@ -1,0 +1,155 @@
+/* Sends a large revision from the history in parts. Each watcher has its own position, and the watchers take
+ * turns. A part is one chunk with many events, and all watchers that need the same part share that chunk. */
+#include "coordd/watch/watch_internal.h"
+
+enum { PARTS_PER_TURN = 4096 };
+
+void parts_begin(struct watches *watches, struct watcher *watcher, uint64_t revision, size_t ordinal)
+{
+    watcher->seen = revision - 1;
+    watcher->place = (struct event_place){.revision = revision};
+    watcher->first_ordinal = ordinal;
+    watcher_enter(watches, watcher, WATCHER_IN_PARTS);
+}
+
+/* --- choosing the events of a part --- */
+
+static bool is_in_scope(const struct topic *topic, struct slice path)
+{
+    if (topic->range.to.size)
+        return slice_compare(path, topic->range.from) >= 0 && slice_compare(path, topic->range.to) < 0;
+    return topic->prefix ? slice_starts_with(path, topic->path) : slice_equal(path, topic->path);
+}
+
+static bool next_wanted(const struct watcher *watcher, struct event_cursor *cursor)
+{
+    while (event_cursor_next(cursor))
+        if (cursor->place.ordinal >= watcher->first_ordinal &&
+            is_in_scope(watcher->topic, cursor->event.path) && topic_wants(watcher->topic, &cursor->event))
+            return true;
+    return false;
+}
+
+static void toggle(struct part *part, size_t ordinal)
+{
+    size_t bit = ordinal - part->first_ordinal;
+    part->events[bit / 64] ^= UINT64_C(1) << bit % 64;
+}
+
+/* Returns the part that begins at the cursor's event, and sets `next` to the watcher's event after it.
+ *
+ * A part stays within one row of the history, which bounds the size of its values. The last event of a revision
+ * is a part by itself. So is each event of a single path, because Observe reads those one by one. */
+static struct part choose(const struct watcher *watcher, struct event_cursor cursor, struct event_place *next)
+{
+    struct event_place first = cursor.place, last;
+    struct part part = {.revision = first.revision, .first_ordinal = first.ordinal, .form = watcher->form};
+    bool joins = watcher->topic->prefix || watcher->topic->range.to.size;
+    do {
+        last = cursor.place;
+        toggle(&part, last.ordinal);
+        part.more = next_wanted(watcher, &cursor);
+    } while (part.more && joins && cursor.place.part == first.part &&
+             cursor.place.ordinal < first.ordinal + PART_EVENTS);
+    *next = cursor.place;
+    if (!part.more && last.ordinal != first.ordinal) {
+        toggle(&part, last.ordinal);
+        part.more = true;
+        *next = last;
+    }
+    return part;
+}
+
+/* --- sending --- */
+
+static void encode(struct watches *watches, struct part part, struct event_cursor cursor, struct buffer *out)
+{
+    size_t header_size = stream_encoders[part.form].header_size;
+    struct buffer text = {0};
+    do {
+        size_t bit = cursor.place.ordinal - part.first_ordinal;
+        if (!(part.events[bit / 64] >> bit % 64 & 1)) continue;
+        text.size = 0;
+        bool first = !out->size;
+        send_event_text(watches, &watches->arena, event_cursor_load(&cursor, &watches->arena), part.more,
+                        (enum stream_form)part.form, first ? out : &text);
+        if (!first) buffer_add_slice(out, slice_skip(buffer_slice(&text), header_size));
+        arena_reset(&watches->arena);
+    } while (event_cursor_next(&cursor) && cursor.place.ordinal < part.first_ordinal + PART_EVENTS);
+    buffer_free(&text);
+}
+
+/* Returns NULL if there is no memory for the chunk. The etcd API returns credit for the parts that it collects,
+ * so the window does not bound those, however small they are. */
+static struct chunk *chunk_of(struct watches *watches, struct watcher *watcher, const struct part *part,
+                              const struct event_cursor *cursor)
+{
+    struct chunk *chunk = shared_find(watches, part);
+    bool collected = watcher->keys && part->more;
+    if (chunk || (collected && !watch_memory_admits(watches, watcher))) return chunk;
+    struct buffer text = {0};
+    encode(watches, *part, *cursor, &text);
+    bool large = text.size > WATCH_SMALL_BYTES;
+    if (!large || collected || watch_memory_admits(watches, watcher)) chunk = chunk_new(buffer_slice(&text));
+    if (chunk && (large || part->more)) shared_add(watches, part, chunk);
+    buffer_free(&text);
+    return chunk;
+}
+
+static void finish(struct watches *watches, struct watcher *watcher)
+{
+    watcher->seen = watcher->place.revision;
+    watcher->place.revision = 0;
+    watch_memory_done(watches, watcher);
+    watcher_enter(watches, watcher, WATCHER_WAITING);
+}
+
+static void send_part(struct watches *watches, struct watcher *watcher)
+{
+    struct event_cursor cursor;
+    struct event_place next;
+    uint64_t revision = watcher->place.revision;
+    event_cursor_open(&cursor, watches->view.rows, watcher->place);
+    if (!next_wanted(watcher, &cursor)) {
+        /* The permission for the remaining events was revoked, so a bookmark must end the revision. */
+        if (watcher_is_within_revision(watcher)) watcher_send_bookmark(watches, watcher, revision);
+        finish(watches, watcher);
+        return;
+    }
+    watcher->place = cursor.place;
+    struct part part = choose(watcher, cursor, &next);
+    struct chunk *chunk = chunk_of(watches, watcher, &part, &cursor);
+    if (!chunk) {
+        watch_memory_await(watches, watcher);
+        return;
+    }
+    send_chunk(watches, watcher, chunk, false);
+    chunk_release(chunk);
+    watcher->sent_revision = revision;
+    watcher->starved_ms = 0;
+    watcher->place = next;
+    if (part.more) return;
+    watcher->resume_revision = revision;
+    finish(watches, watcher);
+}
+
+bool parts_step(struct watches *watches)
+{
+    struct link *head = &watches->states[WATCHER_IN_PARTS];
+    if (link_is_empty(head)) return false;
+    uint64_t floor = events_floor(watches->view.rows), until_ms = boottime_ms() + WATCH_STEP_MS;
+    size_t waiting = watches->state_counts[WATCHER_WAITING];
+    for (size_t i = 0; i < PARTS_PER_TURN && !link_is_empty(head); i++) {
+        struct watcher *watcher = CONTAINER_OF(head->next, struct watcher, of_state);
+        if (watcher->place.revision <= floor) {
+            watcher_reset(watches, watcher, floor);
+        } else if (!watcher_has_room(watcher)) {
+            watcher_enter(watches, watcher, WATCHER_BLOCKED);
+        } else {
+            watcher_enter(watches, watcher, WATCHER_IN_PARTS); /* to the end of the list */
+            send_part(watches, watcher);
+        }
+        if (boottime_ms() >= until_ms) break;
+    }
+    return watches->state_counts[WATCHER_WAITING] > waiting;
+}
