@@ -62,6 +62,7 @@ static void notify_modules(struct node *node, const struct apply *apply, const s
     pending_reached(node->pending, command->origin, command->request, apply->index);
     contacts_apply(node, apply->lease_changes);
     jwt_callers_applied(node, apply);
+    authorize_explain(node, apply);
     if (node->leader.term) {
         lease_clock_set_backlog(node->leases, node->apply.behind_since_ms);
         lease_clock_follow(node->leases, apply->lease_changes, node->now_ms);

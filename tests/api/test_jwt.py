@@ -47,7 +47,7 @@ def issuer(guarded, tmp_path):
     return issuer
 
 
-@pytest.mark.parametrize("algorithm", ["RS256", "ES256", "EdDSA"])
+@pytest.mark.parametrize("algorithm", ["RS256", "PS384", "ES256", "ES384", "ES512", "EdDSA", "Ed25519"])
 def test_only_the_issuers_signature_is_accepted(guarded, tmp_path, algorithm):
     issuer, stranger = Issuer(tmp_path, algorithm), Issuer(tmp_path, algorithm, "two")
     trust(guarded, issuer.settings("builds"))
@@ -61,6 +61,47 @@ def test_only_the_issuers_signature_is_accepted(guarded, tmp_path, algorithm):
     for forgery in forgeries:
         status, problem = ask(guarded, forgery, "GET", "/v1/auth/me")
         assert (status, problem["detail"]) == (401, "the JWT's signature is invalid")
+
+
+def test_an_rsa_key_verifies_the_algorithm_that_it_names_or_else_all(guarded, tmp_path):
+    issuer = Issuer(tmp_path, "RS512")
+    tokens = {name: issuer.sign({"alg": name}) for name in ("RS256", "RS384", "RS512", "PS256", "PS384", "PS512")}
+
+    def accepted():
+        trust(guarded, issuer.settings("builds"))
+        return [name for name, token in tokens.items() if ask(guarded, token, "GET", "/v1/auth/me")[0] == 200]
+
+    del issuer.jwk["alg"]
+    assert accepted() == list(tokens)
+    for name in ("RS256", "PS512"):
+        issuer.jwk["alg"] = name
+        assert accepted() == [name]
+
+
+def test_a_spiffe_bundle_verifies_jwts_only_with_its_jwt_keys(guarded, tmp_path):
+    issuer, x509 = Issuer(tmp_path, "ES256"), Issuer(tmp_path, "ES256", "ca")
+    bundle = {"keys": [x509.jwk | {"use": "x509-svid"}, issuer.jwk | {"use": "jwt-svid"}], "spiffe_sequence": 1}
+    trust(guarded, issuer.settings("builds") | {"keys": bundle})
+    subject = "spiffe://example.org/builder"
+    assert ask(guarded, issuer.sign(sub=subject), "GET", "/v1/auth/me")[1]["identity"] == f"jwt:ci:{subject}"
+    assert ask(guarded, x509.sign(sub=subject), "GET", "/v1/auth/me")[0] == 401
+    assert "jwt_issuer" in ask(guarded, issuer.sign(sub=subject, iss=None), "GET", "/v1/auth/me")[1]["detail"]
+
+
+def test_a_key_rotation_restores_nothing_that_was_removed(guarded, issuer):
+    path = "/v1/auth/issuers/ci"
+    outdated = ask(guarded, ADMIN, "GET", path)[1]
+    without_bindings = {name: outdated[name] for name in ("issuer", "audience", "keys")}
+    assert "removes any earlier bindings" in trust(guarded, without_bindings)["warning"]
+    if_match = bearer(ADMIN) | {"If-Match": f'"{outdated["revision"]}"'}
+    assert guarded.request("PUT", path, issuer.settings("builds"), if_match)[0] == 412
+    assert ask(guarded, ADMIN, "PUT", path, outdated)[1]["code"] == "precondition_failed"
+    assert ask(guarded, ADMIN, "PUT", path, b"")[0] == 400
+    current = ask(guarded, ADMIN, "GET", path)[1]
+    assert current["bindings"] == []
+    assert ask(guarded, ADMIN, "DELETE", path)[0] == 204
+    assert ask(guarded, ADMIN, "PUT", path, current)[0] == 412
+    assert ask(guarded, ADMIN, "GET", path)[0] == 404
 
 
 @pytest.mark.parametrize("method, path", [
@@ -139,8 +180,9 @@ def test_streams_and_waits_end_with_what_they_depend_on(guarded, issuer, tmp_pat
         assert ask(guarded, ADMIN, "PUT", f"/v1/kv/{removed}", "y")[0] == 200
         assert [event["type"] for event in stream.rest()[0] if event["type"] != "bookmark"] == ["end"]
         assert ask(guarded, ADMIN, "POST", f"{lock}/release?token={held}")[0] == 200
-        refused = 403 if removed == "binding" else 401
-        assert read_answer(waiter.connection)[0] == ask(guarded, token, "GET", lock)[0] == refused
+        status, _, problem = read_answer(waiter.connection)
+        assert status == ask(guarded, token, "GET", lock)[0] == (403 if removed == "binding" else 401)
+        assert ("may not use" if removed == "binding" else "no longer trusted") in problem["detail"]
 
 
 @pytest.mark.timing

@@ -83,6 +83,7 @@ void requests_calls(struct node *node, struct call *calls)
         node->view.batches += call == calls;
         held_prepare(call);
         authorize_identify(node, call);
+        authorize_prepare(node, call);
         if (is_blocked(node, call))
             pending_refuse(node->pending, call, OUTCOME_STORAGE_FULL, space_detail(SPACE_DISK_FULL));
         else if (node->stopping)
