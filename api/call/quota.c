@@ -1,7 +1,7 @@
 #include "api/call/quota.h"
 
+#include "base/blake2b.h"
 #include "base/check.h"
-#include "base/hash.h"
 #include "base/map.h"
 #include "base/memory.h"
 
@@ -31,8 +31,7 @@ struct quota {
 
 uint64_t quota_client(struct slice identity)
 {
-    uint64_t hash = hash_bytes(HASH_BEGIN, identity);
-    return hash ? hash : 1;
+    return blake2b_number(identity); /* A client must not find a name that shares the quota of another. */
 }
 
 struct quota *quota_new(const struct quota_limits *limits)

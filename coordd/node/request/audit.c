@@ -1,5 +1,6 @@
 #include "coordd/node/request/audit.h"
 
+#include "base/blake2b.h"
 #include "base/hash.h"
 #include "coord/access.h"
 #include "coord/event.h"
@@ -176,7 +177,7 @@ static struct slice identity_of(const struct audit *audit, struct call *call)
 /* Each pair of identity and address has a quota, so that one noisy client does not hide the others. */
 static bool take_client_quota(struct audit *audit, struct slice identity, struct slice address)
 {
-    uint64_t client = hash_bytes(hash_byte(hash_bytes(HASH_BEGIN, identity), 0), address);
+    uint64_t client = hash_bytes(blake2b_number(identity), address);
     size_t logged = 0;
     for (size_t i = 0; i < audit->refusal_count; i++) logged += audit->refused_clients[i] == client;
     if (logged >= REFUSALS_PER_CLIENT) return false;
