@@ -18,6 +18,7 @@
  * 5. A stored success with status 200 or 201 has a detail exactly if it was truncated (api/call/result.c). */
 #include "coord/primitive/txn.h"
 
+#include "base/blake2b.h"
 #include "base/check.h"
 #include "coord/access.h"
 #include "coord/store/key.h"
@@ -49,6 +50,8 @@ struct retry_row {
     struct slice by;    /* who asked; empty: access control was off */
     bool scoped;        /* It belongs to the scope of `by`, not to the common scope. */
     uint64_t created;   /* Of that scope, as in struct identity. */
+    struct slice
+        hash; /* A cryptographic hash of the request, as `asked` is easy to forge; empty below level 6. */
 };
 static const struct field row_fields[] = {
     FIELD(1, UINT, retry_row, asked, "asked", .about = "A digest of the request."),
@@ -61,6 +64,7 @@ static const struct field row_fields[] = {
     FIELD(6, TEXT, retry_row, by, "by", .level = 3, .about = "The caller's identity."),
     FIELD(7, BOOL, retry_row, scoped, "scoped", .level = 5),
     FIELD(8, UINT, retry_row, created, "created", .level = 5),
+    FIELD(9, BYTES, retry_row, hash, "hash", .level = 6),
 };
 static const struct record row_record = RECORD("retry_row", retry_row, row_fields);
 
@@ -224,13 +228,20 @@ static void answer_as(struct apply *apply, const struct operation_result *result
 
 /* --- guards --- */
 
-static uint64_t digest_of(const struct operation_item *item)
+static void identify_request(struct apply *apply, const struct operation_item *item, struct retry_row *row)
 {
     struct buffer bytes = {0};
     record_encode_at(item->operation->args, item->args, RECORD_CANONICAL, &bytes);
-    uint64_t digest = row_hash(slice_text(item->operation->name), buffer_slice(&bytes));
+    row->asked = row_hash(slice_text(item->operation->name), buffer_slice(&bytes));
+    buffer_add_u64be(&bytes, item->operation->code);
+    struct blake2b hash = blake2b(buffer_slice(&bytes));
+    row->hash = arena_copy(apply->arena, slice_of(hash.bytes, BLAKE2B_SHORT_SIZE));
     buffer_free(&bytes);
-    return digest;
+}
+
+static bool is_same_request(const struct retry_row *row, const struct retry_row *asks)
+{
+    return row->asked == asks->asked && (!row->hash.size || slice_equal(row->hash, asks->hash));
 }
 
 /* Asked for again it is no success when somebody else may have it by now. */
@@ -259,7 +270,7 @@ static bool asked_before(struct apply *apply, struct slice name, const struct re
     if (!row_get(apply, key_slice(&key), &row_record, &row)) return false;
     const struct operation_result *answer = row.answer.items;
     bool another = row.by.size && asks->by.size && !slice_equal(row.by, asks->by);
-    if (row.asked != asks->asked || another) {
+    if (!is_same_request(&row, asks) || another) {
         apply_answer(apply, OUTCOME_RETRY_MISMATCH, NULL, NULL);
     } else if (row.answer.count && !is_kept(apply, answer->outcome)) { /* since level 1 */
         forget(apply, name, &row);
@@ -284,7 +295,7 @@ static struct slice name_in_any_scope(struct apply *apply, struct slice key, con
     key_name(&from, key);
     const size_t head = from.size;
     for (int i = 0; i < SCOPES_SEARCHED_MAX && row_next(apply, &from, head, &found, &row_record, &row); i++)
-        if (row.asked == asks->asked) return arena_copy(apply->arena, slice_skip(found, 1));
+        if (is_same_request(&row, asks)) return arena_copy(apply->arena, slice_skip(found, 1));
     return key;
 }
 
@@ -297,8 +308,8 @@ static struct slice earlier_name(struct apply *apply, struct slice key, const st
     if (!rule_holds(apply, RULE_RETRY_KEYS_SCOPED)) return key;
     bool in_common = row_get(apply, key_slice(&common), &row_record, &row);
     if (!asks->scoped)
-        return in_common && row.asked == asks->asked ? key : name_in_any_scope(apply, key, asks);
-    if (in_common && !row.by.size && row.asked == asks->asked) return key;
+        return in_common && is_same_request(&row, asks) ? key : name_in_any_scope(apply, key, asks);
+    if (in_common && !row.by.size && is_same_request(&row, asks)) return key;
     if (in_common && slice_equal(row.by, asks->by) && row.index >= asks->created) return key;
     struct retry_scope scope = scope_of(apply, asks);
     return retry_scope_name(apply->arena, &scope, key);
@@ -373,12 +384,12 @@ static bool fence_holds(struct apply *apply, const struct guarded_args *args)
 
 static void run_once(struct apply *apply, const struct guarded_args *args, const struct operation_item *item)
 {
-    struct retry_row row = {.asked = digest_of(item),
-                            .index = apply->index,
+    struct retry_row row = {.index = apply->index,
                             .forget_ms = apply->time_ms + RETRY_KEPT_MS,
                             .by = wait_by(apply, apply->index)};
     struct operation_result result;
     bool replayed;
+    identify_request(apply, item, &row);
     row.scoped = row.by.size && rule_holds(apply, RULE_RETRY_KEYS_SCOPED);
     if (row.scoped) row.created = apply->identity->created;
     if (asked_before(apply, earlier_name(apply, args->retry_key, &row), &row)) return;
