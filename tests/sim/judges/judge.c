@@ -10,6 +10,7 @@
 #include "coord/event.h"
 #include "coord/primitive/issuer/issuer.h"
 #include "coord/primitive/watch.h"
+#include "coord/primitive/txn_read.h"
 #include "tests/sim/judges/believers.h"
 #include "tests/sim/judges/judge_presence.h"
 #include "tests/sim/judges/ledger.h"
@@ -412,12 +413,14 @@ void judge_query(const struct call *call, uint64_t time_ms)
 {
     struct apply apply;
     bool polled = (call->since_given || call_waits_settled(call)) && call->outcome == OUTCOME_UNCHANGED;
-    if (call->operation->kind != OPERATION_QUERY || (call->operation->flags & OPERATION_AT_LEADER) ||
-        !call->revision || call->revision != judge.count ||
-        !(call->outcome == OUTCOME_OK || call->shape || polled))
+    if (!call_is_read(call) || (call->operation->flags & OPERATION_AT_LEADER) || !call->revision ||
+        call->revision != judge.count || !(call->outcome == OUTCOME_OK || call->shape || polled))
         return;
     apply_begin(&apply, judge.rows, &judge.arena, judge.count, judge.entries[judge.count - 1].term, time_ms);
-    coord_query(&apply, call->operation, call->args);
+    if (call->read_only)
+        txn_read(&apply, call->args, call->guard);
+    else
+        coord_query(&apply, call->operation, call->args);
     struct answer *answer = apply.answers;
     if (call->since_given && answer->outcome == OUTCOME_UNCHANGED) answer->outcome = OUTCOME_OK;
     if (polled && answer->outcome == OUTCOME_LEASE_OVER)
@@ -455,7 +458,7 @@ void judge_unchanged(const struct call *call, uint64_t since)
 
 void judge_told(uint64_t number, const struct call *call, uint64_t acked_before)
 {
-    if (call->operation->kind != OPERATION_COMMAND) {
+    if (call->operation->kind != OPERATION_COMMAND || call->read_only) {
         check_read(call, acked_before);
         return;
     }

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "coord/primitive/txn_read.h"
 #include "coord/access.h"
 #include "coord/primitive/txn.h"
 #include "tests/sim/judges/believers.h"
@@ -111,6 +112,8 @@ void connection_ask_at(struct connection *connection, struct sim_node *at, struc
     connection->term_before = at->seen_term;
     sim_trace("c%u -> %s: %s (%llu)", connection->who, at->name, call->operation->name,
               (unsigned long long)call->number);
+    call->client = connection->who;
+    call->read_only = txn_is_read_only(call->operation, call->args, call->guard);
     believers_ask(connection->who, call);
     mailbox_submit((struct mailbox *)at, call);
 }
@@ -137,6 +140,7 @@ void connection_part(struct connection *connection, enum parting how)
     mark(MARK_CLIENT_LEFT);
     let_go(connection, how);
     call->request = how == PARTING_SILENT ? &nobody : NULL;
+    call->abandoned = how != PARTING_SILENT;
     if (!call->wait_ms || how == PARTING_SILENT) return;
     struct notice *notice = memory_new(sizeof *notice);
     *notice = (struct notice){.kind = NOTICE_GONE, .number = connection->number};
