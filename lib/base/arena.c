@@ -23,8 +23,14 @@ static void *take(struct arena *arena, size_t size)
         if (wanted > 1024 * 1024) wanted = 1024 * 1024;
         if (wanted < rounded) wanted = rounded;
         struct arena_chunk *chunk = memory_resize(NULL, sizeof *chunk + wanted);
-        chunk->older = arena->chunk;
         chunk->size = wanted;
+        /* A large block does not become the current chunk, because the next small one would double it. */
+        if (arena->chunk && wanted == rounded && rounded > CHUNK_KEPT_MAX / 2) {
+            chunk->older = arena->chunk->older;
+            arena->chunk->older = chunk;
+            return chunk->bytes;
+        }
+        chunk->older = arena->chunk;
         arena->chunk = chunk;
         arena->used = 0;
     }

@@ -53,6 +53,19 @@ static void arena_blocks_are_zeroed_aligned_and_stay(void **state)
     arena_free(&arena);
 }
 
+static void a_small_block_after_a_large_one_does_not_double_the_arena(void **state)
+{
+    (void)state;
+    struct arena arena = {0};
+    arena_alloc(&arena, 100);
+    arena_alloc(&arena, 500000);
+    arena_alloc(&arena, 100);
+    assert_in_range(arena_size(&arena), 500200, 510000);
+    arena_reset(&arena);
+    assert_in_range(arena_size(&arena), 1, 10000);
+    arena_free(&arena);
+}
+
 static void varints_are_exact_and_shortest(void **state)
 {
     (void)state;
@@ -285,6 +298,7 @@ int main(void)
         cmocka_unit_test(slices_order_like_keys),
         cmocka_unit_test(empty_slices_need_no_pointer),
         cmocka_unit_test(arena_blocks_are_zeroed_aligned_and_stay),
+        cmocka_unit_test(a_small_block_after_a_large_one_does_not_double_the_arena),
         cmocka_unit_test(varints_are_exact_and_shortest),
         cmocka_unit_test(varints_of_every_size_are_read_before_other_bytes),
         cmocka_unit_test(decimals_have_the_right_length),
