@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_share.h"
 #include "api/call/mailbox.h"
 #include "base/heap.h"
 #include "coordd/clock.h"
@@ -458,11 +459,19 @@ static struct peer_link *link_to(const struct peers *peers, uint64_t node)
     return best;
 }
 
+static size_t queue_max(const struct peers *peers)
+{
+    size_t share = memory_share(MEMORY_PEER_QUEUES) / (peers->target_count ? peers->target_count : 1);
+    return share < PEERS_QUEUE_MAX / 2 ? PEERS_QUEUE_MAX / 2
+           : share > PEERS_QUEUE_MAX   ? PEERS_QUEUE_MAX
+                                       : share;
+}
+
 bool peers_send(struct peers *peers, uint64_t to, struct slice body)
 {
     struct peer_link *link = link_to(peers, to);
     if (!link || !body.size || body.size > PEERS_FRAME_MAX ||
-        link->session.out.size + link->writing.size + body.size > PEERS_QUEUE_MAX)
+        link->session.out.size + link->writing.size + body.size > queue_max(peers))
         return false;
     peer_session_send(&link->session, body);
     return true;

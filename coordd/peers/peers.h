@@ -17,7 +17,8 @@
 enum {
     /* The maximum size of a frame body. A larger frame is rejected before any memory is allocated. */
     PEERS_FRAME_MAX = 5 * 1024 * 1024,
-    /* The maximum number of bytes queued for one slow peer. Further frames are dropped. */
+    /* The maximum number of bytes queued for one slow peer. Further frames are dropped. A node with little
+     * memory queues less, but at least half as much. */
     PEERS_QUEUE_MAX = 16 * 1024 * 1024,
     PEERS_TARGETS_MAX = 4 * RAFT_MEMBERS_MAX
 };
