@@ -2,7 +2,10 @@
 
 #include "base/memory_share.h"
 #include "coordd/log.h"
+#include "storage/state_map.h"
 
+#include <malloc.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -66,9 +69,44 @@ static uint64_t find_memory_limit(void)
     return limit;
 }
 
+/* Returns what RLIMIT_AS leaves after the memory map of the state. A map that grows leaves at least as much. */
+static uint64_t find_address_space(void)
+{
+    struct rlimit space;
+    uint64_t map_bytes = state_map_initial(0, 0);
+    if (getrlimit(RLIMIT_AS, &space) || space.rlim_cur == RLIM_INFINITY) return UINT64_MAX;
+    return space.rlim_cur > map_bytes ? space.rlim_cur - map_bytes : space.rlim_cur;
+}
+
+/* RLIMIT_DATA and RLIMIT_AS count a whole stack, which has 8 MiB by default. */
+static void limit_thread_stacks(void)
+{
+    enum { STACK_BYTES = 2 * 1024 * 1024 };
+    pthread_attr_t attributes;
+    if (pthread_attr_init(&attributes)) return;
+    if (pthread_attr_setstacksize(&attributes, STACK_BYTES) == 0) pthread_setattr_default_np(&attributes);
+    pthread_attr_destroy(&attributes);
+}
+
+/* The allocator normally keeps freed blocks in a heap of their thread, so the peaks of the threads add up. A small
+ * node maps large blocks separately, which costs page faults but returns them immediately. Each further heap also
+ * reserves 64 MiB of address space. */
+static void tune_allocator(uint64_t limit, uint64_t address_space)
+{
+    enum { SMALL_NODE_BYTES = 768 * 1024 * 1024, MAPPED_BYTES = 256 * 1024, KEPT_BYTES = 2 * 1024 * 1024 };
+    if (address_space / 4 < SMALL_NODE_BYTES) mallopt(M_ARENA_MAX, 1);
+    if (limit >= SMALL_NODE_BYTES) return;
+    mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES);
+    mallopt(M_TRIM_THRESHOLD, KEPT_BYTES);
+}
+
 void limits_size_memory(void)
 {
-    memory_set_limit(find_memory_limit());
+    uint64_t limit = find_memory_limit(), address_space = find_address_space();
+    lower_limit(&limit, address_space);
+    memory_set_limit(limit);
+    limit_thread_stacks();
+    tune_allocator(limit, address_space);
 }
 
 /* --- clients --- */

@@ -5,7 +5,8 @@
 #include "api/api.h"
 #include "coordd/config.h"
 
-/* Finds out how much memory the process may use, and sizes the shares of base/memory_share.h from that. Call it
+/* Finds out how much memory the process may use, and sizes the shares of base/memory_share.h, the thread
+ * stacks and the allocator to fit. Call it
  * before any thread starts. */
 void limits_size_memory(void);
 
