@@ -1,5 +1,6 @@
 #include "api/call/capacity.h"
 
+#include "api/metrics/metrics.h"
 #include "base/check.h"
 #include "base/map.h"
 #include "base/memory.h"
@@ -14,7 +15,9 @@ enum { UNKNOWN = 1, LOOPBACK };
 struct capacity {
     struct capacity_limits limits;
     pthread_mutex_t mutex;
-    size_t count;                /* all connections */
+    size_t count;            /* all connections */
+    size_t connection_bytes; /* their memory */
+    _Atomic size_t overhead;
     struct map connections;      /* maps an address to its number of connections (size_t) */
     _Atomic size_t bytes, moved; /* `moved` is the sum of all bytes ever added or removed. */
     /* `moved` at the last call of capacity_should_trim, and at the last one that returned true */
@@ -77,35 +80,41 @@ const char *capacity_address_text(uint64_t address, char text[CAPACITY_ADDRESS_T
     return text;
 }
 
-static enum capacity_result check_limits(const struct capacity *capacity, size_t of_address)
+static enum capacity_result check_limits(const struct capacity *capacity, size_t of_address, size_t bytes)
 {
     const struct capacity_limits *limits = &capacity->limits;
     if (limits->address && of_address >= limits->address) return CAPACITY_FULL_FOR_ADDRESS;
     size_t limit = limits->connections + (of_address < limits->others ? limits->others : 0);
+    /* An eighth of the memory is likewise reserved for the addresses that use less than that. */
+    size_t eighth = limits->connection_bytes / 8, reserved = of_address * bytes < eighth ? 0 : eighth;
+    if (limits->connection_bytes && capacity->connection_bytes + bytes > limits->connection_bytes - reserved)
+        return CAPACITY_FULL;
     return capacity->count < limit ? CAPACITY_AVAILABLE : CAPACITY_FULL;
 }
 
-enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t address)
+enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t address, size_t bytes)
 {
     pthread_mutex_lock(&capacity->mutex);
     size_t *count = map_get(&capacity->connections, address);
-    enum capacity_result result = check_limits(capacity, count ? *count : 0);
+    enum capacity_result result = check_limits(capacity, count ? *count : 0, bytes);
     if (result == CAPACITY_AVAILABLE) {
         if (!count) map_put(&capacity->connections, address, count = memory_new(sizeof *count));
         ++*count;
         capacity->count++;
+        capacity->connection_bytes += bytes;
     }
     pthread_mutex_unlock(&capacity->mutex);
     return result;
 }
 
-void capacity_remove_connection(struct capacity *capacity, uint64_t address)
+void capacity_remove_connection(struct capacity *capacity, uint64_t address, size_t bytes)
 {
     pthread_mutex_lock(&capacity->mutex);
     size_t *count = map_get(&capacity->connections, address);
     CHECK(count && *count);
     if (--*count == 0) free(map_remove(&capacity->connections, address));
     capacity->count--;
+    capacity->connection_bytes -= bytes;
     pthread_mutex_unlock(&capacity->mutex);
 }
 
@@ -143,4 +152,35 @@ size_t capacity_bytes_free(const struct capacity *capacity)
 {
     size_t used = capacity_bytes_used(capacity);
     return used < capacity->limits.bytes ? capacity->limits.bytes - used : 0;
+}
+
+bool capacity_may_overdraw(const struct capacity *capacity)
+{
+    return capacity_bytes_used(capacity) < capacity->limits.bytes + capacity->limits.bytes / 4;
+}
+
+static size_t large_part(size_t size)
+{
+    return size > CAPACITY_SMALL_BYTES ? size : 0;
+}
+
+void capacity_resize(struct capacity *capacity, struct metrics *metrics, size_t before, size_t after)
+{
+    size_t large_before = large_part(before), large_after = large_part(after);
+    size_t small_change =
+        (after - large_after) - (before - large_before); /* It wraps around if it is negative. */
+    if (small_change) atomic_fetch_add_explicit(&capacity->overhead, small_change, memory_order_relaxed);
+    if (large_after == large_before) return;
+    metric_add(&metrics->bytes_in_flight, large_after - large_before);
+    if (large_after > large_before)
+        capacity_add_bytes(capacity, large_after - large_before);
+    else
+        capacity_remove_bytes(capacity, large_before - large_after);
+}
+
+size_t capacity_overhead_free(const struct capacity *capacity, enum capacity_purpose purpose)
+{
+    size_t limit = capacity->limits.overhead_bytes ? capacity->limits.overhead_bytes / 4 * purpose : SIZE_MAX;
+    size_t used = atomic_load_explicit(&capacity->overhead, memory_order_relaxed);
+    return used < limit ? limit - used : 0;
 }

@@ -1,6 +1,8 @@
-/* The node-wide limits on connections, on connections from one address, and on the bytes of large requests
- * and responses in flight. They are counted over all API threads, and all functions are thread-safe unless
- * noted. */
+/* The node-wide limits on connections, on connections from one address, and on the memory that clients make the
+ * API threads use. They are counted over all API threads, and all functions are thread-safe unless noted.
+ *
+ * The memory has three separate budgets, so that none of these can displace another: connections, large requests
+ * and responses ("bytes in flight"), and everything small that a request in progress needs ("overhead"). */
 #ifndef COORDD_API_CALL_CAPACITY_H
 #define COORDD_API_CALL_CAPACITY_H
 
@@ -10,14 +12,16 @@
 #include <sys/socket.h>
 
 struct capacity;
+struct metrics;
 
 struct capacity_limits {
     size_t connections;
     /* Additional connections that are reserved for addresses with fewer than this many, so that one client
      * cannot take them all. */
     size_t others;
-    size_t address; /* connections from one address; 0: no separate limit */
-    size_t bytes;
+    size_t address;                          /* connections from one address; 0: no separate limit */
+    size_t bytes;                            /* in flight */
+    size_t connection_bytes, overhead_bytes; /* 0: no limit */
 };
 struct capacity *capacity_new(const struct capacity_limits *limits);
 void capacity_free(struct capacity *capacity);
@@ -31,12 +35,15 @@ enum { CAPACITY_ADDRESS_TEXT = 64 };
 const char *capacity_address_text(uint64_t address, char text[CAPACITY_ADDRESS_TEXT]);
 
 enum capacity_result { CAPACITY_AVAILABLE = 1, CAPACITY_FULL, CAPACITY_FULL_FOR_ADDRESS };
-/* Counts a new connection if the limits allow it. */
-enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t address);
-void capacity_remove_connection(struct capacity *capacity, uint64_t address);
+/* Counts a new connection that needs `bytes` of memory, if the limits allow it. */
+enum capacity_result capacity_add_connection(struct capacity *capacity, uint64_t address, size_t bytes);
+void capacity_remove_connection(struct capacity *capacity, uint64_t address, size_t bytes);
 
-/* Requests and responses up to this size are not counted, and there is always capacity for them. */
+/* Requests and responses up to this size count as overhead, and larger ones as bytes in flight. */
 enum { CAPACITY_SMALL_BYTES = 16 * 1024 };
+
+/* Reports that a buffer has changed its size, and updates the calling thread's metrics. */
+void capacity_resize(struct capacity *capacity, struct metrics *metrics, size_t before, size_t after);
 
 /* These bytes are already in memory, so they are counted even if they exceed the limit. */
 void capacity_add_bytes(struct capacity *capacity, size_t bytes);
@@ -47,6 +54,20 @@ static inline bool capacity_has_bytes(const struct capacity *capacity, size_t by
 {
     return bytes <= CAPACITY_SMALL_BYTES || bytes <= capacity_bytes_free(capacity);
 }
+/* Returns true while the bytes in flight exceed their limit by less than a quarter. */
+bool capacity_may_overdraw(const struct capacity *capacity);
+
+/* As the overhead grows, the node gives up the less important work first. Each value is the number of quarters of
+ * the budget up to which that work continues. */
+enum capacity_purpose {
+    CAPACITY_FOR_IDLE = 2, /* streams that are open but not in use */
+    CAPACITY_FOR_LASTING,  /* new streams and waits, and the further requests of a connection that has many */
+    CAPACITY_FOR_REQUESTS,
+    CAPACITY_FOR_RENEWALS,
+    CAPACITY_FOR_ERRORS, /* error responses that their client does not read */
+};
+size_t capacity_overhead_free(const struct capacity *capacity, enum capacity_purpose purpose);
+
 /* Returns true once after a burst of traffic has ended, because the allocator may then be keeping unused
  * memory. Only one thread may call this, and it should do so periodically. */
 bool capacity_should_trim(struct capacity *capacity);

@@ -1,4 +1,6 @@
 /* Connections and exchanges, and the quotas and slots that they use. */
+#include "api/call/client.h"
+
 #include "api/call/call_internal.h"
 
 enum {
@@ -70,8 +72,9 @@ static void reject(struct dispatcher *dispatcher, const struct quota_answer *ans
 
 /* If access control is on, the credential identifies the client, because the node rejects invented ones.
  * Otherwise the address does. */
-static uint64_t client_of(const struct client_connection *connection, const struct caller *caller)
+uint64_t client_of(const struct client_connection *connection, const struct caller *caller)
 {
+    if (!quota_is_on(quota_of(connection)) || (caller && caller->kind == CALLER_ADMIN)) return 0;
     bool known = caller && caller->key.size && dispatcher_view(connection->dispatcher)->access_on;
     return known ? quota_client(caller->key) : connection->address;
 }
@@ -93,8 +96,8 @@ enum quota_kind exchange_admit(struct exchange *exchange, const struct caller *c
 {
     struct client_connection *connection = exchange->connection;
     struct quota *quota = quota_of(connection);
-    if (quota_is_on(quota) && !(caller && caller->kind == CALLER_ADMIN)) {
-        uint64_t client = client_of(connection, caller);
+    uint64_t client = client_of(connection, caller);
+    if (client) {
         struct quota_answer answer = set_owner(connection, client);
         if (answer.over == QUOTA_OK)
             answer = quota_request(quota, client, body_size, dispatcher_now_ns(connection->dispatcher));

@@ -8,7 +8,6 @@
 #include <arpa/inet.h>
 
 enum {
-    STREAM_WINDOW = 1024 * 1024,
     CONNECTION_WINDOW = 16 * 1024 * 1024,
     /* Each cancelled call is a reset, and a client may cancel all of its calls at once. */
     RESETS_BURST = 8 * GRPC_STREAMS_MAX,
@@ -20,6 +19,7 @@ enum {
     CONTINUATIONS_MAX = 8,
     /* Frames other than DATA that wait for a client that does not read: three for each stream, and some more. */
     QUEUED_FRAMES_MAX = 4 * GRPC_STREAMS_MAX,
+    QUEUED_FRAMES_FEW = 256, /* the limit while the node has no memory for more */
 };
 
 /* The library that is loaded may be older or newer than its headers were, so these are NULL where it lacks them.
@@ -66,13 +66,22 @@ static struct grpc_stream *find_stream(const struct grpc *grpc, int32_t id)
 
 /* --- the callbacks of libnghttp2 --- */
 
+static bool has_too_many_frames(const struct grpc *grpc)
+{
+    size_t count = nghttp2_session_get_outbound_queue_size(grpc->session);
+    return count > QUEUED_FRAMES_MAX ||
+           (count > QUEUED_FRAMES_FEW &&
+            !capacity_overhead_free(grpc->dispatcher->shared->capacity, CAPACITY_FOR_ERRORS));
+}
+
 static int on_begin_frame(nghttp2_session *session, const nghttp2_frame_hd *header, void *context)
 {
     struct grpc *grpc = context;
+    (void)session;
     grpc->continuations = header->type == NGHTTP2_CONTINUATION ? grpc->continuations + 1 : 0;
     grpc->settings_frames += header->type == NGHTTP2_SETTINGS;
     if (grpc->continuations > CONTINUATIONS_MAX || grpc->settings_frames > SETTINGS_PER_TICK ||
-        nghttp2_session_get_outbound_queue_size(session) > QUEUED_FRAMES_MAX)
+        has_too_many_frames(grpc))
         return NGHTTP2_ERR_CALLBACK_FAILURE;
     return 0;
 }
@@ -181,13 +190,14 @@ struct grpc *grpc_new(const struct grpc_options *options)
 {
     static const nghttp2_settings_entry settings[] = {
         {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, GRPC_STREAMS_MAX},
-        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, GRPC_STREAM_WINDOW},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, GRPC_HEADERS_MAX},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
     };
     struct grpc *grpc = memory_new(sizeof *grpc);
     grpc->options = *options;
     grpc->dispatcher = options->connection->dispatcher;
+    TAILQ_INIT(&grpc->uploads);
     grpc->session = new_session(grpc);
     CHECK(nghttp2_submit_settings(grpc->session, NGHTTP2_FLAG_NONE, settings,
                                   sizeof settings / sizeof *settings) == 0);
@@ -236,7 +246,7 @@ bool grpc_is_done(const struct grpc *grpc)
 
 size_t grpc_stream_count(const struct grpc *grpc)
 {
-    return grpc->stream_count;
+    return grpc->account.streams;
 }
 
 void grpc_tick(struct grpc *grpc)
@@ -248,6 +258,7 @@ void grpc_tick(struct grpc *grpc)
         terminate(grpc, NGHTTP2_ENHANCE_YOUR_CALM);
     for (struct grpc_stream *stream = LIST_FIRST(&grpc->streams); stream; stream = LIST_NEXT(stream, link))
         grpc_stream_tick(stream, now_ms);
+    grpc_uploads_proceed(grpc);
 }
 
 /* libnghttp2 accepts new streams until it has sent the GOAWAY, and then drops those above its ID. They must

@@ -6,6 +6,8 @@
 
 #include <nghttp2/nghttp2.h>
 
+enum { GRPC_STREAM_WINDOW = 32 * 1024 /* what a stream may send before the node has asked for more */ };
+
 /* The headers of the request that is arriving. HTTP/2 does not interleave header blocks, so a connection
  * needs only one. */
 struct grpc_head {
@@ -27,6 +29,9 @@ struct grpc_stream {
     size_t input_taken;  /* the bytes at its front that were delivered */
     size_t uncredited;   /* received bytes that the client has not got back as flow-control credit */
     uint64_t request_ms; /* since when the stream has waited for the rest of a request; 0: it does not */
+    size_t upload;       /* the size of its large message (grpc_upload.c), or 0 */
+    bool upload_waits;   /* It is in grpc->uploads. */
+    TAILQ_ENTRY(grpc_stream) upload_link;
 
     struct buffer output;
     size_t output_taken;
@@ -37,6 +42,7 @@ struct grpc_stream {
     size_t token_bytes; /* the size of a large token, which the RPC keeps */
     size_t bytes;       /* its share of grpc->bytes */
     bool many_requests, has_request, half_closed, half_close_delivered;
+    bool vital;      /* It carries renewals, and counts in grpc->vital_streams. */
     bool held;       /* The RPC does not want the next message yet. */
     bool rejected;   /* Further input is discarded. */
     bool compressed; /* The request was rejected because it is compressed. */
@@ -51,7 +57,11 @@ struct grpc {
     nghttp2_session *session; /* NULL after a connection error */
     uint32_t error;           /* the code of that error, until its GOAWAY has been written */
     LIST_HEAD(, grpc_stream) streams;
-    size_t stream_count;
+    struct rpc_account account; /* It includes `bytes`. */
+    size_t vital_streams;
+    TAILQ_HEAD(, grpc_stream) uploads; /* those that wait for their turn */
+    size_t uploading;                  /* the sizes of the other uploads */
+    uint64_t uploaded_ms;              /* when an upload last arrived completely */
     struct grpc_head head;
     struct grpc_stream *opening; /* the stream to which `head` belongs, or NULL */
     size_t bytes;                /* the buffers of all streams */
@@ -67,6 +77,15 @@ void grpc_head_reset(struct grpc_head *head);
 void grpc_head_add(struct grpc_head *head, struct slice name, struct slice value);
 /* Checks the complete head, and sets head->error if the request must be rejected. */
 void grpc_head_finish(struct grpc_head *head);
+
+/* --- grpc_upload.c --- */
+
+/* The stream has announced a message of this size. Its window is opened when it has its turn. */
+void grpc_upload_begin(struct grpc_stream *stream, size_t size);
+/* This does nothing if the stream has no upload. */
+void grpc_upload_end(struct grpc_stream *stream);
+/* Gives waiting uploads their turn, as far as there is capacity. */
+void grpc_uploads_proceed(struct grpc *grpc);
 
 /* --- grpc_stream.c --- */
 

@@ -7,10 +7,10 @@
 enum {
     PREFIX_SIZE = 5, /* A message begins with a flag for compression and its size in 4 bytes. */
     MESSAGE_TEXT_MAX = 1024,
-    STREAM_BYTES = 1024, /* the memory of a stream that only stays open because its client does not read */
+    STREAM_BYTES = 1024, /* the memory of a stream without its RPC and its buffers */
     TINY_BYTES =
         4096, /* A token or message up to this size needs no capacity; the RPC itself takes as much. */
-    /* While the node is overloaded, a connection can still open this many streams, and twice as many for
+    /* While the node is overloaded, a connection can still open this many streams, and as many again for
      * renewals. */
     STREAMS_GUARANTEED = 64,
     /* Credit is returned at half of this, and the other half is about what a socket's buffer holds. Renewals
@@ -34,29 +34,33 @@ static uint64_t now_ms(const struct grpc_stream *stream)
     return dispatcher_now_ms(stream->grpc->dispatcher);
 }
 
-/* Counts the buffers of the connection against the node's capacity, unless they are small. */
+static void count_memory(const struct grpc_stream *stream, size_t before, size_t after)
+{
+    capacity_resize(capacity_of(stream), stream->grpc->dispatcher->metrics, before, after);
+}
+
+/* The buffers of a connection count as one, because it can have thousands of small ones. */
 static void count_buffers(struct grpc_stream *stream)
 {
     struct grpc *grpc = stream->grpc;
-    size_t bytes = stream->token_bytes + stream->input.capacity + stream->output.capacity +
-                   (stream->output.size ? STREAM_BYTES : 0);
-    size_t before = grpc->bytes > CAPACITY_SMALL_BYTES ? grpc->bytes : 0;
-    grpc->bytes += bytes - stream->bytes;
+    size_t bytes = stream->token_bytes + stream->input.capacity + stream->output.capacity;
+    size_t change = bytes - stream->bytes; /* It wraps around if it is negative. */
+    count_memory(stream, grpc->bytes, grpc->bytes + change);
+    grpc->bytes += change;
+    grpc->account.bytes += change;
     stream->bytes = bytes;
-    size_t after = grpc->bytes > CAPACITY_SMALL_BYTES ? grpc->bytes : 0;
-    if (after == before) return;
-    metric_add(&grpc->dispatcher->metrics->bytes_in_flight, after - before);
-    if (after > before)
-        capacity_add_bytes(capacity_of(stream), after - before);
-    else
-        capacity_remove_bytes(capacity_of(stream), before - after);
 }
 
-/* Small requests normally need no capacity, but one connection can have thousands of them. */
-static bool has_capacity(const struct grpc_stream *stream, size_t bytes)
+/* Returns true if the input may grow to `total` bytes. An upload that has its turn is within its connection's share,
+ * and continues as long as all of its rest fits. */
+static bool has_capacity(const struct grpc_stream *stream, size_t total)
 {
-    return bytes <= TINY_BYTES || stream->grpc->bytes - stream->bytes + bytes <= CAPACITY_SMALL_BYTES ||
-           bytes <= capacity_bytes_free(capacity_of(stream));
+    size_t present = stream->input.capacity;
+    if (total <= TINY_BYTES) return true;
+    if (stream->upload && !stream->upload_waits)
+        return (total > stream->upload ? total : stream->upload) - present <=
+               capacity_bytes_free(capacity_of(stream));
+    return rpc_account_has_room(&stream->grpc->account, capacity_of(stream), stream->bytes, total - present);
 }
 
 /* Unlike buffer_reserve, this does not round a large size up, so that it takes no more of the capacity. */
@@ -172,6 +176,7 @@ static void close_rpc(struct grpc_stream *stream)
     if (stream->rpc) rpc_close(stream->rpc);
     stream->rpc = NULL;
     stream->request_ms = 0;
+    grpc_upload_end(stream);
 }
 
 /* The message may contain a client's bytes, so everything but printable ASCII is escaped. HTTP/2 also forbids
@@ -203,6 +208,7 @@ static bool takes_requests(const struct grpc_stream *stream)
 static void reject(struct grpc_stream *stream, struct rpc_status status)
 {
     stream->rejected = true;
+    grpc_upload_end(stream);
     rpc_finish(stream->rpc, status);
 }
 
@@ -231,6 +237,8 @@ static struct slice deliver_messages(struct grpc_stream *stream, struct slice by
         } else {
             stream->has_request = true;
             stream->request_ms = 0;
+            if (stream->upload) stream->grpc->uploaded_ms = now_ms(stream);
+            if (stream->many_requests || stream->upload_waits) grpc_upload_end(stream);
             rpc_receive_encoded(stream->rpc, slice_of(bytes.data + PREFIX_SIZE, size));
             bytes = slice_skip(bytes, PREFIX_SIZE + size);
         }
@@ -238,31 +246,48 @@ static struct slice deliver_messages(struct grpc_stream *stream, struct slice by
     return bytes;
 }
 
-/* Reserves `total` bytes of input, if the node has the capacity. */
-static bool reserve_input(struct grpc_stream *stream, size_t total)
+static void reject_for_capacity(struct grpc_stream *stream)
 {
-    if (total <= stream->input.capacity) return true;
-    if (!has_capacity(stream, total)) {
-        metric_add(&stream->grpc->dispatcher->metrics->refused[REFUSED_BYTES], 1);
-        reject(stream, RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this node is receiving too many large "
-                                               "requests; retry later or use another node"));
-        return false;
-    }
-    reserve_exactly(&stream->input, total);
-    return true;
-}
-
-static void keep_input(struct grpc_stream *stream, struct slice bytes)
-{
-    size_t total = stream->input.size + bytes.size;
-    if (total <= stream->input.capacity || reserve_input(stream, total + (stream->held ? total / 2 : 0)))
-        buffer_add_slice(&stream->input, bytes);
+    metric_add(&stream->grpc->dispatcher->metrics->refused[REFUSED_BYTES], 1);
+    reject(stream, RPC_STATUS(UNAVAILABLE, "coordd: overloaded: this node is receiving too many large "
+                                           "requests; retry later or use another node"));
 }
 
 static struct slice pending_input(const struct grpc_stream *stream)
 {
     if (!stream->input.size) return (struct slice){0};
     return slice_skip(buffer_slice(&stream->input), stream->input_taken);
+}
+
+/* Returns the size of the incomplete message with its prefix, or 0 if that is not known. */
+static size_t expected_size(const struct grpc_stream *stream)
+{
+    struct slice pending = pending_input(stream);
+    bool known = takes_requests(stream) && !stream->held && pending.size >= PREFIX_SIZE;
+    return known ? PREFIX_SIZE + announced_size(pending) : 0;
+}
+
+/* The buffer has at most twice the bytes that have arrived, so announcing a size reserves nothing. */
+static size_t grown_size(const struct grpc_stream *stream, size_t needed)
+{
+    if (stream->held) return needed + needed / 2;
+    size_t end = stream->input_taken + expected_size(stream);
+    if (stream->upload_waits && needed <= GRPC_STREAM_WINDOW) end = GRPC_STREAM_WINDOW;
+    return end < needed ? needed : end < 2 * needed ? end : 2 * needed;
+}
+
+static void keep_input(struct grpc_stream *stream, struct slice bytes)
+{
+    size_t needed = stream->input.size + bytes.size;
+    if (needed > stream->input.capacity) {
+        size_t total = grown_size(stream, needed);
+        if (!has_capacity(stream, total)) {
+            reject_for_capacity(stream);
+            return;
+        }
+        reserve_exactly(&stream->input, total);
+    }
+    buffer_add_slice(&stream->input, bytes);
 }
 
 static void deliver_half_close(struct grpc_stream *stream)
@@ -284,9 +309,8 @@ static void advance(void *context)
     struct slice rest = deliver_messages(stream, pending_input(stream));
     stream->input_taken = stream->input.size - rest.size;
     if (stream->input_taken) drop_taken(&stream->input, &stream->input_taken);
-    rest = pending_input(stream);
-    if (takes_requests(stream) && !stream->held && rest.size >= PREFIX_SIZE)
-        reserve_input(stream, stream->input_taken + PREFIX_SIZE + announced_size(rest));
+    if (!stream->upload && !stream->vital && expected_size(stream) > GRPC_STREAM_WINDOW)
+        grpc_upload_begin(stream, expected_size(stream));
     deliver_half_close(stream);
     if (!takes_requests(stream)) {
         buffer_free(&stream->input);
@@ -297,7 +321,7 @@ static void advance(void *context)
         stream->request_ms = 0;
     else if (!stream->request_ms)
         stream->request_ms = now_ms(stream);
-    if (stream->held || !stream->uncredited) return;
+    if (stream->held || stream->upload_waits || !stream->uncredited) return;
     nghttp2_session_consume_stream(grpc->session, stream->id, stream->uncredited);
     stream->uncredited = 0;
     grpc->options.on_output(grpc->options.context);
@@ -327,7 +351,8 @@ struct grpc_stream *grpc_stream_new(struct grpc *grpc, int32_t id)
     stream->id = id;
     stream->request_ms = now_ms(stream);
     LIST_INSERT_HEAD(&grpc->streams, stream, link);
-    grpc->stream_count++;
+    grpc->account.streams++;
+    count_memory(stream, 0, STREAM_BYTES);
     return stream;
 }
 
@@ -340,20 +365,36 @@ void grpc_stream_free(struct grpc_stream *stream)
     stream->token_bytes = 0;
     count_buffers(stream);
     LIST_REMOVE(stream, link);
-    stream->grpc->stream_count--;
+    count_memory(stream, STREAM_BYTES, 0);
+    stream->grpc->account.streams--;
+    stream->grpc->vital_streams -= stream->vital;
     free(stream);
 }
 
-static struct rpc_status check_limits(const struct grpc_stream *stream, bool vital)
+/* Beyond its guaranteed streams, a connection takes only as much of the node's memory for streams as it leaves free.
+ * Its first stream of renewals is never rejected. */
+static bool has_room_for_stream(const struct grpc_stream *stream, unsigned flags)
+{
+    const struct grpc *grpc = stream->grpc;
+    const struct capacity *capacity = capacity_of(stream);
+    if ((flags & RPC_VITAL) && grpc->vital_streams < STREAMS_GUARANTEED)
+        return !grpc->vital_streams || capacity_overhead_free(capacity, CAPACITY_FOR_RENEWALS);
+    if (grpc->account.streams <= STREAMS_GUARANTEED)
+        return capacity_overhead_free(capacity, flags & RPC_SERVER_STREAM ? CAPACITY_FOR_LASTING
+                                                                          : CAPACITY_FOR_REQUESTS);
+    return !rpc_host_is_full(grpc->options.host) && capacity_bytes_free(capacity) &&
+           grpc->account.streams * (STREAM_BYTES + RPC_BYTES) <=
+               capacity_overhead_free(capacity, CAPACITY_FOR_LASTING);
+}
+
+static struct rpc_status check_limits(const struct grpc_stream *stream, unsigned flags)
 {
     struct grpc *grpc = stream->grpc;
-    if (!vital && !grpc->options.has_room(grpc->options.context)) {
+    if (!(flags & RPC_VITAL) && !grpc->options.has_room(grpc->options.context)) {
         grpc_go_away(grpc);
         return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many connections to this node are open");
     }
-    bool guaranteed = grpc->stream_count <= (size_t)STREAMS_GUARANTEED * (vital ? 2 : 1);
-    if (!has_capacity(stream, grpc->head.token.size) ||
-        (!guaranteed && (rpc_host_is_full(grpc->options.host) || !capacity_bytes_free(capacity_of(stream)))))
+    if (!has_capacity(stream, grpc->head.token.size) || !has_room_for_stream(stream, flags))
         return RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many requests are in progress on this node; "
                                        "retry later or use another node");
     return RPC_SUCCESS;
@@ -373,8 +414,9 @@ void grpc_stream_begin(struct grpc_stream *stream)
                                                    .close_connection = close_connection};
     struct grpc *grpc = stream->grpc;
     const struct grpc_head *head = &grpc->head;
-    bool vital = head->method && (head->method->flags & RPC_VITAL);
-    struct rpc_status error = head->error.code != RPC_OK ? head->error : check_limits(stream, vital);
+    unsigned flags = head->method ? head->method->flags : 0;
+    bool vital = flags & RPC_VITAL;
+    struct rpc_status error = head->error.code != RPC_OK ? head->error : check_limits(stream, flags);
     if (error.code != RPC_OK || !head->method) {
         rpc_count(grpc->dispatcher->metrics, head->method, error.code);
         finish(stream, error);
@@ -384,7 +426,9 @@ void grpc_stream_begin(struct grpc_stream *stream)
     nghttp2_extpri priority = {
         .urgency = vital ? NGHTTP2_EXTPRI_URGENCY_HIGH : NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
     nghttp2_session_change_extpri_stream_priority(grpc->session, stream->id, &priority, 1);
-    stream->many_requests = head->method->flags & RPC_CLIENT_STREAM;
+    stream->vital = vital;
+    grpc->vital_streams += vital;
+    stream->many_requests = flags & RPC_CLIENT_STREAM;
     if (stream->many_requests) stream->request_ms = 0;
     if (stream->many_requests && vital)
         nghttp2_session_set_local_window_size(grpc->session, NGHTTP2_FLAG_NONE, stream->id, RENEWALS_WINDOW);
@@ -396,10 +440,12 @@ void grpc_stream_begin(struct grpc_stream *stream)
                                                                      .transport = &transport,
                                                                      .context = stream,
                                                                      .connection = grpc->options.connection,
+                                                                     .account = &grpc->account,
                                                                      .token = buffer_slice(&head->token),
                                                                      .certificate = grpc->options.certificate,
                                                                      .timeout_ms = head->timeout_ms,
                                                                      .require_leader = head->require_leader});
+    rpc_supervise(stream->rpc);
 }
 
 /* An application may stop reading a watch for a long time, which etcd allows. Such a stream is reset only if
@@ -408,7 +454,10 @@ void grpc_stream_tick(struct grpc_stream *stream, uint64_t now)
 {
     const struct capacity *capacity = capacity_of(stream);
     if (stream->rpc && stream->request_ms && now >= stream->request_ms + GRPC_STALL_MS) {
-        reject(stream, RPC_STATUS(DEADLINE_EXCEEDED, "coordd: the request did not arrive within 10 s"));
+        if (!stream->upload_waits)
+            reject(stream, RPC_STATUS(DEADLINE_EXCEEDED, "coordd: the request did not arrive within 10 s"));
+        else if (now >= stream->grpc->uploaded_ms + GRPC_STALL_MS)
+            reject_for_capacity(stream);
         advance(stream);
     } else if (unsent(stream) && now >= stream->progress_ms + GRPC_STALL_MS &&
                capacity_bytes_used(capacity) > capacity_bytes_free(capacity)) {

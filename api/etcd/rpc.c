@@ -81,17 +81,35 @@ void rpc_pause(struct rpc *rpc, bool paused)
 
 /* --- memory --- */
 
+bool rpc_account_has_room(const struct rpc_account *account, const struct capacity *capacity, size_t own,
+                          size_t more)
+{
+    size_t others = account->bytes - own;
+    return account->bytes + more <= CAPACITY_SMALL_BYTES || others + more <= capacity_bytes_free(capacity);
+}
+
+static size_t accounted_bytes(const struct rpc *rpc)
+{
+    return rpc->reserved > CAPACITY_SMALL_BYTES ? rpc->reserved : 0;
+}
+
 static void count_bytes(struct rpc *rpc, size_t total)
 {
-    size_t before = rpc->reserved > CAPACITY_SMALL_BYTES ? rpc->reserved : 0;
-    size_t after = total > CAPACITY_SMALL_BYTES ? total : 0;
+    size_t before = accounted_bytes(rpc);
+    capacity_resize(rpc_capacity(rpc), rpc->host->dispatcher->metrics, rpc->reserved, total);
     rpc->reserved = total;
-    if (after == before) return;
-    metric_add(&rpc->host->dispatcher->metrics->bytes_in_flight, after - before);
-    if (after > before)
-        capacity_add_bytes(rpc_capacity(rpc), after - before);
-    else
-        capacity_remove_bytes(rpc_capacity(rpc), before - after);
+    if (rpc->account) rpc->account->bytes += accounted_bytes(rpc) - before;
+}
+
+/* Small responses normally need no capacity. One connection can have thousands of them unread, though. */
+static bool has_capacity(const struct rpc *rpc, size_t more)
+{
+    enum { FEW_STREAMS = 128 };
+    const struct capacity *capacity = rpc_capacity(rpc);
+    bool small = rpc->reserved + more <= CAPACITY_SMALL_BYTES;
+    if (!rpc->account) return small || more <= capacity_bytes_free(capacity);
+    return rpc_account_has_room(rpc->account, capacity, accounted_bytes(rpc), more) ||
+           (small && rpc->account->streams <= FEW_STREAMS && capacity_may_overdraw(capacity));
 }
 
 static void fail_for_capacity(struct rpc *rpc)
@@ -104,7 +122,7 @@ static void fail_for_capacity(struct rpc *rpc)
 
 bool rpc_reserve(struct rpc *rpc, size_t bytes)
 {
-    if (rpc->reserved + bytes > CAPACITY_SMALL_BYTES && bytes > capacity_bytes_free(rpc_capacity(rpc))) {
+    if (!has_capacity(rpc, bytes)) {
         fail_for_capacity(rpc);
         return false;
     }
@@ -117,15 +135,6 @@ bool rpc_reserve(struct rpc *rpc, size_t bytes)
 bool rpc_is_congested(const struct rpc *rpc)
 {
     return rpc->congested;
-}
-
-/* Small responses normally need no capacity. One connection can have thousands of them unread, though. */
-static bool has_capacity(const struct rpc *rpc, size_t bytes)
-{
-    enum { MANY_RPCS = 1024, TINY_BYTES = 1024 };
-    if (rpc->host->rpc_count > MANY_RPCS && bytes > TINY_BYTES)
-        return bytes <= capacity_bytes_free(rpc_capacity(rpc));
-    return capacity_has_bytes(rpc_capacity(rpc), bytes);
 }
 
 void rpc_send(struct rpc *rpc, const void *response)
@@ -161,6 +170,8 @@ static void stop(struct rpc *rpc, enum rpc_code code)
     rpc_cancel_calls(rpc);
     heap_remove(&rpc->host->timers, &rpc->timer);
     heap_remove(&rpc->host->throttled, &rpc->throttle);
+    heap_remove(&rpc->host->idle, &rpc->idle_check);
+    rpc_release_idle_slot(rpc);
     heap_remove(&rpc->host->deadlines, &rpc->deadline);
 }
 
@@ -234,6 +245,8 @@ struct rpc *rpc_open(struct rpc_host *host, const struct rpc_options *options)
     rpc->info.certificate = arena_copy(&rpc->arena, options->certificate);
     if (options->token.size) rpc_set_token(rpc, options->token);
     exchange_open(&rpc->admission, options->connection);
+    rpc->account = options->account;
+    count_bytes(rpc, RPC_BYTES);
     LIST_INSERT_HEAD(&host->rpcs, rpc, link);
     host->rpc_count++;
     host->leader_streams += is_leader_stream(rpc);
@@ -279,6 +292,7 @@ static bool admit(struct rpc *rpc, size_t size)
     bool first = !rpc->received;
     if (rpc->finished || (!first && !(rpc->method->flags & RPC_CLIENT_STREAM))) return false;
     rpc->received = true;
+    rpc_release_idle_slot(rpc);
     rpc->info.body_size = size;
     metric_add(&dispatcher->metrics->body_bytes_in, size);
     if (size > RPC_REQUEST_MAX) {
@@ -302,9 +316,15 @@ static bool admit(struct rpc *rpc, size_t size)
     return false;
 }
 
+static void receive(struct rpc *rpc, const void *request)
+{
+    if (!(rpc->method->flags & RPC_CLIENT_STREAM)) count_bytes(rpc, arena_size(&rpc->arena));
+    rpc->method->receive(rpc, request);
+}
+
 void rpc_receive(struct rpc *rpc, const void *request, size_t size)
 {
-    if (admit(rpc, size)) rpc->method->receive(rpc, request);
+    if (admit(rpc, size)) receive(rpc, request);
     arena_reset(&rpc->host->scratch);
 }
 
@@ -320,8 +340,7 @@ static void decode(struct rpc *rpc, struct slice bytes)
     } else if (!request) {
         rpc_fail(rpc, RPC_INTERNAL, "coordd: cannot decode the request: %.*s", SLICE_ARGS(error.text));
     } else {
-        if (!stream) count_bytes(rpc, arena_size(arena));
-        rpc->method->receive(rpc, request);
+        receive(rpc, request);
     }
 }
 
@@ -358,6 +377,8 @@ void rpc_close(struct rpc *rpc)
     heap_remove(&rpc->host->deadlines, &rpc->deadline);
     rpc->delayed.code = RPC_OK;
     rpc->transport = NULL;
+    if (rpc->account) rpc->account->bytes -= accounted_bytes(rpc);
+    rpc->account = NULL;
     if (rpc->method->close) rpc->address = arena_copy(&rpc->arena, slice_text(address));
     exchange_open(&rpc->admission, &rpc->host->detached);
     rpc_schedule(rpc);
@@ -391,6 +412,7 @@ void rpc_host_free(struct rpc_host *host)
     heap_free(&host->deadlines);
     heap_free(&host->timers);
     heap_free(&host->throttled);
+    heap_free(&host->idle);
     arena_free(&host->scratch);
     free(host);
 }
@@ -458,6 +480,7 @@ void rpc_host_run(struct rpc_host *host)
         heap_remove(&host->throttled, first);
         rpc_schedule(CONTAINER_OF(first, struct rpc, throttle));
     }
+    rpc_check_idle(host, now_ms);
     rpc_feed_starved(host);
     rpc_shed_streams(host);
     for (size_t left = STEPS_PER_PASS; left; left--) {
@@ -473,7 +496,7 @@ void rpc_host_run(struct rpc_host *host)
 
 uint64_t rpc_host_deadline_ms(const struct rpc_host *host)
 {
-    const struct heap *heaps[] = {&host->deadlines, &host->timers, &host->throttled};
+    const struct heap *heaps[] = {&host->deadlines, &host->timers, &host->throttled, &host->idle};
     uint64_t at_ms = TAILQ_EMPTY(&host->starved) ? UINT64_MAX : host->starved_retry_ms;
     if (!TAILQ_EMPTY(&host->ready) || !TAILQ_EMPTY(&host->ready_calls)) return 0;
     if (host->leader_streams && host->leader_check_ms < at_ms) at_ms = host->leader_check_ms;

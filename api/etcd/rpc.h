@@ -16,6 +16,7 @@
 
 enum {
     RPC_REQUEST_MAX = 1536 * 1024 + 16 * 1024, /* one request in protobuf: 1.5 MiB plus overhead */
+    RPC_BYTES = 4096,                          /* the least memory of an RPC */
     RPC_CONGESTED_BYTES = 64 * 1024,           /* unsent bytes at which an RPC is congested */
 };
 
@@ -177,6 +178,16 @@ void rpc_count(struct metrics *metrics, const struct rpc_method *method, enum rp
 /* Appends the sums of those counts over all threads to the /metrics page. */
 void rpc_metrics_text(struct metrics *const *all, size_t count, struct buffer *out);
 
+/* What the RPCs of one connection have in memory. The transport adds its own buffers. */
+struct rpc_account {
+    size_t bytes, streams;
+};
+
+/* Returns true if an RPC that has `own` of the account's bytes may take `more`. A single request or response may
+ * fill the node's capacity. Several may take only as much as they leave free, which is at most half. */
+bool rpc_account_has_room(const struct rpc_account *account, const struct capacity *capacity, size_t own,
+                          size_t more);
+
 /* The slices only need to live during rpc_open. */
 struct rpc_options {
     const struct rpc_method *method;
@@ -184,14 +195,18 @@ struct rpc_options {
     void *context;
     /* The connection may belong to any protocol. Close its RPCs before closing it. */
     struct client_connection *connection;
-    struct slice token;       /* with or without "Bearer "; `data` is NULL if the client sent none */
-    struct slice certificate; /* the name in the client's verified certificate, or empty */
-    uint64_t timeout_ms;      /* the client's deadline, from now; 0: none */
-    bool require_leader;      /* The RPC fails with "no leader" while the cluster has none. */
+    struct rpc_account *account; /* NULL if the connection has one RPC at a time */
+    struct slice token;          /* with or without "Bearer "; `data` is NULL if the client sent none */
+    struct slice certificate;    /* the name in the client's verified certificate, or empty */
+    uint64_t timeout_ms;         /* the client's deadline, from now; 0: none */
+    bool require_leader;         /* The RPC fails with "no leader" while the cluster has none. */
 };
 
 /* Never returns NULL, and runs no callback. */
 struct rpc *rpc_open(struct rpc_host *host, const struct rpc_options *options);
+/* A transport calls this after rpc_open if the request may arrive later. The RPC then ends if it stays unused
+ * without a valid credential, above its client's quota, or while the node is short of streams. */
+void rpc_supervise(struct rpc *rpc);
 /* If this is false, keep further requests and the half-close until `resume`. It is true for a finished RPC,
  * which ignores them. */
 bool rpc_wants_request(struct rpc *rpc);

@@ -21,6 +21,7 @@ struct rpc_host {
     uint64_t starved_retry_ms, shed_ms;
     struct heap deadlines, timers;
     struct heap throttled; /* streams whose next request waits for the client's quota */
+    struct heap idle;      /* the next checks of rpc_idle.c */
     size_t leader_streams; /* streams that require a leader */
     uint64_t leader_check_ms;
     uint64_t leaderless_ms; /* since when the node has known no leader; 0: it knows one */
@@ -48,13 +49,16 @@ struct rpc {
     LIST_ENTRY(rpc) link;
     TAILQ_ENTRY(rpc) ready_link;
     LIST_HEAD(, rpc_call) calls;
-    size_t commands;  /* submitted commands that have, or may have, taken effect */
-    size_t outliving; /* calls for which `close` waits (rpc_outlive) */
-    size_t reserved;  /* bytes that count against the node's capacity */
-    struct timer deadline, timer, throttle;
+    size_t commands;             /* submitted commands that have, or may have, taken effect */
+    size_t outliving;            /* calls for which `close` waits (rpc_outlive) */
+    size_t reserved;             /* bytes that count against the node's capacity */
+    struct rpc_account *account; /* NULL if it has none, and after rpc_close */
+    uint64_t idle_client;        /* the client whose waiting slot it has while it is idle; 0: none */
+    struct timer deadline, timer, throttle, idle_check;
     struct rpc_status delayed; /* an error that is sent at `deadline`, unless its code is RPC_OK */
 
     bool require_leader, received, paused, finished;
+    bool authenticated;  /* rpc_idle.c has found its credential valid. */
     bool has_streams;    /* api/call/ counts the bytes of streams, so the responses are not counted again. */
     bool ready;          /* It is in host->ready. */
     bool congested;      /* The service is owed a `drained`. */
@@ -85,6 +89,12 @@ void rpc_run_ready_call(struct rpc_host *host);
 void rpc_feed_starved(struct rpc_host *host);
 /* Ends the RPCs that cannot take their chunks, if the chunks of all streams use too much memory. */
 void rpc_shed_streams(struct rpc_host *host);
+
+/* --- rpc_idle.c --- */
+
+void rpc_release_idle_slot(struct rpc *rpc);
+/* Runs the checks that are due. */
+void rpc_check_idle(struct rpc_host *host, uint64_t now_ms);
 
 /* --- rpc_barrier.c --- */
 

@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/memory.h"
+#include "base/memory_share.h"
 #include "coord/primitive/backup.h"
 
 #include <errno.h>
@@ -312,10 +313,13 @@ static struct api *make_api(const struct api_settings *settings)
     api->connections_max = possible < wanted ? possible : wanted;
     api->address_max = settings->address_max;
     api->idle_ms = settings->idle_ms ? settings->idle_ms : HTTP_IDLE_MS;
-    api->shared.capacity = capacity_new(&(struct capacity_limits){.connections = api->connections_max,
-                                                                  .others = possible - api->connections_max,
-                                                                  .address = api->address_max,
-                                                                  .bytes = bytes_max});
+    api->shared.capacity =
+        capacity_new(&(struct capacity_limits){.connections = api->connections_max,
+                                               .others = possible - api->connections_max,
+                                               .address = api->address_max,
+                                               .bytes = bytes_max,
+                                               .connection_bytes = memory_share(MEMORY_CONNECTIONS),
+                                               .overhead_bytes = memory_share(MEMORY_CLIENTS)});
     api->shared.quota = quota_new(&settings->client);
     for (unsigned i = 0; i < api->loop_count; i++) {
         make_loop(api, &api->loops[i]);

@@ -33,6 +33,10 @@ enum {
     HTTP_LINGER_MS = 5 * 1000,            /* for a rejected client to stop sending */
     HTTP_ENTITY_MAX = 2 * BODY_MAX,       /* Larger bodies are rejected without being read. */
     HTTP_BYTES_MAX = 64 * 1024 * 1024,    /* the default limit on bytes in flight */
+    /* The memory of a connection, and what TLS and a session of HTTP/2 add to it. */
+    HTTP_CONNECTION_BYTES = 8 * 1024,
+    HTTP_TLS_BYTES = 20 * 1024,
+    HTTP_GRPC_BYTES = 24 * 1024,
     HTTP_LISTENERS_MAX = API_LISTENERS_MAX,
     HTTP_OFFENDERS = 64,  /* addresses with failed handshakes that each thread remembers */
     HTTP_TLS_BYTE = 22,   /* the first byte of a TLS handshake */
@@ -133,7 +137,8 @@ struct connection {
     bool still_sending;              /* The request was rejected while the client was still sending it. */
     bool splits_segments;            /* The client sends the head and the body in separate segments. */
     bool begun;                      /* Part of the next request has arrived. */
-    size_t bytes;                    /* bytes of the request and response that count as in flight */
+    size_t own_bytes;                /* the memory that it needs without a request */
+    size_t bytes;                    /* the request and the response, as reported to capacity_resize */
     h2o_socket_cb write;             /* h2o's write callback, which http_flight.c wraps */
     uint64_t since_ms, until_ms;     /* the start and the end of the current timeout */
     struct timer timeout;            /* fires at until_ms or earlier */
@@ -312,6 +317,9 @@ struct reply gateway_reply_to_problem(const struct problem *problem, struct buff
 void refuse(struct loop *loop, h2o_req_t *req, size_t row, const struct problem *problem);
 /* Rejects a request on a spare connection and closes the connection. */
 void refuse_over_limit(struct loop *loop, h2o_req_t *req, enum metrics_refusal why);
+/* Responds to a request that h2o has not read completely, and for whose rest the node has no capacity. It writes
+ * directly to the socket, which must be closed afterwards. */
+void refuse_unfinished(struct connection *connection);
 /* Sends an error response. It is delayed by a second if the client's address gets too many. */
 void send_refusal(struct loop *loop, h2o_req_t *req, const struct reply *reply, struct slice body);
 /* Sends the delayed error responses that are due. */

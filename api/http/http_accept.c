@@ -49,8 +49,8 @@ static void delist(struct connection *connection)
 
 static enum metrics_refusal look_for_room(const struct connection *connection)
 {
-    enum capacity_result answer =
-        capacity_add_connection(connection->loop->api->shared.capacity, connection->client.address);
+    enum capacity_result answer = capacity_add_connection(connection->loop->api->shared.capacity,
+                                                          connection->client.address, connection->own_bytes);
     return answer == CAPACITY_AVAILABLE ? REFUSED_NOT
            : answer == CAPACITY_FULL    ? REFUSED_CONNECTION
                                         : REFUSED_ADDRESS;
@@ -114,7 +114,8 @@ static void on_close(void *arg)
     client_connection_close(&connection->client);
     loop->connection_count--;
     if (connection->over_limit == REFUSED_NOT)
-        capacity_remove_connection(loop->api->shared.capacity, connection->client.address);
+        capacity_remove_connection(loop->api->shared.capacity, connection->client.address,
+                                   connection->own_bytes);
     else
         loop->spare_count--;
     free(connection);
@@ -142,6 +143,9 @@ static void open_connection(const struct listener *listener, h2o_socket_t *socke
     connection->local = listener->local;
     connection->etcd = listener->etcd;
     connection->socket = socket;
+    connection->own_bytes = HTTP_CONNECTION_BYTES;
+    if (listener->secure) connection->own_bytes += HTTP_TLS_BYTES;
+    if (listener->etcd) connection->own_bytes += HTTP_GRPC_BYTES;
     client_connection_open(&connection->client, &loop->dispatcher, &http_protocol, address_of(socket));
     take_in(connection);
     count_connections(loop);

@@ -121,6 +121,7 @@ static void flush(struct grpc_socket *end)
     if (bytes.size) buffer_add_slice(&rest, bytes);
     buffer_free(&end->pending);
     end->pending = rest;
+    flight_set_unsent(connection, rest.capacity);
     if (more || rest.size) {
         end->blocked = true;
         h2o_socket_notify_write(connection->socket, on_writable);

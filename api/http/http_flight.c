@@ -3,7 +3,10 @@
  * Large requests are in flight until their response is sent, and large responses until the client has read
  * them. h2o keeps any number of both in memory and does not report them. Before each read, the wrapper
  * therefore sets h2o's body limit to the free capacity, so that h2o rejects a larger request by its head.
- * After the read, it counts the size that the request has announced.
+ *
+ * Only the bytes that have arrived are counted, so announcing a size reserves nothing. A request is rejected as
+ * soon as its rest no longer fits. That frees its memory for the requests that are closer to completion, and
+ * unfinished requests never wait for each other.
  *
  * The timeouts of connections are here too, because the clock of h2o's timers can jump.
  *
@@ -13,23 +16,29 @@
 #include "api/http/http.h"
 
 #include <errno.h>
+#include <sys/ioctl.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { EMPTY_LINE = 2 /* Some clients send an extra CRLF after a body. */ };
+enum {
+    EMPTY_LINE = 2, /* Some clients send an extra CRLF after a body. */
+    READ_BYTES_MIN = 4096,
+    READ_BYTES_MAX = 64 * 1024,
+};
 
 static void set_bytes_in_flight(struct connection *connection, size_t bytes)
 {
     struct loop *loop = connection->loop;
-    if (bytes <= CAPACITY_SMALL_BYTES) bytes = 0;
-    if (bytes == connection->bytes) return;
-    metric_add(&loop->metrics->bytes_in_flight, bytes - connection->bytes);
-    if (bytes > connection->bytes)
-        capacity_add_bytes(loop->api->shared.capacity, bytes - connection->bytes);
-    else
-        capacity_remove_bytes(loop->api->shared.capacity, connection->bytes - bytes);
+    capacity_resize(loop->api->shared.capacity, loop->metrics, connection->bytes, bytes);
     connection->bytes = bytes;
+}
+
+/* The bytes that the connection already has in flight count as free. */
+static size_t bytes_available(const struct connection *connection)
+{
+    return capacity_bytes_free(connection->loop->api->shared.capacity) +
+           (connection->bytes > CAPACITY_SMALL_BYTES ? connection->bytes : 0);
 }
 
 void flight_begin(struct connection *connection)
@@ -42,7 +51,7 @@ void flight_begin(struct connection *connection)
 
 void flight_add(struct connection *connection, size_t bytes)
 {
-    if (bytes > CAPACITY_SMALL_BYTES) set_bytes_in_flight(connection, connection->bytes + bytes);
+    set_bytes_in_flight(connection, connection->bytes + bytes);
 }
 
 void flight_set_unsent(struct connection *connection, size_t bytes)
@@ -50,21 +59,11 @@ void flight_set_unsent(struct connection *connection, size_t bytes)
     set_bytes_in_flight(connection, connection->socket->input->size + bytes);
 }
 
-/* Returns the total size of a request, as far as its head announces it. h2o has parsed the head and
- * converted the header names to lower case. */
-static size_t announced_size(const h2o_buffer_t *input)
+/* Returns how many bytes of a body with a Content-Length are still to come. h2o rejects an excessive length. */
+static size_t missing_bytes(const struct connection *connection)
 {
-    struct slice rest = slice_of(input->bytes, input->size), line;
-    size_t length = 0;
-    bool begun = false; /* Empty lines before a request are skipped. */
-    while (head_line(&rest, &line)) {
-        if (begun && !line.size) break;
-        begun |= line.size > 0;
-        if (!slice_starts_with(line, SLICE("content-length:"))) continue;
-        for (size_t i = sizeof "content-length:" - 1; i < line.size && length <= HTTP_ENTITY_MAX; i++)
-            if (line.data[i] >= '0' && line.data[i] <= '9') length = length * 10 + line.data[i] - '0';
-    }
-    return input->size - rest.size + (length > rest.size ? length : rest.size);
+    const struct framing *framing = &connection->framing;
+    return framing->state == FRAMING_BODY && framing->remaining <= HTTP_ENTITY_MAX ? framing->remaining : 0;
 }
 
 /* --- lingering close --- */
@@ -110,8 +109,7 @@ bool flight_is_malformed(const struct connection *connection)
     return framing_is_malformed(&connection->framing, connection->requests);
 }
 
-/* Sets h2o's body limit for the connection's next request. The bytes that the connection already has in
- * flight count as free. */
+/* Sets h2o's body limit for the connection's next request. */
 static void set_body_limit(const struct connection *connection)
 {
     struct loop *loop = connection->loop;
@@ -120,7 +118,7 @@ static void set_body_limit(const struct connection *connection)
         loop->config.max_request_entity_size = 0;
         return;
     }
-    size_t free_bytes = capacity_bytes_free(loop->api->shared.capacity) + connection->bytes;
+    size_t free_bytes = bytes_available(connection);
     loop->config.max_request_entity_size = free_bytes > HTTP_ENTITY_MAX        ? HTTP_ENTITY_MAX
                                            : free_bytes > CAPACITY_SMALL_BYTES ? free_bytes
                                                                                : CAPACITY_SMALL_BYTES;
@@ -145,15 +143,35 @@ static void on_write(h2o_socket_t *socket, const char *error)
     wrap_callbacks(connection);
 }
 
+/* Makes space for the part of a body that has arrived, and for at most as much again. h2o would start with small
+ * steps, and round the last one up to a power of two. */
+static void grow_input(const struct connection *connection)
+{
+    h2o_buffer_t **input = &connection->socket->input, *larger;
+    size_t size = (*input)->size, missing = missing_bytes(connection);
+    if (!size || !missing) return;
+    size_t space = (*input)->capacity - size - (size_t)((*input)->bytes - (*input)->_buf);
+    int unread = 0;
+    if (space >= READ_BYTES_MIN + (missing < READ_BYTES_MAX ? missing : READ_BYTES_MAX)) return;
+    ioctl(h2o_socket_get_fd(connection->socket), FIONREAD, &unread);
+    size_t next = unread < READ_BYTES_MAX ? (size_t)unread : READ_BYTES_MAX, more = size + 2 * next;
+    if (space >= READ_BYTES_MIN + next) return;
+    h2o_buffer_init(&larger, &h2o_socket_buffer_prototype);
+    h2o_iovec_t start =
+        h2o_buffer_reserve(&larger, size + (more < missing ? more : missing) + READ_BYTES_MIN);
+    memcpy(start.base, (*input)->bytes, size);
+    larger->size = size;
+    h2o_buffer_dispose(input);
+    *input = larger;
+}
+
 /* Reads from the socket in place of h2o. h2o would keep reading as long as there is data, while other
  * clients wait, and it would copy its buffer each time that it fills up. */
 static const char *read_input(struct connection *connection)
 {
-    enum { READ_BYTES_MAX = 64 * 1024, READ_BYTES_MIN = 4096 };
     h2o_socket_t *socket = connection->socket;
-    size_t size = socket->input->size,
-           wanted = connection->bytes > size ? connection->bytes - size : READ_BYTES_MIN;
-    h2o_iovec_t space = h2o_buffer_reserve(&socket->input, wanted);
+    grow_input(connection);
+    h2o_iovec_t space = h2o_buffer_reserve(&socket->input, READ_BYTES_MIN);
     if (!space.base) return h2o_socket_error_out_of_memory;
     size_t most = space.len < READ_BYTES_MAX ? space.len : READ_BYTES_MAX;
     ssize_t got = connection->secure ? secure_read(connection, space.base, most)
@@ -178,7 +196,7 @@ static bool free_aborted_input(const struct connection *connection)
     enum { PER_PASS = 8 * 1024 * 1024 };
     struct loop *loop = connection->loop;
     const h2o_buffer_t *input = connection->socket->input;
-    if (!connection->bytes) return true;
+    if (connection->bytes <= CAPACITY_SMALL_BYTES) return true;
     if (loop->freed_bytes >= PER_PASS) return false;
     loop->freed_bytes += input->size;
     size_t page = (size_t)sysconf(_SC_PAGESIZE), before = -(uintptr_t)input->bytes % page;
@@ -194,6 +212,20 @@ static bool is_reading(const struct connection *connection)
     return connection->socket->_cb.read == on_read && !connection->socket->_cb.write;
 }
 
+static void close_unfinished(h2o_socket_t *socket, const char *error)
+{
+    const struct connection *connection = socket->on_close.data;
+    (void)error;
+    secure_skip_close_notify(connection);
+    connection->loop->read(socket, h2o_socket_error_closed);
+}
+
+static bool request_fits(const struct connection *connection)
+{
+    size_t size = connection->socket->input->size;
+    return size <= CAPACITY_SMALL_BYTES || size + missing_bytes(connection) <= bytes_available(connection);
+}
+
 /* Passes one read to h2o. Returns true if it had data, and the connection is still open and waits for more. */
 static bool read_once(struct connection *connection)
 {
@@ -204,6 +236,11 @@ static bool read_once(struct connection *connection)
     if (error ? !free_aborted_input(connection) : !socket->bytes_read) return false;
     if (socket->input->size && *socket->input->bytes == HTTP_TLS_BYTE)
         metric_add(&loop->metrics->wrong_tls, 1);
+    if (!error && !request_fits(connection)) {
+        refuse_unfinished(connection);
+        flight_linger(connection, close_unfinished);
+        return false;
+    }
     set_body_limit(connection);
     loop->served = connection;
     loop->read(socket, error);
@@ -312,7 +349,7 @@ static void wrap_callbacks(struct connection *connection)
     if (socket->_cb.read == connection->loop->read) socket->_cb.read = on_read;
     if (connection->local && socket->_cb.write) set_timeout(connection, HTTP_LOCAL_READER_MS);
     if (!is_reading(connection)) return;
-    set_bytes_in_flight(connection, announced_size(socket->input));
+    set_bytes_in_flight(connection, socket->input->size);
     update_read_timeout(connection);
 }
 

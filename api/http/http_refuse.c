@@ -6,6 +6,8 @@
  * delayed. */
 #include "api/http/http.h"
 
+#include <sys/socket.h>
+
 enum { DELAY_MS = 1000 };
 
 /* A delayed error response. It is stored in the pool of its request. */
@@ -96,4 +98,30 @@ void refuse_over_limit(struct loop *loop, h2o_req_t *req, enum metrics_refusal w
                .limit = address ? loop->api->address_max : loop->api->connections_max,
                .detail = address ? SLICE("too many connections to this node are open from your address")
                                  : SLICE("too many connections to this node are open")});
+}
+
+void refuse_unfinished(struct connection *connection)
+{
+    struct loop *loop = connection->loop;
+    struct problem problem = {
+        .outcome = OUTCOME_OVERLOADED,
+        .detail = SLICE("this node is receiving too many large requests; retry later or use another node")};
+    struct buffer body = {0}, text = {0};
+    struct reply reply = (connection->etcd ? gateway_reply_to_problem : reply_to_problem)(&problem, &body);
+    metric_add(&loop->metrics->refused[REFUSED_BYTES], 1);
+    metrics_request(loop->metrics, metrics_row_of_none(loop->metrics), problem.outcome, 0);
+    loop_view(loop);
+    buffer_printf(
+        &text,
+        "HTTP/1.1 503 Service Unavailable\r\nConnection: close\r\nContent-Length: %zu\r\nServer: coordd\r\n"
+        "Content-Type: %s\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
+        "Coord-Node: %s\r\nCoord-Leader: %.*s\r\nCoord-Term: %s\r\nRetry-After: 1\r\n\r\n",
+        body.size, reply.type, loop->api->node, (int)loop->leader_size, loop->leader, loop->term);
+    buffer_add_slice(&text, buffer_slice(&body));
+    if (connection->secure)
+        secure_write(connection, (const char *)text.data, text.size);
+    else
+        send(h2o_socket_get_fd(connection->socket), text.data, text.size, MSG_DONTWAIT | MSG_NOSIGNAL);
+    buffer_free(&body);
+    buffer_free(&text);
 }

@@ -5,10 +5,10 @@
 static const struct {
     unsigned divisor, min_mib, max_mib;
 } shares[MEMORY_USERS] = {
-    [MEMORY_IN_FLIGHT] = {8, 32, 1024},  [MEMORY_CLIENTS] = {8, 16, 65536},
-    [MEMORY_RESULTS] = {32, 4, 32},      [MEMORY_EVENTS] = {16, 8, 64},
-    [MEMORY_RAFT_ENTRIES] = {16, 8, 64}, [MEMORY_PEER_QUEUES] = {16, 16, 128},
-    [MEMORY_WRITE_BUFFER] = {16, 8, 64},
+    [MEMORY_IN_FLIGHT] = {8, 32, 1024},   [MEMORY_CONNECTIONS] = {8, 16, 65536},
+    [MEMORY_CLIENTS] = {8, 16, 65536},    [MEMORY_RESULTS] = {32, 4, 32},
+    [MEMORY_EVENTS] = {16, 8, 64},        [MEMORY_RAFT_ENTRIES] = {16, 8, 64},
+    [MEMORY_PEER_QUEUES] = {16, 16, 128}, [MEMORY_WRITE_BUFFER] = {16, 8, 64},
 };
 
 static uint64_t limit = UINT64_MAX;

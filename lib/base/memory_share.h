@@ -1,5 +1,5 @@
 /* Divides the memory that the process may use among the parts of a node whose memory grows with the load.
- * Each part keeps to its own share. The shares add up to less than two thirds of the limit, which leaves the
+ * Each part keeps to its own share. The shares add up to less than three quarters of the limit, which leaves the
  * rest for thread stacks, the work of one turn, short-lived copies and the allocator's fragmentation.
  *
  * Nodes can have different limits, so a share must never influence what a log entry does. */
@@ -11,7 +11,8 @@
 
 enum memory_user {
     MEMORY_IN_FLIGHT,    /* large requests and responses in the API threads */
-    MEMORY_CLIENTS,      /* connections, calls and streams, without their large bodies */
+    MEMORY_CONNECTIONS,  /* the state of client connections, including TLS and HTTP/2 */
+    MEMORY_CLIENTS,      /* calls, gRPC streams, and small requests and responses */
     MEMORY_RESULTS,      /* large results that the node has produced and no API thread has encoded yet */
     MEMORY_EVENTS,       /* encoded events that wait for their watchers */
     MEMORY_RAFT_ENTRIES, /* log entries that have not been applied yet */

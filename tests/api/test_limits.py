@@ -147,18 +147,23 @@ def begun(port, size, sent):
 def test_unfinished_bodies_have_a_limit(fake, threads):
     edge = fake(threads, 4096, 2_000_000)
     with Raw(edge.port) as probe:
-        half = [begun(edge.port, 900_000, 100_000) for _ in range(2)]
-        until(lambda: figure(probe, "http_bytes_in_flight") > 1_800_000, "what they announced is counted")
+        early = begun(edge.port, 900_000, 20_000)
+        until(lambda: 20_000 < figure(probe, "http_bytes_in_flight") < 21_000, "only what has arrived is counted")
+        half = [begun(edge.port, 900_000, 800_000) for _ in range(2)]
+        until(lambda: figure(probe, "http_bytes_in_flight") > 1_620_000, "they are counted")
+        reply = early.send(b" " * 800_000).reply()
+        refused(reply, "too many large requests")
+        assert early.closed() and reply.headers["coord-node"] and reply.headers["connection"] == "close"
         large = Raw(edge.port).request("POST", TAKE, body=b"{}" + b" " * 900_000)
         refused(large.reply(), "too many large requests")
         assert large.closed()
         refused(begun(edge.port, 900_000, 0).reply(), "too many large requests")
         assert probe.request("POST", TAKE, body=b"{}" + b" " * 10_000).reply().status == 201, "small ones are served"
         for each in half:
-            assert each.send(b" " * 799_998 + b"{}").reply().status == 201, "what was let in is served"
+            assert each.send(b" " * 99_998 + b"{}").reply().status == 201, "the rest fits"
         until(lambda: figure(probe, "http_bytes_in_flight") == 0, "they are answered")
         assert Raw(edge.port).request("POST", TAKE, body=b"{}" + b" " * 900_000).reply().status == 201
-        assert figure(probe, 'http_refused_total{limit="bytes_in_flight"}') == 2
+        assert figure(probe, 'http_refused_total{limit="bytes_in_flight"}') == 3
 
 
 def test_chunked_bodies_are_counted_as_they_grow(fake):
@@ -177,7 +182,7 @@ def test_a_client_that_breaks_off_gives_its_room_back(fake):
     edge = fake(1, 4096, 1_000_000)
     with Raw(edge.port) as probe:
         leaving = [begun(edge.port, 450_000, 300_000) for _ in range(2)]
-        until(lambda: figure(probe, "http_bytes_in_flight") > 900_000, "they are counted")
+        until(lambda: figure(probe, "http_bytes_in_flight") > 600_000, "they are counted")
         leaving[0].close()
         leaving[1].reset()
         until(lambda: figure(probe, "http_bytes_in_flight") == 0, "nothing is left")
@@ -225,8 +230,8 @@ def test_a_large_request_sent_early_needs_room_of_its_own(fake):
         early.send("POST /v1/things/kept/take HTTP/1.1\r\nHost: localhost\r\n\r\n"
                    f"POST {TAKE} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 900000\r\n\r\n")
         edge.line("call kept")
-        half = [begun(edge.port, 900_000, 100_000) for _ in range(2)]
-        until(lambda: figure(probe, "http_bytes_in_flight") > 1_800_000, "what they announced is counted")
+        half = [begun(edge.port, 900_000, 800_000) for _ in range(2)]
+        until(lambda: figure(probe, "http_bytes_in_flight") > 1_600_000, "they are counted")
         half[0].send(b" ")
         edge.tell("answer")
         assert early.reply().status == 201
@@ -238,7 +243,7 @@ def test_a_request_that_is_being_sent_when_the_node_stops_is_answered(fake):
     with Raw(edge.port) as idle, Raw(edge.port) as probe:
         assert idle.request("GET", "/version").reply().status == 200
         half = begun(edge.port, 300_000, 100_000)
-        until(lambda: figure(probe, "http_bytes_in_flight") > 300_000, "it has begun")
+        until(lambda: figure(probe, "http_bytes_in_flight") > 100_000, "it has begun")
         edge.tell("stop 20000")
         assert idle.closed(), "who sends nothing is not waited for"
         reply = half.send(b" " * 200_000).reply()

@@ -1,5 +1,6 @@
 """Fixtures for the tests of the etcd v3 API. README.md lists them."""
 
+import functools
 import itertools
 import os
 import shutil
@@ -7,6 +8,7 @@ import shutil
 import pytest
 
 from tests.etcd.servers import EtcdCluster, EtcdNode, RealEtcd
+from tests.etcd.small_node import SmallNode
 from tests.support.cluster import STEADY
 
 prefix_numbers = itertools.count(1)
@@ -35,14 +37,20 @@ def own_node(tmp_path):
     """Returns a function that starts a node with the given flags, for this test only."""
     nodes = []
 
-    def start(*flags, **options):
-        nodes.append(EtcdNode(tmp_path / f"node{len(nodes)}", *flags, **options).start())
+    def start(*flags, kind=EtcdNode, **options):
+        nodes.append(kind(tmp_path / f"node{len(nodes)}", *flags, **options).start())
         return nodes[-1]
 
     yield start
     for each in nodes:
         each.kill9()
         each.check_log()
+
+
+@pytest.fixture
+def small_node(own_node):
+    """Like own_node, for a node with 384 MiB of memory."""
+    return functools.partial(own_node, kind=SmallNode)
 
 
 @pytest.fixture

@@ -18,6 +18,7 @@ from tests.etcd import http2 as h2
 from tests.etcd.client import prefix_range
 from tests.etcd.http2 import Connection, data_frames, frame, header_frames, message, number
 from tests.etcd.servers import EtcdCluster, has_all_arrived, metric
+from tests.etcd.small_node import full_capacity
 from tests.support.authority import Authority, client_context
 from tests.support.cluster import free_ports
 from tests.support.node import until
@@ -172,19 +173,12 @@ def test_an_idle_connection_is_closed_but_one_with_a_stream_stays(own_node):
         assert busy.call("Range", key=b"a") == OK
 
 
-def fill_capacity(node, raw):
-    """Announces large requests until the node has no capacity for another. Returns their streams."""
-    count = int(metric(node, "http_bytes_in_flight_max")) // MIB + 1
-    streams = [raw.start("Put", b"\0" + number(MIB), end=False) for _ in range(count)]
-    assert raw.status(streams[-1])[0] == "UNAVAILABLE"
-    return streams
-
-
-def test_large_messages_are_bounded_while_small_ones_continue(own_node):
-    node = own_node()
-    with node.grpc() as client, Connection(node.etcd_port) as raw:
+def test_large_messages_are_bounded_while_small_ones_continue(small_node):
+    node = small_node()
+    with node.grpc() as client, contextlib.ExitStack() as stack:
         client.put(b"large", bytes(3 * MIB // 2))
-        fill_capacity(node, raw)
+        stack.enter_context(full_capacity(node))
+        assert "overloaded" in client.error("Put", key=b"large", value=bytes(MIB)).message
         assert metric(node, "http_bytes_in_flight") <= metric(node, "http_bytes_in_flight_max")
         assert "overloaded" in client.error("Range", key=b"large").message
         # This write is applied, but its response does not fit.
@@ -194,14 +188,14 @@ def test_large_messages_are_bounded_while_small_ones_continue(own_node):
 
 
 @pytest.mark.parametrize("part", ["message", "token"])
-def test_many_small_requests_are_bounded_like_a_large_one(own_node, part):
-    node, size = own_node(), 16000
-    with Connection(node.etcd_port) as raw, Connection(node.etcd_port) as filler:
+def test_many_small_requests_are_bounded_like_a_large_one(small_node, part):
+    node, size = small_node(), 16000
+    with Connection(node.etcd_port) as raw, contextlib.ExitStack() as stack:
         streams = [raw.start("LeaseKeepAlive") for _ in range(100 if part == "message" else 0)]
         raw.ping()
-        fill_capacity(node, filler)
+        stack.enter_context(full_capacity(node))
         for stream in streams:
-            raw.send(data_frames(stream, b"\0" + number(size)))
+            raw.send(data_frames(stream, b"\0" + number(size) + bytes(size - 1)))
         streams = streams or [raw.start("LeaseKeepAlive", headers={"token": "x" * size}) for _ in range(100)]
         raw.ping()
         raw.ping()
@@ -209,13 +203,12 @@ def test_many_small_requests_are_bounded_like_a_large_one(own_node, part):
         assert metric(node, "http_bytes_in_flight") <= metric(node, "http_bytes_in_flight_max")
 
 
-def test_large_events_wait_for_capacity(own_node):
-    node = own_node()
+def test_large_events_wait_for_capacity(small_node):
+    node = small_node()
     with node.grpc() as client:
         revision = client.put(b"large", bytes(3 * MIB // 2))
         with Connection(node.etcd_port) as watcher:
-            with Connection(node.etcd_port) as raw:
-                fill_capacity(node, raw)
+            with full_capacity(node):
                 request = message("Watch", create_request={"key": b"large", "start_revision": revision})
                 watch = watcher.start("Watch", request, end=False)
                 until(lambda: metric(node, "http_response_body_bytes_total") > MIB, "the event has reached the API thread")
@@ -224,8 +217,8 @@ def test_large_events_wait_for_capacity(own_node):
 
 
 @pytest.mark.campaign
-def test_stalled_peers_are_dropped(own_node):
-    node = own_node()
+def test_stalled_peers_are_dropped(small_node):
+    node = small_node()
     with node.grpc() as client:
         client.put(b"large", bytes(MIB))
     with (Connection(node.etcd_port, greeting=False) as silent, Connection(node.etcd_port) as headers,
@@ -237,19 +230,18 @@ def test_stalled_peers_are_dropped(own_node):
         assert silent.end() is None and headers.end() == h2.ENHANCE_YOUR_CALM
         reader.ping()
         assert reader.responses[unread].reset is None, "the node has enough memory"
-        with Connection(node.etcd_port) as raw:
-            fill_capacity(node, raw)
+        with full_capacity(node):
             assert reader.read_until(lambda: reader.responses[unread].reset) == h2.INTERNAL_ERROR
 
 
-def test_streams_that_wait_for_capacity_do_not_pin_a_large_event_each(own_node):
+def test_streams_that_wait_for_capacity_do_not_pin_a_large_event_each(small_node):
     """Each stream replays the event by itself, so the node cannot share it."""
-    node = own_node()
-    with node.grpc() as client, Connection(node.etcd_port) as filler, Connection(node.etcd_port) as raw, \
+    node = small_node()
+    with node.grpc() as client, contextlib.ExitStack() as stack, Connection(node.etcd_port) as raw, \
             client.stream("Watch", {"create_request": {"key": b"small"}}) as healthy:
         request = message("Watch", create_request={"key": b"large", "start_revision": client.put(b"large", bytes(3 * MIB // 2))})
         assert healthy.receive().created
-        fill_capacity(node, filler)
+        stack.enter_context(full_capacity(node))
         streams = []
         while not (streams and raw.responses[streams[0]].status) and len(streams) < 400:
             streams.append(stream := raw.start("Watch", request, end=False))

@@ -1,6 +1,7 @@
 // links: api lib
 /* The node-wide limits: addresses, counts, and concurrent use (for TSan). */
 #include "api/call/capacity.h"
+#include "api/metrics/metrics.h"
 #include "tests/unit/cmocka_all.h"
 
 #include <arpa/inet.h>
@@ -51,12 +52,13 @@ static void an_address_has_so_many_connections(void **state)
     (void)state;
     struct capacity *room = capacity_new(&(struct capacity_limits){.connections = 10, .address = 2});
     uint64_t one = address_of("10.0.0.1"), other = address_of("10.0.0.2");
-    for (size_t i = 0; i < 2; i++) assert_int_equal(capacity_add_connection(room, one), CAPACITY_AVAILABLE);
-    assert_int_equal(capacity_add_connection(room, one), CAPACITY_FULL_FOR_ADDRESS);
-    assert_int_equal(capacity_add_connection(room, other), CAPACITY_AVAILABLE);
-    capacity_remove_connection(room, one);
-    assert_int_equal(capacity_add_connection(room, one), CAPACITY_AVAILABLE);
-    assert_int_equal(capacity_add_connection(room, one), CAPACITY_FULL_FOR_ADDRESS);
+    for (size_t i = 0; i < 2; i++)
+        assert_int_equal(capacity_add_connection(room, one, 0), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, one, 0), CAPACITY_FULL_FOR_ADDRESS);
+    assert_int_equal(capacity_add_connection(room, other, 0), CAPACITY_AVAILABLE);
+    capacity_remove_connection(room, one, 0);
+    assert_int_equal(capacity_add_connection(room, one, 0), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, one, 0), CAPACITY_FULL_FOR_ADDRESS);
     capacity_free(room);
 }
 
@@ -65,14 +67,16 @@ static void one_address_may_have_all_and_others_get_in(void **state)
     (void)state;
     struct capacity *room = capacity_new(&(struct capacity_limits){.connections = 16, .others = 2});
     uint64_t one = address_of("10.0.0.1"), other = address_of("10.0.0.2"), third = address_of("10.0.0.3");
-    for (size_t i = 0; i < 16; i++) assert_int_equal(capacity_add_connection(room, one), CAPACITY_AVAILABLE);
-    assert_int_equal(capacity_add_connection(room, one), CAPACITY_FULL);
-    for (size_t i = 0; i < 2; i++) assert_int_equal(capacity_add_connection(room, other), CAPACITY_AVAILABLE);
-    assert_int_equal(capacity_add_connection(room, other), CAPACITY_FULL);
-    assert_int_equal(capacity_add_connection(room, third), CAPACITY_FULL);
-    capacity_remove_connection(room, one);
-    assert_int_equal(capacity_add_connection(room, one), CAPACITY_FULL);
-    assert_int_equal(capacity_add_connection(room, third), CAPACITY_AVAILABLE);
+    for (size_t i = 0; i < 16; i++)
+        assert_int_equal(capacity_add_connection(room, one, 0), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, one, 0), CAPACITY_FULL);
+    for (size_t i = 0; i < 2; i++)
+        assert_int_equal(capacity_add_connection(room, other, 0), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, other, 0), CAPACITY_FULL);
+    assert_int_equal(capacity_add_connection(room, third, 0), CAPACITY_FULL);
+    capacity_remove_connection(room, one, 0);
+    assert_int_equal(capacity_add_connection(room, one, 0), CAPACITY_FULL);
+    assert_int_equal(capacity_add_connection(room, third, 0), CAPACITY_AVAILABLE);
     capacity_free(room);
 }
 
@@ -87,6 +91,41 @@ static void bytes_are_counted_beyond_the_limit(void **state)
     assert_int_equal(capacity_bytes_used(room), 1200);
     capacity_remove_bytes(room, 1200);
     assert_int_equal(capacity_bytes_free(room), 1000);
+    capacity_free(room);
+}
+
+static void connections_are_limited_by_their_memory(void **state)
+{
+    (void)state;
+    struct capacity *room =
+        capacity_new(&(struct capacity_limits){.connections = 100, .connection_bytes = 800});
+    uint64_t busy = address_of("10.0.0.1"), other = address_of("10.0.0.2");
+    for (size_t i = 0; i < 7; i++)
+        assert_int_equal(capacity_add_connection(room, busy, 100), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, busy, 100), CAPACITY_FULL);
+    assert_int_equal(capacity_add_connection(room, other, 100), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, address_of("10.0.0.3"), 1), CAPACITY_FULL);
+    capacity_remove_connection(room, other, 100);
+    assert_int_equal(capacity_add_connection(room, other, 100), CAPACITY_AVAILABLE);
+    capacity_free(room);
+}
+
+static void a_buffer_counts_against_the_budget_for_its_size(void **state)
+{
+    enum { SMALL = CAPACITY_SMALL_BYTES };
+    static struct metrics metrics;
+    (void)state;
+    struct capacity *room = capacity_new(&(struct capacity_limits){.bytes = 100000, .overhead_bytes = SMALL});
+    capacity_resize(room, &metrics, 0, SMALL);
+    assert_int_equal(capacity_bytes_used(room), 0);
+    assert_int_equal(capacity_overhead_free(room, CAPACITY_FOR_REQUESTS), 0);
+    assert_int_equal(capacity_overhead_free(room, CAPACITY_FOR_RENEWALS), SMALL / 4);
+    capacity_resize(room, &metrics, SMALL, SMALL + 1);
+    assert_int_equal(capacity_bytes_used(room), SMALL + 1);
+    assert_int_equal(metrics.bytes_in_flight, SMALL + 1);
+    assert_int_equal(capacity_overhead_free(room, CAPACITY_FOR_REQUESTS), SMALL);
+    capacity_resize(room, &metrics, SMALL + 1, 0);
+    assert_int_equal(capacity_bytes_used(room), 0);
     capacity_free(room);
 }
 
@@ -112,8 +151,8 @@ static void *come_and_go(void *arg)
     uint64_t address = address_of("10.0.0.1");
     for (size_t i = 0; i < 20000; i++) {
         capacity_add_bytes(arg, i);
-        if (capacity_add_connection(arg, address) == CAPACITY_AVAILABLE)
-            capacity_remove_connection(arg, address);
+        if (capacity_add_connection(arg, address, 0) == CAPACITY_AVAILABLE)
+            capacity_remove_connection(arg, address, 0);
         capacity_remove_bytes(arg, i);
     }
     return NULL;
@@ -129,8 +168,8 @@ static void threads_share_it(void **state)
     assert_int_equal(capacity_bytes_used(room), 0);
     uint64_t address = address_of("10.0.0.1");
     for (size_t i = 0; i < 2; i++)
-        assert_int_equal(capacity_add_connection(room, address), CAPACITY_AVAILABLE);
-    assert_int_equal(capacity_add_connection(room, address), CAPACITY_FULL);
+        assert_int_equal(capacity_add_connection(room, address, 0), CAPACITY_AVAILABLE);
+    assert_int_equal(capacity_add_connection(room, address, 0), CAPACITY_FULL);
     capacity_free(room);
 }
 
@@ -142,6 +181,8 @@ int main(void)
         cmocka_unit_test(an_address_has_so_many_connections),
         cmocka_unit_test(one_address_may_have_all_and_others_get_in),
         cmocka_unit_test(bytes_are_counted_beyond_the_limit),
+        cmocka_unit_test(connections_are_limited_by_their_memory),
+        cmocka_unit_test(a_buffer_counts_against_the_budget_for_its_size),
         cmocka_unit_test(quiet_is_told_of_once),
         cmocka_unit_test(threads_share_it),
     };

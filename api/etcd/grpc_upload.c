@@ -1,0 +1,52 @@
+/* Lets the large requests of a connection take turns. A client such as a Kubernetes API server sends hundreds of
+ * them concurrently, and does not repeat a write that is rejected.
+ *
+ * A stream may send GRPC_STREAM_WINDOW bytes by itself. For a larger message (an upload), the window is opened only
+ * while the connection's other uploads leave enough capacity. An upload counts until its RPC ends, so a slow disk
+ * slows the client down. A connection can always have one upload, and an upload whose rest no longer fits is
+ * rejected rather than paused. No upload therefore waits for the memory of a different connection. */
+#include "api/etcd/grpc_internal.h"
+
+enum {
+    UPLOAD_WINDOW = 2 * 1024 * 1024,
+    /* Uploads take at most this part of the free capacity. The rest of the connection's share is for responses and
+     * for the first bytes of the uploads that wait. */
+    FREE_BYTES_DIVISOR = 4,
+};
+
+_Static_assert((size_t)UPLOAD_WINDOW > RPC_REQUEST_MAX, "one update of the window must admit any request");
+
+void grpc_uploads_proceed(struct grpc *grpc)
+{
+    for (struct grpc_stream *stream; grpc->session && (stream = TAILQ_FIRST(&grpc->uploads));) {
+        size_t limit = capacity_bytes_free(grpc->dispatcher->shared->capacity) / FREE_BYTES_DIVISOR;
+        if (grpc->uploading && grpc->uploading + stream->upload > limit) return;
+        TAILQ_REMOVE(&grpc->uploads, stream, upload_link);
+        stream->upload_waits = false;
+        if (stream->request_ms) stream->request_ms = dispatcher_now_ms(grpc->dispatcher);
+        grpc->uploading += stream->upload;
+        nghttp2_session_set_local_window_size(grpc->session, NGHTTP2_FLAG_NONE, stream->id, UPLOAD_WINDOW);
+        grpc->options.on_output(grpc->options.context);
+    }
+}
+
+void grpc_upload_begin(struct grpc_stream *stream, size_t size)
+{
+    stream->upload = size;
+    stream->upload_waits = true;
+    TAILQ_INSERT_TAIL(&stream->grpc->uploads, stream, upload_link);
+    grpc_uploads_proceed(stream->grpc);
+}
+
+void grpc_upload_end(struct grpc_stream *stream)
+{
+    struct grpc *grpc = stream->grpc;
+    if (!stream->upload) return;
+    if (stream->upload_waits)
+        TAILQ_REMOVE(&grpc->uploads, stream, upload_link);
+    else
+        grpc->uploading -= stream->upload;
+    stream->upload = 0;
+    stream->upload_waits = false;
+    grpc_uploads_proceed(grpc);
+}
