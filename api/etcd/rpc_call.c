@@ -265,7 +265,6 @@ struct call *rpc_call_new(struct rpc *rpc, const struct operation *operation)
     call->operation = operation;
     call->args = record_with_defaults(operation->args, &call->arena);
     call_identify(&rpc->admission, call, &rpc->info);
-    if (rpc->address.size) call->address = arena_copy(&call->arena, rpc->address);
     return call;
 }
 

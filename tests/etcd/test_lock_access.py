@@ -6,9 +6,10 @@ import time
 import pytest
 
 from tests.etcd.client import EtcdError
-from tests.etcd.servers import EtcdNode, metric
+from tests.etcd.servers import EtcdCluster, EtcdNode, metric
 from tests.etcd.test_auth import ADMIN, DENIED, INVALID_TOKEN, as_admin, create_token
 from tests.etcd.test_lock import contenders, key_of, start
+from tests.support.cluster import STEADY
 from tests.support.issuer import Issuer
 from tests.support.node import until
 
@@ -72,7 +73,8 @@ LOSSES = {"token": ({"op": "token.delete", "name": "waiter"}, INVALID_TOKEN),
           "read": (policy_with("use"), DENIED), "use": (policy_with("read"), DENIED)}
 
 
-@pytest.mark.parametrize("transport, method", [("grpc", "Lock"), ("gateway", "Lock"), ("grpc", "Campaign"), ("gateway", "Campaign")])
+@pytest.mark.parametrize("transport", ["grpc", "gateway"])
+@pytest.mark.parametrize("method", ["Lock", "Campaign"])
 @pytest.mark.parametrize("lost", LOSSES)
 def test_the_next_client_gets_the_lock(guarded, admin, name, transport, method, lost):
     change, error = LOSSES[lost]
@@ -142,3 +144,17 @@ def test_a_waiter_whose_jwt_expires_loses_its_key(guarded, admin, name, tmp_path
           start(client, "Lock", name=name, lease=client.grant()) as waiter):
         assert waiter.error().args == INVALID_TOKEN
     until(lambda: contenders(admin, name) == [held], "the waiter's key is deleted")
+
+
+def test_a_follower_checks_its_waiters_and_cleans_up(tmp_path):
+    (tmp_path / "admin").write_text(ADMIN)
+    with EtcdCluster(tmp_path, 3, *STEADY, "--admin-token-file", str(tmp_path / "admin")) as cluster:
+        follower, name = cluster[cluster.roles()[1]], b"jobs/nightly"
+        with follower.grpc(token=ADMIN) as admin, follower.grpc(token=create_token(follower, "waiter", FULL)) as client:
+            held, last = hold(admin, name), admin.grant()
+            with (start_waiting(follower, client, "Lock", name, client.grant()) as waiter,
+                  start_waiting(follower, admin, "Lock", name, last) as successor):
+                as_admin(follower, "POST", "/v1/txn", {"then": [policy_with("read")]})
+                admin.call("Unlock", key=held)
+                assert waiter.error().args == DENIED
+                assert successor.receive().key == key_of(name, last)
