@@ -47,7 +47,9 @@ static void add_escaped(struct buffer *out, uint8_t byte)
         uint8_t pair[2] = {'\\', (uint8_t)letters[byte - 8]};
         buffer_add(out, pair, 2);
     } else {
-        buffer_printf(out, "\\u%04x", byte);
+        static const uint8_t digits[] = "0123456789abcdef";
+        uint8_t escape[] = {'\\', 'u', '0', '0', digits[byte >> 4], digits[byte & 15]};
+        buffer_add(out, escape, sizeof escape);
     }
 }
 
@@ -59,7 +61,7 @@ void json_text(struct json *json, struct slice utf8)
     for (size_t i = 0; i < utf8.size; i++) {
         uint8_t byte = utf8.data[i];
         if (byte >= 0x20 && byte != '"' && byte != '\\' && byte != 0x7f) continue;
-        buffer_add(json->out, utf8.data + plain, i - plain);
+        if (i > plain) buffer_add(json->out, utf8.data + plain, i - plain);
         add_escaped(json->out, byte);
         plain = i + 1;
     }
