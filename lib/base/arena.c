@@ -1,5 +1,6 @@
 #include "base/arena.h"
 
+#include "base/arena_chunk.h"
 #include "base/check.h"
 #include "base/memory.h"
 
@@ -7,12 +8,6 @@
 #include <stdio.h>
 
 enum { CHUNK_SIZE = 4096 - 64, CHUNK_KEPT_MAX = 64 * 1024, ALIGNMENT = 16 };
-
-struct arena_chunk {
-    struct arena_chunk *older;
-    size_t size;
-    _Alignas(16) uint8_t bytes[];
-};
 
 static void *take(struct arena *arena, size_t size)
 {

@@ -1,0 +1,12 @@
+#include "base/arena_chunk.h"
+
+#include <stdlib.h>
+
+void arena_rewind(struct arena *arena, struct arena mark)
+{
+    for (struct arena_chunk *older; arena->chunk != mark.chunk; arena->chunk = older) {
+        older = arena->chunk->older;
+        free(arena->chunk);
+    }
+    arena->used = mark.used;
+}
