@@ -1,6 +1,7 @@
 #include "coord/apply.h"
 
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/level.h"
 
 void apply_begin(struct apply *apply, struct rows *rows, struct arena *arena, uint64_t index, uint64_t term,
@@ -105,6 +106,7 @@ void apply_renews_noting(struct apply *apply, uint64_t lease, struct slice note)
 static void decode(struct apply *apply, struct slice key, struct slice value, const struct record *record,
                    void *data)
 {
+    if (value.size >= MOVED_ROW_MIN) budget_move(apply, value.size);
     if (!record_decode(record, data, arena_copy(apply->arena, value), apply->arena))
         fatal("the state is damaged: a record of kind '%c' cannot be decoded as %s; restore this node from "
               "the others",
@@ -134,6 +136,7 @@ bool row_put(struct apply *apply, struct slice key, const struct record *record,
     struct buffer value = BUFFER_ON(room);
     CHECK(apply->level);
     record_encode_at(record, data, apply->level, &value);
+    if (value.size >= MOVED_ROW_MIN) budget_move(apply, value.size);
     bool is_new = rows_put(apply->rows, key, buffer_slice(&value));
     buffer_free(&value);
     return is_new;

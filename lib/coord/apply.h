@@ -51,6 +51,7 @@ struct apply {
     uint64_t deferred_count;            /* Internal: how many pieces of work this entry deferred. */
     uint64_t lease_count;               /* The number of leases that this entry created. */
     uint64_t budget_spent;              /* The work that transactions have done in this entry (budget.h). */
+    uint64_t bytes_moved;               /* The bytes that this entry has read and written (budget.h). */
     struct kv_scratch kv;
     struct queue_scratch queue;
     struct group_scratch group;

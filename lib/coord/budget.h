@@ -1,10 +1,20 @@
-/* The limit on the work of one entry (RULE_ENTRY_BUDGET). An entry cannot be split: every node applies it,
- * and does nothing else meanwhile. Each operation bounds its own work, but a transaction contains many
- * operations. Its work is therefore counted, and it is rejected when the total exceeds BUDGET_ROWS.
+/* The limits on the work of one entry. An entry cannot be split: every node applies it, and does nothing
+ * else meanwhile. There are two counts, and every version must compute the same totals, so changing what is
+ * counted or its cost requires a new level (level.h). Time is never counted.
  *
- * The unit is one inspected row. Keys are counted as they are found, and changes by the events that they
- * emit. Time and function calls are never counted, because every version must compute the same total. For
- * the same reason, changing what is counted or its cost requires a new level (level.h). */
+ * Rows (RULE_ENTRY_BUDGET). Each operation bounds its own work, but a transaction contains many operations. It
+ * is rejected when their total exceeds BUDGET_ROWS. The unit is one inspected row. Keys are counted as they
+ * are found, and changes by the events that they emit.
+ *
+ * Bytes (RULE_ENTRY_BYTES). A bound on the number of objects is not enough, because one object can be a
+ * thousand times larger than another. Every entry and every query therefore counts:
+ * - each read and write of a large row through row_get, row_next and row_put;
+ * - each event, and each object that a scan inspects;
+ * - the payloads and results of tasks that it inspects or deletes.
+ * Reads and writes of small rows are not counted, so they can be optimized without a new level.
+ *
+ * A loop whose steps can be large checks the count before each step but the first, and leaves the rest to
+ * deferred work, a timer or the client's next page. An entry thus exceeds a threshold by at most one step. */
 #ifndef COORDD_COORD_BUDGET_H
 #define COORDD_COORD_BUDGET_H
 
@@ -35,9 +45,33 @@ static inline void budget_spend(struct apply *apply, uint64_t rows)
     if (apply->in_txn && rule_holds(apply, RULE_ENTRY_BUDGET)) apply->budget_spent += rows;
 }
 
+enum {
+    MOVED_ROW_MIN = 512,   /* The smallest row that counts as large. */
+    MOVED_EVENT = 256,     /* The cost of an event, in addition to its path. */
+    MOVED_INSPECTED = 128, /* The cost of an object that a scan inspects. */
+    /* Above this, the entry postpones whatever a later entry can do without the client. */
+    MOVED_DEFER = 8 * 1024 * 1024,
+    /* Above this, a page or a batch ends early, and no further task is dispatched. */
+    MOVED_STOP = 16 * 1024 * 1024,
+    /* Above this, a request that must be atomic is rejected. */
+    MOVED_REJECT = 32 * 1024 * 1024
+};
+
+static inline void budget_move(struct apply *apply, uint64_t bytes)
+{
+    apply->bytes_moved += bytes;
+}
+
+/* `threshold` is MOVED_DEFER, MOVED_STOP or MOVED_REJECT. */
+static inline bool budget_moved_over(const struct apply *apply, uint64_t threshold)
+{
+    return apply->bytes_moved > threshold && rule_holds(apply, RULE_ENTRY_BYTES);
+}
+
 static inline bool budget_is_exceeded(const struct apply *apply)
 {
-    return apply->in_txn && rule_holds(apply, RULE_ENTRY_BUDGET) && budget_spent(apply) > BUDGET_ROWS;
+    return apply->in_txn && rule_holds(apply, RULE_ENTRY_BUDGET) &&
+           (budget_spent(apply) > BUDGET_ROWS || budget_moved_over(apply, MOVED_REJECT));
 }
 
 #endif

@@ -1,6 +1,7 @@
 #include "coord/event.h"
 
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/event_row.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
@@ -69,6 +70,7 @@ void event_add(struct apply *apply, const struct primitive *primitive, uint8_t k
     for (size_t i = 0; i < primitive->event_count; i++)
         if (primitive->events[i].code == kind) told = &primitive->events[i];
     CHECK(told && path.size && path.size <= EVENT_PATH_MAX);
+    budget_move(apply, MOVED_EVENT + path.size);
     struct event *event = arena_alloc(apply->arena, sizeof *event);
     *event = (struct event){.revision = apply->index,
                             .time_ms = apply->time_ms,

@@ -207,6 +207,8 @@ struct primitive {
     /* Called when a lease ends to which this primitive attached `tag` (lease_attach). The attachment has
      * already been removed. */
     void (*lease_ended)(struct apply *apply, uint64_t lease, struct slice tag, enum end_reason reason);
+    /* Whether one entry must release all attachments that this primitive has on a lease. Each must be cheap. */
+    bool ends_together;
     /* Called after a batch of leases has ended, so that the primitive can store what it cached between the
      * calls of lease_ended. May be NULL. */
     void (*leases_ended)(struct apply *apply);

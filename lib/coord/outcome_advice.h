@@ -152,7 +152,7 @@ ADVICE(
     "Finish the [upgrade](../upgrade.md). `held_back_by` names the nodes that prevent the level from rising.")
 ADVICE(BUDGET_EXCEEDED,
        "The request would inspect or change too much data in one log entry. Nothing was changed.",
-       "Split the transaction, or move lists and counts out of it.")
+       "Split the transaction or the batch, or move lists and counts out of it.")
 ADVICE(UNAUTHENTICATED,
        "The request has no credential, or its access token or JWT is invalid, expired or revoked.",
        "Send a valid token in the header `Authorization: Bearer TOKEN`, or use a client certificate.")

@@ -13,13 +13,14 @@
  *
  * A timer is work for an entry stamped with its time or later: row KEY_TIMER, or KEY_WALL_TIMER for a time of
  * day (wall_time.h). When the time of the first has come, the leader proposes entries with the command `due`;
- * each does at most TIMERS_MAX of them.
+ * each does at most TIMERS_MAX of them, and fewer if they are large (budget.h).
  *
  * Operation codes: 20 pulse, 21 wait.cancel, 22 state.digest, 23 due, 24 wait.take, 25 clock.set. */
 #include "coord/wait.h"
 
 #include "base/check.h"
 #include "coord/access_later.h"
+#include "coord/budget.h"
 #include "coord/coord.h"
 #include "coord/wall_time.h"
 #include "coord/store/key.h"
@@ -249,6 +250,7 @@ static void apply_timers(struct apply *apply, const void *arguments)
         const struct primitive *primitive = primitive_by_code(key.data[TIMER_HEAD - 1]);
         CHECK(primitive && primitive->timer);
         primitive->timer(apply, at_ms, slice_skip(key, TIMER_HEAD));
+        if (budget_moved_over(apply, MOVED_DEFER)) return;
     }
 }
 

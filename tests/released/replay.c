@@ -34,7 +34,11 @@ static const char *apply_one(struct rows *rows, struct arena *arena, const uint6
     apply_begin(&apply, rows, arena, head[INDEX], head[TERM], head[TIME]);
     if (!command_decode(payload, arena, &command)) return "a command that it does not know";
     coord_apply(&apply, &command);
-    return rows_digest(rows) == head[DIGEST] ? NULL : command.operation->name;
+    uint64_t digest = rows_digest(rows);
+#if COORDD_LEVEL >= 6 /* The count decides where large entries stop, so it must not change either. */
+    digest += apply.bytes_moved;
+#endif
+    return digest == head[DIGEST] ? NULL : command.operation->name;
 }
 
 int main(int argc, char **argv)

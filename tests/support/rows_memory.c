@@ -33,7 +33,7 @@ struct stored {
 };
 
 bool rows_memory_copies;
-size_t rows_memory_seeks;
+size_t rows_memory_seeks, rows_memory_bytes_read, rows_memory_bytes_written;
 
 struct copy {
     struct copy *older;
@@ -42,6 +42,7 @@ struct copy {
 
 static struct slice hand_out(struct stored *stored, struct slice bytes)
 {
+    rows_memory_bytes_read += bytes.size;
     if (!rows_memory_copies) return bytes;
     struct copy *copy = memory_new(sizeof *copy + bytes.size);
     copy->older = stored->copies;
@@ -214,6 +215,7 @@ static void insert(struct stored *stored, struct place place, struct row row)
 void stored_put(struct stored *stored, struct slice key, struct slice value)
 {
     struct row row = {memory_new(key.size + value.size), key.size, value.size};
+    rows_memory_bytes_written += key.size + value.size;
     memcpy(row.bytes, key.data, key.size);
     if (value.size) memcpy(row.bytes + key.size, value.data, value.size);
     struct row *there = find(stored, key);

@@ -13,8 +13,8 @@ void rows_memory_free(struct rows *rows);
  * sees who keeps a slice of a row that nothing happens to; in LMDB, and in what is held back, that may be
  * gone as well. */
 extern bool rows_memory_copies;
-/* Counts the seeks in the backing stores. */
-extern size_t rows_memory_seeks;
+/* These count the seeks in the backing stores, and the bytes of the rows that those have returned and stored. */
+extern size_t rows_memory_seeks, rows_memory_bytes_read, rows_memory_bytes_written;
 /* But for the one that holds the level. */
 size_t rows_memory_count(struct rows *rows);
 

@@ -26,6 +26,7 @@ struct coord_world {
     /* the last command */
     enum outcome outcome; /* 0: it waits */
     bool replayed;
+    size_t allocated;     /* The size of the arena when it was applied. */
     struct buffer answer; /* JSON, followed by a NUL */
     size_t others;        /* answers to earlier requests */
     uint64_t other_index; /* the last of them */
@@ -101,6 +102,7 @@ static inline void note(struct coord_world *world, const struct answer *answer)
 
 static inline void note_all(struct coord_world *world, const struct answer *answers)
 {
+    world->allocated = arena_size(&world->arena);
     world->answer.size = 0;
     world->outcome = (enum outcome)0;
     world->others = 0;

@@ -145,7 +145,7 @@ static void warn_of_failed_actions(const struct event *events, struct arena *are
 
 void audit_on_expire(const struct command *command, const struct event *events, struct arena *arena)
 {
-    if (command->operation != operation_lease_expire) return;
+    if (command->operation != operation_lease_expire && command->operation != operation_deferred) return;
     warn_of_failed_actions(events, arena);
     for (const struct event *event = events; event; event = event->next) {
         const struct journal_entry *entry = event->data;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "coord/access.h"
+#include "coord/budget.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 #include "coord/offer.h"
@@ -191,7 +192,11 @@ static bool next_blocked(struct apply *apply, struct retry_pass *pass, struct bl
     struct key key = key_with(KEY_BLOCKED_REQUEST, pass->queue);
     struct blocked_row row;
     if (!waiters_next(apply, key_slice(&key), &pass->place, &row_record, &row)) return false;
-    if (apply->in_txn || apply->blocked_request || pass->visited++ == RETRIES_PER_PASS_MAX) {
+    bool enough =
+        pass->visited == RETRIES_PER_PASS_MAX || (pass->visited && budget_moved_over(apply, MOVED_DEFER));
+    pass->visited++;
+    budget_move(apply, MOVED_INSPECTED);
+    if (apply->in_txn || apply->blocked_request || enough) {
         work_defer(apply, BLOCKED_REQUEST_CODE, pass->queue);
         return false;
     }

@@ -1,6 +1,7 @@
 #include "coord/primitive/page.h"
 
 #include "coord/access.h"
+#include "coord/budget.h"
 
 enum { INSPECTED_MAX = 10000 /* names inspected per page, whether listed or not */ };
 
@@ -70,7 +71,8 @@ static bool inspect_next(struct page *page, struct slice *name)
 {
     struct slice key;
     if (!seek(page, &key)) return false;
-    if (page->items.count == page->limit || page->inspected++ >= INSPECTED_MAX) {
+    bool too_large = page->items.count && budget_moved_over(page->apply, MOVED_STOP);
+    if (page->items.count == page->limit || too_large || page->inspected++ >= INSPECTED_MAX) {
         page->cursor = page->last;
         return false;
     }

@@ -11,6 +11,7 @@ static uint64_t kept_bytes;
 #include "coord/event.c"
 
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/coord.h"
 #include "coord/level.h"
 #include "coord/offer.h"
@@ -66,8 +67,11 @@ struct world {
     const struct primitive *favourite; /* NULL: none */
     bool locks;                        /* most requests are for locks, by random_locks.h */
     bool lengthy;                      /* names and keys are as long as they may be */
-    bool waits[INDEX_MAX];             /* by index: not answered yet */
-    bool gone[INDEX_MAX];              /* its client went away */
+    bool
+        tight; /* Most entries begin with their budget of bytes almost spent, so they leave work for later. */
+    uint64_t bytes_moved;  /* With which the current entry begins. */
+    bool waits[INDEX_MAX]; /* by index: not answered yet */
+    bool gone[INDEX_MAX];  /* its client went away */
     const struct operation *asked[INDEX_MAX];
 };
 
@@ -237,6 +241,7 @@ static void apply_on(struct replica *replica, struct slice payload, struct apply
     struct command command;
     soil(&replica->arena);
     apply_begin(apply, replica->rows, &replica->arena, world->index, world->term, world->time_ms);
+    apply->bytes_moved = world->bytes_moved;
     CHECK(command_decode(arena_copy(&replica->arena, payload), &replica->arena, &command));
     coord_apply(apply, &command);
     replica->told.size = 0;
@@ -312,6 +317,8 @@ static void apply_command(const struct operation *operation, const void *args, u
     command_encode_at(&command, level(), &payload);
     world->index++;
     assert_true(world->index < INDEX_MAX);
+    if (world->tight)
+        world->bytes_moved = draw(4) ? (uint64_t)(draw(4) ? MOVED_DEFER : MOVED_STOP) + 200 - draw(1000) : 0;
     for (int i = 0; i < 2; i++) apply_on(&world->replicas[i], buffer_slice(&payload), &applies[i]);
     if (getenv("SHOW"))
         printf("%llu %s\n%.*s\n", (unsigned long long)world->index, operation->name,
@@ -320,7 +327,7 @@ static void apply_command(const struct operation *operation, const void *args, u
     assert_true(rows_digest(world->replicas[0].rows) == rows_digest(world->replicas[1].rows));
     if (entries_file())
         entry_kept(world->index, world->term, world->time_ms, buffer_slice(&payload),
-                   rows_digest(world->replicas[0].rows));
+                   rows_digest(world->replicas[0].rows) + (level() >= 6 ? applies[0].bytes_moved : 0));
     note_answers(&applies[0]);
     for (int i = 0; i < 2; i++) coord_check(world->replicas[i].rows, &world->replicas[i].arena);
     look_at_waits();
@@ -554,6 +561,7 @@ static void live(uint64_t seed)
     entry_kept(0, first, kept_bytes, slice_of(NULL, 0), 0);
     bool guests = first == LEVEL_NEWEST && !entries_file() && draw(2);
     for (int i = 0; i < 2 && guests; i++) guests_let_in(world->replicas[i].rows, &world->arena);
+    world->tight = first == LEVEL_NEWEST && seed % 3 && !entries_file();
     for (int i = 0; i < 3; i++) open_session();
     for (int i = 0; i < STEPS; i++) step();
     for (int i = 0; i < 2; i++) {

@@ -178,7 +178,7 @@ bool election_attached(struct apply *apply, uint64_t lease, struct slice tag)
     key_number(&key, lease);
     key_byte(&key, ELECTION_CODE);
     key_bytes(&key, tag);
-    return lease_get(apply, lease, &row) && rows_get(apply->rows, key_slice(&key), &value);
+    return lease_get_stored(apply, lease, &row) && rows_get(apply->rows, key_slice(&key), &value);
 }
 
 static void check_leader(struct election *election)

@@ -210,7 +210,8 @@ static uint64_t target(struct group *group, const struct send_args *args, uint64
     struct member member;
     for (size_t i = 0; i < 2; i++) {
         struct key from = member_first(group->name, states[i], slice_of(NULL, 0));
-        while (member_next(group, states[i], &from, &member)) {
+        for (struct arena mark = *group->apply->arena; member_next(group, states[i], &from, &member);
+             arena_rewind(group->apply->arena, mark)) {
             if (!is_target(&member, args)) continue;
             struct key key = ack_key(group->name, number, member.id);
             row_put(group->apply, key_slice(&key), &ack_record, &(struct broadcast_ack){0});
@@ -226,9 +227,11 @@ static void forget(struct group *group, struct broadcast *broadcast)
                row = broadcast_key(KEY_BROADCAST, group->name, broadcast->number);
     struct slice id;
     struct broadcast_ack ack;
+    struct arena mark = *group->apply->arena;
     while (broadcast_next_ack(group, broadcast->number, &from, &id, &ack)) {
         struct key key = ack_key(group->name, broadcast->number, id);
         CHECK(rows_delete(group->apply->rows, key_slice(&key)));
+        arena_rewind(group->apply->arena, mark);
     }
     if (broadcast->state == BROADCAST_OPEN) { /* who waits for its end need not wait longer */
         timer_clear(group->apply, broadcast->ends_ms, GROUP_CODE, timer_what(group, broadcast->number));

@@ -35,7 +35,7 @@ static void check_lease(struct group *group, const struct member *member)
     key_byte(&key, GROUP_CODE);
     key_bytes(&key, object_tag(group->apply, group->name, GROUP_ATTACHED_MEMBER, member->id));
     CHECK(rows_get(group->apply->rows, key_slice(&key), &value));
-    CHECK(lease_get(group->apply, member->lease, &lease) && lease.kind == LEASE_MEMBER &&
+    CHECK(lease_get_stored(group->apply, member->lease, &lease) && lease.kind == LEASE_MEMBER &&
           lease.ttl_ms == member->ttl_ms);
 }
 
@@ -190,9 +190,12 @@ static void check_totals(struct apply *apply, const struct group_totals *totals)
 static void check_leases(struct apply *apply, uint64_t members)
 {
     struct lease_row lease;
+    struct key from = key_of(KEY_LEASE);
+    struct slice key, name, id;
     uint64_t count = 0;
-    for (uint64_t last = 0; lease_next(apply->rows, apply->arena, last, &lease); last = lease.id)
-        count += lease.kind == LEASE_MEMBER;
+    while (row_next(apply, &from, 1, &key, lease_row_record, &lease))
+        count += lease.kind == LEASE_MEMBER &&
+                 (!lease.ending || group_member_of_lease(apply, lease.id, &name, &id));
     CHECK(count == members);
 }
 

@@ -195,8 +195,11 @@ static void update(struct group *group, struct member *member, const struct join
                 "the ttl of a membership is for good: join anew, without a token")));
         return;
     }
+    if (!lease_touch(group->apply, member->lease)) {
+        group_refuse(group, member, OUTCOME_MEMBER_GONE, slice_of(NULL, 0));
+        return;
+    }
     say(group->apply, member, args);
-    lease_touch(group->apply, member->lease);
     member_store(group, member, GROUP_UPDATED);
     apply_answer(group->apply, OUTCOME_OK, &group_joined_record, joined(group, member));
 }

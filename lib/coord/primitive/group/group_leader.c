@@ -96,6 +96,7 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
     if (row->draining == row->counts[MEMBER_ALIVE]) return false;
     if (row->drained) key_number(&order, row->drained);
     struct key from = member_first(group->name, MEMBER_ALIVE, key_slice(&order));
+    struct arena mark = *group->apply->arena;
     for (int visited = 0; member_next(group, MEMBER_ALIVE, &from, member); visited++) {
         *more = visited == limit && resumable;
         if (visited == limit || may_lead(group, member)) return visited < limit;
@@ -103,6 +104,7 @@ static bool find_oldest(struct group *group, struct member *member, bool *more)
             row->rescan_ms = group->apply->time_ms + GROUP_RECHECK_MS;
         if (resumable) row->drained = member->order;
         group->changed |= resumable;
+        arena_rewind(group->apply->arena, mark);
     }
     return false;
 }

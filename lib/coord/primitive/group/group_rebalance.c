@@ -10,6 +10,7 @@
  * A shard that its owner lost by a failure is free, and waits `rebalance` for it to come back: it is given
  * to others then, or at once when the member keeps failing. */
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/group/group_shard.h"
 
@@ -76,9 +77,10 @@ static void gather_members(struct group *group, struct sharing *sharing)
 {
     struct key from = member_first(group->name, MEMBER_ALIVE, slice_of(NULL, 0));
     struct member member;
+    struct arena *arena = group->apply->arena, mark = *arena;
     for (int scanned = 0; scanned < SCANNED_MAX && sharing->count < GROUP_SHARD_MEMBERS_MAX &&
                           member_next(group, MEMBER_ALIVE, &from, &member);
-         scanned++) {
+         scanned++, arena_rewind(arena, mark)) {
         if (!is_able(&member)) continue;
         if (!sharing->makeshift && !member_is_eligible(&member, group->apply->time_ms)) continue;
         if (!member_has_rights(group, &member)) {
@@ -87,6 +89,7 @@ static void gather_members(struct group *group, struct sharing *sharing)
         }
         sharing->shares[sharing->count++] = (struct share){.id = member.id, .weight = member.weight};
         sharing->weight += member.weight;
+        mark = *arena;
     }
 }
 
@@ -113,6 +116,7 @@ static struct slice holder_of(const struct shard *shard)
 
 static void load(struct group *group, struct sharing *sharing)
 {
+    budget_move(group->apply, group->row.shards * MOVED_INSPECTED);
     sharing->pieces = arena_alloc(group->apply->arena, group->row.shards * sizeof *sharing->pieces);
     for (uint64_t number = 0; number < group->row.shards; number++) {
         struct piece *piece = &sharing->pieces[number];
@@ -157,7 +161,10 @@ static struct share *with_room(struct sharing *sharing)
 static bool is_to_go(struct group *group, struct slice owner)
 {
     struct member member;
-    return !member_get(group, owner, &member) || member.draining || !member.weight;
+    struct arena mark = *group->apply->arena;
+    bool goes = !member_get(group, owner, &member) || member.draining || !member.weight;
+    arena_rewind(group->apply->arena, mark);
+    return goes;
 }
 
 /* What stays where it is fills the quotas first; false: this one is to move. */

@@ -1,6 +1,7 @@
 /* The rows of groups and members. */
 #include "base/check.h"
 #include "coord/access_later.h"
+#include "coord/budget.h"
 #include "coord/primitive/group/group.h"
 
 const char *const member_shown_choices[] = {"alive",     "suspect",  "failed", "left",
@@ -266,6 +267,7 @@ bool member_next(struct group *group, uint64_t state, struct key *from, struct m
     if (!rows_next(group->apply->rows, from, head, &key, &value)) return false;
     struct slice id = slice_skip(key, head + (state ? ORDER_SIZE : 0));
     CHECK(member_get(group, arena_copy(group->apply->arena, id), member));
+    budget_move(group->apply, MOVED_INSPECTED);
     return true;
 }
 

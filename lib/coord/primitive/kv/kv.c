@@ -500,6 +500,7 @@ const struct primitive kv_primitive = {
     .operations = operations,
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = kv_lease_ended,
+    .ends_together = true,
     .path = kv_path,
     .events = kv_events,
     .event_count = KV_EVENTS,

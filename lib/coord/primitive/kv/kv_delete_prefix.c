@@ -70,6 +70,18 @@ static uint64_t deleted_before(const struct apply *apply)
     return count;
 }
 
+/* Each deleted key is written several times, so 64,000 of the longest keys would need hundreds of megabytes. */
+static bool keys_fit(struct apply *apply, const struct kv_found *found)
+{
+    uint64_t bytes = 0;
+    for (; found; found = found->next) bytes += found->key.size;
+    if (bytes <= KV_DELETE_KEY_BYTES_MAX || !rule_holds(apply, RULE_ENTRY_BYTES)) return true;
+    kv_refuse_limit(apply, KV_DELETE_KEY_BYTES_MAX,
+                    SLICE("the keys of the range exceed 8 MiB in total, not counting their values, so "
+                          "nothing was deleted; delete smaller ranges"));
+    return false;
+}
+
 /* Sets result->prev, or responds with an error if that would be too large. */
 static bool collect_prev(struct apply *apply, const struct kv_found *found,
                          struct kv_delete_prefix_result *result)
@@ -130,6 +142,7 @@ void kv_delete_prefix(struct apply *apply, const void *arguments)
                          "give a limit, and repeat while there are more")));
         return;
     }
+    if (bulk && !keys_fit(apply, found)) return;
     if (args->prev && !collect_prev(apply, found, result)) return;
     budget_spend(apply, result->deleted * BUDGET_KEY_DELETED);
     apply->kv.deleted_by_prefix += result->deleted;

@@ -10,6 +10,8 @@ enum {
     KV_VALUE_MAX = 1536 * 1024,
     KV_VALUE_FIRST_MAX = 1024 * 1024, /* below level 5 */
     KV_DELETE_MAX = 10000,
+    KV_DELETE_KEY_BYTES_MAX =
+        8 * 1024 * 1024, /* The total size of the keys, without values, of a bulk delete. */
     KV_BULK_DELETE_MAX =
         64000, /* This occupies each node for about a third of the default election timeout. */
     KV_PREV_BYTES_MAX = 8 * 1024 * 1024 /* the keys and values that the deletion of a range returns */

@@ -4,13 +4,14 @@
  * lease -> how many attachments it has, kept only of those that had many; KEY_SESSION node ->
  * session lease. Operation codes: 1 to 19.
  *
- * Invariants: 1. an attachment's lease exists. 2. a LEASE_OWN or LEASE_DELAY lease has an attachment. 3. a
+ * Invariants: 1. an attachment's lease has a row. 2. a LEASE_OWN or LEASE_DELAY lease has an attachment. 3. a
  * session row's lease exists and is a LEASE_SESSION. 4. where there is a count of attachments, it is right.
  */
 #include "coord/primitive/lease/lease.h"
 
 #include "base/check.h"
 #include "coord/access.h"
+#include "coord/budget.h"
 #include "coord/store/key.h"
 #include "coord/level.h"
 
@@ -27,8 +28,10 @@ static const struct field row_fields[] = {
     FIELD(8, UINT, lease_row, left_ms, "left_ms", .level = 3),
     FIELD(9, TEXT, lease_row, by, "by", .level = 3),
     FIELD(10, UINT, lease_row, max_hold_timer, "max_hold_timer", .level = 5),
+    FIELD(11, UINT, lease_row, ending, "ending", .level = 6),
 };
 static const struct record row_record = RECORD("lease_row", lease_row, row_fields);
+const struct record *const lease_row_record = &row_record;
 
 /* --- events --- */
 
@@ -98,13 +101,6 @@ static struct key attachment_key(uint64_t lease, uint8_t primitive, struct slice
     return key;
 }
 
-static bool get_row(struct rows *rows, struct arena *arena, uint64_t lease, struct lease_row *row)
-{
-    struct apply reading = {.rows = rows, .arena = arena};
-    struct key key = lease_key(lease);
-    return lease && row_get(&reading, key_slice(&key), &row_record, row);
-}
-
 static void put_row(struct apply *apply, const struct lease_row *row)
 {
     struct key key = lease_key(row->id);
@@ -151,7 +147,7 @@ uint64_t lease_start_for(struct apply *apply, uint64_t request, uint64_t ttl_ms,
 struct slice lease_by(struct apply *apply, uint64_t lease)
 {
     struct lease_row row;
-    return lease && lease_get(apply, lease, &row) ? row.by : (struct slice){0};
+    return lease_get_stored(apply, lease, &row) ? row.by : (struct slice){0};
 }
 
 bool lease_belongs(struct apply *apply, uint64_t lease)
@@ -166,7 +162,7 @@ bool lease_is_own(struct apply *apply, uint64_t lease)
 
 bool lease_get(struct apply *apply, uint64_t lease, struct lease_row *row)
 {
-    return get_row(apply->rows, apply->arena, lease, row);
+    return lease_get_stored(apply, lease, row) && !row->ending;
 }
 
 bool lease_was_made_for(struct apply *apply, uint64_t lease, uint64_t request)
@@ -175,13 +171,15 @@ bool lease_was_made_for(struct apply *apply, uint64_t lease, uint64_t request)
     return request <= lease >> LEASE_ENTRY_BITS && lease_get(apply, lease, &row) && row.kind == LEASE_OWN;
 }
 
-void lease_touch(struct apply *apply, uint64_t lease)
+bool lease_touch(struct apply *apply, uint64_t lease)
 {
     struct lease_row row;
-    CHECK(lease_get(apply, lease, &row));
+    CHECK(lease_get_stored(apply, lease, &row));
+    if (row.ending) return false;
     row.generation = apply->index;
     row.left_ms = 0;
     put_row(apply, &row);
+    return true;
 }
 
 void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms)
@@ -226,8 +224,6 @@ static bool first_attachment(struct apply *apply, uint64_t lease, struct slice *
     return true;
 }
 
-enum { ATTACHMENT_HEAD = 10 /* kind, lease, primitive code */ };
-
 /* --- how much is attached to a lease --- */
 
 enum { HOLDS_COUNTED = 16 /* so many need a count: fewer are counted by looking at them */ };
@@ -261,28 +257,15 @@ bool lease_has_capacity(struct apply *apply, uint64_t lease)
 
 /* --- the end --- */
 
-static void tell_attachments(struct apply *apply, uint64_t lease, enum end_reason reason)
-{
-    struct slice key;
-    while (first_attachment(apply, lease, &key)) {
-        const struct primitive *primitive = primitive_by_code(key.data[ATTACHMENT_HEAD - 1]);
-        CHECK(primitive && primitive->lease_ended);
-        rows_delete(apply->rows, key);
-        primitive->lease_ended(apply, lease, slice_skip(key, ATTACHMENT_HEAD), reason);
-    }
-}
-
 void lease_end_all(struct apply *apply, const uint64_t *leases, size_t count, enum end_reason reason)
 {
+    struct lease_row *rows = arena_alloc(apply->arena, count * sizeof *rows);
     for (size_t i = 0; i < count; i++) {
-        struct lease_row row;
-        CHECK(lease_get(apply, leases[i], &row));
+        CHECK(lease_get(apply, leases[i], &rows[i]));
         delete_row(apply, leases[i]);
-        tell(apply, LEASE_ENDED, &row, reason);
+        tell(apply, LEASE_ENDED, &rows[i], reason);
     }
-    for (size_t i = 0; i < count; i++) tell_attachments(apply, leases[i], reason);
-    for (size_t p = 0; primitives[p]; p++)
-        if (primitives[p]->leases_ended) primitives[p]->leases_ended(apply);
+    lease_release_attachments(apply, rows, count, reason);
 }
 
 void lease_end(struct apply *apply, uint64_t lease, enum end_reason reason)
@@ -322,18 +305,22 @@ void lease_each_attachment(struct apply *apply, uint64_t lease, size_t max,
     struct slice key, value;
     while (max-- && rows_next(apply->rows, &from, head, &key, &value)) {
         key = arena_copy(apply->arena, key);
+        budget_move(apply, MOVED_INSPECTED);
         each(apply, key.data[ATTACHMENT_HEAD - 1], slice_skip(key, ATTACHMENT_HEAD), context);
     }
 }
 
 bool lease_next(struct rows *rows, struct arena *arena, uint64_t from, struct lease_row *row)
 {
-    struct key key = lease_key(from + 1);
     struct slice found, value;
-    if (!rows_seek(rows, key_slice(&key), &found, &value)) return false;
-    if (!record_decode(&row_record, row, arena_copy(arena, value), arena))
-        fatal(
-            "the state is damaged: a lease record cannot be decoded; restore this node from the other nodes");
+    do {
+        struct key key = lease_key(from + 1);
+        if (!rows_seek(rows, key_slice(&key), &found, &value)) return false;
+        if (!record_decode(&row_record, row, arena_copy(arena, value), arena))
+            fatal("the state is damaged: a lease record cannot be decoded; restore this node from the other "
+                  "nodes");
+        from = row->id;
+    } while (row->ending);
     return true;
 }
 
@@ -370,7 +357,7 @@ static void check_attachments(struct apply *apply)
         uint64_t lease;
         CHECK(key.size >= ATTACHMENT_HEAD && primitive_by_code(key.data[ATTACHMENT_HEAD - 1]));
         key = slice_skip(key, 1);
-        CHECK(take_u64be(&key, &lease) && lease_get(apply, lease, &row));
+        CHECK(take_u64be(&key, &lease) && lease_get_stored(apply, lease, &row));
     }
 }
 
@@ -386,4 +373,5 @@ void lease_check(struct rows *rows, struct arena *arena)
     }
     check_attachments(&apply);
     check_counts(&apply);
+    lease_check_ending(&apply);
 }

@@ -12,7 +12,9 @@ enum {
     LEASE_TTL_DEFAULT_MS = 30 * 1000,
     LEASE_BATCH_MAX = 10000,
     LEASE_HOLDS_MAX = 10000, /* The number of attachments that clients may add to one lease. */
-    LEASE_ENTRY_BITS = 20
+    LEASE_ENTRY_BITS = 20,
+    ATTACHMENT_HEAD =
+        10 /* The bytes before the tag in an attachment's key: kind, lease and primitive code. */
 };
 
 /* The maximum TTL of a lease that only keys are attached to. */
@@ -34,6 +36,7 @@ struct lease_row {
     struct slice by;  /* The owning identity. If empty, access control was off and any caller may use it. */
     uint64_t left_ms; /* The remaining time at its last checkpoint (step 7); 0 means the full TTL. */
     uint64_t max_hold_timer; /* For a LEASE_OWN lease, the timer of its grant (max_hold.h), or 0. */
+    uint64_t ending;         /* An enum end_reason if the lease has ended but still has attachments, or 0. */
 };
 
 /* Creates a lease that belongs to the current caller, and notifies the lease clock. */
@@ -53,8 +56,8 @@ bool lease_get(struct apply *apply, uint64_t lease,
 /* Whether the lease was created only for the grant to that request. Other clients can then know of it only
  * through that request's client. */
 bool lease_was_made_for(struct apply *apply, uint64_t lease, uint64_t request);
-/* Records a logged command of the lease's owner: the generation increases and the TTL restarts. */
-void lease_touch(struct apply *apply, uint64_t lease);
+/* Records a logged command of the lease's owner: the generation increases and the TTL restarts. Returns false if the lease has ended. */
+bool lease_touch(struct apply *apply, uint64_t lease);
 /* Stores the remaining time of a lease that has not been renewed for a while (step 7). */
 void lease_silent(struct apply *apply, uint64_t lease, uint64_t left_ms);
 void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t timer);
@@ -62,7 +65,7 @@ void lease_set_max_hold_timer(struct apply *apply, uint64_t lease, uint64_t time
  * may have confirmed renewals that the rows do not reflect. The caller must keep nothing else in the
  * arena. */
 void lease_reset_all(struct apply *apply);
-/* Ends the lease and calls the lease_ended hook for each attachment, in key order. */
+/* Ends the lease and calls the lease_ended hook for each attachment, in key order. If the entry exceeds its budget, deferred work releases the remaining attachments (lease_end.c). */
 void lease_end(struct apply *apply, uint64_t lease, enum end_reason reason);
 /* Ends several leases together. All of them are deleted before the first lease_ended hook is called. */
 void lease_end_all(struct apply *apply, const uint64_t *leases, size_t count, enum end_reason reason);
@@ -118,6 +121,17 @@ extern const struct primitive lease_primitive;
 /* The events of the path "/leases/L..". Only leases that clients created explicitly emit them. */
 enum lease_event { LEASE_GRANTED = 1, LEASE_ENDED, LEASE_ON_EXPIRE, LEASE_EVENTS = 3 };
 extern const struct event_kind lease_events[LEASE_EVENTS];
+
+/* --- lease_end.c --- */
+extern const struct record *const lease_row_record;
+/* Like lease_get, but also finds a lease that is ending. */
+bool lease_get_stored(struct apply *apply, uint64_t lease, struct lease_row *row);
+bool lease_is_ending(struct apply *apply, uint64_t lease);
+/* Calls the hooks for the attachments of leases whose rows have just been deleted. */
+void lease_release_attachments(struct apply *apply, struct lease_row *leases, size_t count,
+                               enum end_reason reason);
+void lease_end_deferred(struct apply *apply, struct slice tag);
+void lease_check_ending(struct apply *apply);
 
 /* --- lease_expiry_actions.c --- */
 struct lease_done { /* The data of a LEASE_ON_EXPIRE event. */

@@ -168,7 +168,7 @@ void lease_expiry_actions_run(struct apply *apply)
 {
     for (const struct on_expire *row = apply->on_expire; row; row = row->next) {
         struct lease_done *done = arena_alloc(apply->arena, sizeof *done);
-        apply->budget_spent = 0; /* The actions of each lease have a separate budget. */
+        apply->budget_spent = apply->bytes_moved = 0; /* The actions of each lease have a separate budget. */
         *done = (struct lease_done){row->lease, row->owner, txn_together(apply, row->by, row->operations)};
         event_add(apply, &lease_primitive, LEASE_ON_EXPIRE,
                   arena_printf(apply->arena, "/leases/L%llx", (unsigned long long)row->lease), done, 0);

@@ -243,8 +243,9 @@ static void list(struct apply *apply, const void *arguments)
     result->revision = apply->index;
     size_t scanned = 0, bytes = 0;
     for (uint64_t last = args->cursor; lease_next(apply->rows, apply->arena, last, &row); last = row.id) {
+        budget_move(apply, row.meta.size);
         if (result->leases.count == args->limit || bytes >= ON_EXPIRE_PAGE_BYTES ||
-            scanned++ == SCANNED_MAX) {
+            (scanned && budget_moved_over(apply, MOVED_STOP)) || scanned++ == SCANNED_MAX) {
             result->cursor = last;
             break;
         }
@@ -531,5 +532,6 @@ const struct primitive lease_primitive = {
     .events = lease_events,
     .event_count = LEASE_EVENTS,
     .lease_ended = lease_on_expire_ended,
+    .deferred = lease_end_deferred,
     .check = lease_check,
 };

@@ -146,8 +146,10 @@ void lease_renews_many(struct apply *apply, const void *arguments)
     struct lease_row row;
     for (size_t i = 0; i < args->ids.count; i++) {
         uint64_t lease = ((const uint64_t *)args->ids.items)[i];
+        struct arena mark = *apply->arena;
         bool known =
             lease_get(apply, lease, &row) && lease_is_client_visible(&row) && lease_belongs(apply, lease);
+        arena_rewind(apply->arena, mark);
         apply_renews(apply, known ? lease : 0); /* 0 is never renewed: counted as gone below */
     }
 }
@@ -200,10 +202,12 @@ void lease_renewed_many(struct apply *apply, const void *arguments, const struct
     for (size_t i = 0; i < count; i++) {
         uint64_t lease = ((const uint64_t *)args->ids.items)[i];
         struct lease_row row;
+        struct arena mark = *apply->arena;
         if (!renewals[i].renewed || !lease_get(apply, lease, &row)) {
             gone[result->gone.count++] = lease;
             continue;
         }
+        arena_rewind(apply->arena, mark); /* Only the numbers of the row are used. */
         looks.yield = (struct list){0};
         lease_each_attachment(apply, lease, looks.left < HOLDS_MAX ? looks.left : HOLDS_MAX, look_for_yield,
                               &looks);

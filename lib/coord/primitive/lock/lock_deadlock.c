@@ -16,6 +16,7 @@
 #include "coord/primitive/lock/lock.h"
 
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/legacy/legacy.h"
 #include "coord/level.h"
 
@@ -83,7 +84,8 @@ static void add(struct search *search, struct member found)
 
 static bool done(const struct search *search)
 {
-    return search->closes != SIZE_MAX || search->pairs >= SEARCH_MAX;
+    return search->closes != SIZE_MAX || search->pairs >= SEARCH_MAX ||
+           budget_moved_over(search->apply, MOVED_REJECT);
 }
 
 /* Both cannot hold the lock at once. */

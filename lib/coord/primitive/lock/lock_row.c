@@ -327,7 +327,7 @@ static void check_holders(struct lock *lock)
     uint64_t count = 0, used = 0;
     for (uint64_t last = 0; lock_next_holder(lock, last, &holder); last = holder.token) {
         CHECK(holder.mode == lock->row.mode && holder.token <= lock->row.token && holder.count >= 1);
-        CHECK(lease_get(lock->apply, holder.lease, &lease));
+        CHECK(lease_get_stored(lock->apply, holder.lease, &lease));
         CHECK(lease_get(lock->apply, holder.max_hold_timer, &lease) == (holder.attributes.max_hold_ms != 0));
         CHECK(!lock_tracks_delivery(&holder) || holder.count == grant_delivery_count(&holder.delivery));
         count++;
@@ -349,7 +349,7 @@ static uint64_t check_waiters(struct lock *lock)
     while (lock_next_waiter(lock, &place, &waiter)) {
         if (count++ == 0) first = waiter;
         many += waiter.many > 0;
-        if (waiter.lease) CHECK(lease_get(lock->apply, waiter.lease, &lease));
+        if (waiter.lease) CHECK(lease_get_stored(lock->apply, waiter.lease, &lease));
         CHECK(slice_equal(place, lock_place(lock->apply, &waiter)));
     }
     CHECK(count == lock->row.waiters);

@@ -153,7 +153,8 @@ static const struct operation operations[] = {
          .about = "Adds several tasks to a queue atomically.",
          .description =
              "If one task is rejected, none is enqueued, and the error gives the position of that task.",
-         .outcomes = "created ok senseless queue_full queue_draining task_duplicate task_not_found"},
+         .outcomes =
+             "created ok senseless queue_full queue_draining task_duplicate task_not_found budget_exceeded"},
     [OP_CLAIM] = {.code = 146,
                   .name = "queue.claim",
                   .tool = &claim_tool,

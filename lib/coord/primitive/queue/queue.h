@@ -285,6 +285,7 @@ struct task {
     /* The IDs that link a dead task and its dead-letter copy (queue_redrive.h), or 0. */
     uint64_t copy, original;
     bool copy_completed;
+    bool letter_due; /* Deferred work will create the dead-letter copy. */
     /* From level 5, a task whose body is only a small payload has no KEY_TASK_BODY row. Use task_body. */
     bool is_plain;
     struct slice plain_payload;
@@ -323,6 +324,15 @@ struct slice task_ready_key(struct key *key, const struct task *task);
 /* Iterates like rows_next, and returns in *id the number at the end of each key. */
 bool queue_next_id(struct apply *apply, struct key *from, size_t head, uint64_t *id);
 
+/* --- queue_body.c --- */
+/* Like task_body, but does not copy the payload, which is therefore valid only until the next put or delete. */
+void task_body_peek(struct apply *apply, const struct task *task, struct task_body *body);
+/* Deletes the body and the result of a task that is being deleted, or defers that. */
+void task_delete_contents(struct apply *apply, const struct task *task);
+void task_contents_deferred(struct apply *apply, struct slice rest); /* Handles WORK_CONTENTS. */
+/* Counts the rows of this kind that WORK_CONTENTS will delete. */
+uint64_t task_contents_left(struct rows *rows, enum key_kind kind);
+
 /* --- queue_state.c ---
  *
  * Every change of a task's state goes through these functions. They maintain the indexes, counts, slots
@@ -358,10 +368,10 @@ bool task_gives_key_up(const struct apply *apply, const struct task *owner);
 void task_take_key(struct queue *queue, struct task *task);
 /* Deletes a terminal task with all its rows. */
 void task_forget(struct queue *queue, struct task *task);
-/* Returns whether the row must stay, because tasks depend on it or it has not yet released its parents. */
+/* Returns whether the row must stay, because tasks depend on it, it has not yet released its parents, or it has yet to be copied. */
 static inline bool task_is_needed(const struct task *task)
 {
-    return task->dependants || task->parents;
+    return task->dependants || task->parents || task->letter_due;
 }
 /* Calls task_forget for this ID. If the task is still needed, restarts its retention period instead. */
 void task_forget_or_keep(struct queue *queue, uint64_t id);
@@ -568,6 +578,8 @@ enum queue_work {
     WORK_HAND_OUT = 'h',   /* Deferred work that dispatches the tasks of a queue (queue). */
     WORK_RENEW = 'n',      /* Deferred: see queue_renew.c. */
     WORK_DEPENDANTS = 'd', /* Deferred (parent, 1 byte of state, last child processed). */
+    WORK_LETTER = 'c',     /* Deferred (id): creates the dead-letter copy. */
+    WORK_CONTENTS = 'b',   /* Deferred (id): deletes the body and the result of a deleted task. */
     WORK_PARENTS = 'p'     /* Deferred (child, position of the next parent). */
 };
 struct slice queue_work_tag(struct apply *apply, enum queue_work work, struct slice rest);

@@ -277,9 +277,11 @@ static void check_strays(struct checking *checking)
     struct slice rest, value;
     uint64_t timers = 0, attached = 0;
     CHECK(checking->highest <= rows_number(checking->apply.rows, key_slice(&last)));
-    CHECK(count_rows(checking, KEY_TASK_BODY) == checking->bodies);
+    CHECK(count_rows(checking, KEY_TASK_BODY) ==
+          checking->bodies + task_contents_left(checking->apply.rows, KEY_TASK_BODY));
     CHECK(count_rows(checking, KEY_TASK_STATE) == checking->tasks);
-    CHECK(count_rows(checking, KEY_TASK_RESULT) == checking->results);
+    CHECK(count_rows(checking, KEY_TASK_RESULT) ==
+          checking->results + task_contents_left(checking->apply.rows, KEY_TASK_RESULT));
     CHECK(count_rows(checking, KEY_READY) == checking->ready);
     CHECK(count_rows(checking, KEY_LANE_TASK) == checking->waiting);
     CHECK(count_rows(checking, KEY_TASK_KEY) == checking->owners);

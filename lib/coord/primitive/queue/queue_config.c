@@ -327,8 +327,11 @@ static struct slice tied(struct queue *queue)
     struct task_scan scan;
     struct task task;
     CHECK(task_scan_begin(&scan, queue->apply, queue->name, 0, (struct slice){0}));
-    while (task_scan_next(&scan, &task))
-        if (task.dependants || task.parents)
+    for (struct arena mark = *queue->apply->arena; task_scan_next(&scan, &task);
+         arena_rewind(queue->apply->arena, mark))
+        if (task.letter_due)
+            return SLICE("dead tasks are still being copied to the dead-letter queue; try again");
+        else if (task.dependants || task.parents)
             return arena_printf(queue->apply->arena,
                                 DETAIL(queue->apply,
                                        "task %llu has dependencies or dependent tasks; purge the queue first",

@@ -1,10 +1,32 @@
 /* Dead-letter copies: creating them, and redriving a task together with its copy (queue_redrive.h). */
 #include "base/check.h"
+#include "coord/access_later.h"
 #include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_redrive.h"
 
-void dead_letter_send(struct queue *queue, struct task *task, const struct task_body *body)
+static bool may_use_dead_letter(const struct queue *queue)
+{
+    if (!queue->row.dead_letter_by) return true;
+    struct slice path = access_path(queue->apply->arena, "/queues/", queue->config.dead_letter);
+    return !access_recheck(queue->apply, queue->row.dead_letter_by, MAY_USE, (struct list){&path, 1});
+}
+
+/* Returns whether the task needs a copy, and then reads its payload into `scratch`. A copy is never copied
+ * again, because two queues could be each other's dead-letter queues. */
+static bool read_letter(struct queue *queue, const struct task *task, struct arena *scratch,
+                        struct task_body *body)
+{
+    struct slice name = queue->config.dead_letter;
+    if (!name.size || !may_use_dead_letter(queue)) return false;
+    CHECK(!slice_equal(name, queue->name)); /* A queue must not be loaded twice. */
+    task_body_peek(queue->apply, task, body);
+    if (body->is_letter) return false;
+    body->payload = arena_copy(scratch, body->payload);
+    return true;
+}
+
+static void send_letter(struct queue *queue, struct task *task, const struct task_body *body)
 {
     struct apply *apply = queue->apply;
     bool linked = rule_holds(apply, RULE_DEAD_LETTERS_LINKED);
@@ -26,6 +48,40 @@ void dead_letter_send(struct queue *queue, struct task *task, const struct task_
     task_put(apply, &stored);
 }
 
+/* The body is read first, because a queue that keeps no dead tasks deletes the task immediately. */
+void task_bury(struct queue *queue, struct task *task, enum dead_reason reason)
+{
+    struct apply *apply = queue->apply;
+    struct arena scratch = {0};
+    struct task_body body;
+    task->letter_due = queue->config.dead_letter.size && budget_moved_over(apply, MOVED_DEFER);
+    if (task->letter_due)
+        work_defer(apply, QUEUE_CODE, queue_work_tag(apply, WORK_LETTER, task_tag(apply, task->id)));
+    bool letter = !task->letter_due && read_letter(queue, task, &scratch, &body);
+    task->dead_reason = reason;
+    task_enter(queue, task, TASK_DEAD);
+    if (letter) send_letter(queue, task, &body);
+    arena_free(&scratch);
+}
+
+/* A task that has been redriven in the meantime gets no copy. */
+void dead_letter_deferred(struct apply *apply, struct slice rest)
+{
+    struct arena scratch = {0};
+    struct task_body body;
+    struct queue queue;
+    struct task task;
+    uint64_t id;
+    CHECK(take_u64be(&rest, &id));
+    if (!task_get(apply, id, &task) || !task.letter_due) return;
+    task.letter_due = false;
+    task_put(apply, &task);
+    queue_load(&queue, apply, task.queue);
+    if (task.state == TASK_DEAD && read_letter(&queue, &task, &scratch, &body))
+        send_letter(&queue, &task, &body);
+    arena_free(&scratch);
+}
+
 void dead_letter_completed(struct apply *apply, const struct task *copy)
 {
     struct task original;
@@ -44,7 +100,7 @@ bool dead_letter_is_target(struct queue *queue)
     /* Copies from before level 5 did not set the flag. */
     CHECK(task_scan_begin(&scan, queue->apply, queue->name, TASK_READY, (struct slice){0}));
     if (!task_scan_next(&scan, &oldest)) return false;
-    task_body(queue->apply, &oldest, &body);
+    task_body_peek(queue->apply, &oldest, &body);
     if (body.is_letter) queue->row.has_copies = queue->changed = true;
     return body.is_letter;
 }
@@ -63,7 +119,7 @@ struct slice dead_letter_source(struct redrive *redrive, const struct task *task
 {
     struct slice source = {0};
     struct task_body body;
-    task_body(redrive->queue->apply, task, &body);
+    task_body_peek(redrive->queue->apply, task, &body);
     *redrive->looked += body.payload.size / BUDGET_BYTES;
     if (body.is_letter) parse_origin(body.origin, &source);
     return source;

@@ -3,6 +3,7 @@
  * A row of KEY_TASK_AFTER is empty as long as it counts in the child's `needs`; then it has one byte, so that
  * the end of a task that is dead, redriven and done counts once. It goes when the child is over. */
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue.h"
 
@@ -51,7 +52,7 @@ void after_add(struct apply *apply, struct task *child, uint64_t parent, uint64_
 bool after_known(struct apply *apply, const struct task *child, struct list *parents)
 {
     struct task_body body;
-    task_body(apply, child, &body);
+    task_body_peek(apply, child, &body);
     const uint64_t *ids = body.after.items;
     uint64_t *known = arena_alloc(apply->arena, body.after.count * sizeof *known);
     *parents = (struct list){known, 0};
@@ -140,7 +141,7 @@ void dependants_deferred(struct apply *apply, struct slice rest)
     const size_t head = edges_of(parent).size;
     if (!still_so(apply, parent, state.data[0])) return;
     for (int looked = 0; queue_next_id(apply, &from, head, &id); looked++) {
-        if (looked == QUEUE_WORK_MAX) {
+        if (looked == QUEUE_WORK_MAX || (looked && budget_moved_over(apply, MOVED_DEFER))) {
             want_dependants(apply, parent, state.data[0], id - 1);
             return;
         }
@@ -171,7 +172,7 @@ static void let_go(struct apply *apply, struct task *child, uint64_t parent)
 static bool let_some_go(struct apply *apply, struct task *child, uint64_t from, uint64_t max)
 {
     struct task_body body;
-    task_body(apply, child, &body);
+    task_body_peek(apply, child, &body);
     const uint64_t *parents = body.after.items;
     uint64_t end = from + max < body.after.count ? from + max : body.after.count;
     for (uint64_t i = from; i < end; i++) let_go(apply, child, parents[i]);
@@ -186,7 +187,7 @@ static void want_parents(struct apply *apply, uint64_t child, uint64_t from)
 
 void parents_let_go(struct apply *apply, struct task *task)
 {
-    if (task->parents > PARENTS_AT_ONCE)
+    if (task->parents > PARENTS_AT_ONCE || (task->parents && budget_moved_over(apply, MOVED_DEFER)))
         want_parents(apply, task->id, 0);
     else if (task->parents)
         CHECK(let_some_go(apply, task, 0, UINT32_MAX));

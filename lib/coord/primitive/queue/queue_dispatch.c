@@ -4,6 +4,7 @@
  * Those that wait are looked at in order of arrival, SHARED_AMONG at a time; the next ones come up when all
  * of these are full. An entry does a bounded piece of it; the rest is deferred. */
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
 
@@ -142,7 +143,9 @@ static void find_suspect(struct apply *apply, uint8_t primitive, struct slice wh
     uint64_t id;
     if (search->share->has_suspect || primitive != QUEUE_CODE || what.size != sizeof id) return;
     CHECK(take_u64be(&what, &id));
+    struct arena mark = *apply->arena;
     look_at_task(apply, id, search);
+    arena_rewind(apply->arena, mark);
 }
 
 /* Looked at only when it is about to get another. */
@@ -301,13 +304,13 @@ static bool next_offer(struct sharing *sharing, struct offer *offer, bool *later
     struct look look = begin_look(sharing);
     size_t passed = 0;
     for (; passed < QUEUE_PASSED_MAX && next_ready(queue, &look, &offer->task); passed++) {
+        budget_move(queue->apply, MOVED_INSPECTED);
         offer->suspect = task_is_suspect(queue, &offer->task);
         if (offer->suspect && sharing->without_suspects) {
             pass(queue, &look, &offer->task);
         } else if (offer->task.token == queue->apply->index) {
             look.later = true;
         } else {
-            show(queue->apply, offer);
             return true;
         }
     }
@@ -389,7 +392,8 @@ static void give(struct sharing *sharing, struct share *share, struct offer *off
 /* An entry may share out many times: a lease ends, with many tasks, and each makes room for another. */
 static bool has_done_enough(const struct apply *apply)
 {
-    return apply->queue.tasks_shared >= TASKS_MAX || apply->queue.bytes_shared >= BYTES_MAX;
+    return apply->queue.tasks_shared >= TASKS_MAX || apply->queue.bytes_shared >= BYTES_MAX ||
+           budget_moved_over(apply, MOVED_STOP);
 }
 
 /* The bound is on what others get by the way: a claim that does not wait gets its lease. */
@@ -422,6 +426,7 @@ static enum share_end share_round(struct sharing *sharing, bool *full)
         if (*full) return SHARE_DONE;
         if (!next_offer(sharing, &offer, &later)) return later ? SHARE_LATER : SHARE_DONE;
         if (has_done_enough(queue->apply)) return SHARE_LATER;
+        show(queue->apply, &offer);
         struct share *share = choose(sharing, &offer);
         if (!share && offer.suspect) pass_suspects(sharing);
         if (!share) continue;

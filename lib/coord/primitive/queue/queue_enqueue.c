@@ -1,6 +1,7 @@
 /* Making tasks, one or many, and what their keys are unique for. */
 #include "base/check.h"
 #include "coord/access.h"
+#include "coord/budget.h"
 #include "coord/old_detail.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_operations.h"
@@ -153,7 +154,8 @@ static void replace(struct queue *queue, const struct task_spec *spec, struct ta
     struct apply *apply = queue->apply;
     uint64_t priority = task->priority;
     struct task_body body;
-    task_body(apply, task, &body);
+    task_body_peek(apply, task, &body);
+    budget_move(apply, body.payload.size);
     body.payload = spec->payload;
     body.origin = spec->origin;
     task_put_body(apply, task, &body);
@@ -481,6 +483,8 @@ static bool add_all(struct queue *queue, const struct enqueue_many_args *args, s
         if (spec.after.count) name_earlier(queue->apply, &spec, made, i);
         *which = i;
         *outcome = queue_add(queue, &spec, &made[i], detail);
+        if (is_made(*outcome) && i && budget_moved_over(queue->apply, MOVED_REJECT))
+            *outcome = OUTCOME_BUDGET_EXCEEDED;
         if (!is_made(*outcome)) return false;
         created += *outcome == OUTCOME_CREATED;
     }
@@ -499,6 +503,9 @@ static struct slice naming(struct apply *apply, size_t which, struct slice detai
 static const char *rejection_text(const struct apply *apply, enum outcome outcome)
 {
     if (outcome == OUTCOME_QUEUE_FULL) return "the queue is full; retry later, or raise its max_len";
+    if (outcome == OUTCOME_BUDGET_EXCEEDED)
+        return "the tasks that the batch replaces or depends on are too large in total, so nothing was "
+               "enqueued; split the batch";
     if (outcome == OUTCOME_QUEUE_DRAINING)
         return DETAIL(apply, "the queue is draining and accepts no new tasks until it is resumed",
                       "the queue drains: it takes no more tasks");

@@ -1,7 +1,6 @@
 /* The end of claims: what becomes of a task whose attempt is over, and what is attached to the lease of a
  * claim. */
 #include "base/check.h"
-#include "coord/access_later.h"
 #include "coord/level.h"
 #include "coord/primitive/queue/queue_claim.h"
 #include "coord/primitive/queue/queue_redrive.h"
@@ -86,38 +85,11 @@ static void end_attempt(struct queue *queue, struct task *task, enum attempt_end
 
 /* --- dead --- */
 
-static bool may_use_dead_letter(const struct queue *queue)
-{
-    if (!queue->row.dead_letter_by) return true;
-    struct slice path = access_path(queue->apply->arena, "/queues/", queue->config.dead_letter);
-    return !access_recheck(queue->apply, queue->row.dead_letter_by, MAY_USE, (struct list){&path, 1});
-}
-
-/* A copy of a copy is not made: two queues could be each other's. */
-static bool wants_dead_letter(struct queue *queue, const struct task *task, struct task_body *body)
-{
-    struct slice name = queue->config.dead_letter;
-    if (!name.size || !may_use_dead_letter(queue)) return false;
-    CHECK(!slice_equal(name, queue->name)); /* it would be in hand twice */
-    task_body(queue->apply, task, body);
-    return !body->is_letter;
-}
-
-/* Its attempt, if it had one, is over. The body is read first: the queue may keep no dead ones. */
-static void bury(struct queue *queue, struct task *task, enum dead_reason reason)
-{
-    struct task_body body;
-    bool letter = wants_dead_letter(queue, task, &body);
-    task->dead_reason = reason;
-    task_enter(queue, task, TASK_DEAD);
-    if (letter) dead_letter_send(queue, task, &body);
-}
-
 void task_die(struct queue *queue, struct task *task, enum dead_reason reason)
 {
     enum attempt_end end = reason == DEAD_DEADLINE ? ATTEMPT_DEADLINE : ATTEMPT_CANCELLED;
     if (task->state == TASK_CLAIMED) end_attempt(queue, task, end, slice_of(NULL, 0));
-    bury(queue, task, reason);
+    task_bury(queue, task, reason);
 }
 
 /* --- cancelled --- */
@@ -191,6 +163,7 @@ static bool is_lost_with_others(const struct queue *queue, const struct task *ta
     uint64_t others = 0;
     if (attempts_max(queue, task) == 1 || !rule_holds(queue->apply, RULE_LOSSES_PROVED)) return false;
     if (queue->apply->queue.lost_lease == task->lease) return true; /* others before it */
+    if (lease_is_ending(queue->apply, task->lease)) return true;    /* in an earlier entry */
     lease_each_attachment(queue->apply, task->lease, QUEUE_LEASE_TASKS_MAX, count_task, &others);
     return others;
 }
@@ -236,7 +209,7 @@ static void lose_in_doubt(struct queue *queue, struct task *task)
     uint64_t counted = --task->losses;
     task->releases++;
     if (++task->doubts == QUEUE_DOUBTS_MAX) {
-        bury(queue, task, DEAD_LOSSES);
+        task_bury(queue, task, DEAD_LOSSES);
         return;
     }
     task->losses += task->doubts;
@@ -251,9 +224,9 @@ void task_fail(struct queue *queue, struct task *task, const struct failing *fai
     if (task->cancel_ms)
         task_enter(queue, task, TASK_CANCELLED);
     else if (failing->permanent)
-        bury(queue, task, DEAD_PERMANENT);
+        task_bury(queue, task, DEAD_PERMANENT);
     else if (all_attempts_used(queue, task))
-        bury(queue, task, DEAD_FAILURES);
+        task_bury(queue, task, DEAD_FAILURES);
     else
         go_on_after(queue, task,
                     failing->retry_after_ms ? failing->retry_after_ms : task_backoff_ms(queue, task));
@@ -289,7 +262,7 @@ void task_lose(struct queue *queue, struct task *task, enum attempt_end how)
     if (task->cancel_ms)
         task_enter(queue, task, TASK_CANCELLED);
     else if (all_losses_used(queue, task) || (all_attempts_used(queue, task) && !together))
-        bury(queue, task, DEAD_LOSSES);
+        task_bury(queue, task, DEAD_LOSSES);
     else
         go_on_after(queue, task, task_backoff_ms(queue, task));
 }

@@ -244,7 +244,10 @@ void queue_progress(struct apply *apply, const void *arguments)
     struct queue queue;
     struct task task;
     if (!claim_load(apply, &args->claim, &queue, &task)) return;
-    lease_touch(apply, task.lease);
+    if (!lease_touch(apply, task.lease)) {
+        claim_refuse(&queue, args->claim.id, OUTCOME_CLAIM_LOST);
+        return;
+    }
     task.progress = args->progress;
     task_store(&queue, &task);
     task_emit(&queue, &task, QUEUE_TASK_PROGRESS);

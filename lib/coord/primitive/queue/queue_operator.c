@@ -92,7 +92,9 @@ static struct many_result *result_of(struct apply *apply, const struct many_args
 static bool is_enough(const struct many_args *args, struct task_scan *scan, const struct task *before,
                       struct many_result *result)
 {
-    if (result->count + result->kept < args->limit && scan->looked <= QUEUE_SCANNED_MAX) return false;
+    bool too_large = before->id && budget_moved_over(scan->apply, MOVED_STOP);
+    if (result->count + result->kept < args->limit && scan->looked <= QUEUE_SCANNED_MAX && !too_large)
+        return false;
     result->more = true;
     result->cursor = task_cursor(scan->apply, before);
     return true;
@@ -319,7 +321,9 @@ static bool select_tasks(struct redrive *redrive, const struct many_args *args, 
     struct task task, before = {0};
     *batch = (struct list){items, 0};
     while (next_live_or_dead(scan, args->queue, &task)) {
-        if (batch->count == args->limit || scan->looked > QUEUE_SCANNED_MAX) {
+        bool too_large =
+            before.id && budget_moved_over(scan->apply, MOVED_DEFER); /* The rest is for the redrives. */
+        if (batch->count == args->limit || scan->looked > QUEUE_SCANNED_MAX || too_large) {
             result->more = true;
             result->cursor = task_cursor(scan->apply, &before);
             break;

@@ -24,8 +24,10 @@ bool task_revive(struct queue *queue, struct task *task, uint64_t *looked);
 
 /* --- queue_dead_letter.c --- */
 
-/* Creates the copy of a task that has just died. Does nothing if the dead-letter queue is full. */
-void dead_letter_send(struct queue *queue, struct task *task, const struct task_body *body);
+/* Makes a task dead whose attempt, if it had one, has ended. If the queue has a dead-letter queue that is not
+ * full, the task is copied there: in this entry or, above the entry's budget, by deferred work. */
+void task_bury(struct queue *queue, struct task *task, enum dead_reason reason);
+void dead_letter_deferred(struct apply *apply, struct slice rest); /* Handles WORK_LETTER. */
 /* Notes in the original that its copy has been completed. The note outlives the copy. */
 void dead_letter_completed(struct apply *apply, const struct task *copy);
 /* Returns whether the queue has received copies, so that a redrive must inspect its waiting tasks. */

@@ -138,6 +138,7 @@ static const struct field task_fields[] = {
     FIELD(51, BOOL, task, copy_completed, "copy_completed", .level = 5),
     FIELD(52, BOOL, task, is_plain, "is_plain", .level = 5),
     FIELD(53, JSON, task, plain_payload, "plain_payload", .level = 5),
+    FIELD(54, BOOL, task, letter_due, "letter_due", .level = 6),
 };
 static const struct record task_record = RECORD("task_row", task, task_fields);
 
@@ -387,17 +388,11 @@ void task_put_result(struct apply *apply, uint64_t id, struct slice result)
     if (result.size) rows_put(apply->rows, numbered(&key, KEY_TASK_RESULT, id), result);
 }
 
-static bool delete_numbered(struct apply *apply, enum key_kind kind, uint64_t id)
-{
-    struct key key;
-    return rows_delete(apply->rows, numbered(&key, kind, id));
-}
-
 void task_delete(struct apply *apply, const struct task *task)
 {
-    CHECK(delete_numbered(apply, KEY_TASK, task->id));
-    CHECK(task->is_plain || delete_numbered(apply, KEY_TASK_BODY, task->id));
-    delete_numbered(apply, KEY_TASK_RESULT, task->id);
+    struct key key;
+    CHECK(rows_delete(apply->rows, numbered(&key, KEY_TASK, task->id)));
+    task_delete_contents(apply, task);
 }
 
 struct slice task_tag(struct apply *apply, uint64_t id)

@@ -4,7 +4,9 @@
  * What is set: a letter of enum queue_work and its rest. A task's timer is its timer_ms; a queue's sweep
  * forgets what has been over for long enough, and the minutes behind the last 16. */
 #include "base/check.h"
+#include "coord/budget.h"
 #include "coord/primitive/queue/queue.h"
+#include "coord/primitive/queue/queue_redrive.h"
 
 /* Between two looks at a task that others still need: longer the longer that goes on. */
 enum { NEEDED_MIN_MS = 1000, NEEDED_MAX_MS = 60 * 1000 };
@@ -176,7 +178,8 @@ static void sweep(struct apply *apply, struct slice name)
     queue.changed = true;
     for (enum task_state state = TASK_DONE; state <= TASK_STATES; state++)
         while (oldest(&queue, state, &id, &until_ms)) {
-            if (until_ms > apply->time_ms || looked == QUEUE_WORK_MAX) {
+            if (until_ms > apply->time_ms || looked == QUEUE_WORK_MAX ||
+                budget_moved_over(apply, MOVED_DEFER)) {
                 sooner(&next_ms, until_ms);
                 break;
             }
@@ -241,6 +244,12 @@ void queue_deferred(struct apply *apply, struct slice tag)
         return;
     case WORK_RENEW:
         queue_apply_limits_deferred(apply, rest);
+        return;
+    case WORK_LETTER:
+        dead_letter_deferred(apply, rest);
+        return;
+    case WORK_CONTENTS:
+        task_contents_deferred(apply, rest);
         return;
     case WORK_DEPENDANTS:
         dependants_deferred(apply, rest);

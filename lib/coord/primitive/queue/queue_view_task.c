@@ -335,6 +335,7 @@ static bool add_by_id(struct page *page, struct apply *apply, const struct list_
 {
     struct task_view *item = (struct task_view *)page->items.items + page->items.count;
     if (page->items.count == args->page.limit || *bytes >= BYTES_MAX) return false;
+    if (page->inspected++ && budget_moved_over(apply, MOVED_STOP)) return false;
     if (!wanted(args, task)) return true;
     *item = (struct task_view){.task = *task};
     *bytes += add_item(apply, args, item);
@@ -373,7 +374,8 @@ static bool fill_from_all(struct page *page, struct queue *queue, const struct l
         CHECK(take_u64be(&number, &next));
         bool may_be = memmem(value.data, value.size, queue->name.data, queue->name.size);
         bool is_own = may_be && task_get(apply, next, &task) && slice_equal(task.queue, queue->name);
-        if (looked++ == looks || own == SCANNED_MAX ||
+        bool too_large = looked && budget_moved_over(apply, MOVED_STOP);
+        if (looked++ == looks || own == SCANNED_MAX || too_large ||
             (is_own && !add_by_id(page, apply, args, &task, &bytes))) {
             page->cursor = task_id_text(apply, id);
             break;
@@ -415,7 +417,8 @@ static void fill(struct page *page, struct task_scan *scan, const struct list_ar
     size_t bytes = 0;
     page->items.items = items;
     while (task_scan_next(scan, &task)) {
-        bool full = page->items.count == args->page.limit || bytes >= BYTES_MAX || scan->looked > SCANNED_MAX;
+        bool full = page->items.count == args->page.limit || bytes >= BYTES_MAX ||
+                    scan->looked > SCANNED_MAX || (before.id && budget_moved_over(scan->apply, MOVED_STOP));
         if (full) {
             page->cursor = task_cursor(scan->apply, &before);
             return;

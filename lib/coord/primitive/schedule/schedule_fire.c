@@ -1,6 +1,7 @@
 /* What happens when a nominal time has come, and when one was missed. */
 #include "base/check.h"
 #include "coord/access_later.h"
+#include "coord/budget.h"
 #include "coord/level.h"
 #include "coord/old_detail.h"
 #include "coord/primitive/queue/queue.h"
@@ -20,7 +21,7 @@ static bool is_its_own(struct schedule *schedule, uint64_t id)
     struct task_body body;
     if (!rule_holds(schedule->apply, RULE_SCHEDULE_OWN_TASKS)) return true;
     CHECK(task_get(schedule->apply, id, &task));
-    task_body(schedule->apply, &task, &body);
+    task_body_peek(schedule->apply, &task, &body);
     return slice_equal(body.origin, origin_of(schedule));
 }
 
@@ -251,6 +252,7 @@ static uint64_t skip_missed(struct schedule *schedule, uint64_t nominal_ms, uint
         keep = config->misfire == MISFIRE_ONCE ? 1 : config->misfire_max;
     uint64_t most = keep + SCHEDULE_SKIPS_COUNTED;
     uint64_t count = count_until(schedule, nominal_ms, horizon_ms, most);
+    budget_move(schedule->apply, count * MOVED_INSPECTED);
     uint64_t skipped = count > keep ? count - keep : 0;
     if (count == most)
         nominal_ms = schedule_newest(schedule, nominal_ms, horizon_ms, keep);
