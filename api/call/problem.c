@@ -120,7 +120,7 @@ static void add_detail(struct json *json, const struct problem *problem)
         buffer_add_slice(&text, problem->detail);
     else
         add_default_detail(&text, problem_facts(problem->outcome));
-    if (shows_token_of_holder(problem)) buffer_add_text(&text, PROBLEM_TOKEN_OF_HOLDER);
+    if (shows_token_of_holder(problem)) buffer_add_text(&text, DETAIL_TOKEN_OF_HOLDER);
     json_text(json, buffer_slice(&text));
     buffer_free(&text);
 }

@@ -21,10 +21,6 @@ struct problem {
     struct slice warning; /* about input that was accepted but may be a mistake; printable ASCII */
 };
 
-/* Ends the detail of an error that shows the fencing token of a holder. It is added only when the response is
- * written, so replicas never store it. */
-#define PROBLEM_TOKEN_OF_HOLDER ". The token in this error belongs to the latest holder; do not use it"
-
 /* Appends one JSON object and a newline. */
 void problem_json(const struct problem *problem, struct buffer *out);
 

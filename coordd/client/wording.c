@@ -1,6 +1,6 @@
 #include "coordd/client/wording.h"
 
-#include "api/call/problem.h"
+#include "coord/outcome.h"
 
 #include <stdio.h>
 
@@ -63,7 +63,7 @@ void wording_detail(const struct response *response, char *detail, size_t detail
     char *header = response->status == 401 ? strstr(detail, "; send the header ") : NULL;
     if (header) *header = 0;
     /* A command does not print the fields of an error. */
-    char *token = strstr(detail, PROBLEM_TOKEN_OF_HOLDER);
+    char *token = strstr(detail, DETAIL_TOKEN_OF_HOLDER);
     if (token) *token = 0;
 }
 
