@@ -372,14 +372,12 @@ void rpc_written(struct rpc *rpc)
 
 void rpc_close(struct rpc *rpc)
 {
-    const char *address = rpc->admission.connection->address_text;
     if (!rpc->finished) stop(rpc, RPC_CANCELLED);
     heap_remove(&rpc->host->deadlines, &rpc->deadline);
     rpc->delayed.code = RPC_OK;
     rpc->transport = NULL;
     if (rpc->account) rpc->account->bytes -= accounted_bytes(rpc);
     rpc->account = NULL;
-    if (rpc->method->close) rpc->address = arena_copy(&rpc->arena, slice_text(address));
     exchange_open(&rpc->admission, &rpc->host->detached);
     rpc_schedule(rpc);
 }

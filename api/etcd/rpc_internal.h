@@ -43,7 +43,6 @@ struct rpc {
     struct exchange admission; /* It only applies the quotas; each call has an exchange of its own. */
     struct arena arena;
     struct request_info info;
-    struct slice address; /* the client's address for the audit log, kept for detached calls */
     void *state;
 
     LIST_ENTRY(rpc) link;
