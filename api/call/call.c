@@ -104,6 +104,28 @@ static bool has_too_many_calls(const struct dispatcher *dispatcher, const struct
     return !vital || dispatcher->call_count >= dispatcher->calls_max + dispatcher->calls_max / 4;
 }
 
+static bool has_memory_for(const struct dispatcher *dispatcher, const struct call *call)
+{
+    const struct capacity *capacity = dispatcher->shared->capacity;
+    bool lasts = call->wait_ms || call->operation->kind == OPERATION_STREAM;
+    return capacity_overhead_free(capacity, lasts ? CAPACITY_FOR_LASTING : CAPACITY_FOR_REQUESTS) ||
+           call_is_vital(call->operation) ||
+           (command_releases(call->operation, call->args) &&
+            capacity_overhead_free(capacity, CAPACITY_FOR_RENEWALS));
+}
+
+/* The protocol counts a large request for as long as its client waits. An abandoned call still has its copy. */
+static size_t counted_bytes(const struct call *call)
+{
+    bool whole = call->abandoned || call->request_bytes <= CAPACITY_SMALL_BYTES;
+    return whole ? call->request_bytes : CAPACITY_SMALL_BYTES;
+}
+
+static void count_memory(struct dispatcher *dispatcher, size_t before, size_t after)
+{
+    capacity_resize(dispatcher->shared->capacity, dispatcher->metrics, before, after);
+}
+
 static bool is_within_limits(const struct dispatcher *dispatcher, const struct call *call,
                              struct problem *problem)
 {
@@ -112,13 +134,16 @@ static bool is_within_limits(const struct dispatcher *dispatcher, const struct c
         problem->detail =
             SLICE("too many streams are open on this node; use another node, or raise --streams-max");
     } else if (has_too_many_calls(dispatcher, call)) {
-        problem->limit = CALLS_MAX;
+        problem->limit = dispatcher_calls_max();
         problem->detail =
             SLICE("too many requests are in progress on this node; retry later or use another node");
     } else if (call->wait_ms && dispatcher->waiting_count >= dispatcher->waiting_max) {
         problem->limit = CALLS_WAITING_MAX;
         problem->detail =
             SLICE("too many requests are waiting on this node; retry later or use another node");
+    } else if (!has_memory_for(dispatcher, call)) {
+        problem->detail = SLICE("the requests in progress use all of this node's memory for requests; retry "
+                                "later or use another node");
     } else {
         return true;
     }
@@ -200,6 +225,8 @@ void call_submit(struct exchange *exchange, struct call *call, size_t metrics_ro
     *dispatcher->submitted_end = call;
     dispatcher->submitted_end = &call->next;
     dispatcher->call_count++;
+    call->request_bytes = arena_size(&call->arena);
+    count_memory(dispatcher, 0, counted_bytes(call));
     dispatcher->waiting_count += call->wait_ms != 0;
     heap_set(&dispatcher->deadlines, &exchange->deadline, call->arrived_ms + call->wait_ms + CALL_TIMEOUT_MS);
 }
@@ -230,7 +257,9 @@ void call_cancel(struct exchange *exchange)
 {
     struct notice gone = {.kind = NOTICE_GONE, .number = exchange->call->number};
     bool waits = call_is_long_lived(exchange);
+    size_t bytes = counted_bytes(exchange->call);
     exchange->call->abandoned = true;
+    count_memory(dispatcher_of(exchange), bytes, counted_bytes(exchange->call));
     unlink_call(exchange);
     if (waits) notify_node(dispatcher_of(exchange), &gone);
 }
@@ -330,6 +359,7 @@ void call_finish(struct dispatcher *dispatcher, struct call *call)
 {
     struct exchange *exchange = call->request;
     dispatcher->call_count--;
+    count_memory(dispatcher, counted_bytes(call), 0);
     dispatcher->waiting_count -= call->wait_ms != 0;
     if (call->stream && call->outcome != OUTCOME_OK) {
         stream_free(call->stream);

@@ -1,7 +1,16 @@
 #include "api/call/call_internal.h"
 
+#include "base/memory_share.h"
+
 #include <stdlib.h>
 #include <time.h>
+
+size_t dispatcher_calls_max(void)
+{
+    enum { CALL_BYTES = 4096 };
+    size_t fitting = memory_share(MEMORY_CLIENTS) / CALL_BYTES;
+    return fitting < CALLS_MAX ? fitting : CALLS_MAX;
+}
 
 void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *shared, struct metrics *metrics)
 {
@@ -12,7 +21,7 @@ void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *sh
     dispatcher->submitted_end = &dispatcher->submitted;
     dispatcher->large_end = &dispatcher->large;
     dispatcher->batches_end = &dispatcher->batches;
-    dispatcher->calls_max = CALLS_MAX / shared->threads;
+    dispatcher->calls_max = dispatcher_calls_max() / shared->threads;
     dispatcher->waiting_max = CALLS_WAITING_MAX / shared->threads;
     dispatcher->streams_max = shared->streams_max / shared->threads;
     if (!dispatcher->streams_max) dispatcher->streams_max = shared->streams_max ? 1 : STREAMS_MAX_DEFAULT;

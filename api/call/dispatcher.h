@@ -72,6 +72,9 @@ struct dispatcher {
     size_t barrier_passes;                   /* passes until `barriers` are answered */
 };
 
+/* Returns CALLS_MAX, or less on a node with little memory. */
+size_t dispatcher_calls_max(void);
+
 /* Registers a zeroed dispatcher with the mailbox. */
 void dispatcher_open(struct dispatcher *dispatcher, struct dispatcher_shared *shared,
                      struct metrics *metrics);

@@ -80,6 +80,7 @@ struct call {
     const struct page *page; /* the page to serve if the node allows the call; NULL for an ordinary call */
     struct api_loop *home;   /* the inbox to which the response goes */
     void *request;           /* the exchange that waits for the response (call.h), or NULL */
+    size_t request_bytes;    /* the size of its arena when it was submitted */
     _Atomic bool abandoned;  /* No client waits for the response any more. The node reads this too. */
 };
 

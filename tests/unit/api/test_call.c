@@ -355,6 +355,39 @@ static void the_connection_quota_spares_renewals(void **state)
     node_respond(1, OUTCOME_OK);
 }
 
+static void waits_are_rejected_first_and_renewals_never_for_lack_of_memory(void **state)
+{
+    (void)state;
+    capacity_free(world.shared.capacity);
+    world.shared.capacity = capacity_new(&(struct capacity_limits){.overhead_bytes = 4000});
+    capacity_resize(world.shared.capacity, &world.metrics, 0, 3000);
+    start(0, take, 1000);
+    start(1, get, 0);
+    start(2, get, 0);
+    start(3, &renew, 0);
+    assert_int_equal(world.rpcs[0].outcome, OUTCOME_OVERLOADED);
+    assert_int_equal(world.rpcs[2].outcome, OUTCOME_OVERLOADED);
+    assert_int_equal(pass(), 2);
+    node_respond(1, OUTCOME_OK);
+    node_respond(3, OUTCOME_OK);
+    assert_int_equal(capacity_overhead_free(world.shared.capacity, CAPACITY_FOR_REQUESTS), 1000);
+}
+
+static void an_abandoned_request_is_in_flight_until_the_node_returns_it(void **state)
+{
+    static struct {
+        struct thing_args args;
+        char rest[100000];
+    } large = {.args.name = {(const uint8_t *)"a", 1}};
+    (void)state;
+    submit(0, get, &large, sizeof large);
+    pass();
+    exchange_close(&world.rpcs[0].exchange);
+    assert_true(capacity_bytes_used(world.shared.capacity) >= sizeof large);
+    node_respond(0, OUTCOME_OK);
+    assert_int_equal(capacity_bytes_used(world.shared.capacity), 0);
+}
+
 static void only_two_backups_run_at_a_time(void **state)
 {
     (void)state;
@@ -470,6 +503,8 @@ int main(void)
         CASE(an_internal_operation_never_reaches_the_node),
         CASE(an_argument_outside_its_bounds_never_reaches_the_node),
         CASE(the_dispatcher_counts_the_connections_of_every_protocol),
+        CASE(waits_are_rejected_first_and_renewals_never_for_lack_of_memory),
+        CASE(an_abandoned_request_is_in_flight_until_the_node_returns_it),
         CASE(only_two_backups_run_at_a_time),
         CASE(each_stream_has_one_write_in_flight_and_returns_credit),
         CASE(hold_streams_end_as_lost_if_the_node_hangs),
