@@ -8,7 +8,6 @@
 enum {
     STARVED_RETRY_MS = 10,
     CHUNKS_CAPACITY_MAX = 4 * 1024 * 1024, /* Chunks never wait for more free capacity than this. */
-    CHUNKS_ALIVE_MAX = 256 * 1024 * 1024,  /* well above the level at which the node narrows its windows */
     SHED_INTERVAL_MS = 10,
 };
 
@@ -204,12 +203,12 @@ void rpc_feed_starved(struct rpc_host *host)
     host->starved_retry_ms = dispatcher_now_ms(host->dispatcher) + STARVED_RETRY_MS;
 }
 
-/* The node sends each watcher at least one whole revision, and one connection can have thousands of watchers.
- * Flow control alone therefore does not bound the memory. Clients resume after Unavailable, without a gap. */
+/* A gRPC client may stop reading for any length of time, and at the ceiling its chunks would keep large events
+ * from all other watchers. Clients resume after Unavailable, without a gap. */
 void rpc_shed_streams(struct rpc_host *host)
 {
     uint64_t now_ms = dispatcher_now_ms(host->dispatcher);
-    if (chunk_bytes_alive() <= CHUNKS_ALIVE_MAX || now_ms < host->shed_ms + SHED_INTERVAL_MS) return;
+    if (chunk_bytes_alive() < chunk_bytes_ceiling() || now_ms < host->shed_ms + SHED_INTERVAL_MS) return;
     struct rpc_status status =
         RPC_STATUS(UNAVAILABLE, "coordd: overloaded: too many events on this node wait "
                                 "for slow clients; resume the watch");
