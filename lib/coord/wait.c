@@ -15,7 +15,8 @@
  * day (wall_time.h). When the time of the first has come, the leader proposes entries with the command `due`;
  * each does at most TIMERS_MAX of them, and fewer if they are large (budget.h).
  *
- * Operation codes: 20 pulse, 21 wait.cancel, 22 state.digest, 23 due, 24 wait.take, 25 clock.set. */
+ * Operation codes: 20 pulse, 21 wait.cancel, 22 state.digest, 23 due, 24 wait.take, 25 clock.set,
+ * 26 wait.abort. */
 #include "coord/wait.h"
 
 #include "base/check.h"
@@ -27,6 +28,7 @@
 #include "coord/level.h"
 #include "coord/offer.h"
 #include "coord/primitive/txn.h"
+#include "coord/wait_abort.h"
 
 enum { TIMERS_MAX = 256, TIMER_HEAD = 10 /* kind, time, primitive code */ };
 
@@ -315,7 +317,7 @@ static void apply_digest(struct apply *apply, const void *args)
 }
 
 /* Positions in the table of operations, up to the last row that other code refers to. */
-enum { OP_PULSE, OP_WAIT_CANCEL, OP_STATE_DIGEST, OP_DUE, OP_WAIT_TAKE, OP_CLOCK_SET };
+enum { OP_PULSE, OP_WAIT_CANCEL, OP_STATE_DIGEST, OP_DUE, OP_WAIT_TAKE, OP_CLOCK_SET, OP_WAIT_ABORT };
 
 static const struct operation operations[] = {
     [OP_PULSE] = {.code = 20,
@@ -358,6 +360,15 @@ static const struct operation operations[] = {
                       .args = &clock_set_record,
                       .apply = clock_set,
                       .about = "Sets the wall clock without affecting the monotonic time of log entries."},
+    [OP_WAIT_ABORT] = {.code = 26,
+                       .name = "wait.abort",
+                       .may = MAY_OWN,
+                       .kind = OPERATION_COMMAND,
+                       .level = WAIT_ABORT_LEVEL,
+                       .args = &wait_abort_record,
+                       .apply = wait_abort,
+                       .about = "Ends the wait of a request that its client has cancelled.",
+                       .outcomes = "ok"},
 };
 const struct operation *const operation_deferred = &operations[OP_PULSE];
 const struct operation *const operation_wait_cancel = &operations[OP_WAIT_CANCEL];
@@ -365,6 +376,7 @@ const struct operation *const operation_digest = &operations[OP_STATE_DIGEST];
 const struct operation *const operation_timer = &operations[OP_DUE];
 const struct operation *const operation_wait_take = &operations[OP_WAIT_TAKE];
 const struct operation *const operation_clock_set = &operations[OP_CLOCK_SET];
+const struct operation *const operation_wait_abort = &operations[OP_WAIT_ABORT];
 
 static void check_timers(struct rows *rows, enum key_kind list)
 {
@@ -399,5 +411,6 @@ const struct primitive wait_primitive = {
     .operation_count = sizeof operations / sizeof *operations,
     .lease_ended = offer_lease_ended,
     .wait_ended = offer_wait_ended,
+    .timer = wait_abort_timer,
     .check = check_waits,
 };

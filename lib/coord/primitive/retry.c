@@ -26,6 +26,7 @@
 #include "coord/offer.h"
 #include "coord/old_detail.h"
 #include "coord/primitive/retry_scope.h"
+#include "coord/wait_abort.h"
 
 enum { WAITS_LONGER_MS = 60 * 1000, SCOPES_SEARCHED_MAX = 100, SMALL_STRING_MAX = 255 };
 
@@ -38,6 +39,8 @@ static const struct field guarded_fields[] = {
     FIELD(4, OPERATIONS, guarded_args, operation, "operation", .flags = FIELD_REQUIRED, .max = 1,
           .among = primitives, .about = "The operation to run."),
     FIELD(5, RECORD, guarded_args, by, "by", .record = &caller_record, .level = 3, .about = "The caller."),
+    FIELD(6, BYTES, guarded_args, abort_id, "abort_id", .max = WAIT_ABORT_ID_SIZE, .level = WAIT_ABORT_LEVEL,
+          .about = "The ID by which wait.abort can end the request."),
 };
 const struct record guarded_record = RECORD("guarded", guarded_args, guarded_fields);
 
@@ -446,10 +449,12 @@ void guarded_apply(struct apply *apply, const void *arguments)
     if (!access_admits(apply, item->operation, item->args)) return;
     access_begin(apply, item->operation);
     apply->requested = item;
+    if (args->abort_id.size && !wait_abort_admits(apply, args->abort_id)) return;
     if (args->retry_key.size && !only_reads(apply, item))
         run_once(apply, args, item);
     else if (fence_holds(apply, args))
         run_noted(apply, item);
+    if (args->abort_id.size) wait_abort_register(apply, args->abort_id);
 }
 
 /* --- check --- */

@@ -69,6 +69,7 @@ struct guarded_args {
     uint64_t fence_token;
     struct list operation;   /* one struct operation_item */
     const struct caller *by; /* the caller; NULL skips authorization */
+    struct slice abort_id;   /* empty if wait.abort cannot end the request (wait_abort.h) */
 };
 extern const struct operation *const operation_guarded;
 void guarded_apply(struct apply *apply, const void *args);

@@ -20,6 +20,7 @@ enum key_kind {
     KEY_ATTACHMENT = 'a',      /* lease, primitive code, tag -> empty */
     KEY_SESSION = 's',         /* node ID -> the node's session lease */
     KEY_WAIT = 'w',            /* index -> primitive code, tag */
+    KEY_ABORT = '%',           /* abort ID, identity -> abort_row (wait_abort.h) */
     KEY_DEFERRED = 'p',        /* index, number -> primitive code, tag */
     KEY_TIMER = 'd',           /* entry time, primitive code, tag -> empty */
     KEY_LOCK = 'L',            /* name -> lock_row */
