@@ -54,6 +54,12 @@ static void join(h2o_mem_pool_t *pool, struct slice *list, struct slice more)
     *list = more;
 }
 
+/* A gateway may have read a different copy of a repeated header, so such a header must match nothing. */
+static void read_mcp_header(const h2o_header_t *header, struct slice *value)
+{
+    *value = value->data ? SLICE(",") : slice_of_iovec(header->value);
+}
+
 static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct request_head *head)
 {
     const h2o_iovec_t *name = header->name;
@@ -78,11 +84,13 @@ static void read_header(h2o_mem_pool_t *pool, const h2o_header_t *header, struct
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("sec-fetch-site")))
         head->site = slice_of_iovec(header->value);
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("mcp-protocol-version")))
-        head->mcp.version = slice_of_iovec(header->value);
+        read_mcp_header(header, &head->mcp.version);
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("mcp-method")))
-        head->mcp.method = slice_of_iovec(header->value);
+        read_mcp_header(header, &head->mcp.method);
     else if (h2o_memis(name->base, name->len, H2O_STRLIT("mcp-name")))
-        head->mcp.name = slice_of_iovec(header->value);
+        read_mcp_header(header, &head->mcp.name);
+    else if (h2o_memis(name->base, name->len, H2O_STRLIT("mcp-session-id")))
+        read_mcp_header(header, &head->mcp.session);
 }
 
 /* Counts the headers that h2o consumes itself, and whose duplicates it ignores. h2o has converted their

@@ -1,7 +1,10 @@
 /* POST /mcp: carries the messages of api/mcp/ over HTTP. */
 #include "api/http/http.h"
 
+#include "base/json_read.h"
+
 static const struct reply json_reply = {.status = 200, .type = "application/json"};
+static const struct reply accepted_reply = {.status = 202};
 
 struct reply mcp_reply_to_problem(const struct request *request, const struct problem *problem,
                                   struct buffer *body)
@@ -14,17 +17,11 @@ struct reply mcp_reply_to_problem(const struct request *request, const struct pr
 struct reply mcp_reply_to_call(const struct request *request, const struct call *call, struct buffer *body)
 {
     struct problem problem = {0};
-    return mcp_write_response(request->mcp, call, &problem, body) ? json_reply
-                                                                  : reply_to_problem(&problem, body);
+    if (!mcp_write_response(request->mcp, call, &problem, body)) return reply_to_problem(&problem, body);
+    return body->size ? json_reply : accepted_reply;
 }
 
-static void send_own_response(struct loop *loop, h2o_req_t *req, int status)
-{
-    struct reply reply = {.status = status, .type = loop->scratch.size ? json_reply.type : NULL};
-    metrics_request(loop->metrics, metrics_row_of_pages(loop->metrics),
-                    status < 400 ? OUTCOME_OK : OUTCOME_BAD_REQUEST, 0);
-    (status < 400 ? send_reply : send_refusal)(loop, req, &reply, buffer_slice(&loop->scratch));
-}
+/* --- one message --- */
 
 /* A client that sends one of these headers relies on it, so a tool must not run without it. */
 static enum mcp_step reject_conditions(const struct conditions *conditions, struct call *call,
@@ -46,38 +43,234 @@ static enum mcp_step reject_conditions(const struct conditions *conditions, stru
     return MCP_REJECT;
 }
 
+/* A message that has been parsed. After MCP_RESPOND, its response is in loop->scratch. */
+struct parsed {
+    enum mcp_step step;
+    struct call *call;
+    const struct route *route; /* Only its row of the metrics is used. */
+    struct problem problem;
+    int status;
+    bool vital;
+};
+
+static struct parsed parse(struct request *request, const struct request_head *head,
+                           const struct request_info *info, struct slice body)
+{
+    struct loop *loop = request->connection->loop;
+    struct parsed parsed = {.call = call_new()};
+    struct call *call = parsed.call;
+    call_identify(&request->exchange, call, info);
+    loop->scratch.size = 0;
+    parsed.step = mcp_read(request->mcp, &head->mcp, loop_view(loop)->level, body, call, &parsed.problem,
+                           &parsed.status, &loop->scratch);
+    if (parsed.step == MCP_SUBMIT && request->mcp->tool)
+        parsed.step = reject_conditions(&head->conditions, call, &parsed.problem);
+    if (call->operation && call->operation->path) {
+        parsed.route = routes_for(loop->api->routes, call->operation);
+        parsed.vital = call_is_vital(call->operation);
+    } else {
+        struct route *route = h2o_mem_alloc_pool(&request->req->pool, sizeof *route);
+        *route = (struct route){.operation = call->operation, .number = metrics_row_of_pages(loop->metrics)};
+        parsed.route = route;
+    }
+    return parsed;
+}
+
+/* Returns false and sets the problem if the message is invalid or exceeds a limit. */
+static bool admit(struct request *request, const struct request_info *info, struct parsed *parsed)
+{
+    if (!parsed->vital && !request_admit(request, parsed->call->caller, &parsed->problem)) return false;
+    return parsed->step == MCP_RESPOND ||
+           (parsed->step == MCP_SUBMIT &&
+            call_prepare(&request->exchange, parsed->call, info, &parsed->problem));
+}
+
+static void count_own_response(struct loop *loop, const struct parsed *parsed)
+{
+    metrics_request(loop->metrics, parsed->route->number,
+                    parsed->status < 400 ? OUTCOME_OK : OUTCOME_BAD_REQUEST, 0);
+}
+
 /* The body is parsed before the quotas apply, because only the body shows whether the call is a renewal. */
+static void serve_message(struct request *request, const struct request_head *head,
+                          const struct request_info *info)
+{
+    struct loop *loop = request->connection->loop;
+    h2o_req_t *req = request->req;
+    request->mcp = h2o_mem_alloc_pool(&req->pool, sizeof *request->mcp);
+    struct parsed parsed = parse(request, head, info, slice_of_iovec(req->entity));
+    if (!parsed.vital && !connection_has_room(request->connection)) {
+        refuse_over_limit(loop, req, request->connection->over_limit);
+    } else if (!admit(request, info, &parsed)) {
+        refuse(loop, req, parsed.route->number, &parsed.problem);
+    } else if (parsed.step == MCP_RESPOND) {
+        struct reply reply = {.status = parsed.status,
+                              .type = loop->scratch.size ? json_reply.type : NULL,
+                              .session = slice_text(request->mcp->new_session)};
+        count_own_response(loop, &parsed);
+        (parsed.status < 400 ? send_reply : send_refusal)(loop, req, &reply, buffer_slice(&loop->scratch));
+    } else {
+        request_submit(request, parsed.route, parsed.call);
+        return;
+    }
+    call_free(parsed.call);
+}
+
+/* --- batches --- */
+
+/* The messages of a batch run one after another, and each reopens the request's exchange. The batch is stored
+ * in the pool of the request. */
+struct batch {
+    struct mcp_request message; /* the current message; request->mcp points here */
+    struct request_head head;
+    struct request_info info;
+    struct slice rest;       /* the messages that have not started, for json_next */
+    struct buffer responses; /* separated by commas */
+    bool unauthenticated;    /* The batch ends with 401. */
+    bool interrupted;        /* A call got no response from the node, so the client may have gone. */
+};
+
+static void continue_batch(struct request *request);
+
+static struct batch *batch_of(const struct request *request)
+{
+    return CONTAINER_OF(request->mcp, struct batch, message);
+}
+
+static void encode_batch_problem(struct request *request, const struct problem *problem)
+{
+    struct buffer *scratch = &request->connection->loop->scratch;
+    scratch->size = 0;
+    batch_of(request)->unauthenticated = problem->outcome == OUTCOME_UNAUTHENTICATED;
+    if (batch_of(request)->unauthenticated)
+        request->connection->loop->reply = reply_to_problem(problem, scratch);
+    else
+        mcp_write_problem(request->mcp, problem, scratch);
+}
+
+static size_t encode_batch_response(struct exchange *exchange, const struct call *call)
+{
+    struct request *request = request_of(exchange);
+    struct buffer *scratch = &request->connection->loop->scratch;
+    struct problem problem = {0};
+    request_release(request);
+    scratch->size = 0;
+    if (!mcp_write_response(request->mcp, call, &problem, scratch)) encode_batch_problem(request, &problem);
+    return scratch->size;
+}
+
+/* Adds the response in loop->scratch to the batch. A notification has none. */
+static void keep_response(struct request *request)
+{
+    struct buffer *responses = &batch_of(request)->responses;
+    struct slice response = buffer_slice(&request->connection->loop->scratch);
+    if (!response.size) return;
+    if (responses->size) buffer_add_byte(responses, ',');
+    buffer_add_slice(responses, json_trim(response));
+    flight_add(request->connection, response.size);
+}
+
+static void on_batch_response(struct exchange *exchange, struct call *call)
+{
+    struct request *request = request_of(exchange);
+    struct loop *loop = request->connection->loop;
+    (void)call;
+    if (batch_of(request)->unauthenticated) {
+        send_refusal(loop, request->req, &loop->reply, buffer_slice(&loop->scratch));
+        return;
+    }
+    keep_response(request);
+    continue_batch(request);
+}
+
+static void on_batch_error(struct exchange *exchange, const struct problem *problem)
+{
+    struct request *request = request_of(exchange);
+    request_release(request);
+    encode_batch_problem(request, problem);
+    batch_of(request)->interrupted = true;
+    on_batch_response(exchange, NULL);
+}
+
+static const struct protocol batch_protocol = {
+    .encode_response = encode_batch_response,
+    .send_response = on_batch_response,
+    .send_error = on_batch_error,
+};
+
+/* A wait would delay the grants of the earlier messages while their TTLs run. */
+static void reject_in_batch(const struct batch *batch, struct parsed *parsed)
+{
+    const struct call *call = parsed->call;
+    if (batch->interrupted)
+        parsed->problem = (struct problem){
+            .outcome = OUTCOME_OVERLOADED,
+            .detail = SLICE("the call did not run, because an earlier call of its batch was interrupted")};
+    else if (record_number(call->operation->args, call->args, "wait"))
+        parsed->problem =
+            (struct problem){.outcome = OUTCOME_BAD_FIELD,
+                             .field = SLICE("wait"),
+                             .detail = SLICE("wait is not supported in a batch; send this call by itself")};
+    else
+        return;
+    parsed->step = MCP_REJECT;
+}
+
+static void continue_batch(struct request *request)
+{
+    struct loop *loop = request->connection->loop;
+    struct batch *batch = batch_of(request);
+    struct slice message;
+    while (json_next(&batch->rest, NULL, &message)) {
+        exchange_close(&request->exchange);
+        struct exchange closed = request->exchange;
+        exchange_open_part(&request->exchange, &closed, &batch_protocol);
+        struct parsed parsed = parse(request, &batch->head, &batch->info, message);
+        if (parsed.step == MCP_SUBMIT) reject_in_batch(batch, &parsed);
+        if (!admit(request, &batch->info, &parsed)) {
+            metrics_request(loop->metrics, parsed.route->number, parsed.problem.outcome, 0);
+            encode_batch_problem(request, &parsed.problem);
+        } else if (parsed.step == MCP_RESPOND) {
+            count_own_response(loop, &parsed);
+        } else {
+            request_submit(request, parsed.route, parsed.call);
+            return;
+        }
+        keep_response(request);
+        call_free(parsed.call);
+    }
+    loop->scratch.size = 0;
+    if (batch->responses.size) {
+        buffer_add_byte(&loop->scratch, '[');
+        buffer_add_slice(&loop->scratch, buffer_slice(&batch->responses));
+        buffer_add_text(&loop->scratch, "]\n");
+    }
+    send_reply(loop, request->req, loop->scratch.size ? &json_reply : &accepted_reply,
+               buffer_slice(&loop->scratch));
+}
+
+static void free_batch(void *batch)
+{
+    buffer_free(&((struct batch *)batch)->responses);
+}
+
 void serve_mcp(struct request *request, const struct request_head *head, struct slice path)
 {
     struct loop *loop = request->connection->loop;
     h2o_req_t *req = request->req;
-    struct problem problem = {0};
+    struct request_info info = request_info_of(request, head, path);
+    struct slice messages;
     if (!slice_is(head->method, "POST")) {
         refuse(loop, req, metrics_row_of_pages(loop->metrics),
                &(struct problem){.outcome = OUTCOME_METHOD_NOT_ALLOWED, .allow = "POST"});
-        return;
-    }
-    struct call *call = call_new();
-    struct request_info info = request_info_of(request, head, path);
-    int status;
-    request->mcp = h2o_mem_alloc_pool(&req->pool, sizeof *request->mcp);
-    call_identify(&request->exchange, call, &info);
-    loop->scratch.size = 0;
-    enum mcp_step step = mcp_read(request->mcp, &head->mcp, slice_of_iovec(req->entity), call, &problem,
-                                  &status, &loop->scratch);
-    if (step == MCP_SUBMIT && request->mcp->tool) step = reject_conditions(&head->conditions, call, &problem);
-    const struct route *route = call->operation ? routes_for(loop->api->routes, call->operation) : NULL;
-    bool vital = route && call_is_vital(route->operation);
-    if (!vital && !connection_has_room(request->connection)) {
+    } else if (!mcp_is_batch(&head->mcp, slice_of_iovec(req->entity), &messages)) {
+        serve_message(request, head, &info);
+    } else if (!connection_has_room(request->connection)) {
         refuse_over_limit(loop, req, request->connection->over_limit);
-    } else if ((!vital && !request_admit(request, call->caller, &problem)) || step == MCP_REJECT ||
-               (step == MCP_SUBMIT && !call_prepare(&request->exchange, call, &info, &problem))) {
-        refuse(loop, req, route ? route->number : metrics_row_of_pages(loop->metrics), &problem);
-    } else if (step == MCP_RESPOND) {
-        send_own_response(loop, req, status);
     } else {
-        request_submit(request, route, call);
-        return;
+        struct batch *batch = h2o_mem_alloc_shared(&req->pool, sizeof *batch, free_batch);
+        *batch = (struct batch){.head = *head, .info = info, .rest = messages};
+        request->mcp = &batch->message;
+        continue_batch(request);
     }
-    call_free(call);
 }

@@ -33,6 +33,7 @@ enum header {
     HEADER_REQUEST_ID,
     HEADER_LOCATION,
     HEADER_POLICY,
+    HEADER_SESSION,
     HEADER_COUNT
 };
 enum { HEADERS_MOSTLY = 16 /* the pool has room for so many, and asks malloc for more */ };
@@ -68,6 +69,7 @@ static const struct {
     [HEADER_BUFFERING] = {{H2O_STRLIT("x-accel-buffering")}, "X-Accel-Buffering"},
     [HEADER_LOCATION] = {{H2O_STRLIT("location")}, "Location"},
     [HEADER_POLICY] = {{H2O_STRLIT("content-security-policy")}, "Content-Security-Policy"},
+    [HEADER_SESSION] = {{H2O_STRLIT("mcp-session-id")}, "Mcp-Session-Id"},
 };
 
 /* Values need to live only until h2o_send has written the head. */
@@ -150,6 +152,8 @@ static void add_facts(struct header_writer *writer, const struct reply *reply)
     if (reply->allow) add_text(writer, HEADER_ALLOW, reply->allow, strlen(reply->allow));
     if (reply->location) add_text(writer, HEADER_LOCATION, reply->location, strlen(reply->location));
     if (reply->policy) add_text(writer, HEADER_POLICY, reply->policy, strlen(reply->policy));
+    if (reply->session.size)
+        add_text(writer, HEADER_SESSION, (const char *)reply->session.data, reply->session.size);
     if (reply->retry_s) add_retry(writer, reply->retry_s);
     if (reply->warning.size)
         add_text(writer, HEADER_WARNING, (const char *)reply->warning.data, reply->warning.size);

@@ -26,6 +26,7 @@ struct reply {
     bool revalidate;      /* A browser may cache the body, but must check the ETag before each use. */
     struct slice request; /* the request ID in the journal, or empty if the request is not audited */
     struct slice warning; /* This points into the call. */
+    struct slice session; /* Mcp-Session-Id */
 };
 
 /* Chooses the form from the Accept header and the forms that the operation has (plain.h). */

@@ -5,8 +5,16 @@
 #include "api/call/condition.h"
 #include "coord/access.h"
 
-/* MCP clients give up on a request after 60 s, and older ones leave it open when they do. */
-enum { TOOL_WAIT_MAX_MS = 50 * 1000 };
+enum {
+    /* MCP clients give up on a request after 60 s, and older ones leave it open when they do. */
+    TOOL_WAIT_MAX_MS = 50 * 1000,
+    TOOL_BYTES_DEFAULT = 20000, /* the size of a result, unless the call sets max_bytes */
+    TOOL_BYTES_MIN = 8000,      /* It leaves space for the longest key and for a cursor that repeats it. */
+    TOOL_ADVICE_BYTES = 1000,   /* the part of a result that is reserved for `next` */
+};
+
+/* The only tool that is not an operation. */
+#define TOOL_CREATE_KEY "idempotency_key_create"
 
 /* One word of struct tool's `arguments`. */
 struct tool_argument {
@@ -15,9 +23,42 @@ struct tool_argument {
     bool required;
 };
 
+/* What a call may learn if an earlier call had the same idempotency key and the same arguments. */
+enum tool_replay {
+    TOOL_REPLAY_OWN,    /* the result, because the earlier call came from the same agent */
+    TOOL_REPLAY_MARKED, /* the result, with a warning that it may be that of another agent */
+    TOOL_REPLAY_HIDDEN, /* only that there was such a call, because its success excludes other agents */
+};
+
+/* The arguments of a call that affect only how its result is written. They own no memory. */
+struct tool_options {
+    enum tool_replay replay;
+    uint64_t max_bytes;
+    /* The cursor of a tool that returns one object. If `field` is set, the result is a part of that field. */
+    const struct field *field;
+    uint64_t offset, checksum;
+};
+
 /* Takes the next argument from `rest`, which starts as the tool's `arguments`. Returns false at the end. */
 bool tool_next_argument(const struct operation *operation, struct slice *rest,
                         struct tool_argument *argument);
+
+/* Returns true if the tool's result is a page of a list. */
+static inline bool tool_lists(const struct operation *operation)
+{
+    return record_field(operation->args, SLICE("cursor")) != NULL;
+}
+
+/* Returns true if the tool reads one object. Its argument `cursor` then selects a part of a large field. */
+static inline bool tool_reads_parts(const struct operation *operation)
+{
+    return operation->kind == OPERATION_QUERY && !tool_lists(operation);
+}
+
+static inline bool tool_has_max_bytes(const struct operation *operation)
+{
+    return operation->kind == OPERATION_QUERY || (operation->flags & OPERATION_STARTS_WORK);
+}
 
 /* --- tool_list.c --- */
 
@@ -29,9 +70,36 @@ void tool_write_list(const struct identity *identity, struct json *json);
 /* --- tool_call.c --- */
 
 /* Sets the call's arguments from a JSON object. On failure it returns false and sets `problem`. */
-bool tool_read_arguments(struct slice object, struct call *call, struct problem *problem);
-/* Writes the fields of a tool's result. `document` is the JSON that the operation returns under /v1. */
-void tool_write_result(const struct operation *operation, enum outcome outcome, struct slice document,
-                       struct json *json);
+bool tool_read_arguments(struct slice object, struct call *call, struct tool_options *options,
+                         struct problem *problem);
+/* Lets wait.abort end the call, whose arguments must have been read. */
+void tool_set_abort_id(struct call *call, struct slice id);
+
+/* --- tool_result.c --- */
+
+/* These write the fields of a tool's result. */
+void tool_write_success(const struct operation *operation, const struct tool_options *options,
+                        const struct call *call, struct json *json);
+void tool_write_problem(const struct problem *problem, struct json *json);
+void tool_write_new_key(struct json *json);
+
+/* --- tool_size.c --- */
+
+struct fitted {
+    struct slice document; /* a JSON object in the arena, or the original one; empty if the cursor is stale */
+    bool omits;            /* Large fields were replaced by null, and are named in a field `omitted`. */
+    bool has_part;         /* The field `part` has a part of one large field. */
+};
+
+/* Shortens the JSON that an operation returns under /v1 to the size that the options allow. */
+struct fitted tool_fit(const struct operation *operation, const struct tool_options *options,
+                       struct slice document, struct arena *arena);
+/* Omits the largest fields of a JSON object until it has at most about that many bytes. */
+struct fitted tool_fit_object(struct slice object, size_t bytes, struct arena *arena);
+/* Parses the cursor of a tool that reads one object. Returns false if it is invalid. */
+bool tool_parse_cursor(const struct operation *operation, struct slice cursor, struct tool_options *options);
+/* Returns a copy of a JSON object in which that field, if it exists, has a different value. */
+struct slice tool_replace_field(struct slice object, const char *name, struct slice value,
+                                struct arena *arena);
 
 #endif

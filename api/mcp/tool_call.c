@@ -1,10 +1,20 @@
-/* Reads the arguments of a tool, and writes its result with advice for the model. */
+/* Reads the arguments of a tool. */
 #include "api/mcp/tool.h"
 
 #include "api/call/body.h"
+#include "api/mcp/handle.h"
+#include "base/base64.h"
 #include "base/json_read.h"
+#include "coord/primitive/txn.h"
+#include "coord/wait_abort.h"
 
-/* --- arguments --- */
+_Static_assert(2 * TOOL_WAIT_MAX_MS <= WAIT_ABORT_KEPT_MS,
+               "a call must be abortable for as long as it waits");
+
+static const struct field option_fields[] = {
+    FIELD(1, UINT, tool_options, max_bytes, "max_bytes", .min = TOOL_BYTES_MIN),
+};
+static const struct record options_record = RECORD("tool_options", tool_options, option_fields);
 
 static bool is_given(struct slice value)
 {
@@ -23,12 +33,13 @@ static bool offers(const struct operation *operation, struct slice name)
     for (struct slice rest = slice_text(operation->tool->arguments);
          tool_next_argument(operation, &rest, &offered);)
         if (slice_is(name, offered.field->name)) return true;
+    if (slice_is(name, "cursor")) return tool_reads_parts(operation);
+    if (slice_is(name, "max_bytes")) return tool_has_max_bytes(operation);
     return operation->kind == OPERATION_COMMAND &&
            (slice_is(name, ARGUMENT_IDEMPOTENCY_KEY) || slice_is(name, ARGUMENT_FENCE));
 }
 
-static bool read_condition(struct slice object, const char *name, struct argument *argument,
-                           struct slice *text)
+static bool read_string(struct slice object, const char *name, struct argument *argument, struct slice *text)
 {
     struct slice value = json_member(object, name, argument->setting.arena);
     if (!is_filled(value)) return true;
@@ -60,7 +71,64 @@ static bool read_argument(struct slice object, const struct tool_argument *offer
     return body_parse_value(value, argument, field);
 }
 
-bool tool_read_arguments(struct slice object, struct call *call, struct problem *problem)
+static bool read_options(struct slice object, struct call *call, struct tool_options *options,
+                         struct problem *problem)
+{
+    struct argument argument = {
+        .setting = {.record = &options_record, .data = options, .arena = &call->arena}, .problem = problem};
+    struct slice cursor = {0};
+    *options = (struct tool_options){.max_bytes = TOOL_BYTES_DEFAULT};
+    if (!read_argument(object, &(struct tool_argument){.field = option_fields}, &argument)) return false;
+    if (!tool_reads_parts(call->operation)) return true;
+    return read_string(object, "cursor", &argument, &cursor) &&
+           (!cursor.size || tool_parse_cursor(call->operation, cursor, options) ||
+            argument_refuse(&argument, SLICE("cursor"),
+                            "must be the cursor of the previous result, or the name of a field"));
+}
+
+/* Replaces the call's guard with a copy that can be changed, and creates one if there is none. */
+static struct guarded_args *guard_of(struct call *call)
+{
+    struct guarded_args *guard = arena_alloc(&call->arena, sizeof *guard);
+    if (call->guard) {
+        *guard = *(const struct guarded_args *)call->guard;
+    } else {
+        struct operation_item *item = arena_alloc(&call->arena, sizeof *item);
+        *item = (struct operation_item){call->operation, call->args};
+        guard->operation = (struct list){item, 1};
+    }
+    call->guard = guard;
+    return guard;
+}
+
+/* Two agents can send identical calls, even in one session. Only a key that coordd has issued, or a token that
+ * the arguments repeat, shows that a retry comes from the same agent. A fence does not, because the stored
+ * request does not include it. */
+static enum tool_replay replay_of(struct slice object, struct call *call, struct slice key)
+{
+    const struct operation *operation = call->operation;
+    if (handle_is_valid(key) || record_number(operation->args, call->args, "token")) return TOOL_REPLAY_OWN;
+    struct slice if_none_match = json_member(object, "if_none_match", &call->arena);
+    bool conditional = is_filled(json_member(object, "if_match", &call->arena)) ||
+                       (is_filled(if_none_match) && !slice_is(if_none_match, "false"));
+    return operation->undo || conditional ? TOOL_REPLAY_HIDDEN : TOOL_REPLAY_MARKED;
+}
+
+/* The node undoes such a grant if its response is not delivered. The key is therefore replaced by one under
+ * which neither /v1 nor an older node finds the grant, because they would replay it. */
+static void hide_grant(struct call *call)
+{
+    struct guarded_args *guard = guard_of(call);
+    struct buffer key = {0};
+    buffer_add_text(&key, "mcp:");
+    base64_encode(handle_digest(guard->retry_key, &call->arena), &key);
+    guard->retry_key = arena_copy(&call->arena, buffer_slice(&key));
+    call->hides_replayed_grant = true;
+    buffer_free(&key);
+}
+
+bool tool_read_arguments(struct slice object, struct call *call, struct tool_options *options,
+                         struct problem *problem)
 {
     const struct operation *operation = call->operation;
     call->args = arena_alloc(&call->arena, operation->args->size);
@@ -78,123 +146,20 @@ bool tool_read_arguments(struct slice object, struct call *call, struct problem 
     for (struct slice rest = slice_text(operation->tool->arguments);
          tool_next_argument(operation, &rest, &offered);)
         if (!read_argument(object, &offered, &argument)) return false;
-    if (!read_condition(object, ARGUMENT_IDEMPOTENCY_KEY, &argument, &conditions.retry_key) ||
-        !read_condition(object, ARGUMENT_FENCE, &argument, &conditions.fence) ||
-        !conditions_apply(&conditions, operation, &argument, call) || !argument_done(&argument))
+    if (!read_string(object, ARGUMENT_IDEMPOTENCY_KEY, &argument, &conditions.retry_key) ||
+        !read_string(object, ARGUMENT_FENCE, &argument, &conditions.fence) ||
+        !conditions_apply(&conditions, operation, &argument, call) || !argument_done(&argument) ||
+        !read_options(object, call, options, problem))
         return false;
+    if (conditions.retry_key.size) options->replay = replay_of(object, call, conditions.retry_key);
+    if (options->replay == TOOL_REPLAY_HIDDEN && operation->undo) hide_grant(call);
     call->warning = problem->warning;
     return record_number(operation->args, call->args, "wait") <= TOOL_WAIT_MAX_MS ||
            argument_refuse(&argument, SLICE("wait"),
                            "must be at most 50s; to wait longer, call the tool again");
 }
 
-/* --- results --- */
-
-/* Returns the field of an object, or an empty slice if the value is no object or the field is null. */
-static struct slice field_of(struct slice value, const char *name, struct arena *arena)
+void tool_set_abort_id(struct call *call, struct slice id)
 {
-    struct slice field =
-        value.size && value.data[0] == '{' ? json_member(value, name, arena) : (struct slice){0};
-    return is_given(field) ? field : (struct slice){0};
-}
-
-static unsigned long long seconds_of(struct slice milliseconds)
-{
-    uint64_t number = 0;
-    for (size_t i = 0; i < milliseconds.size; i++)
-        number = number * 10 + (uint64_t)(milliseconds.data[i] - '0');
-    return number / 1000;
-}
-
-/* A claim without a task has no token. */
-static void advise_success(const struct operation *operation, struct slice document, struct arena *arena,
-                           struct buffer *advice)
-{
-    const struct tool *tool = operation->tool;
-    struct slice remaining = field_of(document, "expires_in_ms", arena);
-    if (field_of(document, "response_truncated", arena).size)
-        buffer_add_text(advice,
-                        "An earlier call with this idempotency_key succeeded, but only part of its result "
-                        "was stored. A missing field is unknown, not empty. If you need one, read the "
-                        "current state. A task that you claimed returns to its queue when your claim ends.");
-    else if (tool->without_grant && !field_of(document, "token", arena).size)
-        buffer_add_text(advice, tool->without_grant);
-    else if (tool->with_grant && remaining.size)
-        buffer_printf(advice, "Your grant ends in %llu seconds. %s", seconds_of(remaining), tool->with_grant);
-}
-
-/* The owner is a client's text, so it stays a quoted JSON string. */
-static void advise_held(struct slice document, struct arena *arena, struct buffer *advice)
-{
-    struct slice holder = field_of(document, "holder", arena), owner = field_of(holder, "owner", arena),
-                 remaining = field_of(holder, "expires_in_ms", arena);
-    buffer_add_text(advice, "You did not get it. ");
-    if (owner.size > 2) buffer_printf(advice, "Its holder has the owner name %.*s. ", SLICE_ARGS(owner));
-    if (remaining.size)
-        buffer_printf(advice, "That grant ends in %llu seconds unless it is renewed. ",
-                      seconds_of(remaining));
-    buffer_add_text(advice, "Do not start the work. The token in this result is not yours, so do not use it. "
-                            "Call again with wait, or do something else first.");
-}
-
-static void advise_error(enum outcome outcome, struct slice document, struct arena *arena,
-                         struct buffer *advice)
-{
-    if (outcome == OUTCOME_LOCK_HELD)
-        advise_held(document, arena, advice);
-    else if (outcome == OUTCOME_STALE_TOKEN || outcome == OUTCOME_FENCED || outcome == OUTCOME_LEASE_OVER ||
-             outcome == OUTCOME_CLAIM_LOST)
-        buffer_add_text(advice,
-                        "You do not hold this grant, and another client may be doing the work. Stop the "
-                        "work. To continue, acquire or claim again (with a new idempotency_key, if you use "
-                        "one), and check what has changed.");
-    else if (outcome == OUTCOME_OUTCOME_UNKNOWN)
-        buffer_add_text(advice, "The call may have taken effect. Repeat it with the same idempotency_key. If "
-                                "it had none, read the current state first.");
-    else if (problem_facts(outcome)->retryable)
-        buffer_add_text(advice, "This error is temporary. Repeat the call in a few seconds. If a lock or "
-                                "claim of yours ends before you can renew it, stop that work.");
-}
-
-static void write_text(struct slice text, struct json *json)
-{
-    json_open(json, '{');
-    json_string_field(json, "type", "text");
-    json_key(json, "text");
-    json_text(json, text);
-    json_close(json, '}');
-}
-
-/* Some hosts show a model only the text and others only the structured content, so both have the advice. */
-void tool_write_result(const struct operation *operation, enum outcome outcome, struct slice document,
-                       struct json *json)
-{
-    struct arena arena = {0};
-    struct buffer advice = {0}, result = {0};
-    struct json fields = {&result, false};
-    bool failed = problem_facts(outcome)->status >= 400;
-    document = json_trim(document);
-    if (failed)
-        advise_error(outcome, document, &arena, &advice);
-    else
-        advise_success(operation, document, &arena, &advice);
-    json_open(&fields, '{');
-    if (advice.size) {
-        json_key(&fields, "next");
-        json_text(&fields, buffer_slice(&advice));
-    }
-    if (json_inside(document).size) json_raw(&fields, json_inside(document));
-    json_close(&fields, '}');
-
-    json_key(json, "content");
-    json_open(json, '[');
-    write_text(buffer_slice(&result), json);
-    json_close(json, ']');
-    json_key(json, "structuredContent");
-    json_raw(json, buffer_slice(&result));
-    json_key(json, "isError");
-    json_bool(json, failed);
-    buffer_free(&result);
-    buffer_free(&advice);
-    arena_free(&arena);
+    guard_of(call)->abort_id = id;
 }

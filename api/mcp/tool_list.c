@@ -39,9 +39,12 @@ static const struct override {
     const char *operation, *field, *about;
     size_t choices; /* If it is not 0, the tool offers only this many of the field's choices. */
 } overrides[] = {
+    {"lock.acquire", "name", "Name of the lock. Names are compared exactly: a/b is not ./a/b.", 0},
     {"lock.acquire", "ttl", "How long the lock lasts unless you renew it.", 0},
     {"lock.acquire", "owner", "A name that shows other agents who holds or waits for the lock.", 0},
     {"lock.acquire", "mode", "Hold the lock alone (the default), or share it with other readers.", 2},
+    {"lock.acquire_many", "ttl", "How long the locks last unless you renew them.", 0},
+    {"lock.acquire_many", "owner", "A name that shows other agents who holds the locks.", 0},
     {"kv.put", "value", "The text to store. It replaces the key's whole value.", 0},
     {"kv.put", "ttl", "Delete the key after this time. The next put replaces or removes the TTL.", 0},
     {"kv.put", "if_match", "Write only if the key's revision equals this number.", 0},
@@ -64,6 +67,12 @@ static void write_type(const struct field *field, size_t choices, struct json *j
 {
     bool boolean = field->type == FIELD_BOOL || field->choices == false_or_true;
     if (field->type == FIELD_JSON) return;
+    if (field->type == FIELD_TEXTS) {
+        json_string_field(json, "type", "array");
+        json_key(json, "items");
+        json_raw(json, SLICE("{\"type\":\"string\"}"));
+        return;
+    }
     json_string_field(json, "type", boolean ? "boolean" : field->type == FIELD_UINT ? "integer" : "string");
     if (boolean || field->type != FIELD_CHOICE) return;
     json_key(json, "enum");
@@ -92,6 +101,16 @@ static void write_property(const struct operation *operation, const struct tool_
     buffer_free(&text);
 }
 
+/* Describes an argument that is not a field of the operation. */
+static void write_extra(const char *name, const char *type, const char *description, struct json *json)
+{
+    json_key(json, name);
+    json_open(json, '{');
+    json_string_field(json, "type", type);
+    json_string_field(json, "description", description);
+    json_close(json, '}');
+}
+
 static void write_schema(const struct operation *operation, struct json *json)
 {
     struct tool_argument argument;
@@ -103,13 +122,14 @@ static void write_schema(const struct operation *operation, struct json *json)
          tool_next_argument(operation, &rest, &argument);)
         write_property(operation, &argument, json);
     if (operation->kind == OPERATION_COMMAND) {
-        json_key(json, ARGUMENT_IDEMPOTENCY_KEY);
-        json_raw(json, SLICE("{\"type\":\"string\",\"description\":\"A unique string without spaces. "
-                             "Repeating the call with the same key has no second effect.\"}"));
-        json_key(json, ARGUMENT_FENCE);
-        json_raw(json, SLICE("{\"type\":\"string\",\"description\":\"LOCK:TOKEN of a lock that you hold. "
-                             "The call fails if you have lost that lock.\"}"));
+        write_extra(ARGUMENT_IDEMPOTENCY_KEY, "string", "From " TOOL_CREATE_KEY ". Makes a retry safe.",
+                    json);
+        write_extra(ARGUMENT_FENCE, "string", "LOCK:TOKEN. The call fails if you have lost that lock.", json);
     }
+    if (tool_reads_parts(operation))
+        write_extra("cursor", "string", "The cursor of a partial result, to read on.", json);
+    if (tool_has_max_bytes(operation))
+        write_extra("max_bytes", "integer", "Size limit of the result. Default: 20000.", json);
     json_close(json, '}');
     json_key(json, "required");
     json_open(json, '[');
@@ -138,16 +158,35 @@ static void write_tool(const struct operation *operation, struct json *json)
     json_close(json, '}');
 }
 
+static void write_key_tool(struct json *json)
+{
+    json_raw(json, SLICE("{\"name\":\"" TOOL_CREATE_KEY "\",\"description\":\"Returns a new idempotency_key. "
+                         "A call that you repeat with that key has no second effect, and returns its first "
+                         "result. Do not invent keys, because another agent may invent the same one.\","
+                         "\"inputSchema\":{\"type\":\"object\",\"properties\":{},\"required\":[],"
+                         "\"additionalProperties\":false},"
+                         "\"annotations\":{\"readOnlyHint\":true,\"openWorldHint\":false}}"));
+}
+
+static bool may_call(const struct identity *identity, const struct operation *operation)
+{
+    /* lock.release_many names no object, and checks each lock that it finds. */
+    if (operation->may == MAY_OWN) return identity_may_some(identity, MAY_USE, SLICE("/locks/"));
+    struct slice parent = slice_of(operation->on, strcspn(operation->on, "{"));
+    return identity_may_some(identity, operation->may == MAY_LIST ? MAY_READ : operation->may, parent);
+}
+
 void tool_write_list(const struct identity *identity, struct json *json)
 {
+    bool writes = false;
     json_open(json, '[');
     for (const struct primitive *const *each = primitives; *each; each++)
         for (size_t i = 0; i < (*each)->operation_count; i++) {
             const struct operation *operation = &(*each)->operations[i];
-            if (!operation->tool) continue;
-            struct slice parent = slice_of(operation->on, strcspn(operation->on, "{"));
-            if (identity_may_some(identity, operation->may == MAY_LIST ? MAY_READ : operation->may, parent))
-                write_tool(operation, json);
+            if (!operation->tool || !may_call(identity, operation)) continue;
+            write_tool(operation, json);
+            writes |= operation->kind == OPERATION_COMMAND;
         }
+    if (writes) write_key_tool(json);
     json_close(json, ']');
 }

@@ -1,4 +1,5 @@
-"""The MCP endpoint, with handwritten JSON-RPC. tests/cluster/test_mcp_clients.py uses the official clients."""
+"""The MCP endpoint, with handwritten JSON-RPC. test_mcp_agents.py, test_mcp_protocol.py and test_mcp_sizes.py continue it,
+and tests/cluster/test_mcp_clients.py uses the official clients."""
 
 import json
 import re
@@ -8,7 +9,6 @@ import pytest
 from tests.support.node import until
 
 ADMIN = "an-admin-token-for-tests"
-MODERN = {"MCP-Protocol-Version": "2026-07-28"}
 
 
 def rpc(node, method, params=None, bearer=None, **headers):
@@ -37,17 +37,6 @@ def test_initialize_agrees_on_a_version(node, asked, agreed):
     assert (result["protocolVersion"], result["capabilities"]) == (agreed, {"tools": {}})
     assert result["serverInfo"] == {"name": "coordd", "version": node.request("GET", "/version")[2]["version"]}
     assert "renew" in result["instructions"] and "resultType" not in result
-
-
-def test_the_revision_without_a_handshake(node):
-    assert "2026-07-28" in rpc(node, "server/discover", **MODERN)[2]["result"]["supportedVersions"]
-    listed = rpc(node, "tools/list", **MODERN)[2]["result"]
-    assert (listed["resultType"], listed["cacheScope"]) == ("complete", "private") and listed["ttlMs"] > 0
-    status, _, response = rpc(node, "ping", **{"MCP-Protocol-Version": "2031-01-01"})
-    assert (status, response["error"]["code"], response["error"]["data"]["requested"]) == (400, -32022, "2031-01-01")
-    for header in ("Mcp-Method", "Mcp-Name"):
-        status, _, response = rpc(node, "tools/call", {"name": "kv_list"}, **MODERN, **{header: "other"})
-        assert (status, response["error"]["code"]) == (400, -32020)
 
 
 def test_a_notification_is_accepted_and_runs_no_tool(client, name):
@@ -79,7 +68,7 @@ def test_the_list_is_small_and_describes_everything(node):
     _, headers, response = rpc(node, "tools/list")
     assert int(headers["Content-Length"]) < 20000
     listed = tools(node)
-    assert 14 <= len(listed) <= 18
+    assert len(listed) == 22
     for each in listed.values():
         schema = each["inputSchema"]
         assert each["description"] and all(argument["description"] for argument in schema["properties"].values())
@@ -127,7 +116,8 @@ def test_keys_and_members(node, name):
 
 
 def test_repeated_calls_and_fences(node, name):
-    first, again = (tool(node, "lock_acquire", name=name, idempotency_key=name) for _ in range(2))
+    key = tool(node, "idempotency_key_create")["idempotency_key"]
+    first, again = (tool(node, "lock_acquire", name=name, idempotency_key=key) for _ in range(2))
     assert first["token"] == again["token"]
     assert "code" not in tool(node, "kv_put", key=name, value="1", fence=f"{name}:{first['token']}", idempotency_key="")
     stale = tool(node, "kv_put", key=name, value="2", fence=f"{name}:{first['token'] + 1}")
@@ -168,7 +158,8 @@ def test_a_caller_sees_and_uses_only_what_its_policies_allow(own_node, tmp_path)
     rules = [{"path": "/locks/agents/", "may": ["use"]}, {"path": "/kv/notes", "may": ["read"]}]
     assert node.request("PUT", "/v1/auth/policies/agent", {"rules": rules}, admin)[0] == 200
     token = node.request("POST", "/v1/auth/tokens", {"name": "agent", "policies": ["agent"]}, admin)[2]["token"]
-    assert set(tools(node, token)) == {"lock_acquire", "lock_renew", "lock_release", "kv_get", "kv_list"}
+    assert set(tools(node, token)) == {"lock_acquire", "lock_acquire_many", "lock_renew", "lock_release", "lock_release_many",
+                                       "kv_get", "kv_list", "idempotency_key_create"}
     assert len(tools(node, ADMIN)) > 10
     assert "code" not in tool(node, "lock_acquire", token, name="agents/a")
     assert tool(node, "lock_acquire", token, name="deploy")["code"] == "forbidden"
@@ -229,7 +220,6 @@ def test_descriptions_mention_only_what_a_tool_offers(node):
 
 def test_the_advice_covers_what_would_mislead_a_model(node, name):
     grant = tool(node, "lock_acquire", name=name, idempotency_key=name)
-    assert "not yours" in tool(node, "lock_acquire", name=name)["next"], "the error contains the holder's token"
     tool(node, "lock_release", name=name, token=grant["token"])
     assert "new idempotency_key" in tool(node, "lock_acquire", name=name, idempotency_key=name)["next"]
     assert "new idempotency_key" in tool(node, "queue_claim", queue=name)["next"], "the same key replays the empty claim"

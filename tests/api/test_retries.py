@@ -380,9 +380,13 @@ def test_the_advice_for_a_truncated_claim_assumes_nothing(tmp_path, level):
     with Node(tmp_path / "data", "--max-level", level) as full:
         use_up_space_for_large_responses(full)
         assert full.request("POST", "/v1/queues/q/tasks", {"payload": "x" * 50_000})[0] == 201
-        first, again = (tool(full, "queue_claim", queue="q", worker="w", idempotency_key="claim") for _ in range(2))
+        key = tool(full, "idempotency_key_create")["idempotency_key"]
+        first, again = (tool(full, "queue_claim", queue="q", worker="w", idempotency_key=key) for _ in range(2))
         assert first["tasks"] and again["response_truncated"]
         assert "missing field is unknown" in again["next"]
+        assert full.request("POST", "/v1/queues/q/tasks", {"payload": "x" * 50_000})[0] == 201
+        invented = [tool(full, "queue_claim", queue="q", idempotency_key="claim").get("code") for _ in range(2)]
+        assert invented == [None, "already_succeeded"]
 
 
 def test_a_truncated_grant_with_the_longest_name_is_still_checked(tmp_path):

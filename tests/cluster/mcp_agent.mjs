@@ -1,6 +1,5 @@
 // An agent for test_mcp_clients.py: node mcp_agent.mjs sdk|client NAME URL...
 // It takes turns on a lock and works through a queue, and prints one line of JSON for each step. It stops after the task "stop".
-import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const [kind, name, ...urls] = process.argv.slice(2);
@@ -26,10 +25,11 @@ async function connect() {
 
 // Repeats a call at the next node, with the same idempotency key, until it has a definite result.
 async function call(tool, args) {
-  const key = randomUUID();
+  let key;
   for (;;) {
     try {
       client ??= await connect();
+      key ??= (await client.callTool({ name: "idempotency_key_create" })).structuredContent.idempotency_key;
       const result = (await client.callTool({ name: tool, arguments: { ...args, idempotency_key: key } })).structuredContent;
       if (!result.retryable && result.code !== "outcome_unknown") return result;
     } catch (error) {

@@ -1,4 +1,4 @@
-"""The two official MCP clients contend for a lock and share a queue while the leader is killed."""
+"""The two official MCP clients contend for a lock and share a queue while the leader is killed, and cancel their calls."""
 
 import json
 import shutil
@@ -8,9 +8,11 @@ from pathlib import Path
 from tests.support.node import until
 from tests.support.npm import npm_install
 
+PACKAGES = ("@modelcontextprotocol/sdk@1.32.3", "@modelcontextprotocol/client@2.6.0")
+
 
 def test_two_agents_survive_the_loss_of_the_leader(cluster, tmp_path):
-    directory = npm_install("@modelcontextprotocol/sdk@1.32.3", "@modelcontextprotocol/client@2.6.0")
+    directory = npm_install(*PACKAGES)
     script = shutil.copy(Path(__file__).with_name("mcp_agent.mjs"), directory)
     leader = cluster.wait_leader()
     survivor = cluster[cluster.followers()[0]]
@@ -54,3 +56,10 @@ def test_two_agents_survive_the_loss_of_the_leader(cluster, tmp_path):
     assert not [step for step in done if step["errors"]]
     # Each fenced write lies between its own grant and the next one.
     assert all(step["token"] < step["revision"] < following["token"] for step, following in zip(done, done[1:]))
+
+
+def test_a_call_that_is_cancelled_at_another_node_gets_nothing(cluster):
+    script = shutil.copy(Path(__file__).with_name("mcp_cancel.mjs"), npm_install(*PACKAGES))
+    leader = cluster.wait_leader()
+    urls = [f"http://127.0.0.1:{cluster[name].port}" for name in [*cluster.followers(), leader]]
+    subprocess.run(["node", script, *urls], check=True, timeout=120)

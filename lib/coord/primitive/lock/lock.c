@@ -119,6 +119,22 @@ static const struct tool acquire_tool = {
                   "when you have finished. If the time passes, stop the work.",
 };
 
+static const struct tool acquire_many_tool = {
+    .arguments = "names ttl=5m owner wait mode",
+    .description =
+        "Takes several locks, all or none. Use it instead of several lock_acquire calls, which can "
+        "leave two agents waiting for each other.",
+    .with_grant =
+        "Keep the token and the lease. If you need longer, call lock_renew with any one of the names "
+        "before then, which renews all of them. Call lock_release_many when you have finished. If "
+        "the time passes, stop the work.",
+};
+
+static const struct tool release_many_tool = {
+    .arguments = "lease token",
+    .description = "Releases all locks that one lock_acquire_many call took.",
+};
+
 static const struct tool renew_tool = {
     .arguments = "name token",
     .description = "Gives a lock that you hold its full TTL again. Call it between the steps of long work. "
@@ -171,6 +187,7 @@ static const struct operation operations[] = {
     [OP_ACQUIRE_MANY] =
         {.code = 48,
          .name = "lock.acquire_many",
+         .tool = &acquire_many_tool,
          .may = MAY_USE,
          .on = "/locks/{names}",
          .method = "POST",
@@ -189,6 +206,7 @@ static const struct operation operations[] = {
                      "wait_broken_off session_over lease_not_found lease_over lease_full"},
     {.code = 49,
      .name = "lock.release_many",
+     .tool = &release_many_tool,
      .may = MAY_OWN,
      .method = "POST",
      .path = "/v1/locks/release",

@@ -17,11 +17,13 @@ static const struct tool claim_tool = {
     .description =
         "Takes the next task of a queue, so that no other agent gets it. Finish it with queue_complete or "
         "queue_fail. Unless you call queue_extend within ttl, the task goes to another agent.",
-    .with_grant = "Keep the task's id and token. Call queue_extend before then if you need longer. Finish "
-                  "with queue_complete, or with queue_fail if you cannot do the task. The task's timeout_ms "
-                  "or deadline, if set, can end your claim sooner.",
+    .with_grant =
+        "Keep the task's id and token. Call queue_extend before then if you need longer. Finish "
+        "with queue_complete, with queue_fail if the work failed, or with queue_release if you "
+        "cannot start it now. The task's timeout_ms or deadline, if set, can end your claim sooner.",
     .without_grant =
-        "No task is ready. Call again with wait (and a new idempotency_key, if you use one), or stop.",
+        "No task is ready, or the queue does not exist; queue_list shows the names. Call again with wait "
+        "(and a new idempotency_key, if you use one), or stop.",
 };
 
 static const struct tool extend_tool = {
@@ -42,6 +44,17 @@ static const struct tool fail_tool = {
     .arguments = "queue id token error permanent",
     .description = "Reports that you could not do a task that you have claimed. The queue retries it later, "
                    "unless permanent is true.",
+};
+
+static const struct tool release_tool = {
+    .arguments = "queue id token delay",
+    .description = "Returns a task that you have claimed to its queue without counting a failure, for "
+                   "example because a lock that you need is held. Set delay to get other tasks first.",
+};
+
+static const struct tool list_tool = {
+    .arguments = "prefix limit cursor",
+    .description = "Lists queues with their task counts.",
 };
 
 static const struct tool get_task_tool = {
@@ -90,6 +103,7 @@ static const struct operation operations[] = {
                 .outcomes = "ok queue_not_found"},
     [OP_LIST] = {.code = 142,
                  .name = "queue.list",
+                 .tool = &list_tool,
                  .may = MAY_LIST,
                  .on = "/queues/{prefix}*",
                  .method = "GET",
@@ -238,6 +252,7 @@ static const struct operation operations[] = {
      .outcomes = "ok senseless task_not_found claim_lost"},
     {.code = 151,
      .name = "queue.release",
+     .tool = &release_tool,
      .may = MAY_USE,
      .on = "/queues/{queue}/tasks/{id}",
      .method = "POST",
