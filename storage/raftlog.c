@@ -138,8 +138,10 @@ static bool lacks_spare(const struct raftlog *log)
 static void provide_spare(struct raftlog *log)
 {
     int64_t size = (int64_t)log->segment_bytes, left = disk_free_bytes(log->dir);
-    if (log->spare < 0 && left >= (state_has_room(log) ? size : 2 * size))
+    if (log->spare < 0 &&
+        (left >= (state_has_room(log) ? size : 2 * size) || segment_has_spare(log->dir, log->segment_bytes)))
         log->spare = segment_spare(log->dir, log->segment_bytes);
+    log->disk_free = disk_free_bytes(log->dir);
     log->full = log->full || lacks_spare(log);
 }
 
@@ -156,6 +158,18 @@ void raftlog_provide(struct raftlog *log)
     bool ballast = ballast_keep(log->dir, log->segment_bytes) || state_has_room(log);
     log->disk_free = disk_free_bytes(log->dir);
     log->full = lacks_spare(log) || !ballast || (is_short(log) && !state_has_room(log));
+}
+
+bool raftlog_is_cornered(const struct raftlog *log)
+{
+    return log->spare < 0 &&
+           (log->segment_count == 1 || log->end > log->segment_bytes - log->segment_bytes / 8);
+}
+
+void raftlog_claim_spare(struct raftlog *log)
+{
+    if (log->spare < 0 && disk_free_bytes(log->dir) >= (int64_t)(log->segment_bytes + log->segment_bytes / 8))
+        log->spare = segment_spare(log->dir, log->segment_bytes);
 }
 
 void raftlog_state_free(struct raftlog *log, uint64_t bytes)
@@ -421,7 +435,11 @@ uint64_t raftlog_trim(struct raftlog *log, uint64_t index)
     struct raftlog_base base = log->segments[first].base;
     rebase(log, &base);
     for (; first > 0; first--) remove_first_segment(log);
-    if (log->spare < 0) raftlog_provide(log);
+    if (log->spare >= 0) return log->base.index;
+    /* If the state took this space, its file would never return it, and the log could never leave its last
+     * segment. */
+    if (log->segment_count == 1) log->spare = segment_spare(log->dir, log->segment_bytes);
+    raftlog_provide(log);
     return log->base.index;
 }
 

@@ -120,6 +120,10 @@ uint64_t raftlog_trim(struct raftlog *log, uint64_t index);
  * less than one segment of space. At most once per second of now_ms, it checks the disk and tries to
  * create both. */
 bool raftlog_full(struct raftlog *log, uint64_t now_ms);
+/* Returns true if the log has no spare, and no trim can be expected to provide one in time. */
+bool raftlog_is_cornered(const struct raftlog *log);
+/* Creates the spare, even if that leaves the state only an eighth of a segment. */
+void raftlog_claim_spare(struct raftlog *log);
 /* Informs the log of how many unused bytes the state's file contains. They count as free space for the
  * state and can substitute for the ballast. */
 void raftlog_state_free(struct raftlog *log, uint64_t bytes);

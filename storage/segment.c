@@ -25,6 +25,13 @@ static void spare_path(const char *dir, char path[SEGMENT_PATH_MAX])
     snprintf(path, SEGMENT_PATH_MAX, "%s/spare", dir);
 }
 
+bool segment_has_spare(const char *dir, uint64_t segment_bytes)
+{
+    char path[SEGMENT_PATH_MAX];
+    spare_path(dir, path);
+    return disk_size_at(path) == (int64_t)segment_bytes;
+}
+
 int segment_spare(const char *dir, uint64_t segment_bytes)
 {
     char path[SEGMENT_PATH_MAX];

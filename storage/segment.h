@@ -14,6 +14,8 @@ uint64_t segment_number(const char *name);
 /* Opens the spare, and creates it first unless it exists with the given size. It holds only zeros after
  * its first SEGMENT_HEADER_SIZE bytes. Returns the descriptor or a negative errno. */
 int segment_spare(const char *dir, uint64_t segment_bytes);
+/* Returns true if the spare exists already, so that segment_spare needs no space. */
+bool segment_has_spare(const char *dir, uint64_t segment_bytes);
 /* Turns the spare into segment header->number. The segment is durable if it returns 0. After -ENOSPC, the
  * file is still the spare. */
 int segment_begin(const char *dir, int spare, const struct segment_header *header);

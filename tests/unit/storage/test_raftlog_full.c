@@ -174,6 +174,25 @@ static void free_pages_of_the_state_are_room(void **state)
     assert_true(raftlog_full(f->log, 6000));
 }
 
+static void a_trimmed_segment_becomes_the_missing_spare(void **state)
+{
+    struct fixture *f = *state;
+    faults.free_bytes = SEGMENT;
+    for (uint64_t i = 1; segments(f) < 2; i++) assert_int_equal(append(f, i, i, 1, 1000), 0);
+    assert_false(exists(f->dir, "spare"));
+    raftlog_trim(f->log, f->last);
+    assert_true(exists(f->dir, "spare"));
+}
+
+static void a_restart_on_a_full_disk_finds_the_spare(void **state)
+{
+    struct fixture *f = *state;
+    faults.free_bytes = 100;
+    reopen(f);
+    raftlog_state_free(f->log, SEGMENT);
+    assert_false(raftlog_full(f->log, 1000));
+}
+
 static void a_log_goes_on_with_another_state(void **state)
 {
     struct fixture *f = *state;
@@ -301,6 +320,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(full_is_asked_once_a_second, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_ballast_comes_back_when_twice_as_much_is_free, set_up, tear_down),
         cmocka_unit_test_setup_teardown(free_pages_of_the_state_are_room, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_trimmed_segment_becomes_the_missing_spare, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_restart_on_a_full_disk_finds_the_spare, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_log_goes_on_with_another_state, set_up, tear_down),
         cmocka_unit_test_setup_teardown(opening_works_on_a_full_disk, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_spare_of_another_size_is_made_anew, set_up, tear_down),
